@@ -4,6 +4,7 @@
 
 #include "arena/journal.hpp"
 #include "io/publish.hpp"
+#include "io/sync_ancestors.hpp"
 
 namespace varve::arena {
 
@@ -67,6 +68,7 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
     return report;
   }
   VARVE_ASSIGN(auto arena, files.make_directories(path));
+  VARVE_TRY(io::sync_ancestors(files, path));
   if (!options.bare) {
     // First, since the engine refuses an arena without it.
     VARVE_TRY(publish_text(*arena, k_schema_name, schema));

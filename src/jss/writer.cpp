@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "io/sync_ancestors.hpp"
 #include "jss/active_segment.hpp"
 #include "jss/names.hpp"
 #include "jss/segment_directory.hpp"
@@ -302,6 +303,7 @@ Result<void> Writer::create(io::FileSystem& files, const std::string& path) {
   if (!segments.empty()) {
     return fail_errno(EEXIST, "init", path);
   }
+  VARVE_TRY(io::sync_ancestors(files, path));
   VARVE_TRY(ActiveSegment::create(*directory, *segment_name(0)));
   return {};
 }

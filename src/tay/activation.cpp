@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "io/sync_ancestors.hpp"
 #include "tay/refusal.hpp"
 #include "tay/segment_files.hpp"
 #include "tay/window.hpp"
@@ -53,7 +54,7 @@ std::optional<Refusal> look_again(Candidate& candidate, const LogWriterOptions& 
 
 // What must be durable before anything is built on it.
 Result<void> sync_foundations(const Ownership& owner) {
-  VARVE_TRY(sync_ancestors(owner.files(), owner.path()));
+  VARVE_TRY(io::sync_ancestors(owner.files(), owner.path()));
   VARVE_TRY(owner.lock().sync());
   VARVE_TRY(owner.root().sync());
   VARVE_TRY(owner.segments()->sync());

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.hpp"
+#include "io/sync_ancestors.hpp"
 #include "tay/log_pass.hpp"
 #include "tay/refusal.hpp"
 #include "tay/segment_files.hpp"
@@ -101,7 +102,7 @@ Result<Ownership> take_directory(io::FileSystem& files, const std::string& path,
 Result<void> make_store(Ownership& owner, Beginnings found, const InitializeOptions& options,
                         io::Environment& environment) {
   io::Directory& root = owner.root();
-  VARVE_TRY(sync_ancestors(owner.files(), owner.path()));
+  VARVE_TRY(io::sync_ancestors(owner.files(), owner.path()));
   VARVE_TRY(root.sync());
   VARVE_TRY(owner.lock().sync());
   VARVE_TRY(root.sync());

@@ -2,7 +2,6 @@
 #include "tay/segment_files.hpp"
 
 #include <array>
-#include <cerrno>
 #include <utility>
 
 #include "base/mutant.hpp"
@@ -55,26 +54,6 @@ Result<void> make_store_marker(io::Directory& root, const Id& store_id,
 Result<void> sync_file(const io::Directory& directory, std::string_view name) {
   VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read));
   return base::mutant("tay-begin-sync") ? Result<void>() : file->sync();
-}
-
-Result<void> sync_ancestors(io::FileSystem& files, const std::string& path) {
-  std::string at = path;
-  while (at != "/" && at != ".") {
-    io::SplitPath split = io::split_path(at);
-    if (split.name == ".." || split.parent == at) {
-      break;  // where that leads is not written in the path
-    }
-    at = std::move(split.parent);
-    const auto directory = files.open_directory(at);
-    if (!directory) {
-      if (directory.error().system_errno == EACCES || directory.error().system_errno == EPERM) {
-        continue;  // not ours to read, so not ours to have made
-      }
-      return std::unexpected(directory.error());
-    }
-    VARVE_TRY((*directory)->sync());
-  }
-  return {};
 }
 
 }  // namespace varve::tay

@@ -22,7 +22,4 @@ Result<void> make_store_marker(io::Directory& root, const Id& store_id,
 // Syncs a file through a descriptor that cannot write.
 Result<void> sync_file(const io::Directory& directory, std::string_view name);
 
-// Syncs every directory above `path` that may be opened, the nearest first.
-Result<void> sync_ancestors(io::FileSystem& files, const std::string& path);
-
 }  // namespace varve::tay

@@ -88,6 +88,13 @@ class Rows {
           Check::none, sort, std::move(stale));
     }
   }
+  // Too few bytes for a header before a whole frame: what was read as fields is partly that frame.
+  void stray(std::uint64_t offset, std::uint64_t length, std::string meaning,
+             base::ByteSpan bytes) {
+    if (covers(offset, length)) {
+      row(offset, length, 0, false, "gap", {}, std::move(meaning), bytes, Check::fails, Class::gap);
+    }
+  }
   bool stopped() const { return stopped_; }
   std::uint64_t rows() const { return rows_; }
 
@@ -160,10 +167,14 @@ class Explainer {
     }
     std::byte header[k_header_bytes];
     VARVE_TRY(context.image.read(header, damage.at.offset));
-    rows_.unit(damage.at.offset, k_header_bytes, "bad frame", finding.message, Check::fails,
-               std::span(k_frame_fields).first(4), header);
-    findings_.add(std::move(finding));
     const std::uint64_t end = damage.resume.value_or(context.file().file_bytes);
+    if (damage.resume && end < damage.at.offset + k_header_bytes) {
+      rows_.stray(damage.at.offset, end - damage.at.offset, finding.message, header);
+    } else {
+      rows_.unit(damage.at.offset, k_header_bytes, "bad frame", finding.message, Check::fails,
+                 std::span(k_frame_fields).first(4), header);
+    }
+    findings_.add(std::move(finding));
     return stretch(context, damage.at.offset + k_header_bytes, end, "gap",
                    "bytes behind a bad frame that no valid frame holds", Class::gap);
   }

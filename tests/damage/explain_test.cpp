@@ -146,6 +146,25 @@ TEST(Explain, EveryFileByItselfWholeAndHurt) {
   EXPECT_GT(number, 30);
 }
 
+// Fewer bytes than a header: the next whole frame begins inside what was taken for one.
+TEST(Explain, AFewStrayBytesBeforeAnArenaFrameAreToldOnce) {
+  VARVE_REQUIRE_SHARED();
+  const ScratchDirectory scratch;
+  const auto& samples = sample_stores();
+  const auto sample = std::ranges::find(samples, "arena", &SampleStore::format);
+  const auto members = files_below(shared_path("fixtures/" + sample->path));
+  const auto segment = std::ranges::find(members, fs::path("seg_0.bin"), &fs::path::filename);
+  ASSERT_NE(segment, members.end());
+  const std::string path = (scratch / "seg_0.bin").string();
+  for (const std::size_t stray : {1, 10, 15, 16, 17}) {
+    const std::string hurt = std::string(stray, 'x') + read_file(*segment);
+    write_file(path, hurt);
+    const Explained explained = explain({"--format", "arena", path});
+    EXPECT_EQ(explained.verdict, "damaged") << stray;
+    EXPECT_EQ(explained.bytes.at(""), hurt.size()) << stray;
+  }
+}
+
 // A segment that was taken out of its store is recognized without --format.
 TEST(Explain, ASegmentWithoutItsStore) {
   VARVE_REQUIRE_SHARED();

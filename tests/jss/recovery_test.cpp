@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Recovery of active segments that no writer of this format leaves, and the search for frames
 // behind a hurt place: how far it goes, and what it believes.
-#include <ctime>
 #include <functional>
 
 #include "frames.hpp"
 #include "io/simulated.hpp"
 #include "jss/writing.hpp"
 #include "sealed_file.hpp"
+#include "tests/byte_patterns.hpp"
+#include "tests/damage/counting_files.hpp"
 #include "view_support.hpp"
 
 namespace varve::jss::test {
@@ -30,14 +31,18 @@ class ActiveSegment : public ::testing::Test {
     return report ? "" : report.error().message;
   }
   // What a reader sees of these bytes.
-  static Verified verify(const std::string& bytes, OpenOptions options = {}) {
+  Verified verify(const std::string& bytes, OpenOptions options = {}) {
     io::SimulatedFileSystem files{{nullptr, false}};
     EXPECT_TRUE(files.put("/a.jss", base::as_bytes(bytes)));
-    const auto view = format().open(files, "/a.jss", options);
+    varve::test::CountingFileSystem counting(files);
+    const auto view = format().open(counting, "/a.jss", options);
     EXPECT_TRUE(view);
-    return verify_view(**view);
+    Verified verified = verify_view(**view);
+    read_mib = counting.take_count() >> 20;
+    return verified;
   }
 
+  std::uint64_t read_mib = 0;  // by the last verify(): its effort, the same on any machine
   std::string whole;
   std::string header;
   std::string frame;  // the first one of `whole`
@@ -71,13 +76,6 @@ TEST(ActiveSegments, ASegmentThatNeverGotItsHeaderGetsIt) {
   ASSERT_EQ(report->actions.size(), 1U);
   EXPECT_EQ(report->actions[0].what, "write header");
   EXPECT_EQ(files.get("/a/seg_0000000000.jss").value().size(), k_header_bytes);
-}
-
-// Of processor time, for what takes a fraction of one, and took far more when it was done for each
-// place anew.
-constexpr double k_most_seconds = 5;
-double seconds_since(std::clock_t before) {
-  return static_cast<double>(std::clock() - before) / CLOCKS_PER_SEC;
 }
 
 // `blocks` run-length blocks of 128 KiB each, the last of a frame without checksum.
@@ -118,9 +116,9 @@ TEST_F(ActiveSegment, CostlyDecoysHideNoFrame) {
   for (int i = 0; i < 60; ++i) {
     bytes += frame + rubbish + decoys;
   }
-  const std::clock_t before = std::clock();
   const Verified verified = verify(bytes + frame);
-  EXPECT_LT(seconds_since(before), k_most_seconds);
+  // Each decoy that is decoded is read: 45 MiB more for all of them.
+  EXPECT_LT(read_mib, 64U);
   EXPECT_EQ(verified.report.verdict, Verdict::damaged);
   EXPECT_EQ(verified.report.intact_records, 61 * rows);
   EXPECT_NE(refused(bytes + frame), "");
@@ -133,7 +131,7 @@ TEST_F(ActiveSegment, ManyFalseFootersCostOneLookAtTheFrames) {
   row.seq = 1;
   row.kind = 1;
   row.did = "did:plc:a";
-  row.payload.assign(std::size_t{32} << 20, '\0');
+  row.payload = varve::test::noise(std::size_t{256} << 10, 1);
   const std::string large = block_of({row});
   std::string unit(264, '\0');
   base::store_le(unit.data(), k_first_frame_offset);
@@ -142,9 +140,9 @@ TEST_F(ActiveSegment, ManyFalseFootersCostOneLookAtTheFrames) {
   for (int i = 0; i < 1000; ++i) {
     bytes += unit;
   }
-  const std::clock_t before = std::clock();
   EXPECT_EQ(verify(bytes).report.verdict, Verdict::damaged);
-  EXPECT_LT(seconds_since(before), k_most_seconds);
+  // A look for each of them would read 250 MiB.
+  EXPECT_LT(read_mib, 16U);
 }
 
 // A search gives up in the end. Then nobody knows what follows, and nothing is cut off.
@@ -180,9 +178,9 @@ TEST_F(ActiveSegment, FramesThatShareOneLongEndAreFollowedOnlySoFar) {
     bytes += with_prefix(start);
   }
   bytes += std::string(std::size_t{4} << 20, '\0') + frame;
-  const std::clock_t before = std::clock();
   const Verified verified = verify(bytes);
-  EXPECT_LT(seconds_since(before), k_most_seconds);
+  // To the end for each frame would be 20 GiB.
+  EXPECT_LT(read_mib, 1024U);
   EXPECT_EQ(verified.report.verdict, Verdict::damaged);
   EXPECT_EQ(verified.report.intact_records, verify(header + frame).report.intact_records);
 }

@@ -13,6 +13,7 @@
 #include "arena/view.hpp"
 #include "base/whole_number.hpp"
 #include "io/publish.hpp"
+#include "model/long_holes.hpp"
 #include "model/salvage_output.hpp"
 
 namespace varve::arena {
@@ -130,7 +131,7 @@ class SalvageWalk {
         range.unit = "frame";
         range.fate = Fate::set_aside;
         range.reason = fault->word;
-        VARVE_TRY(save(std::move(range)));
+        VARVE_TRY(save(range));
         continue;
       }
       report_.add(std::move(range));
@@ -211,13 +212,17 @@ class SalvageWalk {
     return out;
   }
 
-  Result<void> save(SalvageRange range) {
+  Result<void> save(const SalvageRange& range) {
     const SegmentImage& image = context_->image;
-    VARVE_TRY(model::save_range(
-        output_,
-        [&](std::span<std::byte> out, std::uint64_t offset) { return image.read(out, offset); },
-        context_->file().name + "-at-" + std::to_string(range.offset), range));
-    report_.add(std::move(range));
+    const model::ReadAt read = [&](std::span<std::byte> out, std::uint64_t offset) {
+      return image.read(out, offset);
+    };
+    VARVE_ASSIGN(auto parts, model::split_at_long_holes(image.file(), range));
+    for (SalvageRange& part : parts) {
+      VARVE_TRY(model::save_range(
+          output_, read, context_->file().name + "-at-" + std::to_string(part.offset), part));
+      report_.add(std::move(part));
+    }
     return {};
   }
 
@@ -232,7 +237,7 @@ class SalvageWalk {
     range.reason = reason_;
     range.records = records;
     at_ = end;
-    return save(std::move(range));
+    return save(range);
   }
 
   void rebuild(std::uint64_t end, const char* unit) {
@@ -251,7 +256,7 @@ class SalvageWalk {
     range.fate = Fate::rebuilt;
     range.reason = "remains-behind-end";
     at_ = end;
-    return save(std::move(range));
+    return save(range);
   }
 
   // Frames behind the end: of an older log, or hidden by a damaged header. Nobody can tell, so they
@@ -273,7 +278,7 @@ class SalvageWalk {
       frame = next.value_or(std::nullopt);
     }
     at_ = behind.last_nonzero + 1;
-    return save(std::move(range));
+    return save(range);
   }
 
   const PayloadContext& payloads_;

@@ -7,6 +7,7 @@
 #include "arena/zero_extended_block.hpp"
 #include "base/endian.hpp"
 #include "base/mutant.hpp"
+#include "io/skip_hole.hpp"
 
 namespace varve::arena {
 
@@ -214,6 +215,10 @@ Result<std::optional<Proof>> TailScanner::next(std::uint64_t from, bool markers)
       }
       p += base::mutant("arena-scan-step") ? 4 : 1;
     }
+    VARVE_ASSIGN(const std::uint64_t data,
+                 io::skip_hole(image_.file(), std::min(p, data_end_), data_end_));
+    // A header may begin with zeros, in the hole.
+    p = std::max(p + k_header_bytes, data) - k_header_bytes;
   }
   return std::optional<Proof>();
 }

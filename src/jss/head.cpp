@@ -16,6 +16,9 @@ namespace {
 
 // How often the header of a file that is being written is read until it agrees with its end.
 constexpr int k_most_looks = 8;
+// The header of the collection index has 32 bits for the size of its body. Twice that leaves room
+// for whatever an encoder adds.
+constexpr std::uint64_t k_most_collection_bytes = std::uint64_t{2} << 32;
 
 // What steps 5 to 8 ask of a header; each names the field that fails.
 struct HeaderRule {
@@ -49,6 +52,11 @@ std::optional<HeaderRule> first_broken_layout_rule(const Header& h, std::uint64_
       {h.collection_index_offset <= size, k_collection_index_offset_offset, 8,
        "collection_index_offset lies behind the end of the file", number(size),
        number(h.collection_index_offset)},
+      // Of step 19, ahead of the checksum, which would run over all that follows.
+      {size - h.collection_index_offset <= k_most_collection_bytes,
+       k_collection_index_offset_offset, 8,
+       "the file goes on behind the longest collection index that there can be",
+       number(h.collection_index_offset + k_most_collection_bytes), number(size)},
   };
   for (const HeaderRule& rule : rules) {
     if (!rule.holds) {

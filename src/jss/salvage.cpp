@@ -18,6 +18,7 @@
 #include "jss/tail.hpp"
 #include "jss/walker.hpp"
 #include "jss/writing.hpp"
+#include "model/long_holes.hpp"
 #include "model/salvage_output.hpp"
 #include "model/verdict_sink.hpp"
 
@@ -43,7 +44,8 @@ struct Shared {
   SalvageReport& report;
   model::VerdictSink& findings;
   model::SalvageOutput* output;
-  io::Directory* directory;                    // of the new segments; null for a rehearsal
+  io::Directory* directory;  // of the new segments; null for a rehearsal
+  bool is_archive;
   std::optional<std::uint64_t> last_seq = {};  // of the rows kept so far
   std::optional<Envelope> highest_aside = {};  // of the rows set aside: the highest number
   std::uint64_t emptied_blocks = 0;
@@ -84,13 +86,20 @@ class MemberSalvage {
     }
     VARVE_TRY(decide_sealed());
     if (shared_.directory != nullptr) {
-      VARVE_ASSIGN(out_, SalvagedSegment::create(*shared_.directory, name_, sealed_));
+      VARVE_ASSIGN(out_, SalvagedSegment::create(*shared_.directory, name_));
     }
     VARVE_TRY(take_header());
     VARVE_TRY(take_blocks());
     deep_.finish(shared_.findings);
     VARVE_TRY(take_end());
-    return out_ ? out_->finish(taken_bounds()) : Result<void>();
+    if (!out_) {
+      return {};
+    }
+    // Only the header of a sealed segment can tell the next writer of numbers without rows. A file
+    // by itself stays active: sealed, nothing could be appended to it.
+    const std::vector<Envelope> taken = taken_bounds();
+    return sealed_ || (shared_.is_archive && !taken.empty()) ? out_->seal(taken)
+                                                             : out_->leave_active();
   }
 
  private:
@@ -339,7 +348,7 @@ class MemberSalvage {
       shared_.highest_aside = {rows.max_seq, rows.max_seq, rows.min_witnessed_at,
                                rows.max_witnessed_at};
     }
-    return save(std::move(out));
+    return save(out);
   }
 
   Result<void> rebuild(std::uint64_t offset, std::uint64_t length, const char* unit,
@@ -351,7 +360,7 @@ class MemberSalvage {
       shared_.report.add(std::move(out));
       return {};
     }
-    return save(std::move(out));
+    return save(out);
   }
 
   Result<void> lose(std::uint64_t offset, std::uint64_t length, const char* unit,
@@ -364,18 +373,21 @@ class MemberSalvage {
     out.records = rows;
     out.reason = std::move(reason);
     out.first_seq = shared_.last_seq;
-    VARVE_TRY(save(std::move(out)));
+    VARVE_TRY(save(out));
     open_gap_ = shared_.report.ranges.size() - 1;
     return {};
   }
 
-  Result<void> save(SalvageRange out) {
+  Result<void> save(const SalvageRange& out) {
     const model::ReadAt read = [this](std::span<std::byte> to, std::uint64_t offset) {
       return file_.read(to, offset);
     };
-    VARVE_TRY(
-        model::save_range(shared_.output, read, stem_ + "-at-" + std::to_string(out.offset), out));
-    shared_.report.add(std::move(out));
+    VARVE_ASSIGN(auto parts, model::split_at_long_holes(file_.file(), out));
+    for (SalvageRange& part : parts) {
+      VARVE_TRY(model::save_range(shared_.output, read,
+                                  stem_ + "-at-" + std::to_string(part.offset), part));
+      shared_.report.add(std::move(part));
+    }
     return {};
   }
 
@@ -415,8 +427,9 @@ Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
       VARVE_ASSIGN(directory, files.open_directory(split.parent));
     }
   }
-  Shared shared{request, report, findings, output, directory.get()};
+  Shared shared{request, report, findings, output, directory.get(), archive->is_directory()};
   VARVE_ASSIGN(auto choices, choose_rows(*archive, request.max_memory_bytes));
+  std::size_t unreadable_members = 0;
   for (std::size_t i = 0; i < archive->members().size(); ++i) {
     const Member& member = archive->members()[i];
     VARVE_ASSIGN(const auto segment,
@@ -430,7 +443,8 @@ Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
       findings.add(finding);
     }
     const bool single = !archive->is_directory();
-    if (single && unreadable(segment->head)) {
+    // With nothing but files of an unknown version there would be no store to show for it.
+    if (unreadable(segment->head) && ++unreadable_members == archive->members().size()) {
       return std::unexpected(to_error(*segment->head.fault));
     }
     VARVE_TRY(MemberSalvage(shared, *segment, std::move(choices[i]),

@@ -21,17 +21,15 @@ void widen(Envelope& envelope, const Envelope& more) {
 
 }  // namespace
 
-SalvagedSegment::SalvagedSegment(std::unique_ptr<io::File> file, bool sealed)
-    : file_(std::move(file)), sealed_(sealed) {
+SalvagedSegment::SalvagedSegment(std::unique_ptr<io::File> file) : file_(std::move(file)) {
   const HeaderBytes header = active_header();
   pending_.assign(header.begin(), header.end());
 }
 
 Result<std::unique_ptr<SalvagedSegment>> SalvagedSegment::create(io::Directory& directory,
-                                                                 const std::string& name,
-                                                                 bool sealed) {
+                                                                 const std::string& name) {
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::create_exclusive));
-  return std::unique_ptr<SalvagedSegment>(new SalvagedSegment(std::move(file), sealed));
+  return std::unique_ptr<SalvagedSegment>(new SalvagedSegment(std::move(file)));
 }
 
 Result<void> SalvagedSegment::write(std::size_t at_least) {
@@ -65,11 +63,12 @@ Result<void> SalvagedSegment::add_empty(const IndexEntry& entry) {
   return add(pressed.bytes, pressed.summary, empty);
 }
 
-Result<void> SalvagedSegment::finish(std::span<const Envelope> taken) {
-  if (!sealed_) {
-    VARVE_TRY(write(1));
-    return file_->sync();
-  }
+Result<void> SalvagedSegment::leave_active() {
+  VARVE_TRY(write(1));
+  return file_->sync();
+}
+
+Result<void> SalvagedSegment::seal(std::span<const Envelope> taken) {
   Envelope envelope = envelope_of(summary_);
   if (summary_.event_count() == 0 && !taken.empty()) {
     envelope = taken.front();

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/mutant.hpp"
+#include "io/skip_hole.hpp"
 
 namespace varve::jss {
 
@@ -84,7 +85,7 @@ Result<bool> all_zero(const SegmentFile& file, std::uint64_t offset, std::uint64
         std::any_of(piece.begin(), piece.end(), [](std::byte b) { return b != std::byte{0}; })) {
       return false;
     }
-    offset += piece.size();
+    VARVE_ASSIGN(offset, io::skip_hole(file.file(), offset + piece.size(), end));
   }
   return true;
 }
@@ -190,6 +191,7 @@ Result<Hunt> hunt_frame(const SegmentFile& file, std::uint64_t first, std::uint6
     }
     // The last three bytes may begin a magic that the next piece ends.
     at += piece.size() - (base::mutant("jss-hunt-step") ? 0 : k_zstd_magic_bytes - 1);
+    VARVE_ASSIGN(at, io::skip_hole(file.file(), at, end));
   }
   return Hunt{std::nullopt, left_out};
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text_coding.hpp"
+#include "io/skip_hole.hpp"
 #include "kladde/explain_journal.hpp"
 #include "kladde/fields.hpp"
 #include "kladde/owners.hpp"
@@ -16,6 +17,7 @@ namespace {
 using Check = ExplainRow::Check;
 using Class = ExplainRow::Class;
 constexpr std::size_t k_raw_bytes = 32;
+constexpr std::uint64_t k_long_hole_pages = 1024;
 
 std::string statement_text(const Statement& statement) {
   std::string out =
@@ -51,6 +53,11 @@ class Explainer {
     const std::uint64_t end = wanted ? std::min(first + 1, pages) : pages;
     PageReader reader(file_, pages);
     for (std::uint64_t page = first; page < end && !stopped_; ++page) {
+      VARVE_ASSIGN(const std::uint64_t hole_pages, explain_hole(page, end, owners));
+      if (hole_pages != 0) {
+        page += hole_pages - 1;
+        continue;
+      }
       VARVE_ASSIGN(bytes_, reader.page(page));
       base_ = page * k_page_bytes;
       explain_page(page, owners);
@@ -75,6 +82,31 @@ class Explainer {
   bool refused() const { return refused_; }  // a page that the current state needs
 
  private:
+  // One row for a long hole of pages that nobody owns. Gives how many they are; 0 if none is here.
+  Result<std::uint64_t> explain_hole(std::uint64_t page, std::uint64_t end,
+                                     const PageOwners* owners) {
+    const std::uint64_t used = owners != nullptr ? std::min(owners->next_used(page), end) : end;
+    if (page < k_slot_count || used - page < k_long_hole_pages) {
+      return 0;
+    }
+    VARVE_ASSIGN(const std::uint64_t data,
+                 io::skip_hole(file_, page * k_page_bytes, used * k_page_bytes));
+    const std::uint64_t count = data / k_page_bytes - page;
+    if (count < k_long_hole_pages) {
+      return 0;
+    }
+    ExplainRow row;
+    row.offset = page * k_page_bytes;
+    row.length = count * k_page_bytes;
+    row.field = "hole";
+    row.value = std::to_string(count) + " pages";
+    row.meaning = "reachable from nowhere, and not stored: reads as zeros";
+    row.raw.assign(k_raw_bytes, '\0');
+    row.sort = Class::gap;
+    send(std::move(row));
+    return count;
+  }
+
   void explain_page(std::uint64_t page, const PageOwners* owners) {
     const PageUse use = owners != nullptr     ? owners->use(page)
                         : page < k_slot_count ? PageUse::slot

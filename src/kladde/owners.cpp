@@ -65,6 +65,23 @@ PageUse PageOwners::use(std::uint64_t page) const {
   return page == pointer_ ? PageUse::journal_next : PageUse::free;
 }
 
+std::uint64_t PageOwners::next_used(std::uint64_t page) const {
+  if (use(page) != PageUse::free) {
+    return page;
+  }
+  std::uint64_t next = pointer_ > page ? pointer_ : k_max_pages;
+  const auto lower_to_first_of = [&](const auto& by_page) {
+    if (const auto found = by_page.upper_bound(static_cast<PageNumber>(page));
+        found != by_page.end()) {
+      next = std::min<std::uint64_t>(next, found->first);
+    }
+  };
+  lower_to_first_of(tables_.runs());
+  lower_to_first_of(journal_.runs());
+  lower_to_first_of(data_);
+  return next;
+}
+
 const std::vector<DataOwner>& PageOwners::data(PageNumber page) const {
   static const std::vector<DataOwner> none;
   const auto found = data_.find(page);

@@ -27,6 +27,8 @@ class PageOwners {
   PageOwners(const World& world, const Journal& journal);
 
   PageUse use(std::uint64_t page) const;
+  // The first page from `page` on that is not free; k_max_pages if there is none.
+  std::uint64_t next_used(std::uint64_t page) const;
   // Ascending by offset; empty if the page is no data page.
   const std::vector<DataOwner>& data(PageNumber page) const;
   // "allocations 1, 5 and 3 more" and the like; empty for pages without owner.

@@ -11,6 +11,7 @@
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "io/publish.hpp"
+#include "model/long_holes.hpp"
 
 namespace varve::model {
 
@@ -148,7 +149,7 @@ ReadAt reader_of(const io::File& file) {
 Result<void> save_range(SalvageOutput* output, const ReadAt& read, const std::string& stem,
                         SalvageRange& range) {
   range.alone = true;
-  if (output == nullptr || range.length == 0) {
+  if (output == nullptr || range.length == 0 || range.unit == k_hole_unit) {
     return {};
   }
   range.saved_as = stem + ".bin";

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "io/skip_hole.hpp"
 #include "tay/segment_pass.hpp"
 
 namespace varve::tay {
@@ -82,9 +83,14 @@ class LogPass {
       }
     }
     piece.file = file_;
+    // A file longer than any segment may be mostly a hole, which does not count for a piece's size.
+    const std::uint64_t data =
+        piece.file && segment.bytes() > k_max_sealed_bytes
+            ? io::skip_hole(*piece.file, piece.begin, segment.bytes()).value_or(piece.begin)
+            : piece.begin;
     const bool whole = pass_.looks_quickly(next_segment_) ||
-                       segment.bytes() - piece.begin <= options_.piece_bytes * 3 / 2;
-    piece.limit = whole ? segment.bytes() : piece.begin + options_.piece_bytes;
+                       segment.bytes() - data <= options_.piece_bytes * 3 / 2;
+    piece.limit = whole ? segment.bytes() : data + options_.piece_bytes;
     piece.last = piece.limit == segment.bytes();
     next_begin_ = piece.last ? 0 : piece.limit;
     next_segment_ += piece.last ? 1 : 0;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "model/long_holes.hpp"
 #include "model/salvage_output.hpp"
 #include "tay/activation.hpp"
 #include "tay/examine.hpp"
@@ -278,9 +279,13 @@ class Salvage {
     SalvageRange range = object(segment, "bytes", begin, end - begin);
     range.first_seq = last_sequence_;
     range.last_seq = next_sequence;
-    VARVE_TRY(lose(file, "segment-" + std::to_string(segment.id) + "-at-" + std::to_string(begin),
-                   reasons_.in(segment.id, begin, end), range));
-    report_.add(std::move(range));
+    VARVE_ASSIGN(auto parts, model::split_at_long_holes(file, range));
+    for (SalvageRange& part : parts) {
+      VARVE_TRY(lose(file,
+                     "segment-" + std::to_string(segment.id) + "-at-" + std::to_string(part.offset),
+                     reasons_.in(segment.id, begin, end), part));
+      report_.add(std::move(part));
+    }
     return {};
   }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "io/skip_hole.hpp"
 #include "tay/record_run.hpp"
 
 namespace varve::tay {
@@ -252,7 +253,7 @@ Result<std::optional<std::uint64_t>> find_record_header(Window& window, std::uin
       }
       ++i;
     }
-    at += places;
+    VARVE_ASSIGN(at, io::skip_hole(window.file(), at + places, to));
   }
   return std::optional<std::uint64_t>();
 }

@@ -24,6 +24,7 @@ class Window {
     length_ = 0;
   }
   void open(const io::File& file, std::uint64_t end) { open(file, end, end); }
+  const io::File& file() const { return *file_; }
   std::uint64_t end() const { return end_; }
 
   // The bytes from `offset` on that the buffer holds: at least min(want, end - offset). Valid until

@@ -8,6 +8,7 @@
 
 #include "arena_support.hpp"
 #include "base/crc32_shift.hpp"
+#include "io/simulated.hpp"
 #include "tests/support.hpp"
 
 namespace varve::arena::test {
@@ -94,6 +95,17 @@ TEST(TailScan, AgreesWithTheDefinition) {
       from = expected->offset + 1 + random.next(50);
     }
   }
+}
+
+TEST(TailScan, FindsAMarkerThatBeginsInAHole) {
+  constexpr std::uint64_t k_far = std::uint64_t{1} << 40;
+  io::SimulatedFileSystem files({nullptr, false});
+  auto file = files.open_file("/seg_0.bin", io::OpenMode::create_exclusive).value();
+  ASSERT_TRUE(file->write_at(base::as_bytes(marker().substr(k_seq_offset)), k_far));
+  const SegmentImage image(std::move(file), 0, k_far + 4, 2 * k_far);
+  const auto found = TailScanner(image).next(0, true);
+  ASSERT_TRUE(found && *found);
+  EXPECT_EQ((*found)->offset, k_far - k_seq_offset);
 }
 
 TEST(TailScan, FindsAFrameAndAMarkerAcrossTheWindowEdges) {

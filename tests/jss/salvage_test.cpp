@@ -169,6 +169,35 @@ TEST_F(Salvage, NumbersOfRowsSetAsideAreNotGivenOutAgain) {
   EXPECT_EQ((*writer)->next_seq(), 41U);
 }
 
+TEST_F(Salvage, NorAreTheyBehindAnActiveSegment) {
+  make_archive(40);
+  ASSERT_TRUE(format().seal(files, k_store, {}));
+  const std::string header(base::as_text(active_header()));
+  put(segment_path(0), header + block_of({crash_row(900)}));
+  for (const std::string& rows : {block_of({crash_row(41)}), std::string()}) {
+    put(segment_path(segments), header + rows);
+    EXPECT_EQ(salvage().report.set_aside.records, 1U);
+    const auto writer = Writer::open(files, "/new", crash_options());
+    ASSERT_TRUE(writer) << writer.error().text();
+    EXPECT_EQ((*writer)->next_seq(), 901U);
+    ASSERT_TRUE(files.erase("/new"));
+  }
+}
+
+TEST_F(Salvage, AnArchiveOfNothingButAnUnknownVersionIsRefused) {
+  for (const int number : {0, 1}) {
+    put(segment_path(number), std::string(k_magic) + std::string(300, '\xff'));
+  }
+  SalvageRequest request;
+  request.target = "/new";
+  FindingList findings;
+  const auto before = files.paths();
+  const auto report = format().salvage(files, k_store, request, findings);
+  ASSERT_FALSE(report);
+  EXPECT_EQ(report.error().code, ErrorCode::unsupported);
+  EXPECT_EQ(files.paths(), before);
+}
+
 // The last rows are lost, and what follows them is a segment without rows, or the copy of an old
 // one.
 TEST_F(Salvage, NumbersOfLostRowsAreNotGivenOutAgain) {

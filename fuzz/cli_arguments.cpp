@@ -39,12 +39,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       words.back().push_back(static_cast<char>(data[i]));
     }
   }
-  for (const cli::Command* command : cli::commands()) {
-    const auto parsed = cli::parse(*command, formats(), words);
-    if (!parsed &&
-        (parsed.error().code != ErrorCode::invalid_argument || parsed.error().text().empty())) {
-      std::abort();
-    }
+  const auto& commands = cli::commands();
+  const auto parsed = cli::parse(*commands[data[0] % commands.size()], formats(), words);
+  if (!parsed &&
+      (parsed.error().code != ErrorCode::invalid_argument || parsed.error().text().empty())) {
+    std::abort();
   }
   for (const std::string& word : words) {
     check_values(word);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A whole segment file through every reading verb. The first byte says whether the metadata
 // checksum is made right, so that what lies behind it is reached. What the verbs say must agree.
+// Then the file becomes a member of an archive, for salvage and the writers.
 #include <algorithm>
 #include <string>
 
@@ -59,6 +60,22 @@ void look(StoreView& view, std::uint64_t size, std::uint64_t max_memory_bytes) {
   require(coverage.bytes() == size);
 }
 
+// `place`: whether the file is the only member, stands before a sealed one or behind it, or is
+// there twice.
+void look_in_archive(const std::vector<std::byte>& file, unsigned place, unsigned turn,
+                     const OpenOptions& options) {
+  static const auto image = fuzz::make_base(jss::format(), {}, fuzz::k_store_path, 3, 10, true);
+  const std::string first = std::string(fuzz::k_store_path) + "/seg_0000000000.jss";
+  const std::string second = std::string(fuzz::k_store_path) + "/seg_0000000001.jss";
+  io::SimulatedFileSystem files(image, {nullptr, false});
+  const auto sealed = files.get(first).value();
+  require(files.put(first, place == 2 ? sealed : file).has_value());
+  if (place != 0) {
+    require(files.put(second, place == 1 ? sealed : file).has_value());
+  }
+  fuzz::look(jss::format(), files, fuzz::k_store_path, options, turn);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -79,5 +96,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   auto view = jss::format().open(files, "/seg_0000000000.jss", options);
   require(view.has_value());
   look(**view, file.size(), options.max_memory_bytes);
+  look_in_archive(file, (data[0] >> 1) & 3U, data[0] >> 3, options);
   return 0;
 }

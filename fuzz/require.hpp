@@ -3,13 +3,15 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <string_view>
 
 namespace varve::fuzz {
 
-inline void require(bool holds) {
+inline void require(bool holds, const char* file = __builtin_FILE(), int line = __builtin_LINE()) {
   if (!holds) {
+    std::fprintf(stderr, "%s:%d: the promise does not hold\n", file, line);
     std::abort();
   }
 }

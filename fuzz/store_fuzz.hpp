@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A small store of each format on a simulated file system, edits to its files as an input dictates
-// them, and every reading verb over the outcome.
+// them, and every verb over the outcome.
 #pragma once
 
 #include <algorithm>
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <string>
@@ -12,6 +13,7 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "fuzz/require.hpp"
+#include "fuzz/writer_trial.hpp"
 #include "io/fixed_environment.hpp"
 #include "io/simulated.hpp"
 #include "varve/salvage.hpp"
@@ -84,18 +86,50 @@ inline std::vector<std::string> members_of(io::SimulatedFileSystem& files) {
   return out;
 }
 
-// Edits as the script dictates: a place, and what is put there; a length of 255 cuts the file.
+// What an edit does; every lower number overwrites so many bytes.
+enum EditCode : std::uint8_t { k_zero = 251, k_repeat, k_remove, k_insert, k_cut };
+
+inline void edit_once(base::Bytes& file, Script& script) {
+  const auto place = [&] { return file.empty() ? 0 : script.number(3) % (file.size() + 1); };
+  const auto run_from = [&](std::size_t from) {
+    return std::span(file).subspan(from,
+                                   std::min<std::size_t>(script.number(2), file.size() - from));
+  };
+  const std::size_t at = place();
+  const auto here = [&] { return file.begin() + static_cast<std::ptrdiff_t>(at); };
+  switch (const std::uint32_t code = script.number(1)) {
+    case k_cut:
+      file.resize(at);
+      break;
+    case k_insert: {
+      const base::ByteSpan bytes = script.take(script.number(1));
+      file.insert(here(), bytes.begin(), bytes.end());
+      break;
+    }
+    case k_remove:
+      file.erase(here(), here() + std::ssize(run_from(at)));
+      break;
+    case k_repeat: {
+      const auto run = run_from(place());
+      const base::Bytes copy(run.begin(), run.end());
+      file.insert(here(), copy.begin(), copy.end());
+      break;
+    }
+    case k_zero:
+      std::ranges::fill(run_from(at), std::byte{0});
+      break;
+    default: {
+      const base::ByteSpan bytes = script.take(code);
+      file.resize(std::max(file.size(), at + bytes.size()));
+      std::ranges::copy(bytes, here());
+    }
+  }
+}
+
+// Up to eight edits, as the script dictates: each a place, and what happens there.
 inline void edit(base::Bytes& file, Script& script) {
   for (unsigned edits = 1 + script.number(1) % 8; edits > 0 && script.more(); --edits) {
-    const std::size_t at = file.empty() ? 0 : script.number(3) % (file.size() + 1);
-    const std::uint32_t length = script.number(1);
-    if (length == 255) {
-      file.resize(at);
-      continue;
-    }
-    const base::ByteSpan bytes = script.take(length);
-    file.resize(std::max(file.size(), at + bytes.size()));
-    std::copy(bytes.begin(), bytes.end(), file.begin() + static_cast<std::ptrdiff_t>(at));
+    edit_once(file, script);
   }
 }
 
@@ -165,10 +199,11 @@ inline void look_at_salvage(const Format& format, io::SimulatedFileSystem& files
   require(again.has_value() && again->verdict == Verdict::clean);
 }
 
-// Threads and salvage cost as much as all the rest: an input's length says whether it is their
-// turn.
-inline bool turn_of_threads(std::size_t input_bytes) { return input_bytes % 4 == 0; }
-inline bool turn_of_salvage(std::size_t input_bytes) { return input_bytes % 4 == 2; }
+// Threads, writers and salvage each cost as much as all the rest: a number from the input says
+// whose turn it is.
+inline bool turn_of_threads(std::size_t turn) { return turn % 4 == 0; }
+inline bool turn_of_writers(std::size_t turn) { return turn % 4 == 1; }
+inline bool turn_of_salvage(std::size_t turn) { return turn % 4 == 2; }
 
 // Whether nothing but the memory limit kept a scan from a record that verify had no need to hold.
 inline bool only_too_large(const FindingList& findings) {
@@ -203,10 +238,29 @@ inline void look_at_rows(StoreView& view, Face face, const OpenOptions& options,
   }
 }
 
-// Every reading verb; where two of them tell of the same thing, they agree. `input_bytes`: the
-// length of the input that made the store.
+// With VARVE_FUZZ_DUMP=DIR the store that an input makes is written below DIR, where the program
+// can look at it.
+inline void dump_if_asked(io::SimulatedFileSystem& files) {
+  static const char* const directory = std::getenv("VARVE_FUZZ_DUMP");
+  if (directory == nullptr) {
+    return;
+  }
+  for (const std::string& member : members_of(files)) {
+    const std::string path = directory + member;
+    require(io::posix_file_system().make_directories(io::split_path(path).parent).has_value());
+    const auto file = io::posix_file_system().open_file(path, io::OpenMode::create_exclusive);
+    require(file && (*file)->write_at(files.get(member).value(), 0));
+  }
+}
+
+// A writing verb, or every reading one; where two of them tell of the same thing, they agree.
+// `turn`: any number that the input decides, such as its length.
 inline void look(const Format& format, io::SimulatedFileSystem& files, const std::string& path,
-                 const OpenOptions& options, std::size_t input_bytes) {
+                 const OpenOptions& options, std::size_t turn) {
+  dump_if_asked(files);
+  if (turn_of_writers(turn)) {
+    return WriterTrial(format, files, path, options).run(turn / 4);
+  }
   const auto view = format.open(files, path, options);
   if (!view) {
     return;
@@ -217,7 +271,7 @@ inline void look(const Format& format, io::SimulatedFileSystem& files, const std
   const auto report = (*view)->verify(verify, findings);
   const Verdict verdict = report ? report->verdict : Verdict::damaged;
   for (const Face face : {Face::log, Face::state}) {
-    look_at_rows(**view, face, options, turn_of_threads(input_bytes), verdict == Verdict::clean);
+    look_at_rows(**view, face, options, turn_of_threads(turn), verdict == Verdict::clean);
   }
   CoverageSink coverage;
   FindingList of_explain;
@@ -225,7 +279,7 @@ inline void look(const Format& format, io::SimulatedFileSystem& files, const std
   FindingList of_stats;
   (void)(*view)->stats(of_stats);
   require((*view)->info().has_value() || verdict != Verdict::clean);
-  if (turn_of_salvage(input_bytes)) {
+  if (turn_of_salvage(turn)) {
     look_at_salvage(format, files, path, options, verdict);
   }
 }

@@ -22,6 +22,7 @@ include(GNUInstallDirs)
 include(VarveOptions)
 include(VarveDependencies)
 include(VarvePch)
+include(VarveUnity)
 
 add_subdirectory(src)
 if(VARVE_BUILD_TOOL)

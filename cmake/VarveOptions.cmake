@@ -11,10 +11,12 @@ endif()
 
 find_program(VARVE_CCACHE ccache)
 if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # The sloppiness lets ccache work beside precompiled headers. Without -Werror in the key, the
-  # library that the tests were built with is not compiled again for a release.
+  # The sloppiness lets ccache work beside precompiled headers. Without -Werror and the name of the
+  # build directory in the key, the library that the tests were built with is not compiled again for
+  # a release.
   set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env
-      CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_IGNOREOPTIONS=-Werror "${VARVE_CCACHE}")
+      CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_IGNOREOPTIONS=-Werror
+      "CCACHE_BASEDIR=${CMAKE_BINARY_DIR}" "${VARVE_CCACHE}")
   set(CMAKE_C_COMPILER_LAUNCHER "${VARVE_CCACHE}")
 endif()
 

@@ -21,17 +21,17 @@ target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
 target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}")
 varve_precompile(varve_objects)
+varve_batch(varve_objects)
+# These set up a library's header by a macro, before anybody else may have read it.
+set_source_files_properties(base/compression.cpp output/arrow_codes.cpp
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# The extension for SQLite has its own objects of some of these, and takes only the others.
+file(GLOB query_sources CONFIGURE_DEPENDS query/*.cpp)
+set_source_files_properties(${query_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(varve_objects PRIVATE VARVE_VERSION="${PROJECT_VERSION}")
 
-# Only the files with planted faults are compiled differently, so that caches serve the others.
 if(VARVE_MUTANTS)
-  file(STRINGS "${PROJECT_SOURCE_DIR}/tests/mutants/catalogue" mutants REGEX "\tsrc/")
-  foreach(mutant ${mutants})
-    string(REGEX REPLACE "^[^\t]*\tsrc/([^\t]*)\t.*" "\\1" file "${mutant}")
-    set_source_files_properties("${file}" PROPERTIES COMPILE_DEFINITIONS VARVE_MUTANTS)
-  endforeach()
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
-               "${PROJECT_SOURCE_DIR}/tests/mutants/catalogue")
+  target_compile_definitions(varve_objects PRIVATE VARVE_MUTANTS)
 endif()
 
 function(varve_form target)
@@ -70,4 +70,7 @@ if(VARVE_BUILD_TOOL)
                         PRIVATE varve_settings wslay $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
                                 PkgConfig::VARVE_HTTPLIB)
   varve_precompile(varve_serve)
+  varve_batch(varve_serve)
+  # The kernel's header for TCP cannot stand beside the C library's.
+  set_source_files_properties(serve/received_bytes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

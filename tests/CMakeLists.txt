@@ -39,6 +39,7 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
   set(target test_${folder})
   add_executable(${target} ${sources})
   target_link_libraries(${target} PRIVATE test_settings)
+  varve_batch(${target})
   if(folder STREQUAL "kladde")
     target_compile_options(${target} PRIVATE -O1)
     varve_precompile(${target} <gmock/gmock.h> <gtest/gtest.h>)

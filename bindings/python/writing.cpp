@@ -12,7 +12,8 @@ namespace {
 
 using Unlocked = py::call_guard<py::gil_scoped_release>;
 
-WriteRequest request_of(const Format& format, unsigned threads, bool dry_run, const Words& words) {
+WriteRequest write_request_of(const Format& format, unsigned threads, bool dry_run,
+                              const Words& words) {
   WriteRequest request;
   request.threads = threads;
   request.dry_run = dry_run;
@@ -25,8 +26,8 @@ class Writer {
  public:
   Writer(const std::string& path, const std::string& format, unsigned threads, const Words& words) {
     const store::Located at = locate(path, format);
-    appender_ = unwrap(at.format->open_appender(io::posix_file_system(), at.path,
-                                                request_of(*at.format, threads, false, words)));
+    appender_ = unwrap(at.format->open_appender(
+        io::posix_file_system(), at.path, write_request_of(*at.format, threads, false, words)));
   }
   void append(const std::string& line) {
     const std::scoped_lock lock(mutex_);
@@ -81,7 +82,7 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
   if (verb == "backup") {
     unwrap(store::keep_output_outside(formats(), files, at.path, target));
   }
-  const WriteRequest request = request_of(*at.format, threads, dry_run, words);
+  const WriteRequest request = write_request_of(*at.format, threads, dry_run, words);
   const WriteReport report =
       unwrap(verb == "init"      ? at.format->init(files, at.path, request)
              : verb == "seal"    ? at.format->seal(files, at.path, request)

@@ -184,9 +184,6 @@ void append_marker(base::Bytes& out) {
 
 namespace {
 
-constexpr unsigned k_long_length = 15;  // a nibble that is continued by further bytes
-constexpr std::uint64_t k_shortest_match = 4;
-
 // The first bytes of a block of which the rest is zeros.
 struct ZeroExtended {
   base::ByteSpan present;

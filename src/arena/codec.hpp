@@ -79,4 +79,8 @@ void append_marker(base::Bytes& out);
 // `steps` is increased by the number of sequences looked at.
 bool lz4_block_plausible(base::ByteSpan block, std::uint64_t raw_len, std::uint64_t& steps);
 
+/// Of the sequences of an LZ4 block.
+inline constexpr std::size_t k_long_length = 15;  // a nibble that is continued by further bytes
+inline constexpr std::size_t k_shortest_match = 4;
+
 }  // namespace varve::arena

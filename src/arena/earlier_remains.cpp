@@ -9,7 +9,7 @@ namespace varve::arena {
 
 namespace {
 
-SegmentEnd end_of(const RunEnd& headers) {
+SegmentEnd end_of_run(const RunEnd& headers) {
   using Kind = SegmentEnd::Kind;
   return {headers.kind == UnitKind::marker        ? Kind::marker
           : headers.kind == UnitKind::zero_header ? Kind::zero_header
@@ -35,7 +35,7 @@ Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map) {
       return std::unexpected(hurt_header({map, i, *image}, headers));
     }
     TailScanner scanner(*image);
-    VARVE_ASSIGN(const auto behind, look_behind(*image, end_of(headers.end), scanner));
+    VARVE_ASSIGN(const auto behind, look_behind(*image, end_of_run(headers.end), scanner));
     if (!behind) {
       continue;
     }

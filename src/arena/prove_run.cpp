@@ -16,7 +16,7 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::uint64_t k_piece_bytes = std::uint64_t{1} << 20;
+constexpr std::uint64_t k_run_piece_bytes = std::uint64_t{1} << 20;
 constexpr std::uint64_t k_read_bytes = std::uint64_t{128} << 10;
 // Read behind a piece, for the frame that reaches over its end.
 constexpr std::uint64_t k_behind_piece_bytes = std::uint64_t{4} << 10;
@@ -181,7 +181,7 @@ struct Piece {
 
 ProvenRun prove_run(const SegmentImage& image, unsigned threads, std::uint64_t max_unit_bytes,
                     const std::function<void(std::uint64_t end)>& progress) {
-  if (image.stored_bytes() < k_piece_bytes) {
+  if (image.stored_bytes() < k_run_piece_bytes) {
     return {};
   }
   std::vector<Prover> provers;
@@ -195,8 +195,8 @@ ProvenRun prove_run(const SegmentImage& image, unsigned threads, std::uint64_t m
     if (planned >= image.stored_bytes()) {
       return std::nullopt;
     }
-    planned += k_piece_bytes;
-    return Piece{planned, planned - k_piece_bytes, std::nullopt};
+    planned += k_run_piece_bytes;
+    return Piece{planned, planned - k_run_piece_bytes, std::nullopt};
   };
   const auto work = [&](Piece& piece, unsigned worker) {
     if (provers.size() == 1) {  // all before it is done
@@ -213,7 +213,7 @@ ProvenRun prove_run(const SegmentImage& image, unsigned threads, std::uint64_t m
       return true;  // within a frame
     }
     if (!piece.run || piece.begin != out.end) {
-      if (++redone > 1 + piece.until / k_piece_bytes / 8) {
+      if (++redone > 1 + piece.until / k_run_piece_bytes / 8) {
         return false;  // frames too long for this, or bytes made to mislead it
       }
       piece.run = provers[0].prove(out.end, piece.until);

@@ -12,7 +12,7 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::uint64_t k_piece_bytes = std::uint64_t{256} << 10;
+constexpr std::uint64_t k_image_piece_bytes = std::uint64_t{256} << 10;
 
 struct Extent {
   std::uint64_t begin;
@@ -52,7 +52,7 @@ Result<void> SegmentImage::read(std::span<std::byte> out, std::uint64_t offset) 
       offset < stored_bytes_ ? std::min<std::uint64_t>(out.size(), stored_bytes_ - offset) : 0;
   std::uint64_t done = 0;
   while (done < stored) {
-    const auto piece = static_cast<std::size_t>(std::min(k_piece_bytes, stored - done));
+    const auto piece = static_cast<std::size_t>(std::min(k_image_piece_bytes, stored - done));
     VARVE_ASSIGN(const std::size_t n, file_->read_at(out.subspan(done, piece), offset + done));
     done += n;
     if (n < piece) {
@@ -73,7 +73,7 @@ Result<std::optional<std::uint64_t>> SegmentImage::first_nonzero(std::uint64_t f
   base::Bytes buffer;
   const auto walked = each_extent(*file_, from, stored_bytes_, [&](Extent extent) -> Result<bool> {
     for (std::uint64_t at = extent.begin; at < extent.end; at += buffer.size()) {
-      buffer.resize(static_cast<std::size_t>(std::min(k_piece_bytes, extent.end - at)));
+      buffer.resize(static_cast<std::size_t>(std::min(k_image_piece_bytes, extent.end - at)));
       VARVE_TRY(read(buffer, at));
       const std::size_t position = find_nonzero(buffer);
       if (position < buffer.size()) {
@@ -96,7 +96,7 @@ Result<std::optional<std::uint64_t>> SegmentImage::last_nonzero(std::uint64_t fr
   base::Bytes buffer;
   for (auto extent = extents.rbegin(); extent != extents.rend(); ++extent) {
     for (std::uint64_t end = extent->end; end > extent->begin;) {
-      const std::uint64_t begin = end - std::min(k_piece_bytes, end - extent->begin);
+      const std::uint64_t begin = end - std::min(k_image_piece_bytes, end - extent->begin);
       buffer.resize(static_cast<std::size_t>(end - begin));
       VARVE_TRY(read(buffer, begin));
       const std::size_t position = find_last_nonzero(buffer);

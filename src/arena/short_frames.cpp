@@ -3,6 +3,7 @@
 
 #include <cstring>
 
+#include "arena/codec.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 
@@ -19,8 +20,6 @@ static_assert(k_copy_slack_bytes >= 2 * k_step_bytes_copied);
 constexpr std::ptrdiff_t k_last_match_bytes = 12;
 constexpr std::ptrdiff_t k_last_literals = 5;
 constexpr std::size_t k_least_behind = 2 + 1 + k_last_literals;
-constexpr std::size_t k_long_length = 15;  // a nibble that is continued by further bytes
-constexpr std::size_t k_shortest_match = 4;
 
 // Two steps at least, so that nearly all lengths go the same way.
 inline void copy_steps(std::byte* to, const std::byte* from, std::size_t size) {
@@ -33,7 +32,7 @@ inline void copy_steps(std::byte* to, const std::byte* from, std::size_t size) {
 }
 
 // Adds the continuation bytes of a length; false if nothing follows them in the block.
-inline bool extend(const std::byte*& at, const std::byte* end, std::size_t& length) {
+inline bool add_length_bytes(const std::byte*& at, const std::byte* end, std::size_t& length) {
   while (at < end) {
     const std::uint8_t more = base::u8(*at++);
     length += more;
@@ -54,7 +53,7 @@ bool decode_short_block(base::ByteSpan block, std::byte* out, std::size_t raw_le
   for (;;) {  // a sequence: literals, then a match; `at` is in front of the end
     const std::uint8_t token = base::u8(*at++);
     std::size_t literals = token >> 4;
-    if (literals == k_long_length && !extend(at, end, literals)) {
+    if (literals == k_long_length && !add_length_bytes(at, end, literals)) {
       return false;
     }
     const auto left = static_cast<std::size_t>(end - at);
@@ -72,7 +71,7 @@ bool decode_short_block(base::ByteSpan block, std::byte* out, std::size_t raw_le
     const std::size_t distance = base::u16le(at);
     at += 2;
     std::size_t match = token & 15U;
-    if (match == k_long_length && !extend(at, end, match)) {
+    if (match == k_long_length && !add_length_bytes(at, end, match)) {
       return false;
     }
     match += k_shortest_match;

@@ -8,14 +8,14 @@
 #include "base/checksum.hpp"
 #include "base/crc32c_inline.hpp"
 #include "base/crc32c_wide.hpp"
+#include "base/crc_math.hpp"
 
 namespace varve::base {
 
 namespace {
 
-constexpr std::uint32_t k_crc32_polynomial = 0xEDB88320;
 constexpr std::uint32_t k_crc32c_polynomial = 0x82F63B78;
-constexpr std::size_t k_piece_bytes = std::size_t{1} << 30;  // crc32_iscsi takes an int length
+constexpr std::size_t k_most_call_bytes = std::size_t{1} << 30;  // crc32_iscsi takes an int length
 
 #if defined(__x86_64__)
 // ISA-L returns with the upper halves of the vector registers in use, which slows down every later
@@ -145,7 +145,7 @@ void leave_isal() {}
 
 // Multiplication modulo a CRC polynomial, in the reflected representation: bit 31 is x^0.
 template <std::uint32_t polynomial>
-constexpr std::uint32_t multiply(std::uint32_t a, std::uint32_t b) {
+constexpr std::uint32_t multiply_modulo(std::uint32_t a, std::uint32_t b) {
   std::uint32_t product = 0;
   for (int i = 0; i < 32; ++i) {
     if ((a & (0x80000000U >> i)) != 0) {
@@ -163,7 +163,7 @@ constexpr std::array<std::uint32_t, 64> make_powers() {
   std::uint32_t power = 0x80000000U >> 8;  // x^8
   for (auto& entry : powers) {
     entry = power;
-    power = multiply<polynomial>(power, power);
+    power = multiply_modulo<polynomial>(power, power);
   }
   return powers;
 }
@@ -175,7 +175,7 @@ std::uint32_t shift_factor(std::uint64_t length_bytes) {
   std::uint32_t factor = 0x80000000U;  // x^0
   for (int k = 0; length_bytes != 0; ++k, length_bytes >>= 1) {
     if ((length_bytes & 1) != 0) {
-      factor = multiply<polynomial>(factor, k_powers<polynomial>[k]);
+      factor = multiply_modulo<polynomial>(factor, k_powers<polynomial>[k]);
     }
   }
   return factor;
@@ -184,7 +184,7 @@ std::uint32_t shift_factor(std::uint64_t length_bytes) {
 // The CRC is linear: appending B shifts A's remainder by the length of B.
 template <std::uint32_t polynomial>
 std::uint32_t combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b) {
-  return multiply<polynomial>(shift_factor<polynomial>(length_b), crc_a) ^ crc_b;
+  return multiply_modulo<polynomial>(shift_factor<polynomial>(length_b), crc_a) ^ crc_b;
 }
 
 }  // namespace
@@ -212,7 +212,7 @@ std::uint32_t crc32c(ByteSpan bytes, std::uint32_t previous) {
 #endif
   std::uint32_t state = ~previous;
   while (!bytes.empty()) {
-    const std::size_t piece = std::min(bytes.size(), k_piece_bytes);
+    const std::size_t piece = std::min(bytes.size(), k_most_call_bytes);
     // ISA-L's signature lacks the const; it only reads.
     auto* data = const_cast<unsigned char*>(reinterpret_cast<const unsigned char*>(bytes.data()));
     state = crc32_iscsi(data, static_cast<int>(piece), state);
@@ -238,7 +238,7 @@ std::uint32_t crc32c_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint
 Crc32cShift::Crc32cShift(std::uint64_t length_b) {
   const std::uint32_t factor = shift_factor<k_crc32c_polynomial>(length_b);
   for (int i = 0; i < 32; ++i) {
-    matrix_[i] = multiply<k_crc32c_polynomial>(factor, std::uint32_t{1} << i);
+    matrix_[i] = multiply_modulo<k_crc32c_polynomial>(factor, std::uint32_t{1} << i);
   }
 }
 

@@ -10,16 +10,14 @@ namespace varve::base {
 
 namespace {
 
-constexpr std::uint32_t k_polynomial = 0xEDB88320U;
-constexpr std::uint32_t k_one = k_crc_one;
-constexpr std::uint32_t k_byte = k_one >> 8;  // x^8
+constexpr std::uint32_t k_byte = k_crc_one >> 8;  // x^8
 constexpr unsigned k_table_bits = 13;
 constexpr std::size_t k_table_size = std::size_t{1} << k_table_bits;
 constexpr std::uint32_t k_uses_worth_a_table = 64;
 constexpr std::uint32_t k_misses_to_lose_a_table = 4096;
 
-constexpr std::uint32_t multiply(std::uint32_t a, std::uint32_t b) {
-  return crc_multiply<k_polynomial>(a, b);
+constexpr std::uint32_t multiply_crc32(std::uint32_t a, std::uint32_t b) {
+  return crc_multiply<k_crc32_polynomial>(a, b);
 }
 
 using Table = std::array<std::uint32_t, 256>;
@@ -31,7 +29,7 @@ constexpr std::array<Table, 8> make_step_tables() {
     std::uint32_t value = b;
     for (Table& table : tables) {
       for (int i = 0; i < 8; ++i) {
-        value = (value >> 1) ^ (k_polynomial & (0U - (value & 1U)));
+        value = (value >> 1) ^ (k_crc32_polynomial & (0U - (value & 1U)));
       }
       table[b] = value;
     }
@@ -46,23 +44,23 @@ struct Powers {
   std::array<std::uint32_t, k_table_size> high;  // x^(8i * 2^13)
 
   Powers() {
-    std::uint32_t power = k_one;
+    std::uint32_t power = k_crc_one;
     for (std::uint32_t& entry : low) {
       entry = power;
-      power = multiply(power, k_byte);
+      power = multiply_crc32(power, k_byte);
     }
     const std::uint32_t stride = power;  // x^(8 * 2^13)
-    power = k_one;
+    power = k_crc_one;
     for (std::uint32_t& entry : high) {
       entry = power;
-      power = multiply(power, stride);
+      power = multiply_crc32(power, stride);
     }
   }
 };
 
 std::uint32_t factor(std::uint64_t length) {
   static const Powers k_powers;
-  return multiply(k_powers.low[length % k_table_size], k_powers.high[length / k_table_size]);
+  return multiply_crc32(k_powers.low[length % k_table_size], k_powers.high[length / k_table_size]);
 }
 
 }  // namespace
@@ -95,17 +93,17 @@ std::uint32_t Crc32Shift::shift(std::uint32_t crc, std::uint64_t length) {
       cached.misses = 0;
       cached.tables.reset();
     }
-    return multiply(factor(length), crc);
+    return multiply_crc32(factor(length), crc);
   }
   if (!cached.tables) {
     const std::uint32_t by = factor(length);
     if (++cached.uses < k_uses_worth_a_table) {
-      return multiply(by, crc);
+      return multiply_crc32(by, crc);
     }
     cached.tables = std::make_unique<std::array<std::array<std::uint32_t, 256>, 4>>();
     for (unsigned byte = 0; byte < 4; ++byte) {
       for (std::uint32_t value = 0; value < 256; ++value) {
-        (*cached.tables)[byte][value] = multiply(by, value << (8 * byte));
+        (*cached.tables)[byte][value] = multiply_crc32(by, value << (8 * byte));
       }
     }
   }

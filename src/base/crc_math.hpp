@@ -18,4 +18,7 @@ constexpr std::uint32_t crc_multiply(std::uint32_t a, std::uint32_t b) {
   return product;
 }
 
+/// Of CRC-32, reflected.
+inline constexpr std::uint32_t k_crc32_polynomial = 0xEDB88320;
+
 }  // namespace varve::base

@@ -6,18 +6,18 @@ namespace varve::base {
 namespace {
 
 constexpr std::uint64_t k_ones = 0x0101010101010101;
-constexpr std::uint64_t k_high_bits = 0x8080808080808080;
+constexpr std::uint64_t k_top_bits = 0x8080808080808080;
 
 // High bits set in the bytes of `word` that are zero (and perhaps in bytes behind such a one).
 constexpr std::uint64_t zero_bytes(std::uint64_t word) {
-  return (word - k_ones) & ~word & k_high_bits;
+  return (word - k_ones) & ~word & k_top_bits;
 }
 
 // High bits set in the bytes that need an escape: below a space, '"' or '\'. Exact up to the first
 // of them in the order of significance, which is the order of the text if `word` was loaded as
 // little endian.
 constexpr std::uint64_t escape_bytes(std::uint64_t word) {
-  const std::uint64_t below_space = (word - k_ones * ' ') & ~word & k_high_bits;
+  const std::uint64_t below_space = (word - k_ones * ' ') & ~word & k_top_bits;
   return below_space | zero_bytes(word ^ (k_ones * '"')) | zero_bytes(word ^ (k_ones * '\\'));
 }
 

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "io/join.hpp"
 #include "io/posix_calls.hpp"
 #include "io/system_file.hpp"
 #include "varve/file_system.hpp"
@@ -17,15 +18,6 @@
 namespace varve::io {
 
 namespace {
-
-std::string join(const std::string& directory, std::string_view name) {
-  std::string out = directory;
-  if (!out.ends_with('/')) {
-    out += '/';
-  }
-  out += name;
-  return out;
-}
 
 bool plain_name(std::string_view name) {
   return !name.empty() && name != "." && name != ".." && name.find('/') == std::string_view::npos &&

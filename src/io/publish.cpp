@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "io/publish.hpp"
 
+#include <cerrno>
 #include <utility>
 #include <vector>
 
@@ -65,6 +66,17 @@ Result<void> publish_bytes(Directory& directory, std::string_view name,
   VARVE_ASSIGN(auto staged, StagedFile::create(directory, staging_name(environment, prefix)));
   VARVE_TRY(staged.file().write_at(bytes, 0));
   return staged.publish(name, replace);
+}
+
+Result<void> refuse_existing(FileSystem& files, const std::string& path) {
+  const auto existing = files.identity_of(path);
+  if (existing) {
+    return fail_errno(EEXIST, "create", path);
+  }
+  if (existing.error().system_errno != ENOENT) {
+    return std::unexpected(existing.error());
+  }
+  return {};
 }
 
 }  // namespace varve::io

@@ -57,4 +57,7 @@ Result<void> publish_bytes(Directory& directory, std::string_view name,
                            std::span<const std::byte> bytes, Replace replace,
                            Environment& environment);
 
+/// EEXIST if there is something at `path`; any other error than ENOENT as it is.
+Result<void> refuse_existing(FileSystem& files, const std::string& path);
+
 }  // namespace varve::io

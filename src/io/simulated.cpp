@@ -8,12 +8,6 @@
 
 namespace varve::io {
 
-namespace {
-
-int errno_of(FaultKind kind) { return kind == FaultKind::io_error ? EIO : ENOSPC; }
-
-}  // namespace
-
 std::string_view to_text(CallKind kind) {
   static constexpr std::string_view k_names[] = {
       "open",           "identity", "list",     "read",           "seek",

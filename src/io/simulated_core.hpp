@@ -2,6 +2,7 @@
 // The state that a simulated file system shares with its open handles. Internal to src/io.
 #pragma once
 
+#include <cerrno>
 #include <mutex>
 #include <unordered_map>
 #include <utility>
@@ -123,5 +124,8 @@ std::unique_ptr<Directory> make_simulated_directory(std::shared_ptr<SimulatedFil
 Result<std::unique_ptr<File>> open_simulated_file(
     const std::shared_ptr<SimulatedFileSystem::Core>& core, simulated::InodeNumber directory,
     const std::string& name, OpenMode mode, std::string path);
+
+/// What a call that is made to fail so reports.
+inline int errno_of(FaultKind kind) { return kind == FaultKind::io_error ? EIO : ENOSPC; }
 
 }  // namespace varve::io

@@ -2,22 +2,12 @@
 // Open directories of the simulated file system.
 #include <cerrno>
 
+#include "io/join.hpp"
 #include "io/simulated_core.hpp"
 
 namespace varve::io {
 
 namespace {
-
-int errno_of(FaultKind kind) { return kind == FaultKind::io_error ? EIO : ENOSPC; }
-
-std::string join(const std::string& directory, std::string_view name) {
-  std::string out = directory;
-  if (!out.ends_with('/')) {
-    out += '/';
-  }
-  out += name;
-  return out;
-}
 
 class SimulatedDirectory final : public Directory {
  public:

@@ -12,8 +12,6 @@ namespace {
 constexpr std::uint64_t k_largest_file_bytes = std::uint64_t{1} << 43;
 constexpr std::uint64_t k_largest_allocation_bytes = std::uint64_t{1} << 30;
 
-int errno_of(FaultKind kind) { return kind == FaultKind::io_error ? EIO : ENOSPC; }
-
 class SimulatedFile final : public File {
  public:
   using Core = SimulatedFileSystem::Core;

@@ -25,7 +25,7 @@ bool outside(const IndexEntry& b, const RowQuery& query) {
          (query.until_us && b.min_witnessed_at >= *query.until_us);
 }
 
-bool names_admit(const FrameFacts& facts, const RowFilter& filter) {
+bool facts_admit(const FrameFacts& facts, const RowFilter& filter) {
   const auto kinds = static_cast<KindMask>(facts.kinds & filter.kinds());
   if (kinds == 0) {
     return false;
@@ -45,12 +45,6 @@ bool bloom_admits(const FrameFacts& facts, const RowFilter& filter) {
   return !bloom || std::ranges::any_of(filter.did_keys(), [&](const BloomKey& key) {
     return bloom->may_contain(key);
   });
-}
-
-std::uint64_t bytes_of(const Footer& footer) {
-  return footer.did_bloom_blob.size() + footer.index->size() * sizeof(IndexEntry) +
-         footer.collections->body().size() +
-         footer.collections->entries().size() * sizeof(CollectionIndex::Entry);
 }
 
 std::uint64_t bytes_of(const FrameFacts& facts) {
@@ -100,7 +94,7 @@ std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery
   std::vector<std::uint32_t> out;
   for (std::uint32_t i = 0; i < frames.size(); ++i) {
     const FrameFacts& facts = *frames[i];
-    if (!facts.decodes || (!outside(facts.entry, query) && names_admit(facts, query.filter) &&
+    if (!facts.decodes || (!outside(facts.entry, query) && facts_admit(facts, query.filter) &&
                            bloom_admits(facts, query.filter))) {
       out.push_back(i);
     }
@@ -119,10 +113,10 @@ std::shared_ptr<const Footer> ArchiveMemory::footer(const Member& member) const 
 void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Footer> footer) {
   const std::scoped_lock lock(footers_mutex_);
   if (const auto old = footers_.find(member.label); old != footers_.end()) {
-    footer_bytes_ -= bytes_of(*old->second.footer);
+    footer_bytes_ -= held_bytes(*old->second.footer);
     footers_.erase(old);
   }
-  const std::uint64_t bytes = bytes_of(*footer);
+  const std::uint64_t bytes = held_bytes(*footer);
   if (bytes <= max_bytes_ - footer_bytes_) {
     footer_bytes_ += bytes;
     footers_.emplace(member.label, KeptFooter{member.identity, std::move(footer)});

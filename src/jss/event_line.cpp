@@ -13,7 +13,7 @@ namespace {
 
 namespace ondemand = simdjson::ondemand;
 
-constexpr const char* k_malformed = "malformed JSON";
+constexpr const char* k_malformed_line = "malformed JSON";
 
 // An integer, or a string that holds one (--int64 string). Nothing if it is neither or too large.
 template <class Integer>
@@ -25,7 +25,7 @@ const char* take_integer(ondemand::value value, Integer& out) {
   std::string_view text;
   if (token.starts_with('"')) {
     if (value.get_string().get(text) != simdjson::SUCCESS) {
-      return k_malformed;
+      return k_malformed_line;
     }
     token = text;
   }
@@ -160,7 +160,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
     Value value;
     if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
         member.value().get(value) != simdjson::SUCCESS) {
-      return wrong_line(k_malformed);
+      return wrong_line(k_malformed_line);
     }
     // For messages only; cut so that a hostile key does not fill them.
     const std::string name(key.substr(0, 32));

@@ -13,14 +13,14 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::uint64_t k_max_raw_bytes = 32;
+constexpr std::uint64_t k_most_shown_bytes = 32;
 constexpr std::size_t k_most_stale_frames = 64;
 
 }  // namespace
 
 Result<bool> RowWriter::send(ExplainRow row) {
   if (!row.container && row.length != 0) {
-    row.raw.resize(static_cast<std::size_t>(std::min(row.length, k_max_raw_bytes)));
+    row.raw.resize(static_cast<std::size_t>(std::min(row.length, k_most_shown_bytes)));
     VARVE_TRY(file_.read(std::as_writable_bytes(std::span(row.raw)), row.offset));
   }
   row.file = file_.name();

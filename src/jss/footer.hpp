@@ -97,4 +97,11 @@ inline std::uint64_t block_bloom_offset(const Header& header, const Footer& foot
          std::uint64_t{block} * footer.bloom_size_bytes;
 }
 
+/// About how much memory a footer with both indexes holds.
+inline std::uint64_t held_bytes(const Footer& footer) {
+  return footer.did_bloom_blob.size() + footer.index->size() * sizeof(IndexEntry) +
+         footer.collections->body().size() +
+         footer.collections->entries().size() * sizeof(CollectionIndex::Entry);
+}
+
 }  // namespace varve::jss

@@ -11,7 +11,6 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::uint64_t k_zstd_magic_bytes = 4;
 constexpr std::uint64_t k_zstd_max_header_bytes = 18;
 constexpr std::uint64_t k_zstd_block_header_bytes = 3;
 constexpr std::uint64_t k_zstd_checksum_bytes = 4;

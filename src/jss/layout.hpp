@@ -211,4 +211,7 @@ inline constexpr const char* k_decode = "Decode";
 inline constexpr const char* k_verify_mismatch = "VerifyMismatch";
 inline constexpr const char* k_read = "Read";
 
+/// What every zstd frame begins with is so long.
+inline constexpr std::uint64_t k_zstd_magic_bytes = 4;
+
 }  // namespace varve::jss

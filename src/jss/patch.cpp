@@ -21,14 +21,14 @@ Patches within(Patches patches, std::uint64_t first, std::uint64_t last) {
   return from < to ? Patches(from, to) : Patches();
 }
 
-struct Counts {
+struct PatchCounts {
   std::uint64_t changed = 0;
   std::uint64_t equal = 0;
 };
 
 // Sets the column in the body of a decoded block; the columns view the body.
-Counts patch_body(BlockWork& work, Patches patches) {
-  Counts counts;
+PatchCounts patch_body(BlockWork& work, Patches patches) {
+  PatchCounts counts;
   const BlockColumns& c = work.block.columns;
   std::byte* const body = work.block.body.data();
   for (std::size_t row = 0; row < c.rows; ++row) {
@@ -116,7 +116,7 @@ class Patcher {
     VARVE_TRY(each_block(
         *held.segment, blocks, threads_, [](BlockWork&, base::ZstdEncoder&) {},
         [&](BlockWork& work) -> Result<bool> {
-          const Counts counts = patch_body(work, patches_);
+          const PatchCounts counts = patch_body(work, patches_);
           rows += counts.changed;
           report_.rows_equal += counts.equal;
           if (counts.changed != 0) {

@@ -15,7 +15,7 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::size_t k_write_bytes = std::size_t{4} << 20;
+constexpr std::size_t k_rewrite_bytes = std::size_t{4} << 20;
 
 std::unexpected<Error> refused(const SegmentFile& file, std::string reason, std::uint64_t offset,
                                std::uint64_t length, std::string unit, std::string message) {
@@ -111,7 +111,7 @@ Result<void> StagedSegment::write() {
 Result<void> StagedSegment::add(base::ByteSpan prefix_and_frame) {
   pending_.insert(pending_.end(), prefix_and_frame.begin(), prefix_and_frame.end());
   end_ += prefix_and_frame.size();
-  return pending_.size() >= k_write_bytes ? write() : Result<void>();
+  return pending_.size() >= k_rewrite_bytes ? write() : Result<void>();
 }
 
 Result<std::uint64_t> StagedSegment::publish(base::ByteSpan footer, const HeaderBytes& header) {

@@ -27,7 +27,7 @@ namespace varve::jss {
 namespace {
 
 // One frame on its way through the pipeline. The objects are used again.
-struct FrameWork {
+struct SalvageWork {
   FrameRef frame;
   std::uint32_t index = 0;
   std::optional<Error> error;
@@ -155,15 +155,15 @@ class MemberSalvage {
       workers.emplace_back(shared_.request.max_memory_bytes);
     }
     std::uint32_t next = 0;
-    std::vector<std::unique_ptr<FrameWork>> idle;
+    std::vector<std::unique_ptr<SalvageWork>> idle;
     Result<void> outcome;
-    base::run_ordered_pipeline<std::unique_ptr<FrameWork>>(
+    base::run_ordered_pipeline<std::unique_ptr<SalvageWork>>(
         threads_, 2 * threads_,
-        [&]() -> std::optional<std::unique_ptr<FrameWork>> {
+        [&]() -> std::optional<std::unique_ptr<SalvageWork>> {
           if (next == walk_.frames.size()) {
             return std::nullopt;
           }
-          auto work = idle.empty() ? std::make_unique<FrameWork>() : std::move(idle.back());
+          auto work = idle.empty() ? std::make_unique<SalvageWork>() : std::move(idle.back());
           if (!idle.empty()) {
             idle.pop_back();
           }
@@ -171,8 +171,10 @@ class MemberSalvage {
           work->index = next++;
           return work;
         },
-        [&](std::unique_ptr<FrameWork>& work, unsigned worker) { decode(*work, workers[worker]); },
-        [&](std::unique_ptr<FrameWork>& work) {
+        [&](std::unique_ptr<SalvageWork>& work, unsigned worker) {
+          decode(*work, workers[worker]);
+        },
+        [&](std::unique_ptr<SalvageWork>& work) {
           outcome = take_block(*work);
           idle.push_back(std::move(work));
           return outcome.has_value();
@@ -186,7 +188,7 @@ class MemberSalvage {
     DeepVerifier::Scratch scratch;
   };
 
-  void decode(FrameWork& work, Worker& worker) const {
+  void decode(SalvageWork& work, Worker& worker) const {
     work.error.reset();
     work.fault.reset();
     auto fault = worker.reader.read(segment_, work.frame, work.index, work.block);
@@ -214,7 +216,7 @@ class MemberSalvage {
     }
   }
 
-  Result<void> take_block(const FrameWork& work) {
+  Result<void> take_block(const SalvageWork& work) {
     if (work.error) {
       return std::unexpected(*work.error);
     }
@@ -255,7 +257,7 @@ class MemberSalvage {
     return {};
   }
 
-  IndexEntry bounds_of(const FrameWork& work) const {
+  IndexEntry bounds_of(const SalvageWork& work) const {
     return segment_.trusted() ? segment_.entry(work.index) : IndexEntry();
   }
 

@@ -151,12 +151,6 @@ class Page {
   std::uint64_t last_seq_ = 0;
 };
 
-std::uint64_t bytes_of(const Footer& footer) {
-  return footer.did_bloom_blob.size() + footer.index->size() * sizeof(IndexEntry) +
-         footer.collections->body().size() +
-         footer.collections->entries().size() * sizeof(CollectionIndex::Entry);
-}
-
 }  // namespace
 
 std::string checksum_text(std::uint64_t checksum) {
@@ -184,7 +178,7 @@ Result<std::shared_ptr<const OpenSegment>> FooterShelf::open(Archive& archive, s
         return segment;
       }
     }
-    bytes_left_ += bytes_of(*kept->footer);
+    bytes_left_ += held_bytes(*kept->footer);
     kept.reset();
   }
   VARVE_ASSIGN(auto segment,
@@ -196,7 +190,7 @@ Result<std::shared_ptr<const OpenSegment>> FooterShelf::open(Archive& archive, s
                ? damaged(member, k_corrupt_segment, "the segment is no longer sealed")
                : damaged(member, segment->findings.front().code, segment->findings.front().message);
   }
-  if (const std::uint64_t bytes = bytes_of(*segment->footer); bytes <= bytes_left_) {
+  if (const std::uint64_t bytes = held_bytes(*segment->footer); bytes <= bytes_left_) {
     bytes_left_ -= bytes;
     auto without_file = std::make_shared<OpenSegment>();
     without_file->head = segment->head;
@@ -213,7 +207,7 @@ void FooterShelf::move_to(Archive& fresh, const Archive& old) {
     moved.push_back(before ? std::exchange(kept_[*before], nullptr) : nullptr);
   }
   for (const auto& dropped : kept_) {
-    bytes_left_ += dropped ? bytes_of(*dropped->footer) : 0;
+    bytes_left_ += dropped ? held_bytes(*dropped->footer) : 0;
   }
   kept_ = std::move(moved);
 }

@@ -71,7 +71,7 @@ Result<double> share_option(const std::map<std::string, std::string>& options,
   return share;
 }
 
-Json runs_json(const std::vector<SnapshotPlan::Blocks>& runs) {
+Json planned_runs_json(const std::vector<SnapshotPlan::Blocks>& runs) {
   Json out = Json::array();
   for (const SnapshotPlan::Blocks& run : runs) {
     Json entry = Json::object();
@@ -126,7 +126,7 @@ Json SnapshotPlan::to_json() const {
         .set("maxSeq", segment.max_seq)
         .set("mode", segment.blocks.empty() ? "segment" : "blocks");
     if (!segment.blocks.empty()) {
-      entry.set("blocks", runs_json(segment.blocks));
+      entry.set("blocks", planned_runs_json(segment.blocks));
     }
     list.push(std::move(entry));
   }

@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::size_t k_scan_bytes = 256 * 1024;
 constexpr std::size_t k_first_look_bytes = 512;
-constexpr std::uint64_t k_zstd_magic_bytes = 4;
 
 std::string_view magic_text() {
   static constexpr char k_text[] = {'\x28', '\xb5', '\x2f', '\xfd'};

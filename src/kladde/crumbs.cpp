@@ -81,7 +81,7 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
     }
     const FragmentList& fragments = committed->second.fragments;
     std::uint64_t done = 0;
-    const auto look = [&, id = id](std::uint32_t at, const Piece& piece) {
+    const auto look = [&](std::uint32_t at, const Piece& piece) {
       if (piece.kind != PieceKind::literal || piece.length > k_crumb_bytes ||
           budget < k_crumb_window) {
         return;

@@ -108,9 +108,9 @@ class Explainer {
   }
 
   void explain_page(std::uint64_t page, const PageOwners* owners) {
-    const PageUse use = owners != nullptr     ? owners->use(page)
-                        : page < k_slot_count ? PageUse::slot
-                                              : PageUse::free;
+    const PageRole use = owners != nullptr     ? owners->use(page)
+                         : page < k_slot_count ? PageRole::slot
+                                               : PageRole::free;
     ExplainRow row;
     row.offset = base_;
     row.length = k_page_bytes;
@@ -119,16 +119,16 @@ class Explainer {
     row.value = to_text(use);
     row.meaning = owners != nullptr ? "owner: " + owners->words(page) : "no header is valid";
     switch (use) {
-      case PageUse::slot:
+      case PageRole::slot:
         return slot(static_cast<unsigned>(page), std::move(row));
-      case PageUse::table:
-      case PageUse::data:
+      case PageRole::table:
+      case PageRole::data:
         return framed(static_cast<PageNumber>(page), use, std::move(row), owners);
-      case PageUse::journal:
+      case PageRole::journal:
         send(std::move(row));
         return journal_page(static_cast<PageNumber>(page));
-      case PageUse::journal_next:
-      case PageUse::free:
+      case PageRole::journal_next:
+      case PageRole::free:
         return unreached(std::move(row));
     }
   }
@@ -193,8 +193,8 @@ class Explainer {
     }
   }
 
-  void framed(PageNumber page, PageUse use, ExplainRow row, const PageOwners* owners) {
-    const bool table = use == PageUse::table;
+  void framed(PageNumber page, PageRole use, ExplainRow row, const PageOwners* owners) {
+    const bool table = use == PageRole::table;
     const auto view = expect_page(bytes_, table ? k_kind_table : k_kind_data, world_->header.epoch);
     row.check = view ? Check::holds : Check::fails;
     if (!view) {

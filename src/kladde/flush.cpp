@@ -11,7 +11,8 @@ namespace varve::kladde {
 
 namespace {
 
-constexpr std::size_t k_run_pages = 64;  // written in one call, where they follow each other
+constexpr std::size_t k_written_run_pages =
+    64;  // written in one call, where they follow each other
 constexpr std::uint32_t k_least_cut_bytes = 200;  // less room than that is left empty: 5 %
 
 // Collects framed pages and writes those that follow each other together.
@@ -32,7 +33,7 @@ class PageRun {
                                                  k_page_bytes),
               kind, epoch, content);
     first_ = bytes_.size() == k_page_bytes ? page : first_;
-    if (next == page + 1 && bytes_.size() < k_run_pages * k_page_bytes) {
+    if (next == page + 1 && bytes_.size() < k_written_run_pages * k_page_bytes) {
       return {};
     }
     VARVE_TRY(store_.write_page(first_, bytes_));

@@ -39,7 +39,7 @@ void list(Ledger::BySparsity& list, PageNumber page, Use& use, std::uint64_t cov
 
 void Ledger::load(const Allocations& allocations) {
   for (const auto& [id, allocation] : allocations) {
-    allocation.fragments.for_each([&, id = id](const Fragment& fragment) { add(id, fragment); });
+    allocation.fragments.for_each([&](const Fragment& fragment) { add(id, fragment); });
     rest_on(allocation.anchor_table);
     rest_on(allocation.witness_table);
   }

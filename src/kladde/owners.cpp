@@ -7,22 +7,22 @@
 namespace varve::kladde {
 
 namespace {
-constexpr std::size_t k_shown = 4;
-}
+constexpr std::size_t k_shown_owners = 4;
+}  // namespace
 
-const char* to_text(PageUse use) {
+const char* to_text(PageRole use) {
   switch (use) {
-    case PageUse::slot:
+    case PageRole::slot:
       return "slot page";
-    case PageUse::table:
+    case PageRole::table:
       return "table page";
-    case PageUse::data:
+    case PageRole::data:
       return "data page";
-    case PageUse::journal:
+    case PageRole::journal:
       return "journal page";
-    case PageUse::journal_next:
+    case PageRole::journal_next:
       return "first page of an empty journal";
-    case PageUse::free:
+    case PageRole::free:
       break;
   }
   return "reusable page";
@@ -49,24 +49,24 @@ PageOwners::PageOwners(const World& world, const Journal& journal)
   }
 }
 
-PageUse PageOwners::use(std::uint64_t page) const {
+PageRole PageOwners::use(std::uint64_t page) const {
   if (page < k_slot_count) {
-    return PageUse::slot;
+    return PageRole::slot;
   }
   if (tables_.contains(page)) {
-    return PageUse::table;
+    return PageRole::table;
   }
   if (data_.contains(static_cast<PageNumber>(page))) {
-    return PageUse::data;
+    return PageRole::data;
   }
   if (journal_.contains(page)) {
-    return PageUse::journal;
+    return PageRole::journal;
   }
-  return page == pointer_ ? PageUse::journal_next : PageUse::free;
+  return page == pointer_ ? PageRole::journal_next : PageRole::free;
 }
 
 std::uint64_t PageOwners::next_used(std::uint64_t page) const {
-  if (use(page) != PageUse::free) {
+  if (use(page) != PageRole::free) {
     return page;
   }
   std::uint64_t next = pointer_ > page ? pointer_ : k_max_pages;
@@ -90,16 +90,16 @@ const std::vector<DataOwner>& PageOwners::data(PageNumber page) const {
 
 std::string PageOwners::words(std::uint64_t page) const {
   switch (use(page)) {
-    case PageUse::slot:
+    case PageRole::slot:
       return "header";
-    case PageUse::table:
+    case PageRole::table:
       return "address table";
-    case PageUse::journal:
-    case PageUse::journal_next:
+    case PageRole::journal:
+    case PageRole::journal_next:
       return "journal";
-    case PageUse::free:
+    case PageRole::free:
       return "nobody";
-    case PageUse::data:
+    case PageRole::data:
       break;
   }
   std::set<Id> ids;
@@ -109,8 +109,8 @@ std::string PageOwners::words(std::uint64_t page) const {
   std::string out = ids.size() == 1 ? "allocation " : "allocations ";
   std::size_t shown = 0;
   for (const Id id : ids) {
-    if (shown == k_shown) {
-      return out + " and " + std::to_string(ids.size() - k_shown) + " more";
+    if (shown == k_shown_owners) {
+      return out + " and " + std::to_string(ids.size() - k_shown_owners) + " more";
     }
     out += (shown++ == 0 ? "" : ", ") + std::to_string(id);
   }

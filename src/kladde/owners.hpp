@@ -11,8 +11,8 @@
 
 namespace varve::kladde {
 
-enum class PageUse : std::uint8_t { slot, table, data, journal, journal_next, free };
-const char* to_text(PageUse use);
+enum class PageRole : std::uint8_t { slot, table, data, journal, journal_next, free };
+const char* to_text(PageRole use);
 
 // A stretch of a data page that an allocation's bytes stand in.
 struct DataOwner {
@@ -26,7 +26,7 @@ class PageOwners {
  public:
   PageOwners(const World& world, const Journal& journal);
 
-  PageUse use(std::uint64_t page) const;
+  PageRole use(std::uint64_t page) const;
   // The first page from `page` on that is not free; k_max_pages if there is none.
   std::uint64_t next_used(std::uint64_t page) const;
   // Ascending by offset; empty if the page is no data page.

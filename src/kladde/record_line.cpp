@@ -13,7 +13,7 @@ namespace {
 
 namespace dom = simdjson::dom;
 
-std::unexpected<Error> refused(std::string message) {
+std::unexpected<Error> bad_line(std::string message) {
   return fail(ErrorCode::invalid_argument, "line", std::move(message));
 }
 
@@ -35,11 +35,11 @@ std::optional<std::int64_t> integer_of(dom::element value) {
 Result<std::uint32_t> number_in(dom::element object, const char* key) {
   dom::element value;
   if (object[key].get(value) != simdjson::SUCCESS) {
-    return refused(std::string("\"") + key + "\" is missing");
+    return bad_line(std::string("\"") + key + "\" is missing");
   }
   const auto number = integer_of(value);
   if (!number || *number < 0 || static_cast<std::uint64_t>(*number) > k_max_u32) {
-    return refused(std::string("\"") + key + "\" is no integer of 32 bits");
+    return bad_line(std::string("\"") + key + "\" is no integer of 32 bits");
   }
   return static_cast<std::uint32_t>(*number);
 }
@@ -53,10 +53,10 @@ Result<base::Bytes> bytes_in(dom::element line) {
   } else if (line["hex"].get(text) == simdjson::SUCCESS) {
     bytes = base::from_hex(text);
   } else {
-    return refused("the bytes to write are missing");
+    return bad_line("the bytes to write are missing");
   }
   if (!bytes) {
-    return refused("the bytes to write are neither base64 nor hex");
+    return bad_line("the bytes to write are neither base64 nor hex");
   }
   return std::move(*bytes);
 }
@@ -68,11 +68,11 @@ Result<Roots> roots_in(dom::element header) {
   VARVE_ASSIGN(roots.consolidator_state, number_in(header, "consolidator_state"));
   std::string_view text;
   if (header["root_fingerprint"].get(text) != simdjson::SUCCESS) {
-    return refused("\"root_fingerprint\" is missing");
+    return bad_line("\"root_fingerprint\" is missing");
   }
   const auto fingerprint = base::from_hex(text);
   if (!fingerprint || fingerprint->size() != roots.root_fingerprint.size()) {
-    return refused("\"root_fingerprint\" is not 32 hex digits");
+    return bad_line("\"root_fingerprint\" is not 32 hex digits");
   }
   std::ranges::copy(*fingerprint, roots.root_fingerprint.begin());
   return roots;
@@ -84,7 +84,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   Line out;
   if (parser_.parse(json.data(), json.size()).get(line_) != simdjson::SUCCESS ||
       !line_.is_object()) {
-    return refused("no JSON object");
+    return bad_line("no JSON object");
   }
   dom::element header;
   if (line_["header"].get(header) == simdjson::SUCCESS) {
@@ -95,7 +95,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   if (line_["txn"].get(number) == simdjson::SUCCESS) {
     out.number = integer_of(number);
     if (!out.number) {
-      return refused("\"txn\" is no integer");
+      return bad_line("\"txn\" is no integer");
     }
   }
   return out;
@@ -104,7 +104,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
 Result<void> RecordLineParser::add_record(Transaction& transaction) const {
   std::string_view op;
   if (line_["op"].get(op) != simdjson::SUCCESS) {
-    return refused("\"op\" is missing");
+    return bad_line("\"op\" is missing");
   }
   const auto number = [&](const char* key) { return number_in(line_, key); };
   if (op == "copy" || op == "move") {
@@ -136,7 +136,7 @@ Result<void> RecordLineParser::add_record(Transaction& transaction) const {
     VARVE_ASSIGN(const std::uint32_t old_length, number("old_len"));
     transaction.splice(id, offset, old_length, bytes);
   } else {
-    return refused("\"op\" is free, resize, write, splice, copy or move");
+    return bad_line("\"op\" is free, resize, write, splice, copy or move");
   }
   return {};
 }
@@ -146,7 +146,7 @@ Result<void> RecordLineParser::add(Transaction& transaction) const {
   VARVE_TRY(add_record(transaction));
   return transaction.records() > before
              ? Result<void>()
-             : refused("an id is 0, or an offset and a length reach behind 2^32-1");
+             : bad_line("an id is 0, or an offset and a length reach behind 2^32-1");
 }
 
 }  // namespace varve::kladde

@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::size_t k_batch_rows = 4096;
 constexpr std::size_t k_batch_bytes = std::size_t{1} << 20;
-constexpr std::uint32_t k_write_bytes = std::uint32_t{64} << 10;  // of a row of the flushed state
+constexpr std::uint32_t k_row_bytes = std::uint32_t{64} << 10;  // of a row of the flushed state
 
 Result<std::vector<Id>> wanted_ids(const Predicate& predicate) {
   std::vector<Id> ids;
@@ -176,7 +176,7 @@ class FlushedRows {
         return;
       }
       if (!runs.empty() && runs.back().start + runs.back().size == run.start &&
-          runs.back().size + run.size <= k_write_bytes) {
+          runs.back().size + run.size <= k_row_bytes) {
         runs.back().size += run.size;
       } else {
         runs.push_back(run);

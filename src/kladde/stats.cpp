@@ -114,7 +114,7 @@ Result<StatsReport> View::stats_once(FindingSink& sink) {
   for (std::uint64_t page = 0, alike = 0; page < world->page_count; page += alike) {
     alike = std::clamp(owners.next_used(page), page + 1, world->page_count) - page;
     uses.add(to_text(owners.use(page)), alike, alike * k_page_bytes);
-    if (owners.use(page) == PageUse::data) {
+    if (owners.use(page) == PageRole::data) {
       const std::uint64_t live = live_data_bytes(owners.data(static_cast<PageNumber>(page)));
       data_coverage.add(live * 100 / k_max_page_content);
     }

@@ -93,9 +93,9 @@ std::optional<std::uint64_t> primitive_bytes(Primitive primitive) {
   }
 }
 
-using Sizes = std::vector<std::optional<std::uint64_t>>;
+using TypeSizes = std::vector<std::optional<std::uint64_t>>;
 
-std::optional<std::uint64_t> sum_of(const std::vector<TypeField>& fields, const Sizes& sizes) {
+std::optional<std::uint64_t> sum_of(const std::vector<TypeField>& fields, const TypeSizes& sizes) {
   std::uint64_t sum = 0;
   for (const TypeField& field : fields) {
     const auto size = sizes[field.type];
@@ -107,7 +107,7 @@ std::optional<std::uint64_t> sum_of(const std::vector<TypeField>& fields, const 
   return sum;
 }
 
-std::optional<std::uint64_t> size_of(const Type& type, const Sizes& sizes) {
+std::optional<std::uint64_t> size_of(const Type& type, const TypeSizes& sizes) {
   switch (type.kind) {
     case TypeKind::primitive:
       return primitive_bytes(type.primitive);
@@ -135,8 +135,8 @@ std::optional<std::uint64_t> size_of(const Type& type, const Sizes& sizes) {
   }
 }
 
-Sizes sizes_in(const TypeTable& table, const std::vector<std::uint32_t>& order) {
-  Sizes sizes(table.size());
+TypeSizes sizes_in(const TypeTable& table, const std::vector<std::uint32_t>& order) {
+  TypeSizes sizes(table.size());
   for (const std::uint32_t index : order) {
     sizes[index] = size_of(table[index], sizes);
   }
@@ -146,7 +146,7 @@ Sizes sizes_in(const TypeTable& table, const std::vector<std::uint32_t>& order) 
 // Walks from the root and checks what stands in which kind of place.
 class PlaceCheck {
  public:
-  PlaceCheck(const TypeTable& table, const Sizes& sizes)
+  PlaceCheck(const TypeTable& table, const TypeSizes& sizes)
       : table_(table), sizes_(sizes), seen_(table.size() * 2) {}
 
   std::optional<std::string> run() {
@@ -230,7 +230,7 @@ class PlaceCheck {
   }
 
   const TypeTable& table_;
-  const Sizes& sizes_;
+  const TypeSizes& sizes_;
   std::vector<bool> seen_;
   std::vector<Visit> waiting_;
   std::optional<std::string> breach_;

@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint8_t k_last_primitive = 11;
 constexpr std::uint8_t k_first_compound = 128;
 
-std::unexpected<Error> refused(std::size_t offset, std::string message) {
+std::unexpected<Error> bad_table(std::size_t offset, std::string message) {
   Error error;
   error.code = ErrorCode::damaged;
   error.reason = word::type_table;
@@ -32,11 +32,11 @@ class TypeDecoder {
   Result<TypeTable> run() {
     VARVE_ASSIGN(const std::uint64_t count, number("the number of types"));
     if (count == 0) {
-      return refused(0, "the table is empty");
+      return bad_table(0, "the table is empty");
     }
     // Every descriptor takes at least a byte.
     if (count > cursor_.remaining()) {
-      return refused(0, "more types are announced than the table has bytes");
+      return bad_table(0, "more types are announced than the table has bytes");
     }
     count_ = count;
     TypeTable table(static_cast<std::size_t>(count));
@@ -44,7 +44,7 @@ class TypeDecoder {
       VARVE_TRY(read(type));
     }
     if (!cursor_.at_end()) {
-      return refused(cursor_.position(), "bytes follow the last type");
+      return bad_table(cursor_.position(), "bytes follow the last type");
     }
     return table;
   }
@@ -54,11 +54,11 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     const auto tag = cursor_.u8();
     if (!tag) {
-      return refused(at, "the table ends where a type is due");
+      return bad_table(at, "the table ends where a type is due");
     }
     if (*tag < k_first_compound) {
       if (*tag > k_last_primitive) {
-        return refused(at, "primitive code " + std::to_string(*tag) + " is reserved");
+        return bad_table(at, "primitive code " + std::to_string(*tag) + " is reserved");
       }
       type.primitive = static_cast<Primitive>(*tag);
       return {};
@@ -81,7 +81,7 @@ class TypeDecoder {
       case TypeKind::small:
         return read_references(type, 2);
       default:
-        return refused(at, "type tag " + std::to_string(*tag) + " is reserved or unassigned");
+        return bad_table(at, "type tag " + std::to_string(*tag) + " is reserved or unassigned");
     }
   }
 
@@ -90,7 +90,7 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     type.width = cursor_.u8().value_or(0);
     if (type.width != 1 && type.width != 2 && type.width != 4 && type.width != 8) {
-      return refused(at, "a discriminant is 1, 2, 4 or 8 bytes wide");
+      return bad_table(at, "a discriminant is 1, 2, 4 or 8 bytes wide");
     }
     VARVE_ASSIGN(const std::uint64_t count, number("the number of variants"));
     for (std::uint64_t i = 0; i < count; ++i) {
@@ -100,7 +100,7 @@ class TypeDecoder {
       const bool ascends =
           type.variants.empty() || type.variants.back().discriminant < variant.discriminant;
       if (!ascends || (type.width < 8 && variant.discriminant >> (8 * type.width) != 0)) {
-        return refused(variant_at, "discriminants ascend and fit their width");
+        return bad_table(variant_at, "discriminants ascend and fit their width");
       }
       VARVE_ASSIGN(variant.name, text());
       VARVE_TRY(read_fields(variant.fields));
@@ -143,7 +143,7 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     const auto value = cursor_.varint();
     if (!value) {
-      return refused(at, std::string("the table ends inside ") + what + ", or it is too large");
+      return bad_table(at, std::string("the table ends inside ") + what + ", or it is too large");
     }
     return *value;
   }
@@ -151,7 +151,7 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     VARVE_ASSIGN(const std::uint64_t index, number("a reference"));
     if (index >= count_) {
-      return refused(
+      return bad_table(
           at, "a reference to type " + std::to_string(index) + " of " + std::to_string(count_));
     }
     return static_cast<std::uint32_t>(index);
@@ -161,7 +161,7 @@ class TypeDecoder {
     VARVE_ASSIGN(const std::uint64_t length, number("a name's length"));
     const auto bytes = cursor_.bytes(length);
     if (!bytes || !base::is_utf8(base::as_text(*bytes))) {
-      return refused(at, bytes ? "a name is not UTF-8" : "the table ends inside a name");
+      return bad_table(at, bytes ? "a name is not UTF-8" : "the table ends inside a name");
     }
     return std::string(base::as_text(*bytes));
   }
@@ -225,7 +225,7 @@ Result<TypeTable> decode_type_table(std::span<const std::byte> bytes, TypeRules 
   VARVE_ASSIGN(TypeTable table, TypeDecoder(bytes).run());
   if (rules == TypeRules::all) {
     if (const auto breach = find_breach(table)) {
-      return refused(0, *breach);
+      return bad_table(0, *breach);
     }
   }
   return table;

@@ -11,12 +11,13 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
+#include "io/publish.hpp"
 
 namespace varve::model {
 
 namespace {
 
-constexpr std::size_t k_piece_bytes = 256 * 1024;
+constexpr std::size_t k_copy_piece_bytes = 256 * 1024;
 
 struct CopiedFile {
   std::string path;  // relative to the target
@@ -125,7 +126,7 @@ class Staging {
 // Copies the data of [at, length); `hash` sees holes as the zeros they read as.
 Result<void> copy_data(const io::File& from, io::File& to, std::uint64_t at, std::uint64_t length,
                        base::Sha256Stream& hash, std::span<std::byte> buffer) {
-  const std::vector<std::byte> zeros(k_piece_bytes);
+  const std::vector<std::byte> zeros(k_copy_piece_bytes);
   while (at < length) {
     VARVE_ASSIGN(const auto next, from.next_data(at));
     const std::uint64_t data = std::min(next.value_or(length), length);
@@ -240,7 +241,7 @@ Result<void> fill(io::FileSystem& files, const CopyRequest& request, std::int64_
       VARVE_TRY(staging.directory(request.store_name + '/' + path));
     }
   }
-  std::vector<std::byte> buffer(k_piece_bytes);
+  std::vector<std::byte> buffer(k_copy_piece_bytes);
   std::vector<CopiedFile> copied;
   for (const CopyMember& member : request.members) {
     const std::string path = target_path_of(request, member);
@@ -253,22 +254,11 @@ Result<void> fill(io::FileSystem& files, const CopyRequest& request, std::int64_
                     catalogue_text(request, copied, now_us));
 }
 
-Result<void> refuse_existing(io::FileSystem& files, const std::string& target) {
-  const auto existing = files.identity_of(target);
-  if (existing) {
-    return fail_errno(EEXIST, "create", target);
-  }
-  if (existing.error().system_errno != ENOENT) {
-    return std::unexpected(existing.error());
-  }
-  return {};
-}
-
 }  // namespace
 
 Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest& request,
                                         const WriteRequest& write) {
-  VARVE_TRY(refuse_existing(files, request.target));
+  VARVE_TRY(io::refuse_existing(files, request.target));
   io::Environment& environment =
       write.environment != nullptr ? *write.environment : io::system_environment();
   const io::SplitPath target = io::split_path(request.target);

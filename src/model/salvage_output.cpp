@@ -21,17 +21,6 @@ constexpr std::size_t k_piece_bytes = 256 * 1024;
 constexpr std::string_view k_store = "store";
 constexpr std::string_view k_lost = "lost+found";
 
-Result<void> refuse_existing(io::FileSystem& files, const std::string& path) {
-  const auto existing = files.identity_of(path);
-  if (existing) {
-    return fail_errno(EEXIST, "create", path);
-  }
-  if (existing.error().system_errno != ENOENT) {
-    return std::unexpected(existing.error());
-  }
-  return {};
-}
-
 // Best effort: what cannot be removed stays.
 void remove_tree(io::Directory& above, const std::string& name) {
   if (const auto directory = above.open_directory(name)) {
@@ -58,9 +47,9 @@ Result<SalvageOutput> SalvageOutput::begin(io::FileSystem& files, io::Environmen
   const std::string above = split.parent == "." || split.parent == "/" ? "" : split.parent;
   const std::string stem = above + (above.empty() && split.parent == "." ? "" : "/") + split.name;
   out.lost_and_found_ = stem + (beside ? "." : "/") + std::string(k_lost);
-  VARVE_TRY(refuse_existing(files, target));
+  VARVE_TRY(io::refuse_existing(files, target));
   if (beside) {
-    VARVE_TRY(refuse_existing(files, out.lost_and_found_));
+    VARVE_TRY(io::refuse_existing(files, out.lost_and_found_));
   }
   VARVE_ASSIGN(out.parent_, files.open_directory(split.parent));
   const std::string name =

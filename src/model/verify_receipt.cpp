@@ -124,7 +124,7 @@ VerifyReceipt::Part read_part(Reader& reader, const object& in) {
   return part;
 }
 
-std::optional<Verdict> verdict_of(std::string_view text) {
+std::optional<Verdict> parse_verdict(std::string_view text) {
   for (const Verdict verdict :
        {Verdict::clean, Verdict::torn, Verdict::unknown, Verdict::damaged}) {
     if (to_text(verdict) == text) {
@@ -144,7 +144,7 @@ VerifyReceipt read_receipt(Reader& reader, const object& in) {
     reader.note(content.get_string().get(text));
     receipt.options.emplace(std::move(name), text);
   });
-  const auto verdict = verdict_of(reader.text(in, "verdict"));
+  const auto verdict = parse_verdict(reader.text(in, "verdict"));
   reader.note(verdict ? simdjson::SUCCESS : simdjson::INCORRECT_TYPE);
   receipt.verdict = verdict.value_or(Verdict::unknown);
   simdjson::dom::array parts;

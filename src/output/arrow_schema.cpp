@@ -73,11 +73,11 @@ void fill(ArrowSchema* out, std::string name, const char* format, bool nullable,
   out->private_data = holder.release();
 }
 
-void export_node(const Schema& schema, const ArrowNode& node, ArrowSchema* out) {
+void export_schema_node(const Schema& schema, const ArrowNode& node, ArrowSchema* out) {
   if (node.field < 0) {
     fill(out, node.name, "+s", false, node.children.size());
     for (std::size_t i = 0; i < node.children.size(); ++i) {
-      export_node(schema, node.children[i], out->children[i]);
+      export_schema_node(schema, node.children[i], out->children[i]);
     }
     return;
   }
@@ -126,7 +126,7 @@ Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::stri
 }
 
 void export_arrow_schema(const Schema& schema, const ArrowNode& root, ArrowSchema* out) {
-  export_node(schema, root, out);
+  export_schema_node(schema, root, out);
 }
 
 }  // namespace varve::output

@@ -9,7 +9,7 @@ namespace varve::output {
 
 namespace {
 
-void append_varint(std::string& out, std::uint64_t value) {
+void append_leb128(std::string& out, std::uint64_t value) {
   while (value >= 0x80) {
     out += static_cast<char>(value | 0x80);
     value >>= 7;
@@ -24,7 +24,7 @@ void append_integer(std::string& out, T value) {
   out += base::as_text(bytes);
 }
 
-void append_value(std::string& out, ColumnType type, const Column& column, std::size_t row) {
+void append_binary_value(std::string& out, ColumnType type, const Column& column, std::size_t row) {
   switch (type) {
     case ColumnType::boolean:
     case ColumnType::uint8:
@@ -43,7 +43,7 @@ void append_value(std::string& out, ColumnType type, const Column& column, std::
       break;
     case ColumnType::text:
     case ColumnType::bytes:
-      append_varint(out, column.bytes(row).size());
+      append_leb128(out, column.bytes(row).size());
       out += column.bytes(row);
       break;
   }
@@ -95,7 +95,7 @@ void RowBinaryMapper::map(Batch& batch) const {
           continue;
         }
       }
-      append_value(batch.mapped, field.type, column, row);
+      append_binary_value(batch.mapped, field.type, column, row);
     }
   }
 }

@@ -65,7 +65,7 @@ class Rows {
   std::optional<Error> error_;
 };
 
-std::string_view to_text(ExplainRow::Check check) {
+std::string_view check_text(ExplainRow::Check check) {
   switch (check) {
     case ExplainRow::Check::none:
       break;
@@ -108,7 +108,7 @@ class UnitRows final : public ExplainSink {
     rows_.text(3, unit_->field);
     rows_.text_or_null(4, unit_->value);
     rows_.text_or_null(5, unit_->meaning);
-    rows_.text_or_null(6, to_text(unit_->check));
+    rows_.text_or_null(6, check_text(unit_->check));
     unit_.reset();
     return rows_.end_row();
   }

@@ -14,7 +14,6 @@ namespace varve::serve {
 
 namespace {
 
-constexpr std::size_t k_longest_name = 4096;
 constexpr std::size_t k_most_explain_rows = 2'000;
 constexpr std::size_t k_most_findings = 200;
 

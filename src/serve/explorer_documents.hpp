@@ -36,4 +36,7 @@ Result<Lookup> parse_lookup(std::string_view what, const HttpRequest& request);
 Result<Json> lookup_document(const ExploredStore& store, io::FileSystem& files,
                              const Lookup& lookup);
 
+/// Bytes of a name in a request.
+inline constexpr std::size_t k_longest_name = 4096;
+
 }  // namespace varve::serve

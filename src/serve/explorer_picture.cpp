@@ -14,11 +14,10 @@ namespace {
 using output::DrawnStretch;
 using output::UnitIndex;
 
-constexpr std::size_t k_longest_name = 4096;
-constexpr std::uint64_t k_most_units = 4'000;
+constexpr std::uint64_t k_most_pictured_units = 4'000;
 constexpr std::size_t k_files_a_page = 200;
 constexpr std::size_t k_stretches_of_all = 12'000;
-constexpr std::uint64_t k_most_findings = 500;
+constexpr std::uint64_t k_most_listed_findings = 500;
 
 Result<std::uint64_t> bounded(const HttpRequest& request, const std::string& name,
                               std::uint64_t otherwise, std::uint64_t most) {
@@ -85,8 +84,8 @@ Result<Json> one_place(const UnitIndex& index, const UnitIndex::File& file,
   return json.set("place", offset ? Json(*offset) : Json());
 }
 
-bool fits(const Finding& finding, const std::string& severity, const std::string* file,
-          std::uint64_t from, std::uint64_t to) {
+bool is_asked_for(const Finding& finding, const std::string& severity, const std::string* file,
+                  std::uint64_t from, std::uint64_t to) {
   return (severity == "all" || severity == to_text(finding.severity)) &&
          (file == nullptr || (finding.file == *file && finding.offset < to &&
                               finding.offset + std::max<std::uint64_t>(finding.length, 1) > from));
@@ -114,7 +113,7 @@ Result<Json> map_document(const CheckResult& result, const HttpRequest& request)
   }
   VARVE_ASSIGN(const std::uint64_t from, place(request, "from", 0));
   VARVE_ASSIGN(const std::uint64_t to, place(request, "to", file->bytes));
-  VARVE_ASSIGN(const std::uint64_t most, bounded(request, "units", 1'000, k_most_units));
+  VARVE_ASSIGN(const std::uint64_t most, bounded(request, "units", 1'000, k_most_pictured_units));
   if (from > to || from > file->bytes) {
     return bad_parameter("from", "not a place of the file");
   }
@@ -133,11 +132,11 @@ Result<Json> findings_document(const CheckResult& result, const HttpRequest& req
   VARVE_ASSIGN(const std::uint64_t from, place(request, "from", 0));
   VARVE_ASSIGN(const std::uint64_t to, place(request, "to", UINT64_MAX));
   VARVE_ASSIGN(const std::uint64_t start, place(request, "start", 0));
-  VARVE_ASSIGN(const std::uint64_t limit, bounded(request, "limit", 100, k_most_findings));
+  VARVE_ASSIGN(const std::uint64_t limit, bounded(request, "limit", 100, k_most_listed_findings));
   Json list = Json::array();
   std::uint64_t found = 0;
   for (const Finding& finding : result.findings.findings()) {
-    if (!fits(finding, severity, file, from, to)) {
+    if (!is_asked_for(finding, severity, file, from, to)) {
       continue;
     }
     if (found >= start && found - start < limit) {

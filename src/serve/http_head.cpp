@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t k_most_parameters = 16'384;
 constexpr std::size_t k_most_fields = 256;
 
-std::unexpected<HeadFault> refused(int status, std::string message) {
+std::unexpected<HeadFault> bad_head(int status, std::string message) {
   return std::unexpected(HeadFault{status, std::move(message)});
 }
 
@@ -48,11 +48,11 @@ std::expected<void, HeadFault> parse_query(std::string_view query, HttpRequest& 
     auto name = percent_decoded(pair.substr(0, equals), true);
     auto value = percent_decoded(pair.substr(std::min(equals + 1, pair.size())), true);
     if (!name || !value) {
-      return refused(400, "a percent escape of the request target is malformed");
+      return bad_head(400, "a percent escape of the request target is malformed");
     }
     if (request.parameters.size() == k_most_parameters) {
-      return refused(414,
-                     "a request may have " + std::to_string(k_most_parameters) + " parameters");
+      return bad_head(414,
+                      "a request may have " + std::to_string(k_most_parameters) + " parameters");
     }
     request.parameters.emplace(*std::move(name), *std::move(value));
   }
@@ -66,12 +66,12 @@ std::expected<void, HeadFault> parse_target(std::string_view target, HttpRequest
     target = slash == std::string_view::npos ? "/" : target.substr(slash);
   }
   if (!target.starts_with('/') || target.find('#') != std::string_view::npos) {
-    return refused(400, "the request target is no path");
+    return bad_head(400, "the request target is no path");
   }
   const std::size_t question = std::min(target.find('?'), target.size());
   auto path = percent_decoded(target.substr(0, question), false);
   if (!path || path->find('\0') != std::string::npos) {
-    return refused(400, "a percent escape of the request target is malformed");
+    return bad_head(400, "a percent escape of the request target is malformed");
   }
   request.path = *std::move(path);
   return parse_query(target.substr(std::min(question + 1, target.size())), request);
@@ -81,7 +81,7 @@ std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHea
   const std::size_t first = line.find(' ');
   const std::size_t last = line.rfind(' ');
   if (first == std::string_view::npos || first == last) {
-    return refused(400, "the request line is malformed");
+    return bad_head(400, "the request line is malformed");
   }
   const std::string_view method = line.substr(0, first);
   const std::string_view target = line.substr(first + 1, last - first - 1);
@@ -89,11 +89,11 @@ std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHea
   if (!is_token(method) || !std::ranges::all_of(target, [](char c) {
         return static_cast<unsigned char>(c) > 0x20 && c != 0x7F;
       })) {
-    return refused(400, "the request line is malformed");
+    return bad_head(400, "the request line is malformed");
   }
   if (version != "HTTP/1.1" && version != "HTTP/1.0") {
-    return version.starts_with("HTTP/") ? refused(505, "HTTP/1.1 is spoken here")
-                                        : refused(400, "the request line is malformed");
+    return version.starts_with("HTTP/") ? bad_head(505, "HTTP/1.1 is spoken here")
+                                        : bad_head(400, "the request line is malformed");
   }
   head.http_1_0 = version == "HTTP/1.0";
   head.request.method = method;
@@ -106,14 +106,14 @@ std::expected<void, HeadFault> parse_fields(std::string_view lines, HeaderMap& o
     lines.remove_prefix(line.size() + 2);
     const std::size_t colon = line.find(':');
     if (colon == std::string_view::npos || !is_token(line.substr(0, colon))) {
-      return refused(400, "a header line is malformed");
+      return bad_head(400, "a header line is malformed");
     }
     const std::string_view value = trimmed(line.substr(colon + 1));
     if (!is_field_value(value)) {
-      return refused(400, "a header's value holds control characters");
+      return bad_head(400, "a header's value holds control characters");
     }
     if (out.size() == k_most_fields) {
-      return refused(431, "a request may have " + std::to_string(k_most_fields) + " headers");
+      return bad_head(431, "a request may have " + std::to_string(k_most_fields) + " headers");
     }
     out.emplace(line.substr(0, colon), value);
   }
@@ -127,7 +127,7 @@ std::expected<void, HeadFault> parse_framing(HttpHead& head) {
   for (auto length = begin; length != end; ++length) {
     const auto value = base::whole_number<std::uint64_t>(length->second);
     if (!value || (length != begin && *value != head.content_length)) {
-      return refused(400, "Content-Length is no number");
+      return bad_head(400, "Content-Length is no number");
     }
     head.content_length = *value;
   }
@@ -136,10 +136,10 @@ std::expected<void, HeadFault> parse_framing(HttpHead& head) {
     return {};
   }
   if (begin != end || head.http_1_0 || std::next(coding.first) != coding.second) {
-    return refused(400, "the length of the body is said in two ways");
+    return bad_head(400, "the length of the body is said in two ways");
   }
   if (!equal_ignoring_case(coding.first->second, "chunked")) {
-    return refused(501, "of transfer codings only chunked is understood");
+    return bad_head(501, "of transfer codings only chunked is understood");
   }
   head.chunked = true;
   return {};
@@ -150,7 +150,7 @@ std::expected<void, HeadFault> parse_connection(HttpHead& head) {
   const auto hosts = request.headers.equal_range("Host");
   const auto count = std::distance(hosts.first, hosts.second);
   if (count > 1 || (count == 0 && !head.http_1_0)) {
-    return refused(400, "one Host header is wanted");
+    return bad_head(400, "one Host header is wanted");
   }
   head.keep_alive = !head.http_1_0;
   const auto options = request.headers.equal_range("Connection");
@@ -163,7 +163,7 @@ std::expected<void, HeadFault> parse_connection(HttpHead& head) {
   }
   if (const std::string* expect = request.header("Expect"); expect && !head.http_1_0) {
     if (!equal_ignoring_case(*expect, "100-continue")) {
-      return refused(417, "of expectations only 100-continue is understood");
+      return bad_head(417, "of expectations only 100-continue is understood");
     }
     head.expects_continue = true;
   }
@@ -190,7 +190,7 @@ std::expected<HttpHead, HeadFault> parse_head(std::string_view bytes) {
   HttpHead head;
   const std::size_t line_end = bytes.find("\r\n");
   if (line_end == std::string_view::npos || !bytes.ends_with("\r\n\r\n")) {
-    return refused(400, "the request is malformed");
+    return bad_head(400, "the request is malformed");
   }
   if (auto parsed = parse_request_line(bytes.substr(0, line_end), head); !parsed) {
     return std::unexpected(std::move(parsed).error());

@@ -21,13 +21,13 @@ namespace varve::serve {
 
 namespace {
 
-using Fate = MirroredSegment::Fate;
+using SegmentFate = MirroredSegment::Fate;
 
 // Small segments would leave the line idle one by one; parts_at_once bounds all together.
 constexpr unsigned k_segments_at_once = 3;
-constexpr unsigned k_most_failures_in_a_row = 3;
-constexpr std::size_t k_most_findings = 100;  // of a segment
-constexpr int k_most_lists = 10;              // until one is as new as what came
+constexpr unsigned k_most_failed_downloads = 3;
+constexpr std::size_t k_most_segment_findings = 100;  // of a segment
+constexpr int k_most_listings = 10;                   // until one is as new as what came
 
 bool is_interruption(const Error& error) { return error.reason == "interrupted"; }
 
@@ -99,8 +99,8 @@ struct Mirror::Impl {
 // In place of what was told of the same segment before.
 void Mirror::Impl::tell(MirroredSegment change) {
   const auto [entry, first] = changes.try_emplace(change.name);
-  if (!first && entry->second.fate == Fate::added && change.fate == Fate::replaced) {
-    change.fate = Fate::added;  // the round began without it
+  if (!first && entry->second.fate == SegmentFate::added && change.fate == SegmentFate::replaced) {
+    change.fate = SegmentFate::added;  // the round began without it
   }
   entry->second = std::move(change);
 }
@@ -158,7 +158,7 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
       touched = touched || local->touched;
     } else if (local && !local->own) {
       has_all = is_earlier_generation(directory->place(), segment);
-      tell({segment.name, Fate::foreign, segment.size_bytes});
+      tell({segment.name, SegmentFate::foreign, segment.size_bytes});
     } else {
       out.push_back({segment, has_all});
       bytes += segment.size_bytes;
@@ -182,13 +182,13 @@ Result<bool> Mirror::Impl::is_whole(const RemoteSegment& segment,
   if (!local.touched || interrupted()) {
     return true;  // the next round asks again
   }
-  FindingList findings(k_most_findings);
+  FindingList findings(k_most_segment_findings);
   const auto checked = check(directory->place().path() + "/" + segment.name, findings);
   if (checked && checked->verdict == Verdict::clean) {
     directory->note_whole(segment.name, local.modified_ns);
     return true;
   }
-  MirroredSegment hurt{segment.name, Fate::foreign, segment.size_bytes};
+  MirroredSegment hurt{segment.name, SegmentFate::foreign, segment.size_bytes};
   if (!checked) {
     hurt.error = checked.error();
   }
@@ -209,7 +209,7 @@ Result<std::vector<Fetch>> Mirror::Impl::add_what_is_new(std::vector<Fetch> fetc
       std::ranges::reverse(fetches);
       return fetches;
     }
-    if (lists == k_most_lists) {
+    if (lists == k_most_listings) {
       return std::unexpected(
           archive->at(fail(ErrorCode::locked, "changed-while-reading",
                            "the server compacts faster than this can follow; try again")
@@ -230,7 +230,7 @@ void Mirror::Impl::take_over(std::span<Fetch> fetches) {
           if (!one.replaces || may_lose_rows(one.segment.index)) {
             return std::move(one);
           }
-          tell({one.segment.name, Fate::waiting, one.segment.size_bytes});
+          tell({one.segment.name, SegmentFate::waiting, one.segment.size_bytes});
         }
         return std::nullopt;
       },
@@ -242,7 +242,7 @@ void Mirror::Impl::take_over(std::span<Fetch> fetches) {
 void Mirror::Impl::fetch(Fetch& fetch) {
   MirroredSegment& outcome = fetch.outcome;
   outcome.name = fetch.segment.name;
-  outcome.fate = fetch.replaces ? Fate::replaced : Fate::added;
+  outcome.fate = fetch.replaces ? SegmentFate::replaced : SegmentFate::added;
   DownloadOptions download;
   download.parts_at_once = options.parts_at_once;
   download.part_bytes = options.part_bytes;
@@ -256,7 +256,7 @@ void Mirror::Impl::fetch(Fetch& fetch) {
     Result<void> verified = done ? verify(fetch) : std::unexpected(done.error());
     const bool clean = verified.has_value();
     if (!clean) {
-      outcome.fate = Fate::failed;
+      outcome.fate = SegmentFate::failed;
       outcome.error = std::move(verified).error();
     }
     if (done) {
@@ -269,7 +269,7 @@ void Mirror::Impl::fetch(Fetch& fetch) {
     }
     if (again) {
       outcome.error.reset();
-      outcome.fate = fetch.replaces ? Fate::replaced : Fate::added;
+      outcome.fate = fetch.replaces ? SegmentFate::replaced : SegmentFate::added;
     }
   }
 }
@@ -289,7 +289,7 @@ Result<VerifyReport> Mirror::Impl::check(const std::string& file, FindingSink& f
 Result<void> Mirror::Impl::verify(Fetch& fetch) {
   const std::string name = part_file_name(fetch.segment.name);
   VARVE_ASSIGN(fetch.header, directory->header_of_download(name));
-  FindingList findings(k_most_findings);
+  FindingList findings(k_most_segment_findings);
   VARVE_ASSIGN(const VerifyReport verified, check(directory->work_path(name), findings));
   if (verified.verdict == Verdict::clean && fetch.header.checksum != 0) {
     return has_only_rows(fetch.header, fetch.segment) ? Result<void>()
@@ -345,7 +345,7 @@ bool Mirror::Impl::settle(Fetch& fetch) {
   const std::optional<Error> error = outcome.error;
   tell(std::move(outcome));
   failures_in_a_row = error ? failures_in_a_row + 1 : 0;
-  if (failures_in_a_row == k_most_failures_in_a_row) {
+  if (failures_in_a_row == k_most_failed_downloads) {
     report.error = error;
     report.error->message += "; so did the segments before it, and the rest was not asked for";
   }
@@ -360,11 +360,11 @@ Result<void> Mirror::Impl::replace(Fetch& fetch) {
     VARVE_TRY(add_what_is_new(std::move(fetches)));
   }
   if (ended() || !may_lose_rows(fetch.segment.index)) {
-    fetch.outcome.fate = Fate::waiting;
+    fetch.outcome.fate = SegmentFate::waiting;
     return {};
   }
   if (!is_listed(fetch)) {
-    fetch.outcome.fate = Fate::failed;
+    fetch.outcome.fate = SegmentFate::failed;
     fetch.outcome.error = other_generation(fetch);
     return {};
   }
@@ -381,7 +381,7 @@ Result<void> Mirror::Impl::publish(Fetch& fetch) {
     lacking.erase(fetch.segment.index);
     list_is_old = list_is_old || !is_listed(fetch);
   } else {
-    fetch.outcome.fate = Fate::foreign;
+    fetch.outcome.fate = SegmentFate::foreign;
   }
   return {};
 }
@@ -400,7 +400,7 @@ Result<void> Mirror::Impl::look_at_vanished() {
     if (prune) {
       VARVE_TRY(directory->remove(name));
     }
-    tell({name, prune ? Fate::pruned : Fate::kept, local->mark.size_bytes});
+    tell({name, prune ? SegmentFate::pruned : SegmentFate::kept, local->mark.size_bytes});
   }
   return {};
 }

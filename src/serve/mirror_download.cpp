@@ -17,9 +17,9 @@ namespace varve::serve {
 
 namespace {
 
-constexpr unsigned k_most_new_beginnings = 2;
+constexpr unsigned k_most_new_downloads = 2;
 // Written, and noted, at a time.
-constexpr std::size_t k_piece_bytes = std::size_t{128} << 10;
+constexpr std::size_t k_download_piece_bytes = std::size_t{128} << 10;
 
 Error interrupted_error() {
   return fail(ErrorCode::io, "interrupted", "interrupted; what has arrived is kept").error();
@@ -36,7 +36,7 @@ class PartWriter {
       return std::unexpected(interrupted_error());
     }
     held_ += bytes;
-    return held_.size() < k_piece_bytes ? Result<void>() : flush();
+    return held_.size() < k_download_piece_bytes ? Result<void>() : flush();
   }
 
   Result<void> flush() {
@@ -305,7 +305,7 @@ Result<Downloaded> download_segment(io::Directory& work, RemoteArchive& archive,
       return done;
     }
     VARVE_TRY(discard_parts(work, segment));
-    if (i == k_most_new_beginnings) {
+    if (i == k_most_new_downloads) {
       return done;
     }
   }

@@ -7,7 +7,7 @@ namespace varve::serve {
 
 namespace {
 
-std::unexpected<Error> refused(const std::string& path) {
+std::unexpected<Error> only_reads(const std::string& path) {
   return fail(ErrorCode::unsupported, "read_only", "this door to the files only reads", path);
 }
 
@@ -41,15 +41,15 @@ class ReadingFile final : public io::File {
   }
 
   Result<void> write_at(std::span<const std::byte>, std::uint64_t) override {
-    return refused(path());
+    return only_reads(path());
   }
-  Result<void> truncate(std::uint64_t) override { return refused(path()); }
-  Result<void> allocate(std::uint64_t, std::uint64_t) override { return refused(path()); }
-  Result<void> punch_hole(std::uint64_t, std::uint64_t) override { return refused(path()); }
-  Result<void> sync() override { return refused(path()); }
-  Result<void> data_sync() override { return refused(path()); }
-  Result<void> lock(io::LockKind) override { return refused(path()); }
-  Result<void> unlock() override { return refused(path()); }
+  Result<void> truncate(std::uint64_t) override { return only_reads(path()); }
+  Result<void> allocate(std::uint64_t, std::uint64_t) override { return only_reads(path()); }
+  Result<void> punch_hole(std::uint64_t, std::uint64_t) override { return only_reads(path()); }
+  Result<void> sync() override { return only_reads(path()); }
+  Result<void> data_sync() override { return only_reads(path()); }
+  Result<void> lock(io::LockKind) override { return only_reads(path()); }
+  Result<void> unlock() override { return only_reads(path()); }
 
  private:
   std::unique_ptr<io::File> file_;
@@ -75,7 +75,7 @@ class ReadingDirectory final : public io::Directory {
   Result<std::unique_ptr<io::File>> open_file(std::string_view name,
                                               io::OpenMode mode) const override {
     if (mode != io::OpenMode::read) {
-      return refused(path());
+      return only_reads(path());
     }
     VARVE_ASSIGN(auto file, directory_->open_file(name, mode));
     return std::make_unique<ReadingFile>(std::move(file), sign_);
@@ -85,16 +85,18 @@ class ReadingDirectory final : public io::Directory {
     return std::make_unique<ReadingDirectory>(std::move(directory), sign_);
   }
 
-  Result<void> make_directory(std::string_view, std::uint32_t) override { return refused(path()); }
+  Result<void> make_directory(std::string_view, std::uint32_t) override {
+    return only_reads(path());
+  }
   Result<void> rename(std::string_view, io::Directory&, std::string_view) override {
-    return refused(path());
+    return only_reads(path());
   }
   Result<void> rename_no_replace(std::string_view, io::Directory&, std::string_view) override {
-    return refused(path());
+    return only_reads(path());
   }
-  Result<void> remove_file(std::string_view) override { return refused(path()); }
-  Result<void> remove_directory(std::string_view) override { return refused(path()); }
-  Result<void> sync() override { return refused(path()); }
+  Result<void> remove_file(std::string_view) override { return only_reads(path()); }
+  Result<void> remove_directory(std::string_view) override { return only_reads(path()); }
+  Result<void> sync() override { return only_reads(path()); }
 
  private:
   std::unique_ptr<io::Directory> directory_;
@@ -115,14 +117,14 @@ Result<std::unique_ptr<io::Directory>> ReadingFiles::open_directory(const std::s
 Result<std::unique_ptr<io::File>> ReadingFiles::open_file(const std::string& path,
                                                           io::OpenMode mode) {
   if (mode != io::OpenMode::read) {
-    return refused(path);
+    return only_reads(path);
   }
   VARVE_ASSIGN(auto file, files_.open_file(path, mode));
   return std::make_unique<ReadingFile>(std::move(file), sign_);
 }
 
 Result<std::unique_ptr<io::Directory>> ReadingFiles::make_directories(const std::string& path) {
-  return refused(path);
+  return only_reads(path);
 }
 
 }  // namespace varve::serve

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t k_most_lists = 8;
 constexpr auto k_list_lives = std::chrono::seconds(60);
 constexpr std::size_t k_page_bytes = 4U << 20;
-constexpr std::size_t k_line_bytes = 16U << 10;
+constexpr std::size_t k_page_line_bytes = 16U << 10;
 constexpr std::size_t k_findings_told = 20;
 // Above it a cursor is taken for "the end".
 constexpr std::uint64_t k_greatest_cursor = UINT64_MAX >> 1;
@@ -159,7 +159,7 @@ class RecordList {
   PageRow row_of(const Batch& one) const {
     PageRow row;
     row.line = line_of(one, PayloadForm::json);
-    if (row.line.size() > k_line_bytes) {
+    if (row.line.size() > k_page_line_bytes) {
       row.cut_from = row.line.size();
       row.line = line_of(one, PayloadForm::none);
     }

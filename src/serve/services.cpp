@@ -11,7 +11,7 @@ namespace varve::serve {
 namespace {
 
 // One line a service.
-constexpr std::array k_services{
+constexpr std::array k_installers{
     install_status_pages,
     install_archive_endpoints,
     install_streams,
@@ -67,7 +67,7 @@ Result<std::optional<std::size_t>> choose_archive(const std::vector<ServedStore>
 }
 
 Result<void> install_services(ServeContext& context) {
-  for (const auto install : k_services) {
+  for (const auto install : k_installers) {
     VARVE_TRY(install(context));
   }
   return {};

@@ -13,9 +13,6 @@ namespace {
 namespace dom = simdjson::dom;
 using Texts = std::vector<std::string>;
 
-constexpr std::size_t k_max_dids = 10'000;
-constexpr std::size_t k_max_collections = 100;
-
 std::size_t make_distinct(Texts& texts) {
   std::ranges::sort(texts);
   const auto rest = std::ranges::unique(texts);

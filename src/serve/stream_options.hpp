@@ -27,4 +27,8 @@ inline constexpr std::size_t k_max_options_bytes = 10'000'000;
 std::expected<std::optional<StreamFilter>, std::string> parse_options_update(
     std::string_view message);
 
+/// How many a subscriber may ask for.
+inline constexpr std::size_t k_max_collections = 100;
+inline constexpr std::size_t k_max_dids = 10'000;
+
 }  // namespace varve::serve

@@ -12,13 +12,13 @@ namespace varve::serve {
 namespace {
 
 using Texts = std::vector<std::string>;
-using Refused = std::unexpected<StreamRefusal>;
+using RefusedStream = std::unexpected<StreamRefusal>;
 
 constexpr std::size_t k_max_kinds = 4;
-constexpr std::size_t k_max_dids = 10'000;
-constexpr std::size_t k_max_collections = 100;
 
-Refused invalid(std::string message) { return Refused({"InvalidRequest", std::move(message)}); }
+RefusedStream invalid(std::string message) {
+  return RefusedStream({"InvalidRequest", std::move(message)});
+}
 
 Texts values_of(const HttpRequest& request, const std::string& name) {
   Texts out;
@@ -100,7 +100,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
   StreamRequest out;
   auto filter = v2_filter(request);
   if (!filter) {
-    return Refused(std::move(filter).error());
+    return RefusedStream(std::move(filter).error());
   }
   out.filter.rows = *std::move(filter);
   if (const std::string* text = given(request, "maxMessageSizeBytes")) {
@@ -118,7 +118,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
     out.form.dictionary = dictionaries.find(*id);
     if (out.form.dictionary < 0) {
       const int current = dictionaries.current();
-      return Refused(
+      return RefusedStream(
           {"UnknownZstdDictionary",
            "no dictionary has the id " + *text + "; the current one: " +
                (current < 0
@@ -161,7 +161,7 @@ std::expected<StreamRequest, StreamRefusal> parse_stream_request(
     StreamVersion version, const HttpRequest& request, const StreamDictionaries& dictionaries) {
   auto cursor = cursor_of(request);
   if (!cursor) {
-    return Refused(std::move(cursor).error());
+    return RefusedStream(std::move(cursor).error());
   }
   auto out = version == StreamVersion::v2 ? parse_v2(request, dictionaries)
                                           : parse_v1(request, dictionaries);

@@ -15,8 +15,8 @@ namespace {
 constexpr std::size_t k_max_v2_message_bytes = 64 * 1024;
 
 // The bounds of the moment; without look-back everything below the tip is out of reach.
-StreamBounds bounds_of(const StreamTail::View& view, std::chrono::seconds look_back,
-                       std::int64_t now_us) {
+StreamBounds stream_bounds(const StreamTail::View& view, std::chrono::seconds look_back,
+                           std::int64_t now_us) {
   StreamBounds out;
   out.next_seq = view.next_seq;
   if (look_back.count() == 0) {
@@ -71,7 +71,7 @@ std::variant<HttpResponse, WebSocketSession> StreamService::accept(StreamVersion
   }
   const std::int64_t now_us = options_.environment->now_us();
   const auto start =
-      start_of(version, wanted->cursor, bounds_of(*view, options_.look_back, now_us), now_us);
+      start_of(version, wanted->cursor, stream_bounds(*view, options_.look_back, now_us), now_us);
   if (!start) {
     return refuse(400, start.error().error, start.error().message);
   }

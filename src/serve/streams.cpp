@@ -30,7 +30,7 @@ constexpr std::array k_counts{
     Count{"too_slow_total", "Streams ended with ConsumerTooSlow.", &StreamCounters::too_slow, true},
     Count{"failed_total", "Streams ended with InternalError.", &StreamCounters::failed, true}};
 
-void add_gauges(Metrics& metrics, StreamService& service) {
+void add_stream_gauges(Metrics& metrics, StreamService& service) {
   for (const StreamVersion version : {StreamVersion::v1, StreamVersion::v2}) {
     const std::string prefix =
         version == StreamVersion::v1 ? "varve_stream_v1_" : "varve_stream_v2_";
@@ -84,7 +84,7 @@ Result<void> install_streams(ServeContext& context) {
   context.server.add("GET", k_dictionary_path, [&at = *service](const HttpRequest& request) {
     return at.dictionary(request);
   });
-  add_gauges(context.metrics, *service);
+  add_stream_gauges(context.metrics, *service);
   context.kept.push_back(service);
   return {};
 }

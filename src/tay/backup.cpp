@@ -16,7 +16,6 @@ namespace {
 
 // Deeper than any directory of a store, v2 included.
 constexpr int k_most_levels = 6;
-constexpr std::uint64_t k_entry_limit = 100'000;
 
 // STORE comes last, and before it what says which epoch is the truth.
 int rank(const model::CopyMember& member) {

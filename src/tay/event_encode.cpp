@@ -24,7 +24,7 @@ void at(ValueWriter& out, const Event& event) {
   out.integer(event.at);
 }
 
-void finished(ValueWriter& out, const Event& event) {
+void write_finished(ValueWriter& out, const Event& event) {
   out.map(9);
   at(out, event);
   out.text("diagnostic");
@@ -82,7 +82,7 @@ void encode_event(const Event& event, Bytes& bytes) {
       identity(out, event);
       break;
     case EventType::finished:
-      finished(out, event);
+      write_finished(out, event);
       break;
     case EventType::cancelled:
       out.map(4);

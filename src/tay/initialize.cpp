@@ -14,8 +14,6 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::uint64_t k_entry_limit = 100'000;
-
 // What a directory holds of an initialization.
 struct Beginnings {
   std::unique_ptr<io::Directory> segments;  // null: to be made

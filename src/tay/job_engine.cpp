@@ -13,7 +13,7 @@ namespace {
 // Waiting bytes after which a long run of events is written before it goes on.
 constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
 
-std::unexpected<Error> refused(std::string reason, std::string message) {
+std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
 }
 
@@ -27,12 +27,12 @@ std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_
 
 std::unexpected<Error> illegal(const Event& event, const Job* job) {
   const auto type = static_cast<std::uint8_t>(event.type);
-  return refused("invalid_transition",
-                 std::string(event_name(type)) + " may not follow: the job " +
-                     (job == nullptr ? std::string("does not exist")
-                                     : "is " + std::string(to_text(job->state)) +
-                                           ", or the event does not name its current revision, "
-                                           "attempt, run or time"));
+  return bad_call("invalid_transition",
+                  std::string(event_name(type)) + " may not follow: the job " +
+                      (job == nullptr ? std::string("does not exist")
+                                      : "is " + std::string(to_text(job->state)) +
+                                            ", or the event does not name its current revision, "
+                                            "attempt, run or time"));
 }
 
 std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
@@ -175,11 +175,11 @@ NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
 
 Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
   if (is_zero(id)) {
-    return refused("job_id", "a job's id is never all zeros");
+    return bad_call("job_id", "a job's id is never all zeros");
   }
   const auto view = decode_definition(out.definition, {k_u64_max, k_u64_max, k_u64_max});
   if (!view) {
-    return refused("invalid_definition", "these bytes are no definition");
+    return bad_call("invalid_definition", "these bytes are no definition");
   }
   Event event;
   event.job_id = id;
@@ -192,7 +192,7 @@ Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
                            std::min(limits_.nodes, replay.nodes), replay.bytes};
   if (const auto fault = decode_event(EventType::inserted, out.payload, budget, out.event)) {
     return fault->limit ? fail(ErrorCode::limit, fault->word, "the arguments are too large")
-                        : refused("invalid_definition", fault->word);
+                        : bad_call("invalid_definition", fault->word);
   }
   return {};
 }
@@ -201,7 +201,7 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
   VARVE_ASSIGN(const auto existing, find(wanted.event.job_id));
   if (existing) {
     if (!std::ranges::equal(jobs_.definition(job(*existing)), wanted.definition)) {
-      return refused("conflict", "the id belongs to a job of another definition");
+      return bad_call("conflict", "the id belongs to a job of another definition");
     }
     return Insertion{*existing, true};
   }
@@ -266,7 +266,7 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
     event.due_at = interval.low + draw(interval.high - interval.low);
   }
   if (!is_legal_finish(event)) {
-    return refused("outcome", "there is no such outcome or failure");
+    return bad_call("outcome", "there is no such outcome or failure");
   }
   return emit(event, now);
 }

@@ -45,7 +45,7 @@ struct Operation {
   std::uint64_t count = 0;
 };
 
-Result<void> check_options(const JobStoreOptions& options) {
+Result<void> check_store_options(const JobStoreOptions& options) {
   if (options.rotation_bytes < k_min_rotation_bytes ||
       options.rotation_bytes > k_max_sealed_bytes) {
     return fail(ErrorCode::invalid_argument, "rotation_bytes",
@@ -198,7 +198,7 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
 
 Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
                                                  const JobStoreOptions& options) {
-  VARVE_TRY(check_options(options));
+  VARVE_TRY(check_store_options(options));
   VARVE_ASSIGN(JobEngine engine,
                start_engine(recover(files, path, recovery_options(options)), options));
   auto impl = std::make_unique<Impl>(std::move(engine));
@@ -211,7 +211,7 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
 Result<std::unique_ptr<JobStore>> JobStore::create(io::FileSystem& files, const std::string& path,
                                                    const JobStoreOptions& options,
                                                    bool finish_existing) {
-  VARVE_TRY(check_options(options));
+  VARVE_TRY(check_store_options(options));
   InitializeOptions initial;
   initial.existing = finish_existing;
   initial.environment = options.environment;

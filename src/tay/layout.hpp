@@ -126,4 +126,7 @@ inline constexpr std::uint64_t k_max_manifest_bytes = 16'777'216;
 inline constexpr std::uint8_t k_type_snapshot = 7;
 inline constexpr std::uint8_t k_type_mutation = 8;
 
+/// Entries of a directory that are listed at most where no budget is given.
+inline constexpr std::uint64_t k_entry_limit = 100'000;
+
 }  // namespace varve::tay

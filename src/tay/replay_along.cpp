@@ -9,7 +9,7 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::size_t k_chunk_bytes = std::size_t{64} << 10;
+constexpr std::size_t k_replay_chunk_bytes = std::size_t{64} << 10;
 
 }  // namespace
 
@@ -45,7 +45,7 @@ class ReplayAlong::Collector final : public RecordCollector {
  private:
   ByteSpan kept(ByteSpan payload) {
     if (chunks_.empty() || chunks_.back().capacity() - chunks_.back().size() < payload.size()) {
-      chunks_.emplace_back().reserve(std::max(payload.size(), k_chunk_bytes));
+      chunks_.emplace_back().reserve(std::max(payload.size(), k_replay_chunk_bytes));
     }
     Bytes& chunk = chunks_.back();
     chunk.insert(chunk.end(), payload.begin(), payload.end());

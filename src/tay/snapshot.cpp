@@ -12,7 +12,7 @@ namespace varve::tay {
 
 namespace {
 
-void read_store(Snapshot& out) {
+void read_store_file(Snapshot& out) {
   const Snapshot::Marker* marker = out.marker(k_store_name);
   if (marker == nullptr) {
     return;
@@ -146,7 +146,7 @@ Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
   }
   if (out.listing.store) {
     VARVE_TRY(read_marker(*out.root, k_store_name, k_store_name, k_store_bytes, out));
-    read_store(out);
+    read_store_file(out);
   }
   if (out.segments.empty() && is_judged(out, "") && is_judged(out, k_segments_name)) {
     out.problems.push_back(discovery_refusal("missing_history", {}, std::string(k_segments_name),

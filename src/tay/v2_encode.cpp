@@ -11,7 +11,7 @@ namespace varve::tay {
 
 namespace {
 
-void time_or_nil(ValueWriter& out, std::string_view key, std::uint64_t time) {
+void time_member(ValueWriter& out, std::string_view key, std::uint64_t time) {
   out.text(key);
   time == k_nil ? out.nil() : out.integer(time);
 }
@@ -23,7 +23,7 @@ void number(ValueWriter& out, std::string_view key, std::uint64_t value) {
   out.text(key);
   out.integer(value);
 }
-void diagnostic(ValueWriter& out, std::uint8_t code) {
+void write_diagnostic(ValueWriter& out, std::uint8_t code) {
   out.text("diagnostic");
   if (code == 0) {
     out.nil();
@@ -62,7 +62,7 @@ std::span<const PrefixField> prefix_fields(std::uint8_t type) {
   return k_mutation_prefix_fields;
 }
 
-std::string shown(const PrefixField& field, ByteSpan bytes) {
+std::string prefix_field_text(const PrefixField& field, ByteSpan bytes) {
   return field.length == 16  ? base::to_hex(bytes)
          : field.length == 1 ? std::to_string(base::u8(bytes[0]))
                              : std::to_string(base::u64be(bytes.data()));
@@ -99,11 +99,11 @@ void encode_mutation(const V2Mutation& mutation, Bytes& bytes) {
       break;
     case EventType::finished:
       out.map(6);
-      diagnostic(out, event.diagnostic);
+      write_diagnostic(out, event.diagnostic);
       number(out, "disposition", event.disposition);
       number(out, "execution_token", event.token);
       number_or_nil(out, "next_attempt", event.attempt);
-      time_or_nil(out, "next_due_at", event.due_at);
+      time_member(out, "next_due_at", event.due_at);
       number(out, "outcome", event.outcome);
       break;
     case EventType::cancelled:
@@ -131,18 +131,18 @@ void encode_snapshot(const Job& job, ByteSpan definition, Bytes& bytes) {
   ValueWriter out(bytes);
   out.map(11);
   number(out, "attempt", job.attempt);
-  time_or_nil(out, "attempted_at", job.attempted_at);
+  time_member(out, "attempted_at", job.attempted_at);
   number_or_nil(out, "availability_order", job.available_sequence);
-  time_or_nil(out, "completed_at", job.completed_at);
+  time_member(out, "completed_at", job.completed_at);
   out.text("definition");
   bytes.insert(bytes.end(), definition.begin(), definition.end());
-  diagnostic(out, job.diagnostic);
-  time_or_nil(out, "eligible_at", job.eligible_at);
+  write_diagnostic(out, job.diagnostic);
+  time_member(out, "eligible_at", job.eligible_at);
   number(out, "inserted_at", job.inserted_at);
   number_or_nil(out, "next_attempt", job.next_attempt);
   out.text("state");
   out.text(to_text(job.state));
-  time_or_nil(out, "terminal_at", job.terminal_at);
+  time_member(out, "terminal_at", job.terminal_at);
 }
 
 void explain_v2_prefix(RowWriter& rows, std::uint64_t offset, std::uint8_t type, ByteSpan prefix,
@@ -153,7 +153,7 @@ void explain_v2_prefix(RowWriter& rows, std::uint64_t offset, std::uint8_t type,
       return;
     }
     const ByteSpan bytes = prefix.subspan(at, field.length);
-    rows.bytes(offset + at, bytes, field.length, depth, field.name, shown(field, bytes),
+    rows.bytes(offset + at, bytes, field.length, depth, field.name, prefix_field_text(field, bytes),
                field.meaning, ExplainRow::Check::none);
     at += field.length;
   }
@@ -180,7 +180,7 @@ void append_v2_json(std::string& out, bool is_snapshot, ByteSpan payload, bool i
     const bool kind = name == "kind";
     const bool quoted = field.length == 16 || kind || int64_as_string;
     if (quoted) out += '"';
-    out += kind ? std::string(event_name(base::u8(bytes[0]))) : shown(field, bytes);
+    out += kind ? std::string(event_name(base::u8(bytes[0]))) : prefix_field_text(field, bytes);
     if (quoted) out += '"';
   }
   if (is_snapshot && at == k_id_bytes + 17) {

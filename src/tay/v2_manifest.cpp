@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "tay/event_matcher.hpp"
+#include "tay/object_frame.hpp"
 #include "tay/v2_root.hpp"
 
 namespace varve::tay {
@@ -13,19 +14,6 @@ namespace {
 constexpr std::size_t k_manifest_head_bytes = 12;
 constexpr std::uint64_t k_most_hours = 2'562'047'788'015;
 constexpr std::uint64_t k_most_minutes = k_time_max / 60'000;
-
-void begin(base::ByteWriter& writer, std::string_view magic) {
-  writer.text(magic);
-  writer.u8(k_version);
-  writer.zeros(3);
-}
-void end(base::ByteWriter& writer, const Bytes& out, std::size_t from) {
-  writer.u32be(base::crc32c(ByteSpan(out).subspan(from)));
-}
-
-ObjectFault corrupt(const char* word, std::uint64_t offset) {
-  return {ObjectFault::Class::corrupt, {word, offset, {}, {}}, 0};
-}
 
 base::Sha256 digest(EventMatcher& in) {
   base::Sha256 out{};
@@ -127,11 +115,11 @@ std::optional<ObjectFault> decode_marker(ByteSpan bytes, std::string_view magic,
     return fault;
   }
   if (bytes.size() > k_store_bytes) {
-    return corrupt("trailing_marker_bytes", k_store_bytes);
+    return corrupt_object("trailing_marker_bytes", k_store_bytes);
   }
   out = load_id(bytes.data() + k_store_id_at);
   if (is_zero(out)) {
-    return corrupt("invalid_id", k_store_id_at);
+    return corrupt_object("invalid_id", k_store_id_at);
   }
   return std::nullopt;
 }
@@ -139,9 +127,9 @@ std::optional<ObjectFault> decode_marker(ByteSpan bytes, std::string_view magic,
 void encode_marker(std::string_view magic, const Id& id, Bytes& out) {
   const std::size_t from = out.size();
   base::ByteWriter writer(out);
-  begin(writer, magic);
+  begin_object(writer, magic);
   writer.bytes(id);
-  end(writer, out, from);
+  end_object(writer, out, from);
 }
 
 std::optional<ObjectFault> decode_current(ByteSpan bytes, Current& out) {
@@ -150,13 +138,13 @@ std::optional<ObjectFault> decode_current(ByteSpan bytes, Current& out) {
     return fault;
   }
   if (bytes.size() > k_current_bytes) {
-    return corrupt("trailing_current_bytes", k_current_bytes);
+    return corrupt_object("trailing_current_bytes", k_current_bytes);
   }
   out.store_id = load_id(bytes.data() + 8);
   out.epoch_id = load_id(bytes.data() + 24);
   std::memcpy(out.manifest_digest.data(), bytes.data() + 40, out.manifest_digest.size());
   if (is_zero(out.store_id) || is_zero(out.epoch_id)) {
-    return corrupt("invalid_id", 8);
+    return corrupt_object("invalid_id", 8);
   }
   return std::nullopt;
 }
@@ -164,11 +152,11 @@ std::optional<ObjectFault> decode_current(ByteSpan bytes, Current& out) {
 void encode_current(const Current& current, Bytes& out) {
   const std::size_t from = out.size();
   base::ByteWriter writer(out);
-  begin(writer, k_current_magic);
+  begin_object(writer, k_current_magic);
   writer.bytes(current.store_id);
   writer.bytes(current.epoch_id);
   writer.bytes(current.manifest_digest);
-  end(writer, out, from);
+  end_object(writer, out, from);
 }
 
 std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out) {
@@ -215,7 +203,7 @@ std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out) {
 void encode_manifest(const Manifest& manifest, Bytes& bytes) {
   const std::size_t from = bytes.size();
   base::ByteWriter writer(bytes);
-  begin(writer, k_manifest_magic);
+  begin_object(writer, k_manifest_magic);
   writer.u32be(0);
   ValueWriter out(bytes);
   out.map(10);
@@ -248,7 +236,7 @@ void encode_manifest(const Manifest& manifest, Bytes& bytes) {
   }
   base::store_be(bytes.data() + from + 8,
                  static_cast<std::uint32_t>(bytes.size() - from - k_manifest_head_bytes));
-  end(writer, bytes, from);
+  end_object(writer, bytes, from);
 }
 
 }  // namespace varve::tay

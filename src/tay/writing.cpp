@@ -17,11 +17,11 @@ namespace varve::tay {
 namespace {
 
 // Records that wait are written, though not synced, before they become more than this.
-constexpr std::size_t k_waiting_bytes = std::size_t{16} << 20;
+constexpr std::size_t k_most_waiting_bytes = std::size_t{16} << 20;
 
 std::string segment_file(std::uint64_t id) { return "segments/" + segment_name(id); }
 
-Result<LogWriterOptions> writer_options(const WriteRequest& request) {
+Result<LogWriterOptions> requested_options(const WriteRequest& request) {
   LogWriterOptions out;
   VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
   out.budgets = budgets.budgets;
@@ -92,8 +92,8 @@ class LineAppender final : public Appender {
       VARVE_TRY(checked(line));
     }
     ++appended_;
-    return engine_.writer().waiting_bytes() > k_waiting_bytes ? engine_.writer().commit(false)
-                                                              : Result<void>();
+    return engine_.writer().waiting_bytes() > k_most_waiting_bytes ? engine_.writer().commit(false)
+                                                                   : Result<void>();
   }
   Result<std::uint64_t> sync() override {
     LogWriter& writer = engine_.writer();
@@ -179,7 +179,7 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
 Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request) {
-  VARVE_ASSIGN(const LogWriterOptions options, writer_options(request));
+  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   const bool unchecked = request.options.contains("unchecked");
   VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, !unchecked));
   VARVE_ASSIGN(LogWriter writer, activated(candidate, options));
@@ -189,7 +189,7 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
 
 Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request) {
-  VARVE_ASSIGN(const LogWriterOptions options, writer_options(request));
+  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, true));
   WriteReport report = report_for(request);
   const Segment highest = candidate.facts.segments.back();
@@ -218,7 +218,7 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
-  VARVE_ASSIGN(const LogWriterOptions options, writer_options(request));
+  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, true));
   WriteReport report = report_for(request);
   const std::uint64_t highest = candidate.facts.segments.back().id;

@@ -21,7 +21,7 @@ namespace {
 using namespace test;
 
 // Segments that fill up several times between two compactions.
-constexpr Geometry k_live{4, 1 << 20, 256 << 10};
+constexpr Geometry k_live_geometry{4, 1 << 20, 256 << 10};
 constexpr std::uint64_t k_writers = 3;
 constexpr std::uint64_t k_ids = 40;  // of each writer
 
@@ -107,7 +107,7 @@ void write(Journal& journal, std::uint64_t writer, Progress& progress) {
 void read(const std::string& path, Progress& progress, std::uint64_t& reads) {
   while (!progress.stop) {
     const auto owed = now(progress);
-    auto view = ArenaView::open(io::posix_file_system(), path, {}, k_live);
+    auto view = ArenaView::open(io::posix_file_system(), path, {}, k_live_geometry);
     if (!view) {
       if (view.error().code != ErrorCode::locked) {
         progress.fail("reader: " + view.error().text());
@@ -133,7 +133,8 @@ TEST(ArenaCompactionLive, NothingAcknowledgedIsLostAndTheStateStays) {
   const std::string path = (scratch / "store").string();
   std::filesystem::create_directories(scratch / "store/vectors_data.bin");
   varve::test::write_file(scratch / "store/store.json", k_schema_2);
-  varve::test::write_file(scratch / "store/vectors_data.bin/format.json", small_manifest(k_live));
+  varve::test::write_file(scratch / "store/vectors_data.bin/format.json",
+                          small_manifest(k_live_geometry));
   Progress progress;
   std::uint64_t compactions = 0;
   std::uint64_t reads = 0;
@@ -141,7 +142,7 @@ TEST(ArenaCompactionLive, NothingAcknowledgedIsLostAndTheStateStays) {
   {
     JournalOptions options;
     options.threads = 1;
-    const auto journal = must_open(io::posix_file_system(), path, k_live, options);
+    const auto journal = must_open(io::posix_file_system(), path, k_live_geometry, options);
     std::vector<std::jthread> threads;
     for (std::uint64_t writer = 0; writer < k_writers; ++writer) {
       threads.emplace_back([&, writer] { write(*journal, writer, progress); });
@@ -161,11 +162,12 @@ TEST(ArenaCompactionLive, NothingAcknowledgedIsLostAndTheStateStays) {
     threads.clear();
     EXPECT_EQ(progress.failures, 0U) << progress.first;
     // Nobody writes: the state before a compaction is the state after it.
-    const auto before = state_lines(io::posix_file_system(), path, k_live);
+    const auto before = state_lines(io::posix_file_system(), path, k_live_geometry);
     ASSERT_TRUE(journal->compact().has_value());
-    EXPECT_EQ(state_lines(io::posix_file_system(), path, k_live), before);
+    EXPECT_EQ(state_lines(io::posix_file_system(), path, k_live_geometry), before);
   }
-  EXPECT_EQ(missing(state_lines(io::posix_file_system(), path, k_live), now(progress)), "");
+  EXPECT_EQ(missing(state_lines(io::posix_file_system(), path, k_live_geometry), now(progress)),
+            "");
   EXPECT_GT(compactions, 0U);
   EXPECT_GT(carried, 0U);
   std::printf(

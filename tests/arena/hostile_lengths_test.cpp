@@ -9,7 +9,7 @@
 namespace varve::arena::test {
 namespace {
 
-constexpr std::uint32_t k_mebibyte = 1U << 20;
+constexpr std::uint32_t k_mib = 1U << 20;
 constexpr std::uint32_t k_claims = 200;
 // What reading a few of the claims would take.
 constexpr std::uint64_t k_few_claims_bytes = std::uint64_t{500} << 20;
@@ -24,7 +24,7 @@ std::string claim(std::uint32_t raw_len, std::uint32_t comp_len) {
   return std::string(base::as_text(header));
 }
 
-struct Log {
+struct HostileLog {
   std::string bytes;
   std::vector<std::string> intact;  // as `cat` prints them
 
@@ -34,15 +34,15 @@ struct Log {
   }
 };
 
-void put_segment(io::SimulatedFileSystem& files, const std::string& bytes) {
+void put_step_segment(io::SimulatedFileSystem& files, const std::string& bytes) {
   put(files, "/s/format.json", manifest_text({3, k_step_bytes}));
   put(files, "/s/seg_0.bin", bytes);
   ASSERT_TRUE(files.set_size("/s/seg_0.bin", k_step_bytes));
 }
 
-void expect_cheap_and_whole(const Log& log) {
+void expect_cheap_and_whole(const HostileLog& log) {
   io::SimulatedFileSystem files;
-  put_segment(files, log.bytes);
+  put_step_segment(files, log.bytes);
   varve::test::CountingFileSystem counted(files);
   const auto view = open_view(counted, "/s");
   ScanRequest request;
@@ -59,8 +59,8 @@ void expect_cheap_and_whole(const Log& log) {
 
 TEST(HostileLengths, BetweenIntactFrames) {
   const std::uint32_t most = k_max_payload_bytes;
-  for (const std::uint32_t comp_len : {most, most - k_mebibyte}) {
-    Log log;
+  for (const std::uint32_t comp_len : {most, most - k_mib}) {
+    HostileLog log;
     for (std::uint32_t i = 0; i < k_claims; ++i) {
       log.add("frame " + std::to_string(i));
       log.bytes += claim(most, comp_len);
@@ -72,10 +72,10 @@ TEST(HostileLengths, BetweenIntactFrames) {
 
 // A frame that is as large as they claim to be is found among them, and what follows it.
 TEST(HostileLengths, LargeFramesAreFoundAmongThem) {
-  Log log;
+  HostileLog log;
   for (std::uint32_t i = 0; i < k_claims; ++i) {
-    log.bytes += claim(30 * k_mebibyte, 30 * k_mebibyte);
-    log.add(std::string(i % 50 == 0 ? k_mebibyte : 1, static_cast<char>('a' + i % 26)));
+    log.bytes += claim(30 * k_mib, 30 * k_mib);
+    log.add(std::string(i % 50 == 0 ? k_mib : 1, static_cast<char>('a' + i % 26)));
     log.add("behind " + std::to_string(i));
   }
   expect_cheap_and_whole(log);
@@ -83,8 +83,8 @@ TEST(HostileLengths, LargeFramesAreFoundAmongThem) {
 
 // Each leads to another header of that kind, which would prove that its length is right.
 TEST(HostileLengths, ThatLeadToEachOther) {
-  Log log;
-  const std::uint32_t meeting = 8 * k_mebibyte;
+  HostileLog log;
+  const std::uint32_t meeting = 8 * k_mib;
   for (std::uint32_t i = 0; i < k_claims; ++i) {
     log.add("frame " + std::to_string(i));
     const auto at = static_cast<std::uint32_t>(log.bytes.size() + k_header_bytes);
@@ -98,7 +98,7 @@ TEST(HostileLengths, ThatLeadToEachOther) {
     log.bytes += claim(k_max_payload_bytes, k_max_payload_bytes);
   }
   io::SimulatedFileSystem files;
-  put_segment(files, log.bytes);
+  put_step_segment(files, log.bytes);
   varve::test::CountingFileSystem counted(files);
   EXPECT_EQ(payloads_of(scan(*open_view(counted, "/s")).lines), log.intact);
   EXPECT_LT(counted.take_count(), 4 * k_few_claims_bytes);
@@ -107,7 +107,7 @@ TEST(HostileLengths, ThatLeadToEachOther) {
 // Blocks that must be decoded to 51 MB each before they turn out to be bad. They cover bytes of
 // their own, so that looking at all of them is no more than reading the file.
 TEST(HostileLengths, ExpensiveBlocksCostNoLargeFrameBehindThem) {
-  Log log;
+  HostileLog log;
   for (std::uint32_t i = 0; i < 32; ++i) {
     log.add("frame " + std::to_string(i));
     log.bytes += expensive_blocks(1);
@@ -120,7 +120,7 @@ TEST(HostileLengths, ExpensiveBlocksCostNoLargeFrameBehindThem) {
   log.bytes += frame(numbers, 99) + marker();
   log.intact.push_back(bytes_json(numbers));
   io::SimulatedFileSystem files;
-  put_segment(files, log.bytes);
+  put_step_segment(files, log.bytes);
   EXPECT_EQ(payloads_of(scan(*open_view(files, "/s")).lines), log.intact);
 }
 

@@ -9,14 +9,14 @@ namespace {
 
 using namespace test;
 
-constexpr std::uint64_t k_before = 12;
+constexpr std::uint64_t k_frames_before = 12;
 
 io::simulated::Image image_before() {
   io::SimulatedFileSystem files;
   put_store(files, k_compacted);
   const auto journal = must_open(files, "/store", k_compacted);
   Transactions source(5, false);
-  for (std::uint64_t i = 0; i < k_before; ++i) {
+  for (std::uint64_t i = 0; i < k_frames_before; ++i) {
     EXPECT_TRUE(append(*journal, source.next()).has_value());
   }
   EXPECT_TRUE(journal->close().has_value());

@@ -7,27 +7,27 @@
 namespace varve::arena {
 namespace {
 
-std::string outcome(const std::string& members) {
+std::string schema_outcome(const std::string& members) {
   const auto schema = parse_schema("{" + members + "}");
   return schema ? "schema " + std::to_string(schema->version) : schema.error().reason;
 }
 
 TEST(ArenaSchema, RefusesWhatItDoesNotKnowAndWhatCannotBe) {
   const std::string rest = R"(,"encrypted":false,"meaning_enabled":true)";
-  EXPECT_EQ(outcome(R"("version":2,"dimensions":4096)" + rest), "schema 2");
-  EXPECT_EQ(outcome(R"("version":5,"dimensions":1000000)" + rest), "schema 5");
-  EXPECT_EQ(outcome(R"("version":1,"dimensions":4096)" + rest), "unsupported-schema");
-  EXPECT_EQ(outcome(R"("version":6,"dimensions":4096)" + rest), "unsupported-schema");
-  EXPECT_EQ(outcome(R"("version":2)" + rest), "schema-mismatch");
-  EXPECT_EQ(outcome(R"("version":2,"dimensions":0)" + rest), "schema-mismatch");
-  EXPECT_EQ(outcome(R"("version":2,"dimensions":1000001)" + rest), "schema-mismatch");
-  EXPECT_EQ(outcome(R"("version":2,"dimensions":4096)"), "schema-mismatch");
+  EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":4096)" + rest), "schema 2");
+  EXPECT_EQ(schema_outcome(R"("version":5,"dimensions":1000000)" + rest), "schema 5");
+  EXPECT_EQ(schema_outcome(R"("version":1,"dimensions":4096)" + rest), "unsupported-schema");
+  EXPECT_EQ(schema_outcome(R"("version":6,"dimensions":4096)" + rest), "unsupported-schema");
+  EXPECT_EQ(schema_outcome(R"("version":2)" + rest), "schema-mismatch");
+  EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":0)" + rest), "schema-mismatch");
+  EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":1000001)" + rest), "schema-mismatch");
+  EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":4096)"), "schema-mismatch");
 }
 
 TEST(ArenaSchema, OnlyTheOldestMustSayWhetherMeaningIsEnabled) {
   const std::string rest = R"(,"dimensions":4096,"encrypted":false)";
-  EXPECT_EQ(outcome(R"("version":2)" + rest), "schema-mismatch");
-  EXPECT_EQ(outcome(R"("version":3)" + rest), "schema 3");
+  EXPECT_EQ(schema_outcome(R"("version":2)" + rest), "schema-mismatch");
+  EXPECT_EQ(schema_outcome(R"("version":3)" + rest), "schema 3");
 }
 
 // Small segments for tests are those of one version; another version keeps its own.

@@ -14,7 +14,7 @@ struct Checked {
   FindingList findings;
 };
 
-Checked verify(io::FileSystem& files, const VerifyReceipt* since = nullptr) {
+Checked verify_by_receipt(io::FileSystem& files, const VerifyReceipt* since = nullptr) {
   Checked run;
   auto view = ArenaView::open(files, "/arena", {}, k_small_growing);
   if (!view) {
@@ -50,7 +50,7 @@ class ArenaReceipt : public testing::Test {
 };
 
 TEST_F(ArenaReceipt, GoesOnInTheLastSegmentAndInNewOnes) {
-  const Checked full = verify(files_);
+  const Checked full = verify_by_receipt(files_);
   ASSERT_EQ(full.report.verdict, Verdict::clean);
   ASSERT_GT(full.report.counts.segments, 2U);
   ASSERT_EQ(full.report.receipt->parts.size(), full.report.counts.segments);
@@ -58,8 +58,8 @@ TEST_F(ArenaReceipt, GoesOnInTheLastSegmentAndInNewOnes) {
   // Short steps, so that the last segment grows, and long ones, so that new ones begin.
   for (const std::uint64_t more : {0, 1, 2, 30, 1, 60}) {
     append_some(more);
-    const Checked again = verify(files_, receipt.get());
-    const Checked whole = verify(files_);
+    const Checked again = verify_by_receipt(files_, receipt.get());
+    const Checked whole = verify_by_receipt(files_);
     EXPECT_EQ(again.report.verdict, Verdict::clean);
     EXPECT_EQ(again.report.counts.records, number_);
     EXPECT_EQ(again.report.counts.records, whole.report.counts.records);
@@ -73,14 +73,14 @@ TEST_F(ArenaReceipt, GoesOnInTheLastSegmentAndInNewOnes) {
 }
 
 TEST_F(ArenaReceipt, AnEarlierSegmentMayNotChange) {
-  const Checked full = verify(files_);
+  const Checked full = verify_by_receipt(files_);
   auto file = files_.open_file("/arena/seg_0.bin", io::OpenMode::read_write);
   ASSERT_TRUE(file);
   std::byte byte;
   ASSERT_TRUE((*file)->read_at({&byte, 1}, 100));
   byte ^= std::byte{1};
   ASSERT_TRUE((*file)->write_at({&byte, 1}, 100));
-  const Checked again = verify(files_, full.report.receipt.get());
+  const Checked again = verify_by_receipt(files_, full.report.receipt.get());
   EXPECT_EQ(again.report.verdict, Verdict::damaged);
   EXPECT_TRUE(std::ranges::any_of(again.findings.findings(), [](const Finding& finding) {
     return finding.code == "receipt-mismatch";
@@ -89,10 +89,10 @@ TEST_F(ArenaReceipt, AnEarlierSegmentMayNotChange) {
 }
 
 TEST_F(ArenaReceipt, AnotherGenerationIsAnotherStore) {
-  const Checked full = verify(files_);
+  const Checked full = verify_by_receipt(files_);
   VerifyReceipt older = *full.report.receipt;
   older.store = "gen-0000000000000001";
-  const Checked again = verify(files_, &older);
+  const Checked again = verify_by_receipt(files_, &older);
   EXPECT_EQ(again.report.receipt_use.parts_taken, 0U);
   EXPECT_EQ(again.report.receipt_use.reasons.size(), 1U);
   EXPECT_EQ(again.report.counts.bytes, full.report.counts.bytes);

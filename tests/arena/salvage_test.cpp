@@ -27,7 +27,7 @@ Salvaged must_salvage(io::SimulatedFileSystem& files, const SalvageRequest& requ
   EXPECT_TRUE(out) << why;
   return out ? *std::move(out) : Salvaged();
 }
-std::string refusal(io::SimulatedFileSystem& files, const SalvageRequest& request = {}) {
+std::string salvage_refusal(io::SimulatedFileSystem& files, const SalvageRequest& request = {}) {
   std::string why;
   EXPECT_FALSE(salvage_and_check(arena(), files, why, request));
   return why.substr(0, why.find(':'));
@@ -126,9 +126,9 @@ TEST(ArenaSalvage, WithoutAUsablePointerTheNewestGenerationIsTaken) {
   const std::string arena_path = "/store/vectors_data.bin/";
   io::SimulatedFileSystem files(unrecorded());
   put(files, arena_path + "CURRENT", "gen-gone");
-  EXPECT_EQ(refusal(files), "bad-pointer");
+  EXPECT_EQ(salvage_refusal(files), "bad-pointer");
   ASSERT_TRUE(files.add_directory(arena_path + "gen-3"));  // where a compaction had just begun
-  EXPECT_EQ(refusal(files), "bad-pointer");
+  EXPECT_EQ(salvage_refusal(files), "bad-pointer");
 
   put(files, arena_path + "seg_0.bin", two_frames());
   const Salvaged before = must_salvage(files);
@@ -229,22 +229,22 @@ TEST(ArenaSalvage, AGenerationThatIsACheckpointAloneIsNotPassedOver) {
   put(files, arena_path + "seg_0.bin", three_frames());
   put(files, arena_path + "gen-1-1/documents.ckpt", "x");
   put(files, arena_path + "CURRENT", "gen-1-1");
-  EXPECT_EQ(refusal(files), "checkpoint-unsupported");
+  EXPECT_EQ(salvage_refusal(files), "checkpoint-unsupported");
 }
 
 TEST(ArenaSalvage, ALogThatGoesOnFromACheckpointIsRefused) {
   io::SimulatedFileSystem files(unrecorded());
   put(files, "/store/seg_0.bin", three_frames());
   put(files, "/store/documents.ckpt", "x");
-  EXPECT_EQ(refusal(files), "checkpoint-unsupported");
+  EXPECT_EQ(salvage_refusal(files), "checkpoint-unsupported");
   // Also where something else is wrong, which alone would not matter.
   put(files, "/store/format.json", "{");
-  EXPECT_EQ(refusal(files), "checkpoint-unsupported");
+  EXPECT_EQ(salvage_refusal(files), "checkpoint-unsupported");
   ASSERT_TRUE(files.erase("/store/documents.ckpt"));
   EXPECT_EQ(must_salvage(files).report.kept.records, 3U);
   ASSERT_TRUE(files.erase("/new"));
   put(files, "/store/format.json", manifest_text({5, k_large_segment_bytes}));
-  EXPECT_EQ(refusal(files), "unsupported-format");
+  EXPECT_EQ(salvage_refusal(files), "unsupported-format");
 }
 
 // Whatever call fails: an error, or the same account as without.

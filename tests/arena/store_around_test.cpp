@@ -8,7 +8,7 @@ namespace {
 
 using namespace test;
 
-constexpr const char* k_arena = "/store/vectors_data.bin";
+constexpr const char* k_inner_arena = "/store/vectors_data.bin";
 
 bool has_lock_of_its_own(io::SimulatedFileSystem& files, const std::string& directory) {
   return files.get(directory + "/.hms.lock").has_value();
@@ -17,7 +17,7 @@ bool has_lock_of_its_own(io::SimulatedFileSystem& files, const std::string& dire
 TEST(StoreAround, IsFoundHoweverThePathIsSpelled) {
   io::SimulatedFileSystem files;
   put_store(files, k_small_fixed);
-  ASSERT_TRUE(files.add_symlink("/link", k_arena));
+  ASSERT_TRUE(files.add_symlink("/link", k_inner_arena));
   ASSERT_TRUE(files.add_symlink("/store/beside", "vectors_data.bin"));
   for (const std::string path : {"/store/vectors_data.bin", "/store/vectors_data.bin/",
                                  "/store/vectors_data.bin/.", "/link", "/store/beside"}) {
@@ -29,7 +29,7 @@ TEST(StoreAround, IsFoundHoweverThePathIsSpelled) {
     // The payloads of a store with a schema are transactions.
     journal = must_open(files, path, k_small_fixed);
     EXPECT_EQ(append(*journal, "any bytes").error().reason, "bad-payload") << path;
-    EXPECT_FALSE(has_lock_of_its_own(files, k_arena)) << path;
+    EXPECT_FALSE(has_lock_of_its_own(files, k_inner_arena)) << path;
   }
 }
 
@@ -60,7 +60,7 @@ TEST(StoreAround, ALinkOutOfAStoreIsWrittenToUnderTheLockOfTheStore) {
     put(files, "/store/store.json", k_schema_2);
     put(files, "/store/.hms.lock", "");
     put(files, target + "/format.json", small_manifest(k_small_fixed));
-    ASSERT_TRUE(files.add_symlink(k_arena, target));
+    ASSERT_TRUE(files.add_symlink(k_inner_arena, target));
     for (const std::string path : {"/store/vectors_data.bin", "/store/vectors_data.bin/."}) {
       const auto service = files.open_file("/store/.hms.lock", io::OpenMode::read_write).value();
       ASSERT_TRUE(service->lock(io::LockKind::exclusive));
@@ -83,7 +83,7 @@ TEST(StoreAround, ALinkOutOfAStoreIsWrittenToUnderTheLockOfTheStore) {
 TEST(StoreAround, ALinkInAnyOtherDirectoryLeadsToTheStore) {
   io::SimulatedFileSystem files;
   put_store(files, k_small_fixed);
-  ASSERT_TRUE(files.add_symlink("/links/vectors_data.bin", k_arena));
+  ASSERT_TRUE(files.add_symlink("/links/vectors_data.bin", k_inner_arena));
   const auto journal = must_open(files, "/links/vectors_data.bin", k_small_fixed);
   EXPECT_TRUE(has_lock_of_its_own(files, "/store"));
   EXPECT_FALSE(has_lock_of_its_own(files, "/links"));

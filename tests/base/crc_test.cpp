@@ -5,6 +5,7 @@
 #include <random>
 
 #include "base/checksum.hpp"
+#include "tests/base/random_bytes.hpp"
 #include "tests/support.hpp"
 
 namespace varve::base {
@@ -22,14 +23,6 @@ std::uint32_t bit_by_bit(ByteSpan bytes, std::uint32_t polynomial) {
     }
   }
   return ~state;
-}
-
-Bytes random_bytes(std::mt19937_64& random, std::size_t count) {
-  Bytes out(count);
-  for (std::byte& b : out) {
-    b = static_cast<std::byte>(random());
-  }
-  return out;
 }
 
 TEST(CrcReference, EveryShortLengthAtEveryAlignment) {

@@ -6,18 +6,11 @@
 
 #include <random>
 
+#include "tests/base/random_bytes.hpp"
 #include "tests/support.hpp"
 
 namespace varve::base {
 namespace {
-
-Bytes random_bytes(std::mt19937_64& random, std::size_t count) {
-  Bytes out(count);
-  for (std::byte& b : out) {
-    b = static_cast<std::byte>(random());
-  }
-  return out;
-}
 
 // Base64 by libcrypto, padding taken off.
 std::string other_base64(ByteSpan bytes) {

@@ -23,7 +23,7 @@ std::ptrdiff_t names_in(const fs::path& directory) {
 }
 
 // What a reader of the file sees. SQLite's own bytes may differ from run to run.
-std::string content_of(const std::string& form, const fs::path& file) {
+std::string exported_content(const std::string& form, const fs::path& file) {
   if (form != "sqlite") {
     return read_file(file);
   }
@@ -58,7 +58,7 @@ TEST_P(KilledExport, GivesTheSameOutputOnceItIsLetThrough) {
     const RunResult last = run_command({"/bin/sh", "-c", command});
     EXPECT_EQ(last.exit_code, 0) << last.err;
   }
-  EXPECT_TRUE(content_of(form, part) == content_of(form, whole));
+  EXPECT_TRUE(exported_content(form, part) == exported_content(form, whole));
   EXPECT_EQ(names_in(scratch.path()), 3)
       << "something is left beside the archive and the two files";
 }
@@ -109,7 +109,7 @@ TEST(KilledSqliteExport, IsMadeAnewIfOnlyItsNameWasMissing) {
   fs::copy_file(whole, scratch / ".part.partial");
   const RunResult again = export_to(part);
   EXPECT_EQ(again.exit_code, 0) << again.err;
-  EXPECT_TRUE(content_of("sqlite", part) == content_of("sqlite", whole));
+  EXPECT_TRUE(exported_content("sqlite", part) == exported_content("sqlite", whole));
 }
 
 // A file-size limit stands for the full disk: the system refuses to let a file grow.

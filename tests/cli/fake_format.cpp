@@ -40,7 +40,7 @@ std::string content_of(io::FileSystem& files, const std::string& path) {
   return content;
 }
 
-std::vector<Line> lines_of(const std::string& content) {
+std::vector<Line> fake_lines(const std::string& content) {
   std::vector<Line> out;
   std::size_t at = k_magic.size();
   while (at < content.size()) {
@@ -93,7 +93,7 @@ const Schema& line_schema() {
 class LinesView final : public StoreView {
  public:
   LinesView(std::string path, std::string content)
-      : path_(std::move(path)), content_(std::move(content)), lines_(lines_of(content_)) {}
+      : path_(std::move(path)), content_(std::move(content)), lines_(fake_lines(content_)) {}
 
   Result<StoreInfo> info() override {
     StoreInfo info;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdio>
+#include <fstream>
 #include <random>
 #include <string>
 
@@ -106,5 +107,15 @@ class LargeStore {
   std::string path_;
   int number_ = 0;
 };
+
+/// Changes one byte of a file in place.
+inline void flip(const fs::path& path, std::uint64_t offset) {
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  file.seekg(static_cast<std::streamoff>(offset));
+  const int byte = file.get();
+  file.seekp(static_cast<std::streamoff>(offset));
+  file.put(static_cast<char>(byte ^ 0x10));
+  ASSERT_TRUE(file.good());
+}
 
 }  // namespace varve::test

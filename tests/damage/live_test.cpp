@@ -20,7 +20,7 @@ namespace {
 std::uint64_t reads() { return from_environment("VARVE_LIVE_READS", small_run() ? 25 : 250); }
 
 // The lines of one transaction or record, by its number from 1.
-std::vector<std::string> lines_of(const std::string& format, std::uint64_t n) {
+std::vector<std::string> live_lines(const std::string& format, std::uint64_t n) {
   const std::string number = std::to_string(n);
   if (format == "arena") {
     return {"{\"payload\":{\"$bytes\":\"" + std::string(4 * (1 + n % 700), 'A') + "\"}}"};
@@ -60,7 +60,7 @@ class LiveStore : public ::testing::TestWithParam<std::string> {
         while (!is_due(n) && !done_) {
           std::this_thread::sleep_for(std::chrono::microseconds(50));
         }
-        for (const std::string& line : lines_of(GetParam(), n)) {
+        for (const std::string& line : live_lines(GetParam(), n)) {
           const auto taken = (*appender)->append_line(line);
           ASSERT_TRUE(taken) << taken.error().text();
         }

@@ -9,13 +9,13 @@
 namespace varve::test {
 namespace {
 
-struct Look {
+struct CountedLook {
   VerifyReport report;
   std::uint64_t read = 0;
   std::size_t findings = 0;
 };
 
-Look look(const std::string& format, const std::string& path, bool quick) {
+CountedLook look(const std::string& format, const std::string& path, bool quick) {
   CountingFileSystem files(io::posix_file_system());
   OpenOptions options;
   options.threads = 1;
@@ -36,13 +36,6 @@ Look look(const std::string& format, const std::string& path, bool quick) {
   return {*report, files.take_count(), findings.findings().size()};
 }
 
-void flip(const fs::path& path, std::uint64_t offset) {
-  std::string bytes = read_file(path);
-  ASSERT_LT(offset, bytes.size());
-  bytes[offset] = static_cast<char>(bytes[offset] ^ 0x40);
-  write_file(path, bytes);
-}
-
 class QuickVerify : public testing::TestWithParam<const char*> {
  protected:
   QuickVerify() : store_(GetParam(), scratch_) {
@@ -57,15 +50,15 @@ class QuickVerify : public testing::TestWithParam<const char*> {
       }
     }
   }
-  Look quick() const { return look(GetParam(), store_.path(), true); }
+  CountedLook quick() const { return look(GetParam(), store_.path(), true); }
 
   ScratchDirectory scratch_;
   LargeStore store_;
 };
 
 TEST_P(QuickVerify, ReadsLittleOfAWholeStore) {
-  const Look full = look(GetParam(), store_.path(), false);
-  const Look fast = quick();
+  const CountedLook full = look(GetParam(), store_.path(), false);
+  const CountedLook fast = quick();
   EXPECT_EQ(full.report.verdict, Verdict::clean);
   EXPECT_EQ(fast.report.verdict, Verdict::clean);
   EXPECT_GT(full.read, 1'500'000U);
@@ -89,7 +82,7 @@ TEST_P(QuickVerify, FindsAHurtBeginning) {
   if (format == "kladde") {
     flip(first, 4096 + 50);
   }
-  const Look fast = quick();
+  const CountedLook fast = quick();
   EXPECT_EQ(fast.report.verdict, Verdict::damaged);
   EXPECT_GE(fast.findings, 1U);
 }

@@ -59,15 +59,6 @@ void expect_same_counts(const VerifyReport& a, const VerifyReport& b) {
   EXPECT_EQ(a.intact_records, b.intact_records);
 }
 
-void flip(const fs::path& path, std::uint64_t offset) {
-  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-  file.seekg(static_cast<std::streamoff>(offset));
-  const int byte = file.get();
-  file.seekp(static_cast<std::streamoff>(offset));
-  file.put(static_cast<char>(byte ^ 0x10));
-  ASSERT_TRUE(file.good());
-}
-
 class Receipt : public testing::TestWithParam<const char*> {
  protected:
   Receipt() : store_(GetParam(), scratch_) {

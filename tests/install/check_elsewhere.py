@@ -3,7 +3,7 @@
 """Compiles some of a build's sources again, in a copy of the tree elsewhere and without a compiler
 cache: each object must have the same bytes, whatever directory a package is built in.
 
-    check_elsewhere.py SOURCE BUILD [EVERY]     every 40th object"""
+    check_elsewhere.py SOURCE BUILD [EVERY]     every 16th object"""
 import json
 import os
 import pathlib
@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 source, build = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
-every = int(sys.argv[3]) if len(sys.argv) > 3 else 40
+every = int(sys.argv[3]) if len(sys.argv) > 3 else 16
 commands = json.loads(subprocess.run(["ninja", "-C", str(build), "-t", "compdb"], check=True,
                                      capture_output=True, text=True).stdout)
 compiled = [entry for entry in commands if " -c " in entry["command"] and
@@ -27,6 +27,10 @@ with tempfile.TemporaryDirectory() as scratch:
     for entry in chosen:
         there = elsewhere / build.relative_to(source)
         (there / entry["output"]).parent.mkdir(parents=True, exist_ok=True)
+        read = build / entry["file"]
+        if read.is_relative_to(build):  # a batch, which names its sources by whole paths
+            text = read.read_text(encoding="utf-8").replace(str(source), str(elsewhere))
+            (there / read.relative_to(build)).write_text(text, encoding="utf-8")
         command = entry["command"].replace(str(source), str(elsewhere))
         subprocess.run(command, shell=True, cwd=there, check=True,
                        env=os.environ | {"CCACHE_DISABLE": "1"})

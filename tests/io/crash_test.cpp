@@ -11,17 +11,13 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "tests/io/text_of.hpp"
 
 namespace varve::io {
 namespace {
 
 using base::as_bytes;
 using base::as_text;
-
-std::string text_of(SimulatedFileSystem& files, const std::string& path) {
-  const auto bytes = files.get(path);
-  return bytes ? std::string(as_text(*bytes)) : "missing";
-}
 
 // All contents that /a can have after a crash of that kind at the end.
 std::set<std::string> contents(const SimulatedFileSystem& files, CrashKind kind,

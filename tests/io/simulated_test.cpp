@@ -8,17 +8,13 @@
 
 #include "base/bytes.hpp"
 #include "io/crash.hpp"
+#include "tests/io/text_of.hpp"
 
 namespace varve::io {
 namespace {
 
 using base::as_bytes;
 using base::as_text;
-
-std::string text_of(SimulatedFileSystem& files, const std::string& path) {
-  const auto bytes = files.get(path);
-  return bytes ? std::string(as_text(*bytes)) : "missing";
-}
 
 // What a power cut right now leaves that loses everything it may.
 std::unique_ptr<SimulatedFileSystem> after_total_loss(const SimulatedFileSystem& files) {

@@ -16,11 +16,6 @@ namespace {
 using test::Row;
 using test::SealedFile;
 
-std::string get(io::SimulatedFileSystem& files, const std::string& path) {
-  const auto bytes = files.get(path);
-  EXPECT_TRUE(bytes) << path;
-  return bytes ? std::string(base::as_text(*bytes)) : std::string();
-}
 std::string path_of(std::uint64_t number) { return "/a/" + *segment_name(number); }
 
 void put(io::SimulatedFileSystem& files, const std::string& path, std::string_view bytes) {
@@ -32,7 +27,7 @@ std::vector<Row> rows_of(io::SimulatedFileSystem& files) {
   std::vector<Row> out;
   for (const std::string& path : files.paths("/a")) {
     if (segment_number(path)) {
-      const auto rows = SealedFile(get(files, "/a/" + path)).rows();
+      const auto rows = SealedFile(test::get(files, "/a/" + path)).rows();
       out.insert(out.end(), rows.begin(), rows.end());
     }
   }
@@ -91,7 +86,7 @@ TEST(JssCompact, RewritesTheFixtureAsTheReferenceDid) {
   EXPECT_EQ(report->watermark, 16U);
   ASSERT_EQ(report->rewritten.size(), 1U);
   EXPECT_EQ(report->rewritten[0].rows_dropped, 7U);
-  const SealedFile made(get(files, path_of(0)));
+  const SealedFile made(test::get(files, path_of(0)));
   expect_like(made,
               SealedFile(varve::test::read_file(test::fixture("after_rewrite_by_upstream.jss"))));
 
@@ -111,7 +106,7 @@ TEST(JssCompact, RewritesTheFixtureAsTheReferenceDid) {
   EXPECT_EQ(second->watermark, 17U);
   ASSERT_EQ(second->rewritten.size(), 1U);
   EXPECT_EQ(second->rewritten[0].blocks_emptied, 3U);
-  const SealedFile emptied(get(files, path_of(0)));
+  const SealedFile emptied(test::get(files, path_of(0)));
   expect_like(
       emptied,
       SealedFile(varve::test::read_file(test::fixture("after_rewrite_emptied_by_upstream.jss"))));
@@ -130,11 +125,11 @@ TEST(JssCompact, ASegmentThatLosesNothingKeepsItsFile) {
   VARVE_REQUIRE_SHARED();
   io::SimulatedFileSystem files;
   put(files, path_of(0), varve::test::read_file(test::fixture("after_rewrite_by_upstream.jss")));
-  const std::string before = get(files, path_of(0));
+  const std::string before = test::get(files, path_of(0));
   const auto report = compact(files, "/a");
   ASSERT_TRUE(report);
   EXPECT_TRUE(report->rewritten.empty());
-  EXPECT_TRUE(get(files, path_of(0)) == before);
+  EXPECT_TRUE(test::get(files, path_of(0)) == before);
 }
 
 struct Made {
@@ -189,13 +184,13 @@ TEST(JssCompact, FramesThatLostNothingAreCopied) {
   std::vector<SealedFile> before;
   const std::size_t segments = made.files.paths("/a").size();
   for (std::uint64_t i = 0; i < segments; ++i) {
-    before.emplace_back(get(made.files, path_of(i)));
+    before.emplace_back(test::get(made.files, path_of(i)));
   }
   ASSERT_TRUE(compact(made.files, "/a"));
   std::size_t copied = 0;
   std::size_t made_anew = 0;
   for (std::uint64_t i = 0; i < segments; ++i) {
-    const SealedFile after(get(made.files, path_of(i)));
+    const SealedFile after(test::get(made.files, path_of(i)));
     ASSERT_EQ(after.index.size(), before[i].index.size());
     EXPECT_EQ(after.header.min_seq, before[i].header.min_seq);
     EXPECT_EQ(after.header.max_seq, before[i].header.max_seq);
@@ -253,7 +248,7 @@ TEST(JssCompact, PassesGoOnFromTheWatermark) {
 TEST(JssCompact, TheNoteOfOtherRowsIsNotBelieved) {
   Made old(900);
   ASSERT_TRUE(compact(old.files, "/a"));
-  const std::string note = get(old.files, "/a/" + std::string(k_compaction_note_name));
+  const std::string note = test::get(old.files, "/a/" + std::string(k_compaction_note_name));
   for (const int count : {600, 1200}) {  // fewer rows than were there, and more
     Made made(count, 8);
     put(made.files, "/a/" + std::string(k_compaction_note_name), note);
@@ -269,7 +264,7 @@ TEST(JssCompact, TheNoteOfOtherRowsIsNotBelieved) {
 TEST(JssCompact, ASegmentThatCameBackIsNotForgotten) {
   for (const bool away : {true, false}) {
     Made made(800);
-    const std::string first = get(made.files, path_of(0));
+    const std::string first = test::get(made.files, path_of(0));
     if (away) {
       ASSERT_TRUE(made.files.erase(path_of(0)));
     }
@@ -294,16 +289,16 @@ TEST(JssCompact, LeavesDamageAndTheActiveSegmentAlone) {
     ASSERT_TRUE((*writer)->append(row.event()));
     ASSERT_TRUE((*writer)->sync());
     const std::string active = "/a/" + made.files.paths("/a").back();
-    const std::string bytes = get(made.files, active);
+    const std::string bytes = test::get(made.files, active);
     // The writer goes on meanwhile.
     ASSERT_TRUE(compact(made.files, "/a"));
-    EXPECT_TRUE(get(made.files, active) == bytes);
+    EXPECT_TRUE(test::get(made.files, active) == bytes);
     const auto verb = format().compact(made.files, "/a", {});
     ASSERT_TRUE(verb) << verb.error().text();
     EXPECT_EQ(*verb->detail.find("active_segment")->as_text(), "left to its writer");
   }
   Made hurt(600);
-  std::string bytes = get(hurt.files, path_of(0));
+  std::string bytes = test::get(hurt.files, path_of(0));
   bytes[400] = static_cast<char>(bytes[400] ^ 1);
   put(hurt.files, path_of(0), bytes);
   const std::uint64_t hash = hurt.files.hash();
@@ -321,7 +316,7 @@ TEST(JssCompact, RefusesBeforeTheActiveSegmentIsSealed) {
     row.seq = 0;
     ASSERT_TRUE((*writer)->append(row.event()) && (*writer)->close());
   }
-  const std::string whole = get(made.files, path_of(0));
+  const std::string whole = test::get(made.files, path_of(0));
   for (const std::size_t at : {std::size_t{60}, std::size_t{400}, whole.size() - 1}) {
     std::string hurt = whole;
     hurt[at] = static_cast<char>(hurt[at] ^ 1);
@@ -372,7 +367,7 @@ TEST(JssPatch, SetsTheColumnAndNothingElse) {
   std::vector<SealedFile> before;
   const std::size_t segments = made.files.paths("/a").size();
   for (std::uint64_t i = 0; i < segments; ++i) {
-    before.emplace_back(get(made.files, path_of(i)));
+    before.emplace_back(test::get(made.files, path_of(i)));
   }
   const auto report = patch_indexed_at(made.files, "/a", patches, 2);
   ASSERT_TRUE(report) << report.error().text();
@@ -383,7 +378,7 @@ TEST(JssPatch, SetsTheColumnAndNothingElse) {
   EXPECT_EQ(rows_of(made.files), expected);
   std::size_t changed = 0;
   for (std::uint64_t i = 0; i < segments; ++i) {
-    const SealedFile after(get(made.files, path_of(i)));
+    const SealedFile after(test::get(made.files, path_of(i)));
     EXPECT_EQ(base::to_hex(after.did_bloom()), base::to_hex(before[i].did_bloom()));
     EXPECT_EQ(base::to_hex(after.block_blooms()), base::to_hex(before[i].block_blooms()));
     EXPECT_EQ(after.bytes.substr(after.header.collection_index_offset),

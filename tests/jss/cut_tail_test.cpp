@@ -6,7 +6,7 @@
 namespace varve::jss::test {
 namespace {
 
-constexpr const char* k_store = "/a/seg_0000000000.jss";
+constexpr const char* k_cut_file = "/a/seg_0000000000.jss";
 constexpr std::size_t k_hurt_bytes = 12;
 
 class CutTail : public ::testing::Test {
@@ -17,13 +17,13 @@ class CutTail : public ::testing::Test {
     ASSERT_TRUE(Writer::create(files, "/a"));
     std::size_t begin = 0;
     for (const std::uint64_t last : {4, 8}) {
-      begin = files.get(k_store).value().size();
+      begin = files.get(k_cut_file).value().size();
       auto writer = Writer::open(files, "/a", crash_options());
       ASSERT_TRUE(writer && append_until(**writer, last) && (*writer)->close());
     }
-    base::Bytes bytes = files.get(k_store).value();
+    base::Bytes bytes = files.get(k_cut_file).value();
     std::fill_n(bytes.begin() + static_cast<long>(begin), k_hurt_bytes, std::byte{0xBE});
-    ASSERT_TRUE(files.put(k_store, bytes));
+    ASSERT_TRUE(files.put(k_cut_file, bytes));
     rows_end = begin;
     tail.assign(bytes.begin() + static_cast<long>(begin), bytes.end());
   }
@@ -38,7 +38,7 @@ class CutTail : public ::testing::Test {
     }
   }
   void expect_saved() {
-    EXPECT_EQ(files.get(k_store).value().size(), rows_end);
+    EXPECT_EQ(files.get(k_cut_file).value().size(), rows_end);
     const auto saved = files.paths("/a/seg_0000000000.jss.lost+found");
     ASSERT_EQ(saved.size(), 1U);
     const std::string name = io::split_path(saved[0]).name;
@@ -75,9 +75,9 @@ TEST_F(CutTail, IsSavedAndToldByRecover) {
 
 TEST_F(CutTail, ZerosAreToldOnly) {
   std::fill(tail.begin(), tail.end(), std::byte{0});
-  base::Bytes bytes = files.get(k_store).value();
+  base::Bytes bytes = files.get(k_cut_file).value();
   std::copy(tail.begin(), tail.end(), bytes.begin() + static_cast<long>(rows_end));
-  ASSERT_TRUE(files.put(k_store, bytes));
+  ASSERT_TRUE(files.put(k_cut_file, bytes));
   const auto appender = format().open_appender(files, "/a", {});
   ASSERT_TRUE(appender) << appender.error().text();
   ASSERT_EQ((*appender)->opening().size(), 1U);
@@ -97,9 +97,9 @@ TEST_F(CutTail, NothingIsCutWhereTheDiskIsFull) {
 
 // Recovery needs no more than the segment itself.
 TEST_F(CutTail, IsCutWhereNothingMayBeMadeBesideIt) {
-  const base::Bytes torn = files.get(k_store).value();
+  const base::Bytes torn = files.get(k_cut_file).value();
   for (const int why : {EACCES, EPERM, EROFS}) {
-    ASSERT_TRUE(files.put(k_store, torn));
+    ASSERT_TRUE(files.put(k_cut_file, torn));
     NetworkFiles network(files, why);
     const auto report = format().recover(network, "/a", {});
     ASSERT_TRUE(report) << report.error().text();
@@ -142,7 +142,7 @@ TEST_F(JssRecover, RefusesASealedFileWithAHurtBlock) {
 TEST_F(JssRecover, RefusesAnArchiveWithAHurtBlock) {
   make_sealed("/a");
   EXPECT_TRUE(format().recover(files, "/a", {}));
-  hurt(k_store, k_first_frame_offset + 40);
+  hurt(k_cut_file, k_first_frame_offset + 40);
   EXPECT_EQ(refusal("/a"), ErrorCode::damaged);
 }
 
@@ -150,7 +150,7 @@ TEST_F(JssRecover, TellsOfALivingWriterFirst) {
   make_sealed("/a");
   auto writer = Writer::open(files, "/a", crash_options());
   ASSERT_TRUE(writer && append_until(**writer, 12) && (*writer)->sync());
-  hurt(k_store, files.get(k_store).value().size() - 1);
+  hurt(k_cut_file, files.get(k_cut_file).value().size() - 1);
   EXPECT_EQ(refusal("/a"), ErrorCode::locked);
 }
 

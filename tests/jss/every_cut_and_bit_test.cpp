@@ -16,7 +16,6 @@ namespace {
 
 using varve::test::BitLook;
 using varve::test::CutLook;
-using varve::test::Sight;
 
 constexpr const char* k_path = "/file.jss";
 
@@ -33,7 +32,7 @@ struct Specimen {
   io::simulated::Image image;
   bool sealed = false;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> frame_ends;  // and the rows up to there
-  Sight whole;
+  varve::test::Sight whole;
   std::map<std::uint64_t, std::string> fields;  // by the first byte
 
   explicit Specimen(const char* file_name) : name(file_name) {
@@ -47,7 +46,7 @@ struct Specimen {
     name_fields(files);
   }
 
-  static Sight look(io::FileSystem& files) {
+  static varve::test::Sight look(io::FileSystem& files) {
     varve::test::SightOptions options;
     options.state = false;
     return varve::test::look_at(format(), files, k_path, options);
@@ -142,7 +141,7 @@ void publish(const varve::test::Table& table, const char* name) {
 
 varve::test::CutReport cut_everywhere(const Specimen& specimen) {
   const auto look = [&](io::FileSystem& files, std::uint64_t size) {
-    const Sight sight = Specimen::look(files);
+    const varve::test::Sight sight = Specimen::look(files);
     SCOPED_TRACE(specimen.name + " cut to " + std::to_string(size));
     EXPECT_EQ(varve::test::prefix_length(sight.log, specimen.whole.log),
               specimen.rows_within(size));
@@ -179,7 +178,7 @@ TEST(JssEveryCut, LeavesExactlyTheRowsOfWholeFrames) {
 varve::test::BitReport flip_everywhere(const Specimen& specimen,
                                        const varve::test::SamplingOptions& options) {
   const auto look = [&](io::FileSystem& files) {
-    const Sight sight = Specimen::look(files);
+    const varve::test::Sight sight = Specimen::look(files);
     // A hurt file may lose rows; it must not show one that nobody wrote without a word on it.
     if (sight.warnings > specimen.whole.warnings) {
       EXPECT_TRUE(is_subsequence(sight.log, specimen.whole.log)) << specimen.name;

@@ -23,7 +23,7 @@ using varve::test::write_file;
 void put_u32(std::string& s, std::size_t at, std::uint32_t v) { base::store_le(s.data() + at, v); }
 void put_u64(std::string& s, std::size_t at, std::uint64_t v) { base::store_le(s.data() + at, v); }
 
-std::string active_header() {
+std::string unsealed_header() {
   std::string out(k_header_bytes, '\0');
   out.replace(0, 4, k_magic);
   return out;
@@ -40,7 +40,7 @@ void seal_again(std::string& file) {
   put_u64(file, k_checksum_offset, hash.digest());
 }
 
-std::string with_prefix(std::string_view frame) {
+std::string with_length_prefix(std::string_view frame) {
   std::string out(8, '\0');
   put_u64(out, 0, frame.size());
   return out += frame;
@@ -100,7 +100,7 @@ TEST(JssHostile, AFrameThatClaimsATerabyte) {
   const ScratchDirectory scratch;
   // Thirteen bytes: magic, descriptor, eight bytes of content size.
   const std::string frame("\x28\xb5\x2f\xfd\xe0\x00\x00\x00\x00\x00\x01\x00\x00", 13);
-  write_file(scratch / "claim.jss", active_header() + with_prefix(frame));
+  write_file(scratch / "claim.jss", unsealed_header() + with_length_prefix(frame));
   expect_finding(scratch / "claim.jss", "Decode", Verdict::damaged, 0);
 }
 
@@ -108,13 +108,13 @@ TEST(JssHostile, APrefixThatClaimsATerabyte) {
   const ScratchDirectory scratch;
   std::string prefix(8, '\0');
   put_u64(prefix, 0, std::uint64_t{1} << 40);
-  write_file(scratch / "claim.jss", active_header() + prefix + "some bytes");
+  write_file(scratch / "claim.jss", unsealed_header() + prefix + "some bytes");
   expect_finding(scratch / "claim.jss", "torn-tail", Verdict::torn, 0);
 }
 
 TEST(JssHostile, ABombBehindTheMemoryLimit) {
   const ScratchDirectory scratch;
-  write_file(scratch / "bomb.jss", active_header() + with_prefix(bomb(4096)));
+  write_file(scratch / "bomb.jss", unsealed_header() + with_length_prefix(bomb(4096)));
   OpenOptions options;
   options.max_memory_bytes = 32 << 20;
   expect_finding(scratch / "bomb.jss", "limit", Verdict::unknown, options.max_memory_bytes,
@@ -123,7 +123,8 @@ TEST(JssHostile, ABombBehindTheMemoryLimit) {
 
 TEST(JssHostile, ABombBehindTheFormatsCap) {
   const ScratchDirectory scratch;
-  write_file(scratch / "bomb.jss", active_header() + with_prefix(bomb(8193)));  // 1 GiB + 128 KiB
+  write_file(scratch / "bomb.jss",
+             unsealed_header() + with_length_prefix(bomb(8193)));  // 1 GiB + 128 KiB
   const auto view = open_view(scratch / "bomb.jss");
   const Verified verified = verify_view(*view);
   ASSERT_NE(verified.first_error(), nullptr);
@@ -245,7 +246,7 @@ TEST_F(HostileSealed, AFrameWithoutAContentChecksumIsWarnedOf) {
   frame += static_cast<char>(block & 0xFF);
   frame += static_cast<char>((block >> 8) & 0xFF);
   frame += static_cast<char>(block >> 16);
-  write_file(scratch_ / "raw.jss", active_header() + with_prefix(frame + body));
+  write_file(scratch_ / "raw.jss", unsealed_header() + with_length_prefix(frame + body));
   const Verified verified = verify_path(scratch_ / "raw.jss");
   EXPECT_EQ(verified.report.verdict, Verdict::clean) << verified.text();
   ASSERT_EQ(verified.findings.size(), 1U);
@@ -327,7 +328,7 @@ TEST(JssHostile, Garbage) {
   const ScratchDirectory scratch;
   std::uint64_t state = 1;
   for (int round = 0; round < 50; ++round) {
-    std::string file = active_header();
+    std::string file = unsealed_header();
     for (int i = 0; i < 3000; ++i) {
       state = state * 6364136223846793005 + 1442695040888963407;
       file += static_cast<char>(state >> 56);

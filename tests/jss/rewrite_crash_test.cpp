@@ -18,12 +18,12 @@ using varve::test::every_crash;
 using varve::test::Table;
 
 constexpr std::uint64_t k_rows = 36;
-const std::string k_path = "/a";
+const std::string k_rewritten_path = "/a";
 
 io::simulated::Image sealed_image() {
   io::SimulatedFileSystem files;
-  EXPECT_TRUE(Writer::create(files, k_path));
-  auto writer = Writer::open(files, k_path, crash_options(2500));
+  EXPECT_TRUE(Writer::create(files, k_rewritten_path));
+  auto writer = Writer::open(files, k_rewritten_path, crash_options(2500));
   EXPECT_TRUE(writer && append_until(**writer, k_rows) && (*writer)->seal());
   EXPECT_GE((*writer)->sealed_segments().size(), 3U);
   writer->reset();
@@ -34,9 +34,9 @@ io::simulated::Image sealed_image() {
 // The bytes of each segment, by name.
 std::map<std::string, base::Bytes> segments_of(io::SimulatedFileSystem& files) {
   std::map<std::string, base::Bytes> out;
-  for (const std::string& path : files.paths(k_path)) {
+  for (const std::string& path : files.paths(k_rewritten_path)) {
     if (segment_number(path)) {
-      out[path] = files.get(k_path + "/" + path).value();
+      out[path] = files.get(k_rewritten_path + "/" + path).value();
     }
   }
   return out;
@@ -50,10 +50,10 @@ class Rewriting {
   explicit Rewriting(Do rewrite, bool at_once = true) : do_(std::move(rewrite)), at_once_(at_once) {
     io::SimulatedFileSystem files(image_, {});
     old_ = segments_of(files);
-    before_ = Sight::of(files, k_path).lines;
+    before_ = Sight::of(files, k_rewritten_path).lines;
     EXPECT_TRUE(do_(files));
     new_ = segments_of(files);
-    after_ = Sight::of(files, k_path).lines;
+    after_ = Sight::of(files, k_rewritten_path).lines;
     EXPECT_NE(old_, new_);
     EXPECT_NE(before_, after_);
   }
@@ -75,7 +75,7 @@ class Rewriting {
         return name + " is neither the old file nor the new one";
       }
     }
-    const Sight seen = Sight::of(files, k_path);
+    const Sight seen = Sight::of(files, k_rewritten_path);
     if (seen.refused || seen.verdict != Verdict::clean) {
       return "it does not read clean";
     }
@@ -86,7 +86,7 @@ class Rewriting {
     // Numbers of rows that are gone are not given again.
     {
       const auto other = copy_of(files);
-      const auto writer = Writer::open(*other, k_path, crash_options());
+      const auto writer = Writer::open(*other, k_rewritten_path, crash_options());
       if (!writer || (*writer)->next_seq() != k_rows + 1) {
         return "the next number is wrong";
       }
@@ -94,10 +94,11 @@ class Rewriting {
     if (!do_(files)) {
       return "it cannot be done again";
     }
-    if ((at_once_ && segments_of(files) != new_) || Sight::of(files, k_path).lines != after_) {
+    if ((at_once_ && segments_of(files) != new_) ||
+        Sight::of(files, k_rewritten_path).lines != after_) {
       return "done again, it ends elsewhere";
     }
-    for (const std::string& path : files.paths(k_path)) {
+    for (const std::string& path : files.paths(k_rewritten_path)) {
       if (is_temporary_name(path)) {
         return path + " is left";
       }
@@ -118,17 +119,18 @@ class Rewriting {
 template <class Visit>
 void each_rewriting(Visit visit) {
   visit("compaction", Rewriting([](io::FileSystem& files) {
-          return compact(files, k_path, {.threads = 1}).has_value();
+          return compact(files, k_rewritten_path, {.threads = 1}).has_value();
         }));
-  visit("compaction in chunks",
-        Rewriting(
-            [](io::FileSystem& files) {
-              return compact(files, k_path, {.threads = 1, .max_tombstones = 1}).has_value();
-            },
-            false));
+  visit("compaction in chunks", Rewriting(
+                                    [](io::FileSystem& files) {
+                                      return compact(files, k_rewritten_path,
+                                                     {.threads = 1, .max_tombstones = 1})
+                                          .has_value();
+                                    },
+                                    false));
   visit("patch", Rewriting([](io::FileSystem& files) {
           const std::vector<IndexedAtPatch> patches = {{2, 17}, {3, 18}, {k_rows - 1, 19}};
-          return patch_indexed_at(files, k_path, patches, 1).has_value();
+          return patch_indexed_at(files, k_rewritten_path, patches, 1).has_value();
         }));
 }
 

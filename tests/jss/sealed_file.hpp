@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fixture_rows.hpp"
+#include "io/simulated.hpp"
 #include "jss/block.hpp"
 #include "jss/block_builder.hpp"
 #include "jss/footer.hpp"
@@ -69,5 +70,12 @@ struct SealedFile {
     return out;
   }
 };
+
+/// What a simulated file holds.
+inline std::string get(io::SimulatedFileSystem& files, const std::string& path) {
+  const auto bytes = files.get(path);
+  EXPECT_TRUE(bytes) << path;
+  return bytes ? std::string(base::as_text(*bytes)) : std::string();
+}
 
 }  // namespace varve::jss::test

@@ -73,17 +73,17 @@ std::vector<std::string> state_lines(StoreView& view, const ScanRequest& base = 
   return sink.lines;
 }
 
-std::string expected_line(const Row& row) {
+std::string expected_state_line(const Row& row) {
   return "{\"did\":\"" + row.did + "\",\"collection\":\"" + row.collection + "\",\"rkey\":\"" +
          row.rkey + "\",\"rev\":\"" + row.rev + "\"";
 }
 
-struct Made {
+struct MadeHistory {
   io::SimulatedFileSystem files;
   std::vector<Row> rows;
   std::unique_ptr<StoreView> view;
 
-  explicit Made(int count) {
+  explicit MadeHistory(int count) {
     EXPECT_TRUE(Writer::create(files, "/a"));
     auto writer = Writer::open(files, "/a", {.block_rows = 64, .rotation_bytes = 20'000});
     EXPECT_TRUE(writer);
@@ -98,7 +98,7 @@ struct Made {
 };
 
 TEST(JssState, IsWhatTheRulesLeave) {
-  Made made(3000);
+  MadeHistory made(3000);
   const auto live = live_rows(made.rows);
   ASSERT_GT(live.size(), 500U);
   ASSERT_LT(live.size(), 2500U);
@@ -106,14 +106,14 @@ TEST(JssState, IsWhatTheRulesLeave) {
   ASSERT_EQ(lines.size(), live.size());
   std::size_t i = 0;
   for (const auto& [path, row] : live) {
-    EXPECT_TRUE(lines[i].starts_with(expected_line(row))) << lines[i];
+    EXPECT_TRUE(lines[i].starts_with(expected_state_line(row))) << lines[i];
     EXPECT_TRUE(lines[i].ends_with(",\"seq\":" + std::to_string(row.seq) + "}")) << lines[i];
     ++i;
   }
 }
 
 TEST(JssState, SpillsWithTheSameResult) {
-  Made made(3000);
+  MadeHistory made(3000);
   const std::vector<std::string> lines = state_lines(*made.view);
   ScanRequest small;
   small.max_memory_bytes = 100'000;
@@ -151,7 +151,7 @@ TEST(JssState, SpillsWithTheSameResult) {
 }
 
 TEST(JssState, FiltersWhatIsLeftNotWhatIsFolded) {
-  Made made(2000);
+  MadeHistory made(2000);
   const auto live = live_rows(made.rows);
   const auto expect = [&](const ScanRequest& request, auto wanted) {
     std::vector<std::string> lines = state_lines(*made.view, request);
@@ -159,7 +159,7 @@ TEST(JssState, FiltersWhatIsLeftNotWhatIsFolded) {
     for (const auto& [path, row] : live) {
       if (wanted(row)) {
         ASSERT_LT(i, lines.size());
-        EXPECT_TRUE(lines[i].starts_with(expected_line(row)));
+        EXPECT_TRUE(lines[i].starts_with(expected_state_line(row)));
         ++i;
       }
     }
@@ -207,7 +207,7 @@ TEST(JssState, ComputedColumnsAndPayloadForms) {
 }
 
 TEST(JssState, RefusesALogWithAHole) {
-  Made made(500);
+  MadeHistory made(500);
   const std::string path = "/a/" + made.files.paths("/a").front();
   base::Bytes hurt = made.files.get(path).value();
   hurt[300] ^= std::byte{1};
@@ -239,7 +239,7 @@ TEST(JssState, RefusesALogWithAHole) {
 // A copy of the first segment, from before it was sealed, under the next name: its rows come last
 // and are the oldest.
 TEST(JssState, OldRowsThatComeAgainBringNothingBack) {
-  Made made(3000);
+  MadeHistory made(3000);
   const std::vector<std::string> lines = state_lines(*made.view);
   const std::vector<std::string> names = made.files.paths("/a");
   ASSERT_GT(names.size(), 2U);
@@ -277,7 +277,7 @@ TEST(JssState, OldRowsThatComeAgainBringNothingBack) {
 
 // Of accounts that were deleted or synced, whose records end without a row of their own.
 TEST(JssGet, ShowsAsCurrentWhatTheStateHas) {
-  Made made(3000);
+  MadeHistory made(3000);
   const auto live = live_rows(made.rows);
   std::set<std::string> ended;
   for (const Row& row : made.rows) {
@@ -334,7 +334,8 @@ TEST(JssState, GoesByTheNumbersWhereABlockDoesNotAscend) {
   std::size_t i = 0;
   for (const auto& [path, row] : live) {
     const std::string seq = std::to_string(row.seq);
-    EXPECT_TRUE(lines[i].starts_with(expected_line(row)) && lines[i].ends_with(":" + seq + "}"))
+    EXPECT_TRUE(lines[i].starts_with(expected_state_line(row)) &&
+                lines[i].ends_with(":" + seq + "}"))
         << lines[i] << ", not " << seq;
     ++i;
     FindingList findings;

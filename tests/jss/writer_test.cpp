@@ -14,12 +14,6 @@ namespace {
 using test::Row;
 using test::SealedFile;
 
-std::string get(io::SimulatedFileSystem& files, const std::string& path) {
-  const auto bytes = files.get(path);
-  EXPECT_TRUE(bytes) << path;
-  return bytes ? std::string(base::as_text(*bytes)) : std::string();
-}
-
 Row make_row(std::uint64_t i) {
   Row row;
   row.witnessed_at = static_cast<std::int64_t>(1'783'000'000'000'000 + i);
@@ -51,7 +45,7 @@ void append_rows(Writer& writer, std::uint64_t from, std::uint64_t to) {
 std::vector<Row> sealed_rows(io::SimulatedFileSystem& files, const std::string& directory) {
   std::vector<Row> out;
   for (const std::string& path : files.paths(directory)) {
-    const SealedFile file(get(files, directory + "/" + io::split_path(path).name));
+    const SealedFile file(test::get(files, directory + "/" + io::split_path(path).name));
     EXPECT_NE(file.header.checksum, 0U) << path;
     const auto rows = file.rows();
     out.insert(out.end(), rows.begin(), rows.end());
@@ -72,7 +66,8 @@ TEST(JssWriter, WritesTheActiveFixtureAndSealsItByteForByte) {
   VARVE_REQUIRE_SHARED();
   io::SimulatedFileSystem files;
   ASSERT_TRUE(Writer::create(files, "/a.jss"));
-  EXPECT_TRUE(get(files, "/a.jss") == varve::test::read_file(test::fixture("active_empty.jss")));
+  EXPECT_TRUE(test::get(files, "/a.jss") ==
+              varve::test::read_file(test::fixture("active_empty.jss")));
   auto writer = Writer::open(files, "/a.jss", {.threads = 2});
   ASSERT_TRUE(writer) << writer.error().text();
   std::uint64_t block = 0;
@@ -85,9 +80,9 @@ TEST(JssWriter, WritesTheActiveFixtureAndSealsItByteForByte) {
   }
   ASSERT_TRUE((*writer)->sync());
   EXPECT_EQ((*writer)->acknowledged(), 12U);
-  EXPECT_TRUE(get(files, "/a.jss") == varve::test::read_file(test::fixture("active.jss")));
+  EXPECT_TRUE(test::get(files, "/a.jss") == varve::test::read_file(test::fixture("active.jss")));
   ASSERT_TRUE((*writer)->seal());
-  EXPECT_TRUE(get(files, "/a.jss") == varve::test::read_file(test::fixture("all_kinds.jss")));
+  EXPECT_TRUE(test::get(files, "/a.jss") == varve::test::read_file(test::fixture("all_kinds.jss")));
   const auto refused = (*writer)->append(make_row(1).event());
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().reason, "SegmentSealed");
@@ -100,7 +95,7 @@ TEST(JssWriter, SealsTheActiveFixtureThatAnotherWriterLeft) {
   ASSERT_TRUE(files.put("/a.jss", base::as_bytes(active)));
   const auto report = seal_store(files, "/a.jss", {});
   ASSERT_TRUE(report) << report.error().text();
-  const SealedFile sealed(get(files, "/a.jss"));
+  const SealedFile sealed(test::get(files, "/a.jss"));
   EXPECT_TRUE(sealed.bytes == varve::test::read_file(test::fixture("all_kinds.jss")));
   const SealedFile upstream(
       varve::test::read_file(test::fixture("all_kinds_sealed_by_upstream.jss")));
@@ -134,7 +129,7 @@ TEST_P(ActiveFixture, RecoversWithoutLosingARow) {
   ASSERT_TRUE(report) << report.error().text();
   EXPECT_EQ(report->detail.text(), rehearsed->detail.text());
   const bool footer = name == "active_torn_footer.jss";
-  EXPECT_TRUE(get(files, "/s/" + name) ==
+  EXPECT_TRUE(test::get(files, "/s/" + name) ==
               (footer ? varve::test::read_file(test::fixture("all_kinds.jss")) : whole));
   EXPECT_EQ(report->actions.empty(), damaged == whole);
 
@@ -142,7 +137,7 @@ TEST_P(ActiveFixture, RecoversWithoutLosingARow) {
   ASSERT_TRUE(files.put("/s/" + name, base::as_bytes(damaged)));
   auto writer = Writer::open(files, "/s/" + name);
   ASSERT_TRUE(writer) << writer.error().text();
-  EXPECT_TRUE(get(files, "/s/" + name) == whole);
+  EXPECT_TRUE(test::get(files, "/s/" + name) == whole);
   EXPECT_EQ((*writer)->next_seq(), 13U);
 }
 
@@ -169,7 +164,7 @@ TEST(JssRecovery, RefusesToCutCommittedRows) {
       EXPECT_EQ(report.error().code, ErrorCode::damaged) << what;
     }
     EXPECT_FALSE(Writer::open(files, "/a.jss")) << what;
-    EXPECT_TRUE(get(files, "/a.jss") == bytes) << what;
+    EXPECT_TRUE(test::get(files, "/a.jss") == bytes) << what;
   };
   // Bit 32 of block 1's prefix: the overrun of a committed frame is no torn tail.
   std::string bytes = whole;
@@ -220,7 +215,7 @@ TEST(JssWriter, RotatesBySizeWhateverTheNumberOfThreads) {
     expect_rows(sealed_rows(files, "/a"), 500);
     std::string all;
     for (const std::string& name : (*writer)->sealed_segments()) {
-      const SealedFile file(get(files, "/a/" + name));
+      const SealedFile file(test::get(files, "/a/" + name));
       all += file.bytes;
       // By one block at most is a segment larger than asked for.
       const IndexEntry& last = file.index.back();
@@ -245,7 +240,7 @@ TEST(JssWriter, BlocksEndBySizeToo) {
   ASSERT_TRUE((*writer)->append(large.event()));
   append_rows(**writer, 6, 20);
   ASSERT_TRUE((*writer)->seal());
-  const SealedFile file(get(files, "/a.jss"));
+  const SealedFile file(test::get(files, "/a.jss"));
   ASSERT_EQ(file.index.size(), 3U);
   EXPECT_EQ(file.index[0].event_count, 5U);
   EXPECT_EQ(file.index[1].event_count, 1U);
@@ -300,7 +295,7 @@ TEST(JssWriter, ASealedSegmentWithAWrongChecksumIsNotBuiltUpon) {
   append_rows(**writer, 0, 3);
   ASSERT_TRUE((*writer)->seal());
   writer->reset();
-  std::string bytes = get(files, "/a/seg_0000000000.jss");
+  std::string bytes = test::get(files, "/a/seg_0000000000.jss");
   bytes[40] = static_cast<char>(bytes[40] ^ 1);
   ASSERT_TRUE(files.put("/a/seg_0000000000.jss", base::as_bytes(bytes)));
   const auto refused = Writer::open(files, "/a");
@@ -380,11 +375,11 @@ TEST(JssWriter, AnUnsealableArchiveSegmentWithoutRowsIsLeftAlone) {
   const auto sealed = (*writer)->seal();
   ASSERT_TRUE(sealed);
   EXPECT_EQ(*sealed, std::nullopt);
-  EXPECT_EQ(get(files, "/a/seg_0000000000.jss").size(), 256U);
+  EXPECT_EQ(test::get(files, "/a/seg_0000000000.jss").size(), 256U);
   // A store of one file has nothing else to become: it is sealed without blocks.
   ASSERT_TRUE(Writer::create(files, "/b.jss"));
   ASSERT_TRUE(seal_store(files, "/b.jss", {}));
-  EXPECT_EQ(SealedFile(get(files, "/b.jss")).header.block_count, 0U);
+  EXPECT_EQ(SealedFile(test::get(files, "/b.jss")).header.block_count, 0U);
 }
 
 TEST(JssWriter, OneWriterAtATime) {

@@ -11,7 +11,7 @@
 namespace varve::kladde::test {
 namespace {
 
-constexpr std::size_t k_pages = 6;
+constexpr std::size_t k_circle_pages = 6;
 
 // An empty store with a few pages behind its slots, and the page of its governing slot.
 struct Empty {
@@ -23,7 +23,7 @@ struct Empty {
   Empty() {
     must(Store::create(*files, "/made"));
     bytes = *files->get("/made");
-    bytes.resize(k_pages * k_page_bytes);
+    bytes.resize(k_circle_pages * k_page_bytes);
     const auto view = base::ByteSpan(bytes);
     const Slot first = decode_slot(0, view.first(k_page_bytes));
     const Slot second = decode_slot(1, view.subspan(k_page_bytes, k_page_bytes));

@@ -17,7 +17,7 @@ using varve::test::Sight;
 // Allocation 1 holds "hi".
 constexpr const char* k_inline_table = "00 01 06 00 68 69";
 
-Transaction write_of(Id id, std::string_view bytes) {
+Transaction write_at_start(Id id, std::string_view bytes) {
   Transaction out;
   out.write(id, 0, base::as_bytes(bytes));
   return out;
@@ -53,11 +53,11 @@ TEST(KladdeForeign, AStoreOfOnePageIsWrittenTo) {
         const std::string text(size, 'x');
         const Contents expected = {{1, "hi"}, {7, text}};
         auto store = must(Store::open(*files, k_path));
-        must(store->commit(write_of(7, text)));
+        must(store->commit(write_at_start(7, text)));
         store.reset();  // as if the process died
         EXPECT_EQ(must(open_strictly(*files, k_path)).recovered, expected);
         store = must(Store::open(*files, k_path));
-        must(store->commit(write_of(8, text)));
+        must(store->commit(write_at_start(8, text)));
         must(store->close());
         EXPECT_EQ(look_at(format(), *files, k_path).verdict, Verdict::clean);
         EXPECT_EQ(must(open_strictly(*files, k_path)).flushed.size(), 3U);
@@ -169,9 +169,9 @@ TEST(KladdeForeign, APartialStateIsOfProvenBytes) {
   must(files->erase(k_path));
   must(Store::create(*files, k_path));
   auto store = must(Store::open(*files, k_path));
-  must(store->commit(write_of(1, std::string(3000, 'a'))));
-  must(store->commit(write_of(2, "whole")));
-  must(store->commit(write_of(3, std::string(500, 'c'))));
+  must(store->commit(write_at_start(1, std::string(3000, 'a'))));
+  must(store->commit(write_at_start(2, "whole")));
+  must(store->commit(write_at_start(3, std::string(500, 'c'))));
   must(store->flush());
   Transaction changes;
   changes.copy(1, 0, 100, 2, 0);

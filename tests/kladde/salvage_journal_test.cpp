@@ -41,7 +41,7 @@ TEST_F(KladdeSalvage, AMalformedTransactionAtTheEnd) {
 }
 
 // What the transaction of write_record(id, 10) takes: its length, the record, its checksum.
-constexpr std::uint64_t k_small = 1 + (4 + 10) + 4;
+constexpr std::uint64_t k_small_bytes = 1 + (4 + 10) + 4;
 
 // Of the source, in lost+found.
 std::uint64_t saved_bytes(const Salvaged& salvaged) {
@@ -61,7 +61,7 @@ TEST_F(KladdeSalvage, WhatFollowsAHurtTransactionIsSaved) {
   journal.append(write_record(3, 6000));
   journal.append(write_record(4, 10));
   const std::uint64_t first = 2 * k_page_bytes;
-  const std::uint64_t hurt = first + k_small;
+  const std::uint64_t hurt = first + k_small_bytes;
   flip(hurt + 10);
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.kept.records, 1U);
@@ -75,7 +75,7 @@ TEST_F(KladdeSalvage, TheBeginningOfATornTransactionIsSaved) {
   Journaled journal(files);
   journal.append(write_record(1, 10));
   journal.append(write_record(2, 6000));
-  const std::uint64_t torn = 2 * k_page_bytes + k_small;
+  const std::uint64_t torn = 2 * k_page_bytes + k_small_bytes;
   flip(3 * k_page_bytes + 10);
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.verdict, Verdict::torn);
@@ -121,7 +121,7 @@ TEST_F(KladdeSalvage, WhatFollowsATransactionHurtInALaterPageIsSaved) {
   flip(3 * k_page_bytes + 10);
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.kept.records, 1U);
-  EXPECT_EQ(saved_bytes(salvaged), files.get("/store")->size() - 2 * k_page_bytes - k_small);
+  EXPECT_EQ(saved_bytes(salvaged), files.get("/store")->size() - 2 * k_page_bytes - k_small_bytes);
 }
 
 // The newer journal wrote whole records where the older one had been torn, be its header hurt or
@@ -167,10 +167,10 @@ TEST_F(KladdeSalvage, AHurtTransactionInAPageThatSeemsToFollowItself) {
   base::Bytes bytes = files.get("/store").value();
   base::store_le(bytes.data() + 2 * k_page_bytes + k_next_offset, PageNumber{2});
   must(files.put("/store", bytes));
-  flip(2 * k_page_bytes + k_small + 10);
+  flip(2 * k_page_bytes + k_small_bytes + 10);
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.kept.records, 1U);
-  EXPECT_EQ(saved_bytes(salvaged), k_page_bytes - k_small);
+  EXPECT_EQ(saved_bytes(salvaged), k_page_bytes - k_small_bytes);
 }
 
 // The journal was to go on in a data page or in a header, and its writer died before it wrote

@@ -5,11 +5,14 @@
     check_tree.py [ROOT]
 
 Rules: who may include whom; no format named by the neutral parts; licence line; file length;
-line length; nothing left open; every folder of code has a README."""
+line length; nothing left open; every folder of code has a README; private names are unique."""
+import collections
 import pathlib
 import re
 import subprocess
 import sys
+
+import private_names
 
 FORMATS = {"arena", "kladde", "tay", "jss"}
 # What a folder of src/ may include besides itself and the public headers of its own layer.
@@ -109,20 +112,26 @@ def tracked(root):
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
     breaches = 0
-    folders = set()
+    folders = {}
     for path in tracked(root):
         if path.suffix not in {".cpp", ".hpp", ".h", ".c", ".py"} or not (root / path).exists():
             continue
         text = (root / path).read_text(encoding="utf-8")
         checks = list(check_text(path, text))
         if path.suffix in {".cpp", ".hpp"}:
-            folders.add(path.parent)
+            folders.setdefault(path.parent, {})[path] = text
             checks += check_includes(path, text)
             checks += check_neutrality(path, text)
         for breach in checks:
             print(f"{path}: {breach}")
             breaches += 1
-    for folder in sorted(folders):
+    shared = private_names.shared_names(collections.ChainMap(*folders.values()))
+    for folder, texts in sorted(folders.items()):
+        if folder.parts[0] in {"src", "tools", "tests", "bindings"}:
+            for path, breach in (*private_names.clashes(texts),
+                                 *private_names.hidden(texts, shared)):
+                print(f"{path}: {breach}")
+                breaches += 1
         if folder.parts[0] in {"src", "tools"} and not (root / folder / "README.md").exists():
             print(f"{folder}: no README.md")
             breaches += 1

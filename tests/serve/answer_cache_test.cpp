@@ -26,7 +26,7 @@ std::string text_of(const HttpResponse& response) {
   return std::get<std::string>(response.body.at(0));
 }
 
-AnswerCache::Limits quick() {
+AnswerCache::Limits quick_limits() {
   AnswerCache::Limits limits;
   limits.threads = 1;
   limits.waiting = 1;
@@ -55,7 +55,7 @@ TEST(AnswerCache, FailuresAreNotRemembered) {
 }
 
 TEST(AnswerCache, SaysThatItIsNotReadyAndWhenThereIsTooMuch) {
-  AnswerCache cache(quick());
+  AnswerCache cache(quick_limits());
   std::promise<void> go;
   const std::shared_future<void> gone = go.get_future().share();
   const auto slow = [gone](const auto&) {
@@ -74,7 +74,7 @@ TEST(AnswerCache, SaysThatItIsNotReadyAndWhenThereIsTooMuch) {
 }
 
 TEST(AnswerCache, WhatNobodyAsksForAnyMoreIsCalledOff) {
-  AnswerCache::Limits limits = quick();
+  AnswerCache::Limits limits = quick_limits();
   limits.forget = milliseconds(1);
   AnswerCache cache(limits);
   std::atomic<bool> begun = false;
@@ -97,7 +97,7 @@ TEST(AnswerCache, WhatNobodyAsksForAnyMoreIsCalledOff) {
 }
 
 TEST(AnswerCache, EndsWhatIsWorkedOnWhenItDies) {
-  AnswerCache cache(quick());
+  AnswerCache cache(quick_limits());
   cache.answer("a", [](const std::shared_ptr<const StopSign>& sign) {
     while (!sign->raised()) {
       std::this_thread::yield();
@@ -122,8 +122,8 @@ TEST(AnswerCache, KeepsNoMoreThanItsLimits) {
 }
 
 TEST(ReadingFiles, OnlyReadsAndStopsWhenCalledOff) {
-  test::ScratchDirectory scratch;
-  test::write_file(scratch / "f", "content");
+  varve::test::ScratchDirectory scratch;
+  varve::test::write_file(scratch / "f", "content");
   auto sign = std::make_shared<StopSign>();
   ReadingFiles files(io::posix_file_system(), sign);
   const auto file = files.open_file((scratch / "f").string(), io::OpenMode::read);
@@ -145,7 +145,7 @@ TEST(ReadingFiles, OnlyReadsAndStopsWhenCalledOff) {
   sign->raise();
   EXPECT_EQ((*file)->read_at(buffer, 0).error().reason, "stopped");
   EXPECT_FALSE((*directory)->list());
-  EXPECT_EQ(test::read_file(scratch / "f"), "content");
+  EXPECT_EQ(varve::test::read_file(scratch / "f"), "content");
 }
 
 }  // namespace

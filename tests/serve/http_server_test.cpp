@@ -16,9 +16,9 @@ namespace varve::serve {
 namespace {
 
 using std::chrono::milliseconds;
-using test::RawAnswer;
-using test::RawClient;
 using ::testing::HasSubstr;
+using varve::test::RawAnswer;
+using varve::test::RawClient;
 
 constexpr std::string_view k_hello = "GET /hello HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
@@ -63,7 +63,7 @@ class HttpServerTest : public ::testing::Test {
   }
   RawClient client() { return RawClient(server_->port()); }
 
-  test::ScratchDirectory scratch_;
+  varve::test::ScratchDirectory scratch_;
   std::unique_ptr<HttpServer> server_;
 };
 
@@ -215,7 +215,7 @@ TEST_F(HttpServerTest, AHalfClosedConnectionIsStillAnswered) {
 
 TEST_F(HttpServerTest, FilesAreSentBetweenTexts) {
   const std::string content(3'000'000, 'f');
-  test::write_file(scratch_ / "file", content);
+  varve::test::write_file(scratch_ / "file", content);
   start(small_options());
   const RawAnswer answer = client().get("/file");
   EXPECT_TRUE(answer.whole);
@@ -223,7 +223,7 @@ TEST_F(HttpServerTest, FilesAreSentBetweenTexts) {
 }
 
 TEST_F(HttpServerTest, AFileThatShrinksCutsTheConnection) {
-  test::write_file(scratch_ / "file", std::string(64'000'000, 'f'));
+  varve::test::write_file(scratch_ / "file", std::string(64'000'000, 'f'));
   start(small_options());
   RawClient one(server_->port(), 4096);
   one.send("GET /file HTTP/1.1\r\nHost: localhost\r\n\r\n");
@@ -234,12 +234,12 @@ TEST_F(HttpServerTest, AFileThatShrinksCutsTheConnection) {
 }
 
 TEST_F(HttpServerTest, AReplacedFileIsSentAsItWas) {
-  test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
+  varve::test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
   start(small_options());
   RawClient one(server_->port(), 4096);
   one.send("GET /file HTTP/1.1\r\nHost: localhost\r\n\r\n");
   one.fill(10);
-  test::write_file(scratch_ / "new", std::string(30'000'000, 'b'));
+  varve::test::write_file(scratch_ / "new", std::string(30'000'000, 'b'));
   std::filesystem::rename(scratch_ / "new", scratch_ / "file");
   const RawAnswer answer = one.answer();
   EXPECT_TRUE(answer.whole);
@@ -250,7 +250,7 @@ TEST_F(HttpServerTest, ASlowClientIsCutUnlessItGoesOn) {
   HttpServerOptions options = small_options();
   options.head_timeout = milliseconds(200);
   options.progress_timeout = milliseconds(500);
-  test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
+  varve::test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
   start(options);
   RawClient slow_head = client();
   slow_head.send("GET /hel");
@@ -317,7 +317,7 @@ TEST_F(HttpServerTest, AConnectionEndsAfterItsLastRequest) {
 }
 
 TEST_F(HttpServerTest, StoppingLetsARunningAnswerFinish) {
-  test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
+  varve::test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
   start(small_options());
   RawClient idle = client();
   EXPECT_EQ(idle.ask(k_hello).status, 200);
@@ -330,7 +330,7 @@ TEST_F(HttpServerTest, StoppingLetsARunningAnswerFinish) {
 }
 
 TEST_F(HttpServerTest, StoppingCutsAnAnswerThatTakesTooLong) {
-  test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
+  varve::test::write_file(scratch_ / "file", std::string(30'000'000, 'a'));
   start(small_options());
   RawClient busy(server_->port(), 4096);
   busy.send("GET /file HTTP/1.1\r\nHost: localhost\r\n\r\n");

@@ -13,7 +13,7 @@ namespace {
 
 using varve::test::read_file;
 using varve::test::write_file;
-using Fate = MirroredSegment::Fate;
+using SegmentFate = MirroredSegment::Fate;
 
 class MirrorBesideCompaction : public MirrorTest {
  protected:
@@ -58,7 +58,7 @@ TEST_F(MirrorTest, CompactedSegmentsAreReplaced) {
   const MirrorReport report = mirror();
   EXPECT_FALSE(report.changes.empty());
   for (const MirroredSegment& change : report.changes) {
-    EXPECT_EQ(change.fate, Fate::replaced);
+    EXPECT_EQ(change.fate, SegmentFate::replaced);
   }
   expect_same();
 }
@@ -105,7 +105,7 @@ TEST_F(MirrorBesideCompaction, WhatFailedAtFirstAndCameThenHasNotFailed) {
   expect_same();
   ASSERT_FALSE(report.changes.empty());
   EXPECT_EQ(report.changes[0].name, names()[0]);
-  EXPECT_EQ(report.changes[0].fate, Fate::replaced);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::replaced);
 }
 
 // Their newest rows are in a segment that cannot be had, their old ones only in the copy.
@@ -123,11 +123,11 @@ TEST_F(MirrorBesideCompaction, RecordsWhoseNewRowsCannotBeHadAreKept) {
   const MirrorReport report = mirror();
   EXPECT_EQ(live_records(io::posix_file_system(), copy_), before);
   ASSERT_EQ(report.changes.size(), 5U);
-  EXPECT_EQ(report.changes[0].fate, Fate::waiting);
-  EXPECT_EQ(report.changes[4].fate, Fate::failed);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::waiting);
+  EXPECT_EQ(report.changes[4].fate, SegmentFate::failed);
 
   write_file(newest, whole);
-  EXPECT_EQ(mirror().changes[0].fate, Fate::replaced);
+  EXPECT_EQ(mirror().changes[0].fate, SegmentFate::replaced);
   expect_same();
 }
 
@@ -149,7 +149,7 @@ TEST_F(MirrorBesideCompaction, SegmentsThatChangeAgainAndAgainAreAllReplaced) {
   EXPECT_FALSE(report.error) << report.error->text();
   ASSERT_GT(report.changes.size(), 4U);
   for (std::size_t i = 0; i < 4; ++i) {
-    EXPECT_EQ(report.changes[i].fate, Fate::replaced) << report.changes[i].name;
+    EXPECT_EQ(report.changes[i].fate, SegmentFate::replaced) << report.changes[i].name;
   }
   const auto after = live_records(io::posix_file_system(), copy_);
   for (const std::string& record : before) {
@@ -165,14 +165,14 @@ TEST_F(MirrorBesideCompaction, AForeignSegmentOfAnEarlierGenerationHoldsNothingU
   compact();
   const MirrorReport report = mirror();
   ASSERT_EQ(report.changes.size(), 5U);
-  EXPECT_EQ(report.changes[0].fate, Fate::replaced);
-  EXPECT_EQ(report.changes[3].fate, Fate::foreign);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::replaced);
+  EXPECT_EQ(report.changes[3].fate, SegmentFate::foreign);
 
   // Half of one may lack the rows for which others were dropped.
   fs::resize_file(copy_ / names()[3], fs::file_size(copy_ / names()[3]) / 2);
   update_some(0);
   compact();
-  EXPECT_EQ(mirror().changes[0].fate, Fate::waiting);
+  EXPECT_EQ(mirror().changes[0].fate, SegmentFate::waiting);
 }
 
 TEST_F(MirrorBesideCompaction, AMissingSegmentHoldsUpOnlyThoseBeforeIt) {
@@ -185,10 +185,10 @@ TEST_F(MirrorBesideCompaction, AMissingSegmentHoldsUpOnlyThoseBeforeIt) {
   write_file(archive_ / names()[1], hurt);
   const MirrorReport report = mirror();
   ASSERT_EQ(report.changes.size(), 5U);
-  EXPECT_EQ(report.changes[0].fate, Fate::waiting);
-  EXPECT_EQ(report.changes[1].fate, Fate::failed);
-  EXPECT_EQ(report.changes[2].fate, Fate::replaced);
-  EXPECT_EQ(report.changes[3].fate, Fate::replaced);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::waiting);
+  EXPECT_EQ(report.changes[1].fate, SegmentFate::failed);
+  EXPECT_EQ(report.changes[2].fate, SegmentFate::replaced);
+  EXPECT_EQ(report.changes[3].fate, SegmentFate::replaced);
 }
 
 TEST_F(MirrorTest, ADownloadFromBeforeACompactionIsNotTakenForTheSegment) {
@@ -207,7 +207,7 @@ TEST_F(MirrorTest, ADownloadFromBeforeACompactionIsNotTakenForTheSegment) {
   MirrorOptions options;
   options.part_bytes = 1 << 20;
   const MirrorReport report = mirror(options);
-  EXPECT_EQ(report.changes[0].fate, Fate::added);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::added);
   expect_same();
 }
 

@@ -13,7 +13,7 @@ namespace {
 using varve::test::read_file;
 using varve::test::run_tool;
 using varve::test::write_file;
-using Fate = MirroredSegment::Fate;
+using SegmentFate = MirroredSegment::Fate;
 
 TEST_F(MirrorTest, FetchesEachByteOnceAndThenNothing) {
   const MirrorReport first = mirror();
@@ -21,7 +21,7 @@ TEST_F(MirrorTest, FetchesEachByteOnceAndThenNothing) {
   EXPECT_EQ(first.present, 0U);
   ASSERT_EQ(first.changes.size(), 4U);
   EXPECT_EQ(first.changes[2].name, "seg_0000000002.jss");
-  EXPECT_EQ(first.changes[2].fate, Fate::added);
+  EXPECT_EQ(first.changes[2].fate, SegmentFate::added);
   EXPECT_EQ(first.bytes_fetched, bytes_of_all());
   EXPECT_EQ(server_.segment_bytes(), bytes_of_all());
   EXPECT_LE(server_.most_at_once(), 8U);
@@ -75,14 +75,14 @@ TEST_F(MirrorTest, WhatVanishesIsKeptUnlessPruned) {
   fs::remove(archive_ / "seg_0000000001.jss");
   const MirrorReport kept = mirror();
   ASSERT_EQ(kept.changes.size(), 1U);
-  EXPECT_EQ(kept.changes[0].fate, Fate::kept);
+  EXPECT_EQ(kept.changes[0].fate, SegmentFate::kept);
   EXPECT_TRUE(fs::exists(copy_ / "seg_0000000001.jss"));
 
   MirrorOptions options = small_parts();
   options.prune = true;
   const MirrorReport pruned = mirror(options);
   ASSERT_EQ(pruned.changes.size(), 1U);
-  EXPECT_EQ(pruned.changes[0].fate, Fate::pruned);
+  EXPECT_EQ(pruned.changes[0].fate, SegmentFate::pruned);
   EXPECT_FALSE(fs::exists(copy_ / "seg_0000000001.jss"));
   EXPECT_TRUE(mirror(options).changes.empty());
 }
@@ -101,7 +101,7 @@ TEST_F(MirrorTest, OneMachineMayHoldAPartOfTheSegments) {
   EXPECT_EQ(report.present, 1U);
   ASSERT_EQ(report.changes.size(), 3U);
   EXPECT_EQ(report.changes.back().name, names()[3]);
-  EXPECT_EQ(report.changes.back().fate, Fate::pruned);
+  EXPECT_EQ(report.changes.back().fate, SegmentFate::pruned);
 }
 
 TEST_F(MirrorTest, FilesThatAreNotItsOwnAreNeverTouched) {
@@ -115,9 +115,9 @@ TEST_F(MirrorTest, FilesThatAreNotItsOwnAreNeverTouched) {
   options.prune = true;
   const MirrorReport report = mirror(options);
   ASSERT_EQ(report.changes.size(), 4U);
-  EXPECT_EQ(report.changes[0].fate, Fate::added);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::added);
   for (int i = 1; i < 4; ++i) {
-    EXPECT_EQ(report.changes[i].fate, Fate::foreign);
+    EXPECT_EQ(report.changes[i].fate, SegmentFate::foreign);
   }
   EXPECT_EQ(read_file(copy_ / "seg_0000000001.jss"), "mine");
   EXPECT_EQ(read_file(copy_ / "seg_0000000009.jss"), "mine too");
@@ -128,7 +128,7 @@ TEST_F(MirrorTest, FilesThatAreNotItsOwnAreNeverTouched) {
   std::string changed = read_file(copy_ / "seg_0000000000.jss");
   changed[5] ^= 1;
   write_file(copy_ / "seg_0000000000.jss", changed);
-  EXPECT_EQ(mirror(options).changes[0].fate, Fate::foreign);
+  EXPECT_EQ(mirror(options).changes[0].fate, SegmentFate::foreign);
   EXPECT_EQ(read_file(copy_ / "seg_0000000000.jss"), changed);
 }
 
@@ -145,7 +145,7 @@ TEST_F(MirrorTest, ACopyThatWasHurtSinceIsNotCountedAsPresent) {
     EXPECT_EQ(report.present, 3U);
     ASSERT_EQ(report.changes.size(), 1U);
     EXPECT_EQ(report.changes[0].name, names()[1]);
-    EXPECT_EQ(report.changes[0].fate, Fate::foreign);
+    EXPECT_EQ(report.changes[0].fate, SegmentFate::foreign);
     EXPECT_FALSE(report.changes[0].findings.empty());
     EXPECT_EQ(read_file(copy), hurt);
   }
@@ -166,7 +166,7 @@ TEST_F(MirrorTest, WhatIsNotCleanIsNotPutInPlace) {
   fs::remove(copy_ / "seg_0000000002.jss");
   const MirrorReport report = mirror();
   ASSERT_EQ(report.changes.size(), 1U);
-  EXPECT_EQ(report.changes[0].fate, Fate::failed);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::failed);
   ASSERT_TRUE(report.changes[0].error);
   EXPECT_EQ(exit_code(*report.changes[0].error), 2);
   ASSERT_FALSE(report.changes[0].findings.empty());
@@ -271,7 +271,7 @@ TEST_F(MirrorTest, AnswersThatEndTooEarlyAreNotAskedForWithoutEnd) {
   });
   const MirrorReport report = mirror();
   ASSERT_FALSE(report.changes.empty());
-  EXPECT_EQ(report.changes[0].fate, Fate::failed);
+  EXPECT_EQ(report.changes[0].fate, SegmentFate::failed);
   EXPECT_LT(server_.requests("getSegment"), 500U);
   server_.tamper([](const Asked& asked, Answer& answer) {
     if (asked.service == "getSegment" && answer.status == 206 && answer.body.size() > 5000) {
@@ -292,7 +292,7 @@ TEST_F(MirrorTest, AnotherSegmentsBytesAreNotPutInPlace) {
   });
   const MirrorReport report = mirror();
   ASSERT_EQ(report.changes.size(), 4U);
-  EXPECT_EQ(report.changes[1].fate, Fate::failed);
+  EXPECT_EQ(report.changes[1].fate, SegmentFate::failed);
   ASSERT_TRUE(report.changes[1].error);
   EXPECT_EQ(exit_code(*report.changes[1].error), 75);
   EXPECT_FALSE(fs::exists(copy_ / names()[1]));
@@ -318,7 +318,7 @@ TEST_F(MirrorTest, AnotherArchiveAtTheAddressReplacesNothing) {
   fs::remove(archive_ / "seg_0000000005.jss");
   const MirrorReport emptied = mirror(options);
   ASSERT_EQ(emptied.changes.size(), 4U);
-  EXPECT_EQ(emptied.changes[0].fate, Fate::kept);
+  EXPECT_EQ(emptied.changes[0].fate, SegmentFate::kept);
   EXPECT_EQ(read_file(copy_ / names()[0]), kept);
   EXPECT_EQ(varve::test::run_tool({"verify", copy_.string()}).exit_code, 0);
 }
@@ -408,7 +408,7 @@ TEST_F(MirrorTest, AFileThatComesDuringADownloadIsLeftAlone) {
   });
   const MirrorReport report = mirror();
   ASSERT_EQ(report.changes.size(), 4U);
-  EXPECT_EQ(report.changes[2].fate, Fate::foreign);
+  EXPECT_EQ(report.changes[2].fate, SegmentFate::foreign);
   EXPECT_EQ(read_file(copy_ / names()[2]), "mine");
   EXPECT_EQ(left_in_work(), (std::vector<std::string>{"lock", "segments"}));
 }

@@ -70,7 +70,7 @@ class EndlessServer {
   std::jthread thread_;
 };
 
-Result<RemoteAnswer> ask(const std::string& url, RemoteOptions options) {
+Result<RemoteAnswer> ask_hostile(const std::string& url, RemoteOptions options) {
   VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
   options.attempts = 1;
   VARVE_ASSIGN(const auto client, HttpClient::create(address, std::move(options)));
@@ -87,14 +87,14 @@ TEST(RemoteHostile, ALineWithoutAnEndHoldsNobody) {
   RemoteOptions options;
   options.read_timeout = milliseconds(300);
   const auto begin = Clock::now();
-  EXPECT_FALSE(ask("http://127.0.0.1:" + server.port(), options));
+  EXPECT_FALSE(ask_hostile("http://127.0.0.1:" + server.port(), options));
   EXPECT_LT(Clock::now() - begin, std::chrono::seconds(5));
 }
 
 TEST(RemoteHostile, ALineWithoutAnEndDoesNotFillTheMemory) {
   for (const std::string head : {k_chunked, "HTTP/1.1 200 OK\r\nX-Long: "}) {
     EndlessServer server(AF_INET, head, std::string(1 << 20, '0'), milliseconds(0));
-    EXPECT_FALSE(ask("http://127.0.0.1:" + server.port(), {}));
+    EXPECT_FALSE(ask_hostile("http://127.0.0.1:" + server.port(), {}));
     EXPECT_LT(server.sent(), std::uint64_t{200} << 20);
   }
 }
@@ -104,7 +104,7 @@ TEST(RemoteHostile, WhoeverIsInterruptedIsNotHeld) {
   const auto begin = Clock::now();
   RemoteOptions options;
   options.interrupted = [&] { return Clock::now() - begin > milliseconds(200); };
-  EXPECT_FALSE(ask("http://127.0.0.1:" + server.port(), options));
+  EXPECT_FALSE(ask_hostile("http://127.0.0.1:" + server.port(), options));
   EXPECT_LT(Clock::now() - begin, std::chrono::seconds(5));
 }
 
@@ -116,7 +116,7 @@ TEST(RemoteAddresses, OfIPv6AreReached) {
   }
   // With letters, and yet this machine's.
   const std::string host = "[::ffff:127.0.0.1]:" + server.port();
-  const auto answer = ask("http://" + host, {});
+  const auto answer = ask_hostile("http://" + host, {});
   ASSERT_TRUE(answer) << answer.error().text();
   EXPECT_EQ(answer->body, "well");
   EXPECT_NE(server.request().find("\r\nHost: " + host + "\r\n"), std::string::npos);

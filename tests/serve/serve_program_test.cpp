@@ -15,7 +15,7 @@ namespace varve::serve {
 namespace {
 
 using std::chrono::steady_clock;
-using test::RawClient;
+using varve::test::RawClient;
 
 // The program, with commands of the shell before it.
 class Serving {
@@ -82,7 +82,7 @@ class ServeProgram : public ::testing::Test {
     }
     return out;
   }
-  test::ScratchDirectory scratch_;
+  varve::test::ScratchDirectory scratch_;
   std::string archive_ = (scratch_ / "archive").string();
 };
 

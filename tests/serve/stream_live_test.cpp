@@ -14,11 +14,12 @@
 namespace varve::serve {
 namespace {
 
+using test::v1;
+using test::v2;
+
 using test::FakeClient;
 using test::seq_of;
 using varve::test::ScratchDirectory;
-constexpr auto v1 = StreamVersion::v1;
-constexpr auto v2 = StreamVersion::v2;
 
 jss::WriterOptions small_blocks() {
   return {.threads = 1, .block_rows = 13, .rotation_bytes = 6000};

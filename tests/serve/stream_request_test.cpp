@@ -12,9 +12,10 @@
 namespace varve::serve {
 namespace {
 
+using test::v1;
+using test::v2;
+
 using test::request_of;
-constexpr auto v1 = StreamVersion::v1;
-constexpr auto v2 = StreamVersion::v2;
 
 std::string repeated(const std::string& name, const std::string& before, int count,
                      const std::string& behind) {

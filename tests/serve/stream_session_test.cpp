@@ -8,6 +8,9 @@
 namespace varve::serve {
 namespace {
 
+using test::v1;
+using test::v2;
+
 using jss::test::canonical_json;
 using test::FakeClient;
 using test::k_time;
@@ -18,8 +21,6 @@ using test::seqs_of;
 using test::TestArchive;
 using test::wide_open;
 using varve::test::ScratchDirectory;
-constexpr auto v1 = StreamVersion::v1;
-constexpr auto v2 = StreamVersion::v2;
 
 std::vector<std::string> published(const char* name) {
   std::vector<std::string> lines = jss::test::lines_of(jss::test::fixture(name));

@@ -121,19 +121,19 @@ constexpr const char* k_v2 = k_stream_v2_path;
 
 TEST(StreamSocket, HistoryThenLiveThroughRotation) {
   StreamServer server;
-  StreamClient v2(server, std::string(k_v2) + "?cursor=1");
-  StreamClient v1(server, "/subscribe?cursor=11");
-  ASSERT_TRUE(v2.upgraded()) << v2.head;
-  ASSERT_TRUE(v1.upgraded()) << v1.head;
-  EXPECT_NE(v2.head.find("Sec-WebSocket-Protocol: xrpc.v1.json"), std::string::npos);
+  StreamClient v2_client(server, std::string(k_v2) + "?cursor=1");
+  StreamClient v1_client(server, "/subscribe?cursor=11");
+  ASSERT_TRUE(v2_client.upgraded()) << v2_client.head;
+  ASSERT_TRUE(v1_client.upgraded()) << v1_client.head;
+  EXPECT_NE(v2_client.head.find("Sec-WebSocket-Protocol: xrpc.v1.json"), std::string::npos);
   for (int i = 0; i < 40; ++i) {
     server.append(7);
   }
   EXPECT_GT(server.writer->sealed_segments().size(), 1U);
   for (std::uint64_t seq = 1; seq <= 310; ++seq) {
-    ASSERT_EQ(seq_of(v2.next()), seq);
+    ASSERT_EQ(seq_of(v2_client.next()), seq);
     if (seq >= 11) {
-      ASSERT_EQ(seq_of(v1.next()), seq);
+      ASSERT_EQ(seq_of(v1_client.next()), seq);
     }
   }
   // A frame is counted when it was sent, which may be after it arrived.

@@ -281,4 +281,7 @@ inline std::unique_ptr<StreamService> open_service(const std::filesystem::path& 
   return out ? *std::move(out) : nullptr;
 }
 
+inline constexpr auto v1 = StreamVersion::v1;
+inline constexpr auto v2 = StreamVersion::v2;
+
 }  // namespace varve::serve::test

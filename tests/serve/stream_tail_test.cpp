@@ -13,6 +13,9 @@
 namespace varve::serve {
 namespace {
 
+using test::v1;
+using test::v2;
+
 using test::FakeClient;
 using test::open_service;
 using test::range;
@@ -20,8 +23,6 @@ using test::seqs_of;
 using test::TestArchive;
 using test::wide_open;
 namespace fs = std::filesystem;
-constexpr auto v1 = StreamVersion::v1;
-constexpr auto v2 = StreamVersion::v2;
 
 // 50 rows and their backup, 50 more, a service that has seen all and a client that has them.
 class Restored : public ::testing::Test {

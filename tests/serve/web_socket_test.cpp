@@ -12,8 +12,8 @@ namespace varve::serve {
 namespace {
 
 using std::chrono::milliseconds;
-using test::RawAnswer;
-using test::RawClient;
+using varve::test::RawAnswer;
+using varve::test::RawClient;
 
 // The key and its answer are those of RFC 6455.
 constexpr std::string_view k_key = "dGhlIHNhbXBsZSBub25jZQ==";

@@ -14,8 +14,8 @@
 namespace varve::serve {
 namespace {
 
-using test::RawAnswer;
-using test::RawClient;
+using varve::test::RawAnswer;
+using varve::test::RawClient;
 
 const std::string k_xrpc = "/xrpc/network.bsky.jetstream.";
 
@@ -49,7 +49,7 @@ std::string canonical(const std::string& text) {
 class XrpcTest : public ::testing::Test {
  protected:
   void SetUp() override { VARVE_REQUIRE_SHARED(); }
-  void start(const test::fs::path& path, ServeSettings settings = {}) {
+  void start(const varve::test::fs::path& path, ServeSettings settings = {}) {
     HttpServerOptions options;
     options.port = 0;
     options.observer = [this](const HttpObservation& seen) { metrics_.record(seen); };
@@ -70,9 +70,11 @@ class XrpcTest : public ::testing::Test {
   RawAnswer get(const std::string& call, const std::string& headers = {}) {
     return RawClient(server_->port()).get(k_xrpc + call, headers);
   }
-  static test::fs::path plan_archive() { return test::shared_path("fixtures/jss/plan"); }
+  static varve::test::fs::path plan_archive() {
+    return varve::test::shared_path("fixtures/jss/plan");
+  }
 
-  test::ScratchDirectory scratch_;
+  varve::test::ScratchDirectory scratch_;
   Metrics metrics_;
   std::vector<std::shared_ptr<void>> kept_;
   std::unique_ptr<HttpServer> server_;
@@ -82,7 +84,7 @@ TEST_F(XrpcTest, ThePlanCases) {
   simdjson::dom::parser parser;
   int cases = 0;
   for (const std::string& line :
-       test::lines_of(test::read_file(plan_archive() / "plan_cases.jsonl"))) {
+       varve::test::lines_of(varve::test::read_file(plan_archive() / "plan_cases.jsonl"))) {
     const simdjson::dom::element json = parser.parse(line);
     ServeSettings settings;
     settings.limits.max_entries = std::uint64_t(json["maxEntries"]);
@@ -107,7 +109,7 @@ TEST_F(XrpcTest, ThePlanCases) {
 TEST_F(XrpcTest, TheListIsPaged) {
   start(plan_archive());
   EXPECT_EQ(canonical(get("listSegments").body),
-            canonical(test::read_file(plan_archive() / "listSegments.json")));
+            canonical(varve::test::read_file(plan_archive() / "listSegments.json")));
   const RawAnswer first = get("listSegments?limit=4");
   EXPECT_NE(first.body.find("\"cursor\":\"4\""), std::string::npos);
   const RawAnswer second = get("listSegments?limit=4&cursor=4");
@@ -117,8 +119,10 @@ TEST_F(XrpcTest, TheListIsPaged) {
 }
 
 TEST_F(XrpcTest, StatusesOfTheProtocol) {
-  const test::fs::path archive = test::copy_tree(plan_archive(), scratch_ / "archive");
-  test::copy_tree(test::shared_path("fixtures/jss/active.jss"), archive / "seg_0000000006.jss");
+  const varve::test::fs::path archive =
+      varve::test::copy_tree(plan_archive(), scratch_ / "archive");
+  varve::test::copy_tree(varve::test::shared_path("fixtures/jss/active.jss"),
+                         archive / "seg_0000000006.jss");
   start(archive);
   struct Case {
     std::string call;
@@ -172,7 +176,7 @@ TEST_F(XrpcTest, StatusesOfTheProtocol) {
 TEST_F(XrpcTest, SegmentsHaveValidatorsAndRanges) {
   start(plan_archive(),
         {.cache_age_s = 60, .limits = {}, .zstd_dictionaries = {}, .cross_origin = true});
-  const std::string content = test::read_file(plan_archive() / "seg_0000000000.jss");
+  const std::string content = varve::test::read_file(plan_archive() / "seg_0000000000.jss");
   const std::string size = std::to_string(content.size());
   const std::string call = "getSegment?name=seg_0000000000.jss";
   const RawAnswer whole = get(call);
@@ -217,7 +221,7 @@ TEST_F(XrpcTest, SegmentsHaveValidatorsAndRanges) {
 
 TEST_F(XrpcTest, ABlockIsItsFrameWithoutThePrefix) {
   start(plan_archive());
-  const std::string content = test::read_file(plan_archive() / "seg_0000000000.jss");
+  const std::string content = varve::test::read_file(plan_archive() / "seg_0000000000.jss");
   const RawAnswer block = get("getBlock?segment=seg_0000000000.jss&blockIndex=0");
   EXPECT_EQ(block.header("ETag"), "\"324e084c7505d185:0\"");
   EXPECT_EQ(block.header("Cache-Control"), "public, no-cache");
@@ -228,8 +232,8 @@ TEST_F(XrpcTest, ABlockIsItsFrameWithoutThePrefix) {
 }
 
 TEST_F(XrpcTest, SegmentsThatComeLaterAreSeen) {
-  const test::fs::path archive = scratch_ / "archive";
-  test::copy_tree(plan_archive() / "seg_0000000000.jss", archive / "seg_0000000000.jss");
+  const varve::test::fs::path archive = scratch_ / "archive";
+  varve::test::copy_tree(plan_archive() / "seg_0000000000.jss", archive / "seg_0000000000.jss");
   start(archive);
   const auto tip = [&] {
     const RawAnswer plan = RawClient(server_->port()).post(k_xrpc + "planSnapshot", "{}");
@@ -237,7 +241,7 @@ TEST_F(XrpcTest, SegmentsThatComeLaterAreSeen) {
     return std::uint64_t(parser.parse(plan.body)["sealedTipSeq"]);
   };
   EXPECT_EQ(tip(), 600U);
-  test::copy_tree(plan_archive() / "seg_0000000001.jss", archive / "seg_0000000001.jss");
+  varve::test::copy_tree(plan_archive() / "seg_0000000001.jss", archive / "seg_0000000001.jss");
   EXPECT_EQ(tip(), 1160U);
   EXPECT_NE(get("listSegments").body.find("seg_0000000001.jss"), std::string::npos);
   EXPECT_NE(RawClient(server_->port()).get("/metrics").body.find("varve_archive_segments 2\n"),
@@ -246,38 +250,38 @@ TEST_F(XrpcTest, SegmentsThatComeLaterAreSeen) {
 
 // An archive that is not there is an error: a mirror would take an empty list for an empty archive.
 TEST_F(XrpcTest, ADirectoryThatWasMovedOrReplacedIsNoLongerServed) {
-  const test::fs::path archive = scratch_ / "archive";
+  const varve::test::fs::path archive = scratch_ / "archive";
   const std::string first = "seg_0000000000.jss";
   const std::string second = "seg_0000000001.jss";
-  test::copy_tree(plan_archive() / first, archive / first);
+  varve::test::copy_tree(plan_archive() / first, archive / first);
   start(archive);
   EXPECT_EQ(get("getSegment?name=" + first).status, 200);
-  test::fs::rename(archive, scratch_ / "elsewhere");
+  varve::test::fs::rename(archive, scratch_ / "elsewhere");
   const RawAnswer gone = get("listSegments");
   EXPECT_EQ(gone.status, 500);
   EXPECT_EQ(gone.body.find(scratch_.path().string()), std::string::npos) << gone.body;
   EXPECT_EQ(get("getSegment?name=" + first).status, 500);
-  test::copy_tree(plan_archive() / second, archive / second);
+  varve::test::copy_tree(plan_archive() / second, archive / second);
   const std::string list = get("listSegments").body;
   EXPECT_EQ(list.find(first), std::string::npos) << list;
   EXPECT_NE(list.find(second), std::string::npos) << list;
   EXPECT_EQ(get("getSegment?name=" + first).status, 404);
-  test::fs::remove_all(archive);
+  varve::test::fs::remove_all(archive);
   EXPECT_EQ(get("listSegments").status, 500);
 }
 
 // As `cp` does it; the directory tells nothing of that.
 TEST_F(XrpcTest, ASealedSegmentThatWasOverwrittenIsSeen) {
-  const test::fs::path segment = scratch_ / "archive" / "seg_0000000000.jss";
+  const varve::test::fs::path segment = scratch_ / "archive" / "seg_0000000000.jss";
   const auto fixture = [](const std::string& name) {
-    return test::read_file(test::shared_path("fixtures/jss/" + name));
+    return varve::test::read_file(varve::test::shared_path("fixtures/jss/" + name));
   };
-  test::fs::create_directories(segment.parent_path());
-  test::write_file(segment, fixture("before_rewrite.jss"));
+  varve::test::fs::create_directories(segment.parent_path());
+  varve::test::write_file(segment, fixture("before_rewrite.jss"));
   std::this_thread::sleep_for(std::chrono::milliseconds(200));  // so that the list is believed
   start(segment.parent_path());
   const std::string before = get("listSegments").body;
-  test::write_file(segment, fixture("after_rewrite_by_upstream.jss"));
+  varve::test::write_file(segment, fixture("after_rewrite_by_upstream.jss"));
   std::string after = before;
   for (int i = 0; i < 100 && after == before; ++i) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -300,18 +304,19 @@ TEST_F(XrpcTest, TheNeighboursOfOneServedFileAreNotServed) {
 // Twenty clients load a segment in parts while it is rewritten again and again: what they put
 // together is one of the generations, or they are told to begin anew.
 TEST_F(XrpcTest, NoDownloadIsASpliceOfGenerations) {
-  const test::fs::path archive = scratch_ / "archive";
-  const std::string before = test::read_file(test::shared_path("fixtures/jss/before_rewrite.jss"));
-  const std::string after =
-      test::read_file(test::shared_path("fixtures/jss/after_rewrite_by_upstream.jss"));
-  test::fs::create_directories(archive);
-  test::write_file(archive / "seg_0000000000.jss", before);
+  const varve::test::fs::path archive = scratch_ / "archive";
+  const std::string before =
+      varve::test::read_file(varve::test::shared_path("fixtures/jss/before_rewrite.jss"));
+  const std::string after = varve::test::read_file(
+      varve::test::shared_path("fixtures/jss/after_rewrite_by_upstream.jss"));
+  varve::test::fs::create_directories(archive);
+  varve::test::write_file(archive / "seg_0000000000.jss", before);
   start(archive);
   std::atomic<bool> done = false;
   std::jthread writer([&] {
     for (int i = 0; !done; ++i) {
-      test::write_file(archive / "seg_0000000000.jss.tmp", i % 2 == 0 ? after : before);
-      test::fs::rename(archive / "seg_0000000000.jss.tmp", archive / "seg_0000000000.jss");
+      varve::test::write_file(archive / "seg_0000000000.jss.tmp", i % 2 == 0 ? after : before);
+      varve::test::fs::rename(archive / "seg_0000000000.jss.tmp", archive / "seg_0000000000.jss");
     }
   });
   std::atomic<int> whole = 0;

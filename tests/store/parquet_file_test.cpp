@@ -18,7 +18,7 @@ using output::encode_thrift_list;
 using output::ThriftStruct;
 using output::ThriftType;
 
-output::ThriftField number(int id, std::int64_t value) {
+output::ThriftField integer_field(int id, std::int64_t value) {
   return {id, ThriftType::int64, encode_thrift_integer(value)};
 }
 
@@ -36,18 +36,19 @@ std::string file_of(std::string_view rows, const std::string& metadata) {
 // One row group with one column, whose page begins with the rows; its dictionary is one byte on.
 std::string part(std::string_view rows, std::int64_t count) {
   const std::string column =
-      encode_thrift({number(5, count),
-                     number(9, 4),
-                     number(11, 5),
+      encode_thrift({integer_field(5, count),
+                     integer_field(9, 4),
+                     integer_field(11, 5),
                      {12, ThriftType::structure,
                       encode_thrift({{5, ThriftType::bytes, encode_thrift_bytes("z")}})}});
-  const std::string chunk = encode_thrift({number(2, 0), {3, ThriftType::structure, column}});
+  const std::string chunk =
+      encode_thrift({integer_field(2, 0), {3, ThriftType::structure, column}});
   const std::string group = encode_thrift({{1, ThriftType::list, encode_thrift_list(1, chunk)},
-                                           number(3, count),
-                                           number(5, 4),
+                                           integer_field(3, count),
+                                           integer_field(5, 4),
                                            {7, ThriftType::int16, encode_thrift_integer(0)}});
   return file_of(rows, encode_thrift({{1, ThriftType::int32, encode_thrift_integer(1)},
-                                      number(3, count),
+                                      integer_field(3, count),
                                       {4, ThriftType::list, encode_thrift_list(1, group)},
                                       {6, ThriftType::bytes, encode_thrift_bytes("maker")}}));
 }
@@ -133,7 +134,7 @@ TEST(ParquetFile, WhatIsNoParquetFileIsRefused) {
   }
   EXPECT_FALSE(file.add(file_of("rows", "")));
   EXPECT_FALSE(file.add(file_of("rows", encode_thrift({}))));
-  EXPECT_FALSE(file.add(file_of("", encode_thrift({number(3, 1), number(4, 1)}))));
+  EXPECT_FALSE(file.add(file_of("", encode_thrift({integer_field(3, 1), integer_field(4, 1)}))));
   EXPECT_EQ(out.all, "");
 }
 
@@ -143,10 +144,10 @@ TEST(Thrift, EndsWhatNeverEnds) {
   EXPECT_FALSE(decode_thrift(std::string("\x19\xF1\xFF\xFF\xFF\xFF\x0F", 7)));
   EXPECT_FALSE(decode_thrift_list(std::string("\xFC\xFF\xFF\xFF\xFF\x0F", 6)));
   // Ids ascend, also those that are written in full.
-  const ThriftStruct far{number(1, -5), number(1000, 6)};
+  const ThriftStruct far{integer_field(1, -5), integer_field(1000, 6)};
   ThriftStruct back = decode_thrift(encode_thrift(far)).value();
   EXPECT_EQ(integer(back, 1000), 6);
-  EXPECT_FALSE(decode_thrift(encode_thrift({number(5, 0), number(2, 0)})));
+  EXPECT_FALSE(decode_thrift(encode_thrift({integer_field(5, 0), integer_field(2, 0)})));
 }
 
 }  // namespace

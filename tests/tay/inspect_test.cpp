@@ -13,7 +13,7 @@ namespace fs = varve::test::fs;
 // The compact text of a member of the manifest, as the library writes JSON.
 std::string compact(simdjson::dom::element element) { return simdjson::minify(element); }
 
-std::vector<fs::path> stores(const char* kind) {
+std::vector<fs::path> inspected_stores(const char* kind) {
   std::vector<fs::path> out;
   for (const auto& entry : fs::directory_iterator(test::fixture("stores") / kind)) {
     if (entry.is_directory()) {
@@ -32,7 +32,7 @@ class Inspect : public testing::TestWithParam<unsigned> {};
 
 TEST_P(Inspect, ValidFixturesGiveTheFieldsOfTheirManifests) {
   VARVE_REQUIRE_SHARED();
-  const auto found = stores("valid");
+  const auto found = inspected_stores("valid");
   EXPECT_EQ(found.size(), 4U);
   for (const fs::path& store : found) {
     SCOPED_TRACE(store.filename());
@@ -61,7 +61,7 @@ TEST_P(Inspect, ValidFixturesGiveTheFieldsOfTheirManifests) {
 
 TEST_P(Inspect, InvalidFixturesAreRefusedAsTheirManifestsSay) {
   VARVE_REQUIRE_SHARED();
-  const auto found = stores("invalid");
+  const auto found = inspected_stores("invalid");
   EXPECT_EQ(found.size(), 57U);
   for (const fs::path& store : found) {
     SCOPED_TRACE(store.filename());

@@ -9,12 +9,12 @@
 namespace varve::tay {
 namespace {
 
-constexpr Id k_owner = {std::byte{7}};
+constexpr Id k_log_owner = {std::byte{7}};
 constexpr std::uint64_t k_frame = k_record_frame_bytes;
 
 // A segment of `count` records without payload.
 Bytes segment(std::uint64_t id, std::uint64_t first, std::uint64_t count, bool sealed,
-              const Id& owner = k_owner) {
+              const Id& owner = k_log_owner) {
   Bytes out;
   encode_header({id, first, owner}, out);
   for (std::uint64_t i = 0; i < count; ++i) {
@@ -32,7 +32,7 @@ struct Pass {
   std::vector<Segment> segments;
 
   explicit Pass(const std::vector<Bytes>& contents) {
-    options.store_id = k_owner;
+    options.store_id = k_log_owner;
     options.policy = Policy::report;
     options.from_start = false;
     for (const Bytes& bytes : contents) {
@@ -188,7 +188,7 @@ TEST(LogPass, RecordsBehindOneThatLacksBytesAreFoundInEarlierSegments) {
   bytes.resize(bytes.size() - 4900);
   ASSERT_FALSE(encode_record(1, 1, 3, {}, bytes));
   ASSERT_FALSE(encode_record(1, 1, 4, {}, bytes));
-  encode_footer({1, 1, 4, 4, k_owner, 0}, bytes);
+  encode_footer({1, 1, 4, 4, k_log_owner, 0}, bytes);
   Pass pass({bytes, segment(2, 5, 1, false)});
   EXPECT_EQ(pass.run(), "incomplete_record@72 ");
   EXPECT_EQ(pass.totals.intact, 4U);
@@ -261,7 +261,7 @@ TEST(LogPass, ASegmentThatIsTooLargeStillHasItsPlace) {
   const std::uint64_t end = k_max_sealed_bytes + 1 - k_footer_bytes - k_frame;
   Bytes rest;
   ASSERT_FALSE(encode_record(1, 1, 9, {}, rest));
-  encode_footer({1, 1, 9, 9, k_owner, 0}, rest);
+  encode_footer({1, 1, 9, 9, k_log_owner, 0}, rest);
   {
     const auto file = pass.files.open_file(Pass::path(1), io::OpenMode::read_write);
     ASSERT_TRUE((*file)->write_at(rest, end));

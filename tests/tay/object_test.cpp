@@ -38,7 +38,7 @@ TEST(Objects, FlagsThatNobodyKnowsAreRefusedAlthoughTheChecksumHolds) {
   EXPECT_STREQ(header_fault->fault.word, "unsupported_flags");
 }
 
-constexpr Id k_owner = {std::byte{7}};
+constexpr Id k_object_owner = {std::byte{7}};
 
 std::string header_word(const SegmentHeader& header) {
   Bytes bytes;
@@ -49,30 +49,30 @@ std::string header_word(const SegmentHeader& header) {
 }
 
 TEST(Objects, NeitherSegmentsNorRecordsAreCountedFromZero) {
-  EXPECT_EQ(header_word({1, 1, k_owner}), "");
-  EXPECT_EQ(header_word({0, 1, k_owner}), "invalid_segment_id");
-  EXPECT_EQ(header_word({1, 0, k_owner}), "invalid_first_sequence");
+  EXPECT_EQ(header_word({1, 1, k_object_owner}), "");
+  EXPECT_EQ(header_word({0, 1, k_object_owner}), "invalid_segment_id");
+  EXPECT_EQ(header_word({1, 0, k_object_owner}), "invalid_first_sequence");
 }
 
 TEST(Objects, AFileAboveAGigabyteIsNoSegment) {
-  const SegmentHeader header{1, 1, k_owner};
-  EXPECT_FALSE(check_header_place(header, 1, k_owner, k_max_sealed_bytes));
-  const auto fault = check_header_place(header, 1, k_owner, k_max_sealed_bytes + 1);
+  const SegmentHeader header{1, 1, k_object_owner};
+  EXPECT_FALSE(check_header_place(header, 1, k_object_owner, k_max_sealed_bytes));
+  const auto fault = check_header_place(header, 1, k_object_owner, k_max_sealed_bytes + 1);
   ASSERT_TRUE(fault);
   EXPECT_STREQ(fault->fault.word, "segment_size_exceeds_format");
 }
 
 TEST(Objects, AFooterCannotCountBeyondTheLastSequence) {
-  const SegmentHeader header{1, k_u64_max, k_owner};
-  EXPECT_FALSE(check_footer_header({1, k_u64_max, k_u64_max, 1, k_owner, 0}, header));
+  const SegmentHeader header{1, k_u64_max, k_object_owner};
+  EXPECT_FALSE(check_footer_header({1, k_u64_max, k_u64_max, 1, k_object_owner, 0}, header));
   // Two records from the last sequence on: the second would be number 0.
-  const auto fault = check_footer_header({1, k_u64_max, 0, 2, k_owner, 0}, header);
+  const auto fault = check_footer_header({1, k_u64_max, 0, 2, k_object_owner, 0}, header);
   ASSERT_TRUE(fault);
   EXPECT_STREQ(fault->fault.word, "count_sequence_relation");
 }
 
 TEST(Objects, AFooterEndsWithTheRecordThatWasMetLast) {
-  const SegmentFooter footer{1, 1, 3, 3, k_owner, 5};
+  const SegmentFooter footer{1, 1, 3, 3, k_object_owner, 5};
   EXPECT_FALSE(check_footer_records(footer, 3, 3, 5));
   const auto fault = check_footer_records(footer, 3, 4, 5);
   ASSERT_TRUE(fault);

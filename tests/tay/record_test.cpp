@@ -9,7 +9,7 @@ namespace {
 
 using test::unhex;
 
-struct Vector {
+struct RecordVector {
   const char* hex;
   RecordStatus status;
   const char* word;  // of a refusal
@@ -19,7 +19,7 @@ struct Vector {
 constexpr RecordStatus k_good = RecordStatus::record;
 constexpr RecordStatus k_corrupt = RecordStatus::corrupt;
 constexpr RecordStatus k_unsupported = RecordStatus::unsupported;
-constexpr Vector k_vectors[] = {
+constexpr RecordVector k_record_vectors[] = {
     {"544159000101000100000000000000010000000044ea307b44ea307b", k_good, ""},
     {"5441590001010001000000000000000200000009746b5b4300ff544159007f800a4e6783e1", k_good, ""},
     {"5441590001fe00ffffffffffffffffff00000000fa875c6bfa875c6b", k_good, ""},
@@ -44,7 +44,7 @@ constexpr Vector k_vectors[] = {
 };
 
 TEST(Record, PublishedVectorsBothWays) {
-  for (const Vector& vector : k_vectors) {
+  for (const RecordVector& vector : k_record_vectors) {
     SCOPED_TRACE(vector.hex);
     const Bytes bytes = unhex(vector.hex);
     const DecodedRecord record = decode_record(bytes);
@@ -62,12 +62,14 @@ TEST(Record, PublishedVectorsBothWays) {
 }
 
 TEST(Record, FaultsCarryTheirNumbers) {
-  EXPECT_EQ(decode_record(unhex(k_vectors[5].hex)).fault.actual, Number::decimal(2));
-  EXPECT_EQ(decode_record(unhex(k_vectors[7].hex)).fault.actual, Number::decimal(1));
-  EXPECT_EQ(decode_record(unhex(k_vectors[10].hex)).fault.actual, Number::decimal(4294967295));
-  EXPECT_EQ(decode_record(unhex(k_vectors[10].hex)).fault.expected, Number::decimal(16777216));
-  EXPECT_EQ(decode_record(unhex(k_vectors[14].hex)).fault.actual, Number::decimal(255));
-  const DecodedRecord incomplete = decode_record(unhex(k_vectors[9].hex));
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[5].hex)).fault.actual, Number::decimal(2));
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[7].hex)).fault.actual, Number::decimal(1));
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[10].hex)).fault.actual,
+            Number::decimal(4294967295));
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[10].hex)).fault.expected,
+            Number::decimal(16777216));
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[14].hex)).fault.actual, Number::decimal(255));
+  const DecodedRecord incomplete = decode_record(unhex(k_record_vectors[9].hex));
   EXPECT_EQ(incomplete.header.payload_length, 16777216U);
   EXPECT_EQ(incomplete.header.frame_bytes(), 16777244U);
   EXPECT_EQ(incomplete.available, 24U);
@@ -75,7 +77,7 @@ TEST(Record, FaultsCarryTheirNumbers) {
 }
 
 TEST(Record, EveryProperPrefixIsIncomplete) {
-  for (const char* hex : {k_vectors[0].hex, k_vectors[1].hex, test::k_e1}) {
+  for (const char* hex : {k_record_vectors[0].hex, k_record_vectors[1].hex, test::k_e1}) {
     const Bytes bytes = unhex(hex);
     const std::size_t payload = bytes.size() - k_record_frame_bytes;
     for (std::size_t cut = 0; cut < bytes.size(); ++cut) {
@@ -90,7 +92,7 @@ TEST(Record, EveryProperPrefixIsIncomplete) {
 }
 
 TEST(Record, EveryFlippedBitIsRefused) {
-  for (const char* hex : {k_vectors[0].hex, k_vectors[1].hex, test::k_e4}) {
+  for (const char* hex : {k_record_vectors[0].hex, k_record_vectors[1].hex, test::k_e4}) {
     Bytes bytes = unhex(hex);
     for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
       bytes[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -101,13 +103,13 @@ TEST(Record, EveryFlippedBitIsRefused) {
 }
 
 TEST(Record, TheBudgetComesBeforeIncompleteness) {
-  const Bytes bytes = unhex(k_vectors[9].hex);
+  const Bytes bytes = unhex(k_record_vectors[9].hex);
   const DecodedRecord record = decode_record(bytes, k_max_payload_bytes - 1);
   EXPECT_EQ(record.status, RecordStatus::resource_limit);
   EXPECT_EQ(record.fault.actual, Number::decimal(k_max_payload_bytes));
-  EXPECT_EQ(decode_record(unhex(k_vectors[0].hex), 0).status, RecordStatus::record);
-  EXPECT_EQ(decode_record(unhex(k_vectors[1].hex), 8).status, RecordStatus::resource_limit);
-  EXPECT_EQ(decode_record(unhex(k_vectors[1].hex), 9).status, RecordStatus::record);
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[0].hex), 0).status, RecordStatus::record);
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[1].hex), 8).status, RecordStatus::resource_limit);
+  EXPECT_EQ(decode_record(unhex(k_record_vectors[1].hex), 9).status, RecordStatus::record);
 }
 
 TEST(Record, EncodingRefusesWhatDecodingWould) {
@@ -138,7 +140,7 @@ TEST(Record, ABufferOfManyRecordsIsSeldomMoved) {
 }
 
 TEST(Record, TheRestIsUntouched) {
-  Bytes bytes = unhex(k_vectors[1].hex);
+  Bytes bytes = unhex(k_record_vectors[1].hex);
   const std::size_t size = bytes.size();
   bytes.resize(size + 100, std::byte{0x54});
   const DecodedRecord record = decode_record(bytes);
@@ -148,10 +150,10 @@ TEST(Record, TheRestIsUntouched) {
 
 TEST(Record, TheVectorsAreThePublishedFiles) {
   VARVE_REQUIRE_SHARED();
-  for (std::size_t i = 0; i < std::size(k_vectors); ++i) {
+  for (std::size_t i = 0; i < std::size(k_record_vectors); ++i) {
     const std::string name =
         std::string("records/f") + (i + 1 < 10 ? "0" : "") + std::to_string(i + 1) + ".bin";
-    EXPECT_EQ(unhex(k_vectors[i].hex), test::fixture_bytes(name)) << name;
+    EXPECT_EQ(unhex(k_record_vectors[i].hex), test::fixture_bytes(name)) << name;
   }
 }
 

@@ -45,7 +45,7 @@ void fill(JobEngine& engine, io::Environment& environment) {
   ASSERT_TRUE(engine.writer().commit());
 }
 
-std::string text_of(const JobTable& table) {
+std::string replay_text(const JobTable& table) {
   std::string out;
   for (const std::uint32_t index : table.sorted()) {
     const Job& job = table.jobs()[index];
@@ -74,7 +74,7 @@ Look look(io::FileSystem& files, unsigned threads) {
   };
   const auto found = examine(*snapshot, request);
   EXPECT_TRUE(found);
-  out.jobs = text_of(found->jobs);
+  out.jobs = replay_text(found->jobs);
   return out;
 }
 
@@ -94,7 +94,7 @@ TEST(ReplayAlong, SeesWhatRecoverySeesAndSaysWhatReplaySays) {
     plain.environment = &environment;
     const auto recovered = recover(files, k_root, plain);
     ASSERT_TRUE(recovered);
-    const std::string jobs = text_of(recovered->jobs);
+    const std::string jobs = replay_text(recovered->jobs);
     for (const unsigned threads : {1U, 2U, 5U}) {
       const Look seen = look(files, threads);
       EXPECT_EQ(seen.jobs, jobs) << threads;

@@ -11,8 +11,9 @@ namespace {
 constexpr Id k_owner = {std::byte{7}};
 
 // A segment of records with payloads of these sizes.
-Bytes segment(std::uint64_t id, std::uint64_t first, const std::vector<std::size_t>& payloads,
-              bool sealed, const Id& owner = k_owner) {
+Bytes segment_of_sizes(std::uint64_t id, std::uint64_t first,
+                       const std::vector<std::size_t>& payloads, bool sealed,
+                       const Id& owner = k_owner) {
   Bytes out;
   encode_header({id, first, owner}, out);
   std::uint64_t sequence = first;
@@ -35,8 +36,8 @@ struct Log {
     options.environment = &environment;
     put_store(k_owner);
     EXPECT_TRUE(files.put(std::string(k_root) + "/" + std::string(k_lock_name), {}));
-    EXPECT_TRUE(files.put(segment_path(1), segment(1, 1, {10, 10}, true)));
-    EXPECT_TRUE(files.put(segment_path(2), segment(2, 3, {10, 10}, false)));
+    EXPECT_TRUE(files.put(segment_path(1), segment_of_sizes(1, 1, {10, 10}, true)));
+    EXPECT_TRUE(files.put(segment_path(2), segment_of_sizes(2, 3, {10, 10}, false)));
   }
   std::expected<Candidate, Refusal> recovered() {
     RecoveryOptions recovery;
@@ -91,23 +92,24 @@ TEST(Rotation, SealsNoLogThatAnotherHandWrote) {
        [](Log& log) {
          const Id other = {std::byte{8}};
          log.put_store(other);
-         log.rewrite(1, segment(1, 1, {10, 10}, true, other));
-         log.rewrite(2, segment(2, 3, {10, 10}, false, other));
+         log.rewrite(1, segment_of_sizes(1, 1, {10, 10}, true, other));
+         log.rewrite(2, segment_of_sizes(2, 3, {10, 10}, false, other));
        }},
-      {"a record less", [](Log& log) { log.rewrite(2, segment(2, 3, {10}, false)); }},
-      {"a footer", [](Log& log) { log.rewrite(2, segment(2, 3, {10, 10}, true)); }},
+      {"a record less", [](Log& log) { log.rewrite(2, segment_of_sizes(2, 3, {10}, false)); }},
+      {"a footer", [](Log& log) { log.rewrite(2, segment_of_sizes(2, 3, {10, 10}, true)); }},
       {"a next segment",
        [](Log& log) {
-         log.rewrite(2, segment(2, 3, {10, 10}, true));
-         ASSERT_TRUE(log.files.put(segment_path(3), segment(3, 5, {}, false)));
+         log.rewrite(2, segment_of_sizes(2, 3, {10, 10}, true));
+         ASSERT_TRUE(log.files.put(segment_path(3), segment_of_sizes(3, 5, {}, false)));
        }},
       {"a record in the segment before",
        [](Log& log) {
-         log.rewrite(1, segment(1, 1, {10, 10, 10}, true));
-         log.rewrite(2, segment(2, 4, {10}, false));
+         log.rewrite(1, segment_of_sizes(1, 1, {10, 10, 10}, true));
+         log.rewrite(2, segment_of_sizes(2, 4, {10}, false));
        }},
-      {"a longer record", [](Log& log) { log.rewrite(2, segment(2, 3, {10, 11}, false)); }},
-      {"other records", [](Log& log) { log.rewrite(2, segment(2, 3, {11, 9}, false)); }},
+      {"a longer record",
+       [](Log& log) { log.rewrite(2, segment_of_sizes(2, 3, {10, 11}, false)); }},
+      {"other records", [](Log& log) { log.rewrite(2, segment_of_sizes(2, 3, {11, 9}, false)); }},
       {"a copy of the file", [](Log& log) { log.replace(2); }},
   };
   for (const auto& [what, change] : changes) {
@@ -126,8 +128,8 @@ TEST(Rotation, GoesOnInNoSegmentThatAnotherHandTouched) {
       {"it is gone", [](Log& log) { ASSERT_TRUE(log.files.erase(segment_path(3))); }},
       {"it has a record already",
        [](Log& log) {
-         log.rewrite(2, segment(2, 3, {10}, true));
-         log.rewrite(3, segment(3, 4, {10}, false));
+         log.rewrite(2, segment_of_sizes(2, 3, {10}, true));
+         log.rewrite(3, segment_of_sizes(3, 4, {10}, false));
        }},
   };
   for (const auto& [what, change] : changes) {

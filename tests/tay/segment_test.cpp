@@ -27,7 +27,7 @@ struct Found {
   std::uint64_t expected = 0;
 };
 
-Found walk(const Bytes& bytes, bool highest, std::uint64_t name_id = 1) {
+Found walk_whole_segment(const Bytes& bytes, bool highest, std::uint64_t name_id = 1) {
   io::SimulatedFileSystem files;
   EXPECT_TRUE(files.put("/s/" + segment_name(name_id), bytes));
   LogPassOptions options;
@@ -101,13 +101,13 @@ std::vector<Vector> vectors() {
 TEST(Segment, PublishedVectorsAsHighestAndAsEarlier) {
   for (const Vector& vector : vectors()) {
     SCOPED_TRACE(vector.file);
-    const Found highest = walk(vector.bytes, true, vector.name_id);
+    const Found highest = walk_whole_segment(vector.bytes, true, vector.name_id);
     EXPECT_EQ(highest.physical_kind, vector.kind);
     EXPECT_EQ(highest.reason, vector.reason);
     EXPECT_EQ(highest.offset, vector.offset);
     EXPECT_EQ(highest.is_sealed, vector.is_sealed);
     EXPECT_EQ(highest.count, vector.count);
-    const Found earlier = walk(vector.bytes, false, vector.name_id);
+    const Found earlier = walk_whole_segment(vector.bytes, false, vector.name_id);
     const std::string kind = vector.kind;
     if (kind.empty() && !vector.is_sealed) {
       EXPECT_EQ(earlier.physical_kind, "sealed_history_error");
@@ -137,11 +137,11 @@ TEST(Segment, OurEncodersGiveThePublishedFiles) {
     }
     EXPECT_EQ(vector.bytes, test::fixture_bytes("segments/" + name)) << name;
   }
-  EXPECT_EQ(walk(test::fixture_bytes("segments/s06.tay"), true).reason, "checksum");
-  EXPECT_EQ(walk(test::fixture_bytes("segments/s08.tay"), true).reason, "checksum");
-  EXPECT_EQ(walk(test::fixture_bytes("segments/s12_tail.tay"), true).reason,
+  EXPECT_EQ(walk_whole_segment(test::fixture_bytes("segments/s06.tay"), true).reason, "checksum");
+  EXPECT_EQ(walk_whole_segment(test::fixture_bytes("segments/s08.tay"), true).reason, "checksum");
+  EXPECT_EQ(walk_whole_segment(test::fixture_bytes("segments/s12_tail.tay"), true).reason,
             "trailing_footer_bytes");
-  EXPECT_EQ(walk(test::fixture_bytes("segments/s12_duplicate.tay"), true).reason,
+  EXPECT_EQ(walk_whole_segment(test::fixture_bytes("segments/s12_duplicate.tay"), true).reason,
             "trailing_footer_bytes");
 }
 
@@ -178,7 +178,7 @@ TEST(Segment, EveryFlippedBitIsRefused) {
   Bytes bytes = sealed(header(1, 1) + records(3), 3);
   for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
-    EXPECT_NE(walk(bytes, true).physical_kind, "") << bit;
+    EXPECT_NE(walk_whole_segment(bytes, true).physical_kind, "") << bit;
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
   }
 }
@@ -186,22 +186,22 @@ TEST(Segment, EveryFlippedBitIsRefused) {
 TEST(Segment, OrderOfHeaderAndFooterChecks) {
   // Several faults at once: the one that the order names is reported.
   Bytes bad = header(7, 1, Id{});
-  EXPECT_EQ(walk(bad, true).reason, "invalid_store_id");
+  EXPECT_EQ(walk_whole_segment(bad, true).reason, "invalid_store_id");
   bad[k_flags_at] = std::byte{1};
-  EXPECT_EQ(walk(bad, true).reason, "checksum");
+  EXPECT_EQ(walk_whole_segment(bad, true).reason, "checksum");
   bad[k_version_at] = std::byte{2};
-  EXPECT_EQ(walk(bad, true).reason, "unsupported_version");
-  EXPECT_EQ(walk(cut(bad, 20), true).reason, "unsupported_version");
+  EXPECT_EQ(walk_whole_segment(bad, true).reason, "unsupported_version");
+  EXPECT_EQ(walk_whole_segment(cut(bad, 20), true).reason, "unsupported_version");
   bad[k_version_at] = std::byte{0};
-  EXPECT_EQ(walk(bad, true).reason, "invalid_version");
+  EXPECT_EQ(walk_whole_segment(bad, true).reason, "invalid_version");
   bad[0] = std::byte{0};
-  EXPECT_EQ(walk(bad, true).reason, "invalid_magic");
-  EXPECT_EQ(walk(cut(bad, 3), true).reason, "invalid_magic");
+  EXPECT_EQ(walk_whole_segment(bad, true).reason, "invalid_magic");
+  EXPECT_EQ(walk_whole_segment(cut(bad, 3), true).reason, "invalid_magic");
   const Bytes open = header(1, 1) + records(1);
   const auto with_footer = [&](SegmentFooter footer) {
     Bytes out = open;
     encode_footer(footer, out);
-    return walk(out, true).reason;
+    return walk_whole_segment(out, true).reason;
   };
   const std::uint32_t crc = base::crc32c(open);
   EXPECT_EQ(with_footer({0, 0, 0, 0, Id{}, 0}), "invalid_segment_id");
@@ -222,7 +222,7 @@ TEST(Segment, OrderOfHeaderAndFooterChecks) {
 TEST(Segment, AnEmptySealedSegmentIsRefused) {
   Bytes out = header(1, 1);
   encode_footer({1, 1, 1, 0, store_id(), base::crc32c(header(1, 1))}, out);
-  EXPECT_EQ(walk(out, true).reason, "invalid_record_count");
+  EXPECT_EQ(walk_whole_segment(out, true).reason, "invalid_record_count");
 }
 
 // ---------------------------------------------------------------- pieces side by side

@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t k_records = 20;  // in each segment, all of one size
 constexpr std::uint64_t k_segments = 5;
 
-Id store_id() {
+Id shared_store_id() {
   Id out{};
   out[0] = std::byte{7};
   return out;
@@ -27,9 +27,9 @@ Bytes segment_bytes(std::uint64_t id) {
   footer.first_sequence = (id - 1) * k_records + 1;
   footer.last_sequence = id * k_records;
   footer.record_count = k_records;
-  footer.store_id = store_id();
+  footer.store_id = shared_store_id();
   Bytes out;
-  encode_header({id, footer.first_sequence, store_id()}, out);
+  encode_header({id, footer.first_sequence, shared_store_id()}, out);
   for (std::uint64_t i = 0; i < k_records; ++i) {
     EXPECT_FALSE(encode_record(1, 1, footer.first_sequence + i, Bytes(100), out));
   }
@@ -57,7 +57,7 @@ TEST(SideBySide, NoSegmentIsReadInPlaceOfAnother) {
     listed.push_back(std::move(segment));
   }
   LogPassOptions options;
-  options.store_id = store_id();
+  options.store_id = shared_store_id();
   // Workers that dawdle let the calling thread run ahead of them into later segments.
   options.make_collector = [caller = std::this_thread::get_id()](std::size_t) {
     if (std::this_thread::get_id() != caller) {

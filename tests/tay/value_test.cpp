@@ -10,14 +10,14 @@ namespace {
 
 using test::unhex;
 
-struct Vector {
+struct ValueVector {
   const char* name;
   const char* hex;
   const char* refusal;  // nullptr: a good value
 };
 
 // The published value vectors, section 1 of the vectors document.
-constexpr Vector k_vectors[] = {
+constexpr ValueVector k_vectors[] = {
     {"V00", "00", nullptr},
     {"V01", "01", nullptr},
     {"V02", "02", nullptr},
@@ -62,7 +62,7 @@ constexpr Vector k_vectors[] = {
 
 TEST(Value, PublishedVectors) {
   const EventBudget budget;
-  for (const Vector& vector : k_vectors) {
+  for (const ValueVector& vector : k_vectors) {
     SCOPED_TRACE(vector.name);
     const auto fault = check_value(unhex(vector.hex), budget);
     ASSERT_EQ(fault.has_value(), vector.refusal != nullptr);
@@ -75,7 +75,7 @@ TEST(Value, PublishedVectors) {
 
 TEST(Value, TheVectorsAreThePublishedFiles) {
   VARVE_REQUIRE_SHARED();
-  for (const Vector& vector : k_vectors) {
+  for (const ValueVector& vector : k_vectors) {
     EXPECT_EQ(unhex(vector.hex), test::fixture_hex(std::string("events/") + vector.name + ".hex"))
         << vector.name;
   }

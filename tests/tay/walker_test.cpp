@@ -41,13 +41,13 @@ class Keeper final : public RecordCollector {
   std::vector<std::pair<ByteSpan, Bytes>> waiting_;
 };
 
-struct Log {
+struct RecordRun {
   Bytes bytes;
   std::vector<std::size_t> begins;
 };
 
-Log make_log(std::mt19937_64& random) {
-  Log out;
+RecordRun make_log(std::mt19937_64& random) {
+  RecordRun out;
   for (std::uint64_t sequence = k_first; out.bytes.size() < 900'000; ++sequence) {
     // Mostly as large as events are; now and then longer than the window.
     Bytes payload(random() % 50 == 0 ? random() % 400'000 : random() % 1500);
@@ -73,7 +73,7 @@ TEST(Walker, HashesWhatItProvesAndHandsOnEachRecord) {
   std::mt19937_64 random(11);
   io::SimulatedFileSystem files;
   for (int round = 0; round < 10; ++round) {
-    const Log log = make_log(random);
+    const RecordRun log = make_log(random);
     const std::uint64_t most = 1 + random() % (2 * log.begins.size());
     const std::uint64_t count = std::min<std::uint64_t>(most, log.begins.size());
     const std::size_t end = count < log.begins.size() ? log.begins[count] : log.bytes.size();
@@ -124,7 +124,7 @@ TEST(Walker, ProvesPayloadsOfEveryLength) {
 TEST(Walker, EndsBeforeTheRecordThatIsHurt) {
   std::mt19937_64 random(12);
   io::SimulatedFileSystem files;
-  const Log log = make_log(random);
+  const RecordRun log = make_log(random);
   for (int round = 0; round < 60; ++round) {
     const std::size_t victim = random() % log.begins.size();
     const std::size_t begin = log.begins[victim];

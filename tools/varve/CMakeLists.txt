@@ -9,6 +9,7 @@ target_link_libraries(varve_cli PUBLIC varve_serve varve varve_settings CLI11::C
                       $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
                       PRIVATE PkgConfig::VARVE_HTTPLIB)
 varve_precompile(varve_cli)
+varve_batch(varve_cli)
 
 add_executable(varve_tool main.cpp)
 set_target_properties(varve_tool PROPERTIES OUTPUT_NAME varve)

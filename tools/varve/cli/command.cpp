@@ -10,12 +10,12 @@ namespace varve::cli {
 
 namespace {
 
-struct Table {
+struct CommandTable {
   std::vector<std::unique_ptr<const Command>> owned;
   std::vector<const Command*> sorted;
 };
-Table& table() {
-  static Table instance;
+CommandTable& table() {
+  static CommandTable instance;
   return instance;
 }
 
@@ -100,7 +100,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 }  // namespace
 
 Registration::Registration(Command command) {
-  Table& all = table();
+  CommandTable& all = table();
   all.owned.push_back(std::make_unique<const Command>(std::move(command)));
   all.sorted.push_back(all.owned.back().get());
   std::sort(all.sorted.begin(), all.sorted.end(), [](const Command* a, const Command* b) {

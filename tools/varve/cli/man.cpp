@@ -36,7 +36,7 @@ std::string heading(const std::string& name) {
   return fmt::format(".TH {} 1 \"\" \"varve {}\" \"varve\"\n", upper(roff(name)), version());
 }
 
-std::string paragraphs(const std::string& text) {
+std::string roff_paragraphs(const std::string& text) {
   std::string out;
   std::size_t from = 0;
   while (from < text.size()) {
@@ -78,7 +78,7 @@ std::string program_man_page(std::span<const Format* const> formats) {
   out += ".SH NAME\nvarve \\- verify, read, recover and write append\\-only stores\n";
   out += ".SH SYNOPSIS\n.B varve\n.I VERB\n[\\fIOPTIONS\\fR] \\fISTORE\\fR...\n";
   out += ".SH DESCRIPTION\n" +
-         paragraphs(
+         roff_paragraphs(
              "A STORE is a file or a directory; its format is detected by content. Reading verbs "
              "change nothing in it: no content, no times, no locks. Standard output is data, "
              "everything else goes to standard error.");
@@ -106,7 +106,7 @@ std::string command_man_page(const Command& command, std::span<const Format* con
   std::string out = heading(name);
   out += fmt::format(".SH NAME\n{} \\- {}\n", roff(name), roff(command.summary));
   out += fmt::format(".SH SYNOPSIS\n.B {}\n", roff(usage_line(command)));
-  out += ".SH DESCRIPTION\n" + paragraphs(command.description);
+  out += ".SH DESCRIPTION\n" + roff_paragraphs(command.description);
   for (const Operand& operand : command.operands) {
     out += tagged(operand.name, operand.help);
   }

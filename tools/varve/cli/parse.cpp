@@ -10,7 +10,7 @@ namespace varve::cli {
 
 namespace {
 
-std::unexpected<Error> usage(const Command& command, const std::string& message) {
+std::unexpected<Error> command_usage(const Command& command, const std::string& message) {
   return fail(ErrorCode::invalid_argument, "usage",
               fmt::format("{} (see `varve {} --help`)", message, command.name));
 }
@@ -61,16 +61,17 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
     unlimited = unlimited || operand.repeats;
   }
   if (operands.size() < least) {
-    return usage(command, fmt::format("{} is missing", command.operands[operands.size()].name));
+    return command_usage(command,
+                         fmt::format("{} is missing", command.operands[operands.size()].name));
   }
   if (!unlimited && operands.size() > command.operands.size()) {
-    return usage(command,
-                 fmt::format("'{}' is one operand too many", operands[command.operands.size()]));
+    return command_usage(
+        command, fmt::format("'{}' is one operand too many", operands[command.operands.size()]));
   }
   for (std::size_t i = 0; i < operands.size(); ++i) {
     const Operand& operand = command.operands[std::min(i, command.operands.size() - 1)];
     if (operands[i].empty() && !operand.optional) {
-      return usage(command, fmt::format("{} is empty", operand.name));
+      return command_usage(command, fmt::format("{} is empty", operand.name));
     }
   }
   return {};
@@ -79,16 +80,16 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
 Result<void> check_values(const Command& command, const Option& option,
                           const std::vector<std::string>& values) {
   if (values.size() > 1 && !option.repeatable && !option.value_name.empty()) {
-    return usage(command, fmt::format("--{} is given twice", option.name));
+    return command_usage(command, fmt::format("--{} is given twice", option.name));
   }
   for (const std::string& value : values) {
     // As a script with an unset variable gives it.
     if (value.empty() && !option.filters) {
-      return usage(command, fmt::format("--{} has no value", option.name));
+      return command_usage(command, fmt::format("--{} has no value", option.name));
     }
     if (!option.choices.empty() && !lists_word(option.choices, value)) {
-      return usage(command, fmt::format("--{} '{}': one of: {}", option.name, value,
-                                        fmt::join(split_words(option.choices), ", ")));
+      return command_usage(command, fmt::format("--{} '{}': one of: {}", option.name, value,
+                                                fmt::join(split_words(option.choices), ", ")));
     }
   }
   return {};
@@ -116,16 +117,16 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
   }
   app.add_option("operands", arguments.operands);
   if (const std::string* word = option_without_value(words)) {
-    return usage(command, fmt::format("{} has no value", *word));
+    return command_usage(command, fmt::format("{} has no value", *word));
   }
   try {
     std::vector<std::string> reversed(words.size());  // as CLI11 wants them
     std::transform(words.rbegin(), words.rend(), reversed.begin(), guarded);
     app.parse(std::move(reversed));
   } catch (const CLI::ExtrasError&) {
-    return usage(command, fmt::format("there is no option {}", app.remaining().front()));
+    return command_usage(command, fmt::format("there is no option {}", app.remaining().front()));
   } catch (const CLI::ParseError& error) {
-    return usage(command, error.what());
+    return command_usage(command, error.what());
   }
   unguard(arguments.operands);
   for (std::size_t i = 0; i < options.size(); ++i) {

@@ -107,13 +107,13 @@ Result<void> feed_all(Feed& feed, LineReader& lines) {
   }
 }
 
-struct Settings {
+struct AppendSettings {
   SyncMode mode = SyncMode::batch;
   std::uint64_t batch = k_default_batch;
 };
 
-Result<Settings> settings_of(const Session& session) {
-  Settings settings;
+Result<AppendSettings> append_settings(const Session& session) {
+  AppendSettings settings;
   const std::string mode = session.arguments().value("sync", "batch");
   settings.mode = mode == "each"   ? SyncMode::each
                   : mode == "none" ? SyncMode::none
@@ -159,7 +159,7 @@ void say_result(Session& session, const Target& target, const Appender& appender
 }
 
 Result<int> append(Session& session, const std::string& path) {
-  VARVE_ASSIGN(const Settings settings, settings_of(session));
+  VARVE_ASSIGN(const AppendSettings settings, append_settings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   const SignalGuard guard;
   VARVE_ASSIGN(const auto appender,

@@ -92,14 +92,14 @@ Json counts_json(const FaceCounts& counts) {
       .set("only_b", counts.only_b);
 }
 
-struct Outcome {
+struct FaceOutcome {
   FaceCounts counts;
   Verdict verdict = Verdict::clean;
   bool more = true;
 };
 
-Result<Outcome> compare_face(Session& session, const Target& a, const Target& b, Face face,
-                             FindingSink& findings_a, FindingSink& findings_b) {
+Result<FaceOutcome> compare_face(Session& session, const Target& a, const Target& b, Face face,
+                                 FindingSink& findings_a, FindingSink& findings_b) {
   VARVE_ASSIGN(const auto view_a, open_view(session, a));
   VARVE_ASSIGN(const auto view_b, open_view(session, b));
   VARVE_ASSIGN(ScanRequest request_a, scan_request(session, a, face));
@@ -113,14 +113,14 @@ Result<Outcome> compare_face(Session& session, const Target& a, const Target& b,
     session.out().print(session.style().bold(face == Face::log ? "log" : "state") + '\n');
   }
   Comparison comparison(session, face);
-  Outcome out;
+  FaceOutcome out;
   VARVE_ASSIGN(out.more, comparison.run(side_a, side_b));
   out.counts = comparison.counts();
   out.verdict = comparison.verdict();
   return out;
 }
 
-std::string counts_text(const char* face, const FaceCounts& counts) {
+std::string face_text(const char* face, const FaceCounts& counts) {
   return fmt::format("{}: {} the same, {} only in A, {} only in B\n", face,
                      counted(counts.same, "row"), terminal::grouped(counts.only_a),
                      terminal::grouped(counts.only_b));
@@ -160,14 +160,15 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
     if (session.has("only") && session.arguments().value("only") != name) {
       continue;
     }
-    VARVE_ASSIGN(const Outcome outcome, compare_face(session, a, b, face, findings_a, findings_b));
+    VARVE_ASSIGN(const FaceOutcome outcome,
+                 compare_face(session, a, b, face, findings_a, findings_b));
     if (!outcome.more) {
       return k_different;
     }
     differs = differs || outcome.counts.only_a + outcome.counts.only_b != 0;
     verdict = worse(verdict, outcome.verdict);
     summary.set(name, counts_json(outcome.counts));
-    text += counts_text(name, outcome.counts);
+    text += face_text(name, outcome.counts);
   }
   summary.set("equal", !differs);
   if (session.json()) {

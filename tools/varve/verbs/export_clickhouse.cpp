@@ -61,8 +61,8 @@ std::vector<std::size_t> indexes(const Schema& schema, const std::vector<std::st
 }
 
 // What tells rows apart: --key, or the log's sequence number, or the place of a record.
-Result<std::vector<std::size_t>> key_of(const ExportJob& job,
-                                        const std::vector<std::size_t>& columns) {
+Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
+                                             const std::vector<std::size_t>& columns) {
   const Schema& schema = job.view.schema(job.face);
   std::vector<std::size_t> key;
   if (job.session.has("key")) {
@@ -96,7 +96,7 @@ Result<std::unique_ptr<Exporter>> make_clickhouse(const ExportJob& job) {
   table.schema = &job.view.schema(job.face);
   table.name = arguments.value("table");
   table.columns = indexes(*table.schema, names);
-  VARVE_ASSIGN(table.key, key_of(job, table.columns));
+  VARVE_ASSIGN(table.key, key_columns(job, table.columns));
   std::uint64_t rows = k_rows_per_request;
   if (job.session.has("batch")) {
     VARVE_ASSIGN(rows, parse_count("batch", arguments.value("batch")));

@@ -17,7 +17,7 @@ namespace varve::cli {
 
 namespace {
 
-struct Outcome {
+struct ExportOutcome {
   int exit_code = k_done;
   bool whole = true;  // false: interrupted, and kept for another run
 };
@@ -53,7 +53,7 @@ void add_row_names(const ExportJob& job, ScanRequest& request) {
 }
 
 // Pushes the rows through the target.
-Result<Outcome> push_rows(const ExportJob& job, const ExportTarget& to, ScanRequest request) {
+Result<ExportOutcome> push_rows(const ExportJob& job, const ExportTarget& to, ScanRequest request) {
   const Session& session = job.session;
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   terminal::Progress progress(job.session.err(), session.progress_mode(), "export",
@@ -81,11 +81,11 @@ Result<Outcome> push_rows(const ExportJob& job, const ExportTarget& to, ScanRequ
     job.session.message(
         fmt::format("interrupted after {}; the same with --resume goes on from there",
                     terminal::counted(sink.kept_rows(), "row")));
-    return Outcome{128 + signal, false};
+    return ExportOutcome{128 + signal, false};
   }
   exporter->scanned(*summary);
   VARVE_TRY(exporter->finish());
-  return Outcome{exit_code(summary->verdict), true};
+  return ExportOutcome{exit_code(summary->verdict), true};
 }
 
 }  // namespace
@@ -102,7 +102,7 @@ Result<int> run_export(const ExportJob& job, const ExportTarget& to, const ScanR
     return fail(ErrorCode::invalid_argument, "usage", "--resume needs a file: -o FILE");
   }
   if (path.empty()) {
-    VARVE_ASSIGN(const Outcome outcome, push_rows(job, to, request));
+    VARVE_ASSIGN(const ExportOutcome outcome, push_rows(job, to, request));
     return outcome.exit_code;
   }
   std::optional<SignalGuard> guard;

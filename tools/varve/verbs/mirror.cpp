@@ -24,26 +24,26 @@ namespace {
 
 using serve::MirroredSegment;
 using serve::MirrorReport;
-using Fate = MirroredSegment::Fate;
+using SegmentFate = MirroredSegment::Fate;
 
-constexpr std::chrono::milliseconds k_nap{100};
+constexpr std::chrono::milliseconds k_mirror_nap{100};
 constexpr std::uint64_t k_most_watch_seconds = 31'536'000;
 
 std::string note_of(const MirroredSegment& change, const Session& session) {
   switch (change.fate) {
-    case Fate::failed:
+    case SegmentFate::failed:
       return change.error ? change.error->message : std::string();
-    case Fate::foreign:
+    case SegmentFate::foreign:
       return change.findings.empty()
                  ? "not this mirror's own, and not the server's either; left alone"
                  : "hurt since it was fetched; left alone; delete it to have it fetched again";
-    case Fate::kept:
+    case SegmentFate::kept:
       return std::string(session.has("segments") ? "not of --segments, or no longer on the server"
                                                  : "the server no longer has it") +
              (session.has("prune")
                   ? "; kept, since the server has none at all, or later ones that are not here"
                   : "; --prune removes it");
-    case Fate::waiting:
+    case SegmentFate::waiting:
       return "compacted on the server; replaced once all segments after it are here";
     default:
       return change.bytes_before == 0
@@ -52,13 +52,13 @@ std::string note_of(const MirroredSegment& change, const Session& session) {
   }
 }
 
-std::string report_text(const MirrorReport& report, const Session& session) {
+std::string mirror_text(const MirrorReport& report, const Session& session) {
   using terminal::Table;
   Table table({Table::Align::left, Table::Align::left, Table::Align::right, Table::Align::left});
   bool complete = true;
   for (const MirroredSegment& change : report.changes) {
-    complete = complete && change.fate != Fate::failed && change.fate != Fate::foreign &&
-               change.fate != Fate::waiting;
+    complete = complete && change.fate != SegmentFate::failed &&
+               change.fate != SegmentFate::foreign && change.fate != SegmentFate::waiting;
     table.add({std::string(to_text(change.fate)), change.name, terminal::grouped(change.bytes),
                terminal::printable(note_of(change, session))});
     for (const Finding& finding : change.findings) {
@@ -86,7 +86,7 @@ int code_of(const MirrorReport& report) {
   int code = report.error ? exit_code(*report.error) : k_done;
   bool foreign = false;
   for (const MirroredSegment& change : report.changes) {
-    foreign = foreign || change.fate == Fate::foreign;
+    foreign = foreign || change.fate == SegmentFate::foreign;
     if (change.error) {
       code = combined_exit_code(code, exit_code(*change.error));
     }
@@ -104,7 +104,7 @@ int run_round(Session& session, serve::Mirror& mirror) {
   if (session.json()) {
     session.print_json(report->to_json());
   } else {
-    session.out().print(report_text(*report, session));
+    session.out().print(mirror_text(*report, session));
   }
   session.out().flush();
   if (report->error) {
@@ -179,7 +179,7 @@ Result<int> mirror(Session& session) {
     }
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(watch_seconds);
     while (std::chrono::steady_clock::now() < until && SignalGuard::pending() == 0) {
-      std::this_thread::sleep_for(k_nap);
+      std::this_thread::sleep_for(k_mirror_nap);
     }
     if (SignalGuard::pending() != 0) {
       return 128 + SignalGuard::pending();

@@ -22,7 +22,7 @@ using terminal::Table;
 constexpr std::size_t k_bar_columns = 24;
 constexpr std::size_t k_most_categories = 12;
 
-std::string bar(std::uint64_t value, std::uint64_t most) {
+std::string share_bar(std::uint64_t value, std::uint64_t most) {
   const std::size_t length =
       most == 0 ? 0
                 : static_cast<std::size_t>(std::lround(static_cast<double>(value) /
@@ -55,7 +55,7 @@ std::string categories_text(const Session& session, const Distribution& distribu
                                                   : static_cast<double>(category.count) * 100 /
                                                         static_cast<double>(total)),
                any_bytes ? terminal::human_bytes(static_cast<double>(category.bytes)) : "",
-               session.style().cyan(bar(category.count, most))});
+               session.style().cyan(share_bar(category.count, most))});
   }
   if (shown > k_most_categories) {
     table.add({fmt::format("({} more)", shown - k_most_categories), grouped(rest.count), "",
@@ -83,7 +83,7 @@ std::string numeric_text(const Session& session, const Distribution& distributio
     if (begun) {
       const std::uint64_t below = i < 64 ? std::uint64_t{1} << i : UINT64_MAX;
       table.add({i == 0 ? std::string("0") : "< " + grouped(below), grouped(counts[i]),
-                 session.style().cyan(bar(counts[i], most))});
+                 session.style().cyan(share_bar(counts[i], most))});
     }
   }
   return out + table.text(session.width(), 2);

@@ -22,7 +22,7 @@ using terminal::grouped;
 constexpr std::uint64_t k_default_rounds = 50;
 constexpr int k_lost = 2;
 
-struct Settings {
+struct TortureSettings {
   std::vector<const Format*> formats;
   TortureRequest request;
   std::optional<std::chrono::milliseconds> time;  // of each format
@@ -43,8 +43,8 @@ Result<std::vector<const Format*>> formats_of(const Session& session) {
   return out;
 }
 
-Result<Settings> settings_of(const Session& session) {
-  Settings settings;
+Result<TortureSettings> torture_settings(const Session& session) {
+  TortureSettings settings;
   settings.request.directory = session.arguments().operands.front();
   VARVE_ASSIGN(settings.formats, formats_of(session));
   if (session.has("seed")) {
@@ -70,12 +70,13 @@ Result<Settings> settings_of(const Session& session) {
   return settings;
 }
 
-std::string again(const Settings& settings, const Format& format, const TortureResult& result) {
+std::string again(const TortureSettings& settings, const Format& format,
+                  const TortureResult& result) {
   return fmt::format("varve torture --format {} --seed {} --rounds {} {}", format.name(),
                      settings.request.seed, result.rounds, settings.request.directory);
 }
 
-void say(Session& session, const Settings& settings, const Format& format,
+void say(Session& session, const TortureSettings& settings, const Format& format,
          const TortureResult& result) {
   session.out().print(fmt::format(
       "{:<7} {}: {} killed, {} acknowledged, {} found, {} torn; {}\n", format.name(),
@@ -89,7 +90,7 @@ void say(Session& session, const Settings& settings, const Format& format,
   session.out().flush();
 }
 
-Json document(const Settings& settings, const Format& format, const TortureResult& result) {
+Json document(const TortureSettings& settings, const Format& format, const TortureResult& result) {
   Json json = Json::object();
   json.set("format", format.name())
       .set("rounds", result.rounds)
@@ -104,8 +105,8 @@ Json document(const Settings& settings, const Format& format, const TortureResul
   return json;
 }
 
-Result<int> run(Session& session) {
-  VARVE_ASSIGN(const Settings settings, settings_of(session));
+Result<int> run_rounds(Session& session) {
+  VARVE_ASSIGN(const TortureSettings settings, torture_settings(session));
   io::FileSystem& files = session.context().files;
   VARVE_TRY(files.make_directories(settings.request.directory));
   const SignalGuard guard;
@@ -145,7 +146,7 @@ Result<int> run(Session& session) {
 }
 
 int run_torture(Session& session) {
-  const auto code = run(session);
+  const auto code = run_rounds(session);
   return code ? *code : session.report(code.error(), session.arguments().operands.front());
 }
 

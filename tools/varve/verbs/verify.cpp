@@ -19,6 +19,8 @@ namespace varve::cli {
 
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
 struct Outcome {
   VerifyReport report;
   double elapsed_s = 0;
@@ -72,7 +74,6 @@ Result<VerifyReceipt> read_receipt(Session& session, const std::string& path) {
 
 Result<Outcome> check(Session& session, const Target& target, const VerifyReceipt* since,
                       FindingList& findings) {
-  using Clock = std::chrono::steady_clock;
   terminal::Progress progress(session.err(), session.progress_mode(), "verify", target.path);
   const Clock::time_point start = Clock::now();
   Outcome outcome;

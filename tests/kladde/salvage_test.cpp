@@ -252,6 +252,39 @@ TEST_F(KladdeSalvage, AWorldBehindAHurtHeaderThatNeedsMoreMemoryThanAllowed) {
   EXPECT_EQ(report.error().code, ErrorCode::limit);
 }
 
+TEST_F(KladdeSalvage, AJournalBehindAHurtHeaderThatNeedsMoreMemoryThanAllowed) {
+  {
+    const auto open = store(files);
+    write(*open, 1, 0, std::string(3000, 'a'));
+    must(open->flush());
+    for (std::uint32_t i = 0; i < 2000; ++i) {
+      write(*open, 2, 10 * i, "small");
+    }
+  }
+  flip(must(open_strictly(files, "/store")).world.slot * k_page_bytes + k_slot_content_offset);
+  SalvageRequest request;
+  request.max_memory_bytes = 65536;
+  FindingList findings;
+  const auto report = kladde().salvage(files, "/store", request, findings);
+  ASSERT_FALSE(report);
+  EXPECT_EQ(report.error().code, ErrorCode::limit);
+}
+
+// The journal that the hurt header's flush folded is still whole, and nothing came after it.
+TEST_F(KladdeSalvage, AHurtHeaderThatTheOlderWorldMakesUpFor) {
+  {
+    const auto open = store(files);
+    write(*open, 1, "older");
+    must(open->flush());
+    write(*open, 2, "newer");
+    must(open->flush());
+  }
+  const auto whole = must(open_strictly(files, "/store"));
+  flip(whole.world.slot * k_page_bytes + k_slot_content_offset);
+  EXPECT_EQ(salvage().report.lost.records, 0U);
+  EXPECT_EQ(must(open_strictly(files, "/new")).recovered, whole.recovered);
+}
+
 // Another process flushes, or destroys the headers, between any two of our calls. The pages that
 // were copied from may hold something else by then.
 TEST_F(KladdeSalvage, ASourceThatChangesMeanwhileIsRefusedOrWhole) {

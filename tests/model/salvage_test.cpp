@@ -9,6 +9,7 @@
 
 #include "io/fixed_environment.hpp"
 #include "io/simulated.hpp"
+#include "model/long_holes.hpp"
 #include "model/salvage_output.hpp"
 
 namespace varve::model {
@@ -101,6 +102,24 @@ TEST_F(SalvageOutputTest, AFileThatBecameShorterIsNoFileOfZeros) {
   const auto read = reader_of(**file)(bytes, 80);
   ASSERT_FALSE(read);
   EXPECT_EQ(read.error().reason, "changed");
+}
+
+TEST(SalvageHoles, ShortOnesAndWhatWasCutOffMeanwhileStayInTheirRange) {
+  constexpr std::uint64_t k_step_bytes = std::uint64_t{40} << 20;
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(files.put("/log", {}));
+  const auto file = files.open_file("/log", io::OpenMode::read_write);
+  ASSERT_TRUE(file);
+  for (std::uint64_t step = 0; step < 3; ++step) {
+    ASSERT_TRUE((*file)->write_at(base::as_bytes("data"), step * k_step_bytes));
+  }
+  SalvageRange range = range_at(0);
+  range.length = 5 * k_step_bytes;
+  const auto parts = split_at_long_holes(**file, range);
+  ASSERT_TRUE(parts);
+  ASSERT_EQ(parts->size(), 1U);
+  EXPECT_EQ(parts->front().length, range.length);
+  EXPECT_EQ(parts->front().unit, range.unit);
 }
 
 }  // namespace

@@ -143,19 +143,6 @@ VARVE_CRC32C_LOOP std::uint32_t shift_here(std::uint32_t crc, std::uint64_t leng
 void leave_isal() {}
 #endif
 
-// Multiplication modulo a CRC polynomial, in the reflected representation: bit 31 is x^0.
-template <std::uint32_t polynomial>
-constexpr std::uint32_t multiply_modulo(std::uint32_t a, std::uint32_t b) {
-  std::uint32_t product = 0;
-  for (int i = 0; i < 32; ++i) {
-    if ((a & (0x80000000U >> i)) != 0) {
-      product ^= b;
-    }
-    b = (b & 1) != 0 ? (b >> 1) ^ polynomial : b >> 1;
-  }
-  return product;
-}
-
 // x^(8 * 2^k) for k = 0..63: the factors from which every shift by whole bytes is made.
 template <std::uint32_t polynomial>
 constexpr std::array<std::uint32_t, 64> make_powers() {
@@ -163,7 +150,7 @@ constexpr std::array<std::uint32_t, 64> make_powers() {
   std::uint32_t power = 0x80000000U >> 8;  // x^8
   for (auto& entry : powers) {
     entry = power;
-    power = multiply_modulo<polynomial>(power, power);
+    power = crc_multiply<polynomial>(power, power);
   }
   return powers;
 }
@@ -175,7 +162,7 @@ std::uint32_t shift_factor(std::uint64_t length_bytes) {
   std::uint32_t factor = 0x80000000U;  // x^0
   for (int k = 0; length_bytes != 0; ++k, length_bytes >>= 1) {
     if ((length_bytes & 1) != 0) {
-      factor = multiply_modulo<polynomial>(factor, k_powers<polynomial>[k]);
+      factor = crc_multiply<polynomial>(factor, k_powers<polynomial>[k]);
     }
   }
   return factor;
@@ -184,7 +171,7 @@ std::uint32_t shift_factor(std::uint64_t length_bytes) {
 // The CRC is linear: appending B shifts A's remainder by the length of B.
 template <std::uint32_t polynomial>
 std::uint32_t combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b) {
-  return multiply_modulo<polynomial>(shift_factor<polynomial>(length_b), crc_a) ^ crc_b;
+  return crc_multiply<polynomial>(shift_factor<polynomial>(length_b), crc_a) ^ crc_b;
 }
 
 }  // namespace
@@ -238,7 +225,7 @@ std::uint32_t crc32c_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint
 Crc32cShift::Crc32cShift(std::uint64_t length_b) {
   const std::uint32_t factor = shift_factor<k_crc32c_polynomial>(length_b);
   for (int i = 0; i < 32; ++i) {
-    matrix_[i] = multiply_modulo<k_crc32c_polynomial>(factor, std::uint32_t{1} << i);
+    matrix_[i] = crc_multiply<k_crc32c_polynomial>(factor, std::uint32_t{1} << i);
   }
 }
 

@@ -11,8 +11,8 @@ namespace varve::kladde {
 
 namespace {
 
-constexpr std::size_t k_written_run_pages =
-    64;  // written in one call, where they follow each other
+// Pages that follow each other are written in one call, up to so many.
+constexpr std::size_t k_written_run_pages = 64;
 constexpr std::uint32_t k_least_cut_bytes = 200;  // less room than that is left empty: 5 %
 
 // Collects framed pages and writes those that follow each other together.

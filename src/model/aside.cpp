@@ -6,19 +6,18 @@
 
 #include "base/checksum.hpp"
 #include "io/take_after.hpp"
+#include "model/piece.hpp"
 
 namespace varve::model {
 
 namespace {
-
-constexpr std::uint64_t k_aside_piece_bytes = std::uint64_t{256} << 10;
 
 // Calls visit(bytes, offset from the begin) over the pieces.
 template <class Visit>
 Result<void> each_piece(const EndangeredBytes& range, Visit visit) {
   base::Bytes buffer;
   for (std::uint64_t at = range.begin; at < range.end; at += buffer.size()) {
-    buffer.resize(static_cast<std::size_t>(std::min(k_aside_piece_bytes, range.end - at)));
+    buffer.resize(static_cast<std::size_t>(std::min<std::uint64_t>(k_piece_bytes, range.end - at)));
     VARVE_TRY(range.read(buffer, at));
     VARVE_TRY(visit(base::ByteSpan(buffer), at - range.begin));
   }

@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "model/piece.hpp"
 
 namespace varve::model {
 
 namespace {
 
-constexpr std::size_t k_run_piece_bytes = 256 * 1024;
 // A pattern counts from its third repetition on.
 constexpr std::uint64_t k_least_repetitions = 3;
 
@@ -117,7 +117,7 @@ Result<std::vector<ByteMark>> runs_of(const io::File& file, std::uint64_t offset
     VARVE_ASSIGN(const std::uint64_t hole, file.next_hole(offset));
     const std::uint64_t data_end = std::clamp(hole, offset + 1, end);
     buffer.resize(static_cast<std::size_t>(
-        std::min({std::uint64_t{k_run_piece_bytes}, data_end - offset, budget_bytes})));
+        std::min({std::uint64_t{k_piece_bytes}, data_end - offset, budget_bytes})));
     VARVE_ASSIGN(const std::size_t got, file.read_at(buffer, offset));
     if (got == 0) {
       break;  // cut meanwhile

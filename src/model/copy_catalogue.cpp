@@ -12,12 +12,11 @@
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "io/publish.hpp"
+#include "model/piece.hpp"
 
 namespace varve::model {
 
 namespace {
-
-constexpr std::size_t k_copy_piece_bytes = 256 * 1024;
 
 struct CopiedFile {
   std::string path;  // relative to the target
@@ -126,7 +125,7 @@ class Staging {
 // Copies the data of [at, length); `hash` sees holes as the zeros they read as.
 Result<void> copy_data(const io::File& from, io::File& to, std::uint64_t at, std::uint64_t length,
                        base::Sha256Stream& hash, std::span<std::byte> buffer) {
-  const std::vector<std::byte> zeros(k_copy_piece_bytes);
+  const std::vector<std::byte> zeros(k_piece_bytes);
   while (at < length) {
     VARVE_ASSIGN(const auto next, from.next_data(at));
     const std::uint64_t data = std::min(next.value_or(length), length);
@@ -241,7 +240,7 @@ Result<void> fill(io::FileSystem& files, const CopyRequest& request, std::int64_
       VARVE_TRY(staging.directory(request.store_name + '/' + path));
     }
   }
-  std::vector<std::byte> buffer(k_copy_piece_bytes);
+  std::vector<std::byte> buffer(k_piece_bytes);
   std::vector<CopiedFile> copied;
   for (const CopyMember& member : request.members) {
     const std::string path = target_path_of(request, member);

@@ -12,12 +12,12 @@
 #include "base/text_coding.hpp"
 #include "io/publish.hpp"
 #include "model/long_holes.hpp"
+#include "model/piece.hpp"
 
 namespace varve::model {
 
 namespace {
 
-constexpr std::size_t k_piece_bytes = 256 * 1024;
 constexpr std::string_view k_store = "store";
 constexpr std::string_view k_lost = "lost+found";
 

@@ -4,18 +4,11 @@
 #include <algorithm>
 
 #include "base/bytes.hpp"
+#include "output/varint.hpp"
 
 namespace varve::output {
 
 namespace {
-
-void append_leb128(std::string& out, std::uint64_t value) {
-  while (value >= 0x80) {
-    out += static_cast<char>(value | 0x80);
-    value >>= 7;
-  }
-  out += static_cast<char>(value);
-}
 
 template <class T>
 void append_integer(std::string& out, T value) {
@@ -43,7 +36,7 @@ void append_binary_value(std::string& out, ColumnType type, const Column& column
       break;
     case ColumnType::text:
     case ColumnType::bytes:
-      append_leb128(out, column.bytes(row).size());
+      append_varint(out, column.bytes(row).size());
       out += column.bytes(row);
       break;
   }

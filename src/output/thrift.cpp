@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/cursor.hpp"
+#include "output/varint.hpp"
 
 namespace varve::output {
 
@@ -122,12 +123,6 @@ std::optional<std::string> take_value(ByteCursor& cursor, ThriftType type) {
     return std::nullopt;
   }
   return std::string(base::as_text(from.first(cursor.position() - begin)));
-}
-
-void append_varint(std::string& out, std::uint64_t value) {
-  base::Bytes bytes;
-  base::ByteWriter(bytes).varint(value);
-  out += base::as_text(bytes);
 }
 
 }  // namespace

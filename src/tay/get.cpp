@@ -95,18 +95,18 @@ std::unexpected<Error> nothing(const std::string& key, const char* what) {
 }
 
 // "@OFFSET" in a store of one segment, "@SEGMENT:OFFSET", "FILE@OFFSET".
-struct FoundRecord {
+struct AskedPlace {
   std::uint64_t segment_id = 0;
   std::uint64_t offset = 0;
 };
-std::optional<FoundRecord> parse_place(std::string_view key, const Snapshot& snapshot) {
+std::optional<AskedPlace> parse_place(std::string_view key, const Snapshot& snapshot) {
   const std::size_t mark = key.find('@');
   if (mark == std::string_view::npos) {
     return std::nullopt;
   }
   std::string_view file = key.substr(0, mark);
   std::string_view where = key.substr(mark + 1);
-  FoundRecord out;
+  AskedPlace out;
   if (const std::size_t colon = where.find(':'); file.empty() && colon != std::string_view::npos) {
     const auto id = base::whole_number<std::uint64_t>(where.substr(0, colon));
     if (!id) return std::nullopt;
@@ -138,7 +138,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   ScanRequest request;
   request.threads = 1;
   request.limit = 1;
-  std::optional<FoundRecord> place;
+  std::optional<AskedPlace> place;
   if (const auto sequence = base::whole_number<std::uint64_t>(key)) {
     request.predicate.seq_first = request.predicate.seq_last = *sequence;
   } else if ((place = parse_place(key, snapshot_))) {

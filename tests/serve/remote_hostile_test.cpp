@@ -20,7 +20,8 @@ namespace {
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-// Answers one connection with `head`, and then with `more` for ever.
+// Answers one connection with `head`, and then with `more` for ever: a test whose client is held
+// does not end.
 class EndlessServer {
  public:
   EndlessServer(int family, std::string head, std::string more, milliseconds pause)
@@ -86,9 +87,7 @@ TEST(RemoteHostile, ALineWithoutAnEndHoldsNobody) {
   EndlessServer server(AF_INET, k_chunked, "0", milliseconds(20));
   RemoteOptions options;
   options.read_timeout = milliseconds(300);
-  const auto begin = Clock::now();
   EXPECT_FALSE(ask_hostile("http://127.0.0.1:" + server.port(), options));
-  EXPECT_LT(Clock::now() - begin, std::chrono::seconds(5));
 }
 
 TEST(RemoteHostile, ALineWithoutAnEndDoesNotFillTheMemory) {
@@ -103,9 +102,9 @@ TEST(RemoteHostile, WhoeverIsInterruptedIsNotHeld) {
   EndlessServer server(AF_INET, k_chunked, "0", milliseconds(20));
   const auto begin = Clock::now();
   RemoteOptions options;
+  options.read_timeout = std::chrono::hours(1);
   options.interrupted = [&] { return Clock::now() - begin > milliseconds(200); };
   EXPECT_FALSE(ask_hostile("http://127.0.0.1:" + server.port(), options));
-  EXPECT_LT(Clock::now() - begin, std::chrono::seconds(5));
 }
 
 TEST(RemoteAddresses, OfIPv6AreReached) {

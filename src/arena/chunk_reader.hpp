@@ -27,9 +27,10 @@ struct RunEnd {
   UnitKind kind = UnitKind::short_end;
   std::uint64_t offset = 0;
   FrameHeader header;
-  Fault fault;               // if kind is invalid; fault.offset counts from the header
-  std::uint64_t frames = 0;  // of the run, if it ended with a header
-  bool stopped = false;      // the consumer asked to stop: the rest is meaningless
+  Fault fault;                 // if kind is invalid; fault.offset counts from the header
+  std::uint64_t frames = 0;    // of the run, if it ended with a header
+  bool stopped = false;        // the consumer asked to stop: the rest is meaningless
+  bool behind_damage = false;  // as in RunStart; set for judge()
 };
 
 struct RawChunk {

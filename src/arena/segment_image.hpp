@@ -29,6 +29,9 @@ class SegmentImage {
   // If set, readers take the log to end here: where it ended when the reading began.
   std::optional<std::uint64_t> horizon() const { return horizon_; }
   void set_horizon(std::uint64_t offset) { horizon_ = offset; }
+  // The time of the file's last change, if that lay long back when the reading began.
+  std::optional<std::int64_t> quiet_since_ns() const { return quiet_since_ns_; }
+  void set_quiet_since_ns(std::int64_t time_ns) { quiet_since_ns_ = time_ns; }
 
   // Fills `out` with the bytes from `offset`. Thread-safe. A file that became shorter than it was
   // when it was opened is an error (reason "file_shrank"), not damage.
@@ -45,6 +48,7 @@ class SegmentImage {
   std::uint64_t stored_bytes_;
   std::uint64_t logical_bytes_;
   std::optional<std::uint64_t> horizon_;
+  std::optional<std::int64_t> quiet_since_ns_;
 };
 
 // The position of the first / last non-zero byte, or bytes.size() if there is none.

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "arena/header_walk.hpp"
+#include "base/mutant.hpp"
 
 namespace varve::arena {
 
@@ -56,19 +57,25 @@ Result<UnitCheck> check_at(const SegmentImage& image, std::uint64_t offset, base
 namespace {
 
 // Whether the file was written to within the last seconds: only then is a second look worth a wait.
-bool modified_lately(const io::File& file) {
+bool modified_lately(const io::FileIdentity& identity) {
   constexpr std::int64_t k_lately_ns = 2'000'000'000;
-  const auto identity = file.identity();
-  return identity &&
-         std::abs(io::system_environment().now_ns() - identity->modified_ns) < k_lately_ns;
+  return std::abs(io::system_environment().now_ns() - identity.modified_ns) < k_lately_ns;
 }
 
-// Section 7.4: whether the bytes at a bad frame changed after a short wait.
+// Section 7.4: whether a writer changed the bytes at a bad frame. It may have ended long ago, if
+// the reader was held up since it read them, or if the file's clock is another machine's. Then only
+// the first bad frame is read twice, since a hostile file can make that dear.
 Result<bool> changed_meanwhile(const SegmentImage& image, const RunEnd& at, unsigned settle_ms) {
-  if (settle_ms == 0 || !modified_lately(image.file())) {
+  if (settle_ms == 0) {
     return false;
   }
-  std::this_thread::sleep_for(std::chrono::milliseconds(settle_ms));
+  VARVE_ASSIGN(const io::FileIdentity now, image.file().identity());
+  if (modified_lately(now)) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(settle_ms));
+  } else if (at.behind_damage || image.quiet_since_ns() == now.modified_ns ||
+             base::mutant("arena-late-look")) {
+    return false;
+  }
   base::Buffer data;
   base::Buffer room;
   VARVE_ASSIGN(const UnitCheck again, check_at(image, at.offset, data, room));
@@ -175,7 +182,9 @@ Result<std::optional<std::uint64_t>> skipped_frame(const SegmentImage& image, co
 }  // namespace
 
 Result<void> fix_horizon(SegmentImage& image) {
-  if (!modified_lately(image.file())) {
+  VARVE_ASSIGN(const io::FileIdentity now, image.file().identity());
+  if (!modified_lately(now)) {
+    image.set_quiet_since_ns(now.modified_ns);
     return {};
   }
   VARVE_ASSIGN(const HeaderSummary summary, walk_headers(image));
@@ -211,8 +220,10 @@ Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
     VARVE_ASSIGN(in_step, unit_behind(image, at, search, scanner));
   }
   if (is_final) {
-    // Last, so that no proof is younger than what it is held against.
-    VARVE_ASSIGN(const bool changed, changed_meanwhile(image, at, options.settle_ms));
+    // Last, so that no proof is younger than what it is held against. A frame that was not checked
+    // may well hold, and that is no sign of a writer.
+    VARVE_ASSIGN(const bool changed,
+                 changed_meanwhile(image, at, unchecked ? 0 : options.settle_ms));
     if (changed) {
       damage.kind = Damage::Kind::in_progress;
       return damage;

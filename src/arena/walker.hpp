@@ -78,7 +78,7 @@ Result<UnitCheck> check_at(const SegmentImage& image, std::uint64_t offset, base
 
 // Fixes the end of a segment that was written to a moment ago, so that a reader does not run after
 // a writer: sets the image's horizon to where the headers end now. They are unproven: behind damage
-// the horizon does not count.
+// the horizon does not count. Of any other segment it notes since when it is quiet.
 Result<void> fix_horizon(SegmentImage& image);
 
 // Judges the bad frame that ended a run. `is_final`: of the last segment of the log.
@@ -275,6 +275,7 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
       at.kind = UnitKind::invalid;
       at.fault = *fault;
     }
+    at.behind_damage = run.behind_damage;
     VARVE_ASSIGN(const Damage damage, judge(image, is_final, at, options, scanner));
     VARVE_ASSIGN(const bool go_on, on_damage(damage));
     if (!go_on) {

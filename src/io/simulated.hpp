@@ -74,6 +74,9 @@ class SimulatedFileSystem final : public FileSystem {
   struct Options {
     Environment* environment = nullptr;  // clock of file times; null: a clock that counts calls
     bool record = true;  // without it there are no crash states, and long runs cost no memory
+    // A reader can meet a write half done. Given its offset and length: how many of its bytes are
+    // there when the hook is called for it once more; 0 for a write in one piece.
+    std::function<std::size_t(std::uint64_t, std::size_t)> first_piece = nullptr;
   };
   SimulatedFileSystem();
   explicit SimulatedFileSystem(const Options& options);

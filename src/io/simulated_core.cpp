@@ -26,7 +26,9 @@ SimulatedFileSystem::Core::Bystander::Bystander() : before_(t_bystander) { t_bys
 SimulatedFileSystem::Core::Bystander::~Bystander() { t_bystander = before_; }
 
 SimulatedFileSystem::Core::Core(const simulated::Image& image, const Options& options)
-    : environment_(options.environment), record_(options.record) {
+    : environment_(options.environment),
+      record_(options.record),
+      first_piece_(options.first_piece) {
   for (const auto& node : image) {
     nodes_.push_back(Slot{node, nullptr, 0});
   }
@@ -58,10 +60,7 @@ void SimulatedFileSystem::Core::count_links() {
   }
 }
 
-std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const std::string& path) {
-  if (t_bystander) {
-    return std::nullopt;
-  }
+void SimulatedFileSystem::Core::run_hook(CallKind kind, const std::string& path) {
   std::function<void(const Call&)> hook;
   {
     const auto held = lock();
@@ -71,6 +70,17 @@ std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const s
     const Bystander bystander;
     hook(Call{kind, path});
   }
+}
+
+std::size_t SimulatedFileSystem::Core::first_piece(std::uint64_t offset, std::size_t length) const {
+  return first_piece_ && !t_bystander ? std::min(first_piece_(offset, length), length) : 0;
+}
+
+std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const std::string& path) {
+  if (t_bystander) {
+    return std::nullopt;
+  }
+  run_hook(kind, path);
   const auto held = lock();
   ++call_;
   if (tracing_) {

@@ -20,6 +20,9 @@ class SimulatedFileSystem::Core {
   // Announces a call: runs the hook, counts, traces. Answers the fault that the call must meet.
   // Never called with the lock held.
   std::optional<FaultKind> begin(CallKind kind, const std::string& path);
+  // Both without the lock, too: the hook alone, and what Options::first_piece says of a write.
+  void run_hook(CallKind kind, const std::string& path);
+  std::size_t first_piece(std::uint64_t offset, std::size_t length) const;
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(mutex_); }
 
@@ -112,6 +115,7 @@ class SimulatedFileSystem::Core {
   bool tracing_ = false;
   std::vector<Call> trace_;
   std::function<void(const Call&)> hook_;
+  decltype(Options::first_piece) first_piece_;
 };
 
 // Handles; made by the file system and by directories.

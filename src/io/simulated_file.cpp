@@ -41,6 +41,14 @@ class SimulatedFile final : public File {
     if (offset > k_largest_file_bytes || bytes.size() > k_largest_file_bytes - offset) {
       return poison(EFBIG, "write");
     }
+    if (const std::size_t first = fault ? 0 : core_->first_piece(offset, bytes.size());
+        first != 0) {
+      {
+        const auto held = core_->lock();
+        core_->write(inode_, bytes.first(first), offset);
+      }
+      core_->run_hook(CallKind::write, path_);
+    }
     const auto held = core_->lock();
     if (fault) {
       if (*fault == FaultKind::short_write) {

@@ -222,6 +222,22 @@ Result<void> look_behind_version(const SegmentFile& file, SegmentHead& head) {
   return {};
 }
 
+// Whether a seal came between the look at the file's size and now. Neither of its writes is one
+// step to a reader: the size may be that of half a footer, and the header half that of before. The
+// file's time need not tell, for it is set when a write begins.
+Result<bool> is_outdated(const SegmentFile& file, const SegmentHead& head) {
+  if (head.state == SegmentState::active && head.oddities.empty()) {
+    return false;  // true of any size that the file had
+  }
+  VARVE_ASSIGN(const bool touched, file.touched());
+  if (touched && !base::mutant("jss-head-size")) {
+    return true;
+  }
+  auto now = head.raw;
+  VARVE_TRY(file.read(std::span(now).first(head.raw_bytes), 0));
+  return now != head.raw && !base::mutant("jss-head-twice");
+}
+
 }  // namespace
 
 Result<SegmentHead> read_head(SegmentFile& file) {
@@ -230,12 +246,10 @@ Result<SegmentHead> read_head(SegmentFile& file) {
     const std::size_t n = static_cast<std::size_t>(std::min(file.size(), k_header_bytes));
     VARVE_TRY(file.read(std::span(raw).first(n), 0));
     SegmentHead head = parse_head(base::ByteSpan(raw).first(n), file.size(), file.name());
-    if (head.state == SegmentState::refused && looks < k_most_looks) {
-      VARVE_ASSIGN(const bool touched, file.touched());
-      if (touched) {
-        VARVE_TRY(file.observe_end());
-        continue;
-      }
+    VARVE_ASSIGN(const bool outdated, is_outdated(file, head));
+    if (outdated && looks < k_most_looks) {
+      VARVE_TRY(file.observe_end());
+      continue;
     }
     VARVE_TRY(look_behind_version(file, head));
     return head;

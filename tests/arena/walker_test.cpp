@@ -110,7 +110,6 @@ TEST(ArenaWalker, AFrameThatIsTooExpensiveToCheckIsUndecided) {
   const std::string large = frame(repeated("0123456789", 5000), 1);
   WalkOptions options;
   options.policy = Policy::report;
-  options.settle_ms = 0;
   for (const bool is_final : {false, true}) {
     for (const bool followed : {false, true}) {
       const MemorySegment segment(large + (followed ? frame("last", 2) : ""));
@@ -128,6 +127,31 @@ TEST(ArenaWalker, AFrameThatIsTooExpensiveToCheckIsUndecided) {
       EXPECT_EQ(damage->kind, Damage::Kind::undecided);
       EXPECT_EQ(damage->resume, followed ? std::optional(large.size()) : std::nullopt);
     }
+  }
+}
+
+// The reader meets half a header, and comes to judge it when the writer is long gone.
+TEST(ArenaWalker, AFrameThatWasCompletedLongAgoIsNoDamage) {
+  const std::string first = frame("first", 0);
+  const std::string whole = first + frame("second", 1) + frame("third", 2) + marker();
+  std::string half = whole.substr(0, first.size() + 3);
+  half.resize(whole.size());
+  bool met = true;
+  for (std::uint64_t call = 0; met; ++call) {
+    io::SimulatedFileSystem files;
+    put(files, "/s/format.json", manifest_text({3, k_step_bytes}));
+    put(files, "/s/seg_0.bin", half);
+    const auto view = open_view(files, "/s");
+    view->set_settle_ms(1);
+    met = false;
+    std::uint64_t calls = 0;
+    files.set_hook([&](const io::Call&) {
+      if (calls++ == call) {
+        put(files, "/s/seg_0.bin", whole);
+        met = true;
+      }
+    });
+    EXPECT_NE(verify(*view).report.verdict, Verdict::damaged) << call;
   }
 }
 

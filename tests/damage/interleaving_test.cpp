@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Readers beside a writer, call by call: between two calls of a reader the writer makes some of its
-// own, as many as the seed says. So moments are met that the real file system hardly ever gives. A
-// reader must find no damage, and a state that the store had while it read.
+// own, as many as the seed says, or half a write. So moments are met that the real file system
+// hardly ever gives. A reader must find no damage, and a state that the store had while it read.
 // VARVE_SEED names the only seed to run, VARVE_INTERLEAVINGS how many (default 200 a format).
 #include <gtest/gtest.h>
 
@@ -69,6 +69,15 @@ class Baton {
   std::uint64_t steps_ = 0;  // calls that the writer may still make
   bool ended_ = false;
 };
+
+// A write goes into the file page by page, and the file's size follows it. The stores here are
+// small, so a page may end anywhere, but for the first sector.
+std::size_t first_piece(std::uint64_t seed, std::uint64_t offset, std::size_t length) {
+  constexpr std::uint64_t k_sector_bytes = 512;
+  std::mt19937_64 random((seed << 32) + offset);
+  const std::size_t first = random() % (length + 1);
+  return random() % 2 == 0 || offset + first < k_sector_bytes ? 0 : first;
+}
 
 // A backup may hold the lock; the writer comes again then.
 template <typename Act>
@@ -181,6 +190,11 @@ class Interleaving : public ::testing::TestWithParam<std::string> {
     const auto states = states_behind(lines);
     io::SimulatedFileSystem::Options options;
     options.record = false;
+    // Files that changed a moment ago are waited for, which takes time; the others seem years old.
+    options.environment = seed % 16 == 0 ? &io::system_environment() : nullptr;
+    options.first_piece = [seed](std::uint64_t offset, std::size_t length) {
+      return first_piece(seed, offset, length);
+    };
     io::SimulatedFileSystem files(options);
     make(files);
     begun_ = written_ = 0;

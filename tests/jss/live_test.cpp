@@ -6,9 +6,11 @@
 #include <cstdio>
 #include <functional>
 #include <thread>
+#include <utility>
 
 #include "base/bytes.hpp"
 #include "generated_rows.hpp"
+#include "io/fixed_environment.hpp"
 #include "io/simulated.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "varve/jss.hpp"
@@ -258,41 +260,80 @@ std::vector<std::string> contents_while_sealing() {
   return out;
 }
 
-// Whatever the writer did between two calls of the reader, from the first one that opens the store.
+// The file goes from one content to another before each call of a reader in turn, from the first
+// one that opens the store.
+void expect_no_damage_between(const std::string& from, const std::string& to) {
+  bool met = true;
+  for (std::uint64_t call = 0; met; ++call) {
+    SCOPED_TRACE("before call " + std::to_string(call));
+    io::SimulatedFileSystem files;
+    ASSERT_TRUE(files.put("/live.jss", base::as_bytes(from)));
+    met = false;
+    std::uint64_t calls = 0;
+    files.set_hook([&](const io::Call&) {
+      if (calls++ == call) {
+        (void)files.put("/live.jss", base::as_bytes(to));
+        met = true;
+      }
+    });
+    const auto view = format().open(files, "/live.jss", {});
+    ASSERT_TRUE(view) << view.error().text();
+    FindingList findings;
+    VerifyRequest request;
+    request.threads = 1;
+    const auto report = (*view)->verify(request, findings);
+    ASSERT_TRUE(report) << report.error().text();
+    ASSERT_TRUE(report->verdict == Verdict::clean || report->verdict == Verdict::torn)
+        << findings.findings().at(0).message;
+  }
+}
+
 TEST(JssLive, SealingBeforeAnyCallIsNoDamage) {
   const std::vector<std::string> contents = contents_while_sealing();
   ASSERT_GT(contents.size(), 5U);
-  std::uint64_t seen = 0;
   for (std::size_t from = 0; from < contents.size(); ++from) {
     for (std::size_t to = from + 1; to < contents.size(); ++to) {
-      bool met = true;
-      for (std::uint64_t call = 0; met; ++call) {
-        SCOPED_TRACE("from content " + std::to_string(from) + " to " + std::to_string(to) +
-                     " before call " + std::to_string(call));
-        io::SimulatedFileSystem files;
-        ASSERT_TRUE(files.put("/live.jss", base::as_bytes(contents[from])));
-        met = false;
-        std::uint64_t calls = 0;
-        files.set_hook([&](const io::Call&) {
-          if (calls++ == call) {
-            (void)files.put("/live.jss", base::as_bytes(contents[to]));
-            met = true;
-          }
-        });
-        const auto view = format().open(files, "/live.jss", {});
-        ASSERT_TRUE(view) << view.error().text();
-        FindingList findings;
-        VerifyRequest request;
-        request.threads = 1;
-        const auto report = (*view)->verify(request, findings);
-        ASSERT_TRUE(report) << report.error().text();
-        EXPECT_TRUE(report->verdict == Verdict::clean || report->verdict == Verdict::torn)
-            << findings.findings().at(0).message;
-        ++seen;
-      }
+      SCOPED_TRACE("from content " + std::to_string(from) + " to " + std::to_string(to));
+      expect_no_damage_between(contents[from], contents[to]);
     }
   }
-  EXPECT_GT(seen, 100U);
+}
+
+// The size of a file follows a write page by page.
+TEST(JssLive, ASizeTakenWhileTheFooterWasWrittenIsNotTheEndOfTheSealedFile) {
+  const std::vector<std::string> contents = contents_while_sealing();
+  const std::string& with_footer = contents.end()[-2];
+  const std::size_t frames_end = contents.end()[-3].size();
+  ASSERT_LT(frames_end, with_footer.size());
+  for (std::size_t size = frames_end; size < with_footer.size() && !HasFailure(); size += 7) {
+    SCOPED_TRACE("at a size of " + std::to_string(size));
+    expect_no_damage_between(with_footer.substr(0, size), contents.back());
+  }
+}
+
+// A read is not kept apart from a write. The file's time tells nothing: it was set before.
+TEST(JssLive, AHeaderReadWhileItWasWrittenIsReadAgain) {
+  const std::vector<std::string> contents = contents_while_sealing();
+  const std::string& active = contents.end()[-2];
+  const std::string& sealed = contents.back();
+  for (std::size_t at = 0; at < k_header_bytes; ++at) {
+    for (const std::string& mixed :
+         {sealed.substr(0, at) + active.substr(at), active.substr(0, at) + sealed.substr(at)}) {
+      io::FixedEnvironment still;
+      io::SimulatedFileSystem files({.environment = &still});
+      ASSERT_TRUE(files.put("/live.jss", base::as_bytes(mixed)));
+      bool read = false;
+      files.set_hook([&](const io::Call& call) {
+        if (std::exchange(read, call.kind == io::CallKind::read)) {
+          (void)files.put("/live.jss", base::as_bytes(sealed));
+        }
+      });
+      const auto view = format().open(files, "/live.jss", {});
+      ASSERT_TRUE(view) << view.error().text();
+      const Verdict verdict = verify_view(**view).report.verdict;
+      ASSERT_EQ(verdict, mixed == active ? Verdict::torn : Verdict::clean) << at;
+    }
+  }
 }
 
 // Whoever writes to a hurt file without pause does not keep its readers waiting for ever.

@@ -45,6 +45,12 @@ if(VARVE_SANITIZE)
   target_link_options(varve_settings INTERFACE -fsanitize=${VARVE_SANITIZE})
 endif()
 if(VARVE_BUILD_FUZZ)
-  # Coverage feedback for the code of the library, which libFuzzer steers by.
-  target_compile_options(varve_settings INTERFACE -fsanitize=fuzzer-no-link)
+  # Coverage feedback, which libFuzzer steers by; not in test programs, which it never runs.
+  target_compile_options(varve_settings INTERFACE
+    $<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_TEST_PROGRAM>>>:-fsanitize=fuzzer-no-link>)
+  if(VARVE_BUILD_TESTS)
+    # A call for each comparison slows the tests down, and pays only in long runs (preset fuzz).
+    target_compile_options(varve_settings INTERFACE
+      -fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth)
+  endif()
 endif()

@@ -79,8 +79,11 @@ TEST(Cuts, OfEachFile) {
 
 TEST(Bits, OfEachFileAreNoticed) {
   const auto image = two_segments();
-  for (const std::string& path :
-       {segment_path(1), segment_path(2), std::string(k_root) + "/STORE"}) {
+  varve::test::Table table("tay: every bit of a small store flipped",
+                           {"file", "bits", "noticed", "without visible effect", "unprotected"});
+  for (const auto& [what, path] : {std::pair("a sealed segment", segment_path(1)),
+                                   std::pair("the active segment", segment_path(2)),
+                                   std::pair("STORE", std::string(k_root) + "/STORE")}) {
     const BitReport report = every_bit(
         image, path,
         [](io::SimulatedFileSystem& files) {
@@ -90,7 +93,9 @@ TEST(Bits, OfEachFileAreNoticed) {
         [](std::uint64_t) { return std::string("any"); }, varve::test::scaled_sampling());
     EXPECT_EQ(report.noticed, report.bits) << path;
     EXPECT_GT(report.bits, 200U);
+    table.add_row({what, report.bits, report.noticed, report.invisible, report.unprotected.size()});
   }
+  EXPECT_TRUE(table.publish("tay-every-bit"));
 }
 
 }  // namespace

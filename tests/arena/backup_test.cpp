@@ -182,6 +182,33 @@ TEST(ArenaBackupBesideAWriter, AnAppendSeenHalfwayIsNoDamage) {
   }
 }
 
+// Frames that come between the look at the log's end and the look behind it are no remains.
+TEST(ArenaBackupBesideAWriter, FramesAppendedBeforeAnyCallAreCopiedWhollyOrNotAtAll) {
+  const std::string added = frame("third", 2) + frame("fourth", 3) + marker();
+  bool met = true;
+  for (std::uint64_t at = 0; met; ++at) {
+    io::SimulatedFileSystem files;
+    put_source(files, two_frames() + zeros(200));
+    const StoreLock lock = locked_by_another(files);
+    met = false;
+    std::uint64_t calls = 0;
+    files.set_hook([&](const io::Call&) {
+      if (calls++ == at) {
+        const auto file = files.open_file("/store/seg_0.bin", io::OpenMode::read_write).value();
+        ASSERT_TRUE(file->write_at(base::as_bytes(added), k_end));
+        met = true;
+      }
+    });
+    const auto done = backup_of(files);
+    files.set_hook(nullptr);
+    ASSERT_TRUE(done) << at << ": " << done.error().text();
+    const auto view = open_view(files, "/copy/store");
+    EXPECT_EQ(verify(*view).words(Severity::warning), "") << at;
+    const std::size_t copied = scan(*view).lines.size();
+    EXPECT_TRUE(copied == 2 || copied == 4) << at << ": " << copied;
+  }
+}
+
 // An error, or the copy that there is without.
 TEST(ArenaBackupFaults, NoFailingCallLeavesAPartOut) {
   for (const bool busy : {false, true}) {

@@ -30,10 +30,6 @@ file(GLOB query_sources CONFIGURE_DEPENDS query/*.cpp)
 set_source_files_properties(${query_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(varve_objects PRIVATE VARVE_VERSION="${PROJECT_VERSION}")
 
-if(VARVE_MUTANTS)
-  target_compile_definitions(varve_objects PRIVATE VARVE_MUTANTS)
-endif()
-
 function(varve_form target)
   target_include_directories(${target} PUBLIC
     "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"

@@ -9,7 +9,6 @@
 #include "base/checksum.hpp"
 #include "base/compression.hpp"
 #include "base/endian.hpp"
-#include "base/mutant.hpp"
 
 namespace varve::arena {
 
@@ -25,31 +24,28 @@ HeaderCheck invalid(const FrameHeader& header, const char* word, std::uint64_t f
 HeaderCheck check_header(const FrameHeader& header, std::uint64_t room) {
   assert(room >= k_header_bytes);
   if (header.raw_len == 0 && header.comp_len == 0) {
-    if (header.crc32 == 0 && header.seq == k_marker_seq &&
-        !base::mutant("arena-both-zero-marker")) {
+    if (header.crc32 == 0 && header.seq == k_marker_seq) {
       return {UnitKind::marker, header, {}};
     }
-    if (header.crc32 == 0 && header.seq == 0 && !base::mutant("arena-zero-header")) {
+    if (header.crc32 == 0 && header.seq == 0) {
       return {UnitKind::zero_header, header, {}};
     }
     return invalid(header, reason::k_both_lengths_zero, k_raw_len_offset, {}, {});
   }
-  if (header.raw_len == 0 ||
-      header.raw_len > k_max_payload_bytes + (base::mutant("arena-raw-len-cap") ? 1U : 0U)) {
+  if (header.raw_len == 0 || header.raw_len > k_max_payload_bytes) {
     return invalid(header, reason::k_raw_len, k_raw_len_offset,
                    Number::decimal(k_max_payload_bytes), Number::decimal(header.raw_len));
   }
-  if (header.comp_len == 0 ||
-      (header.comp_len > header.raw_len && !base::mutant("arena-comp-len"))) {
+  if (header.comp_len == 0 || header.comp_len > header.raw_len) {
     return invalid(header, reason::k_comp_len, k_comp_len_offset, Number::decimal(header.raw_len),
                    Number::decimal(header.comp_len));
   }
   const std::uint64_t most = k_max_lz4_ratio * header.comp_len;
-  if (header.compressed() && header.raw_len > most && !base::mutant("arena-ratio")) {
+  if (header.compressed() && header.raw_len > most) {
     return invalid(header, reason::k_ratio, k_raw_len_offset, Number::decimal(most),
                    Number::decimal(header.raw_len));
   }
-  if (header.comp_len > room - (base::mutant("arena-bounds") ? 0 : k_header_bytes)) {
+  if (header.comp_len > room - k_header_bytes) {
     return invalid(header, reason::k_bounds, k_comp_len_offset,
                    Number::decimal(room - k_header_bytes), Number::decimal(header.comp_len));
   }
@@ -68,7 +64,7 @@ bool has_zero_run(base::ByteSpan payload) {
   constexpr std::ptrdiff_t k_step = 64;  // a loop of fixed length: compilers vectorise it
   const auto* at = static_cast<const std::uint8_t*>(first);
   const auto* end = reinterpret_cast<const std::uint8_t*>(payload.data() + payload.size());
-  for (; end - at >= k_step + 3; at += base::mutant("arena-zero-run-stride") ? 68 : k_step) {
+  for (; end - at >= k_step + 3; at += k_step) {
     std::uint8_t found = 0;
     for (std::ptrdiff_t i = 0; i < k_step; ++i) {
       found |= static_cast<std::uint8_t>((at[i] | at[i + 1] | at[i + 2] | at[i + 3]) == 0);
@@ -115,8 +111,7 @@ bool decode_block(base::ByteSpan block, std::span<std::byte> out) {
     return false;
   }
   std::uint64_t steps = 0;
-  return base::mutant("arena-lz4-offset-zero") || (shows && !has_zero_run(out)) ||
-         lz4_block_plausible(block, out.size(), steps);
+  return (shows && !has_zero_run(out)) || lz4_block_plausible(block, out.size(), steps);
 }
 
 }  // namespace
@@ -133,7 +128,7 @@ std::optional<Fault> check_data(const FrameHeader& header, base::ByteSpan data, 
     payload = data;
   }
   const std::uint32_t crc = base::crc32(payload);
-  if (crc != header.crc32 && !base::mutant("arena-crc")) {
+  if (crc != header.crc32) {
     return Fault{reason::k_crc, k_crc32_offset, Number::hex32(header.crc32), Number::hex32(crc)};
   }
   return std::nullopt;
@@ -227,7 +222,7 @@ bool plausible(Block block, std::uint64_t raw_len, std::uint64_t& steps) {
     if (literals == k_long_length && !extend_length(block, at, literals)) {
       return false;
     }
-    if (literals > block.size() - at - (base::mutant("arena-plausible-literals") ? 1 : 0)) {
+    if (literals > block.size() - at) {
       return false;
     }
     at += literals;
@@ -243,7 +238,7 @@ bool plausible(Block block, std::uint64_t raw_len, std::uint64_t& steps) {
     }
     const std::uint64_t distance = distance_at(block, at);
     at += 2;
-    if (distance == 0 || (distance > produced && !base::mutant("arena-plausible-distance"))) {
+    if (distance == 0 || distance > produced) {
       return false;
     }
     std::uint64_t match = token & 15U;

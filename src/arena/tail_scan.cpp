@@ -6,7 +6,6 @@
 
 #include "arena/zero_extended_block.hpp"
 #include "base/endian.hpp"
-#include "base/mutant.hpp"
 #include "io/skip_hole.hpp"
 
 namespace varve::arena {
@@ -160,7 +159,7 @@ Result<bool> TailScanner::frame_at(std::uint64_t offset, const FrameHeader& head
     return !fault;
   }
   VARVE_ASSIGN(const std::uint32_t crc, data_crc(offset, header.comp_len));
-  return crc == header.crc32 || base::mutant("arena-scan-raw-crc");
+  return crc == header.crc32;
 }
 
 Result<std::optional<Fault>> TailScanner::fault_at(std::uint64_t offset,
@@ -198,12 +197,12 @@ Result<std::optional<Proof>> TailScanner::next(std::uint64_t from, bool markers)
         const std::uint64_t left = loaded_ - p;
         const std::uint64_t nonzero =
             find_nonzero({bytes + k_raw_len_offset, std::max<std::uint64_t>(left, 8) - 4});
-        if (markers && !base::mutant("arena-scan-marker") && base::u32le(bytes) == 0 &&
-            nonzero == 8 && base::u32le(bytes + k_seq_offset) == k_marker_seq) {
+        if (markers && base::u32le(bytes) == 0 && nonzero == 8 &&
+            base::u32le(bytes + k_seq_offset) == k_marker_seq) {
           return Proof{UnitKind::marker, p, decode_header(bytes)};
         }
         // Only a marker can begin within a run of zeros, and only twelve bytes before its end.
-        p += nonzero > 8 ? nonzero - (base::mutant("arena-scan-zeros") ? 7 : 8) : 1;
+        p += nonzero > 8 ? nonzero - 8 : 1;
         continue;
       }
       if (raw_len <= k_max_payload_bytes && comp_len <= raw_len && comp_len != 0) {
@@ -213,7 +212,7 @@ Result<std::optional<Proof>> TailScanner::next(std::uint64_t from, bool markers)
           return Proof{UnitKind::frame, p, header};
         }
       }
-      p += base::mutant("arena-scan-step") ? 4 : 1;
+      p += 1;
     }
     VARVE_ASSIGN(const std::uint64_t data,
                  io::skip_hole(image_.file(), std::min(p, data_end_), data_end_));

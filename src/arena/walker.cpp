@@ -7,7 +7,6 @@
 #include <thread>
 
 #include "arena/header_walk.hpp"
-#include "base/mutant.hpp"
 
 namespace varve::arena {
 
@@ -72,8 +71,7 @@ Result<bool> changed_meanwhile(const SegmentImage& image, const RunEnd& at, unsi
   VARVE_ASSIGN(const io::FileIdentity now, image.file().identity());
   if (modified_lately(now)) {
     std::this_thread::sleep_for(std::chrono::milliseconds(settle_ms));
-  } else if (at.behind_damage || image.quiet_since_ns() == now.modified_ns ||
-             base::mutant("arena-late-look")) {
+  } else if (at.behind_damage || image.quiet_since_ns() == now.modified_ns) {
     return false;
   }
   base::Buffer data;

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutant.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::io {
@@ -45,16 +44,14 @@ StagedFile::~StagedFile() {
 }
 
 Result<void> StagedFile::publish(std::string_view name, Replace replace) {
-  if (!base::mutant("publish-sync")) {
-    VARVE_TRY(file_->sync());
-  }
+  VARVE_TRY(file_->sync());
   if (replace == Replace::yes) {
     VARVE_TRY(directory_->rename(name_, *directory_, name));
   } else {
     VARVE_TRY(directory_->rename_no_replace(name_, *directory_, name));
   }
   pending_ = false;
-  return base::mutant("publish-dir-sync") ? Result<void>() : directory_->sync();
+  return directory_->sync();
 }
 
 Result<void> publish_bytes(Directory& directory, std::string_view name,

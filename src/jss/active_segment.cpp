@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/mutant.hpp"
 #include "io/take_after.hpp"
 #include "jss/names.hpp"
 #include "jss/segment_directory.hpp"
@@ -80,14 +79,14 @@ Result<std::unique_ptr<ActiveSegment>> ActiveSegment::resume(io::Directory& dire
       new ActiveSegment(directory, std::move(name), std::move(file)));
   active->end_ = decision.frames_end;
   active->summary_ = std::exchange(decision.summary, {});
-  active->synced_ = decision.step != RecoveryStep::none || base::mutant("jss-resume-synced");
+  active->synced_ = decision.step != RecoveryStep::none;
   active->recovered_ = std::move(decision);
   return active;
 }
 
 void ActiveSegment::add(const PressedBlock& block) {
   IndexEntry entry = block.entry;
-  entry.offset = end_ + (base::mutant("jss-entry-offset") ? 0 : pending_.size());
+  entry.offset = end_ + pending_.size();
   summary_.add(block.summary, entry);
   pending_.insert(pending_.end(), block.bytes.begin(), block.bytes.end());
 }
@@ -106,9 +105,7 @@ Result<void> ActiveSegment::write() {
 Result<void> ActiveSegment::sync() {
   VARVE_TRY(write());
   if (!synced_) {
-    if (!base::mutant("jss-data-sync")) {
-      VARVE_TRY(file_->data_sync());
-    }
+    VARVE_TRY(file_->data_sync());
     synced_ = true;
   }
   return {};
@@ -131,16 +128,14 @@ void ActiveSegment::undo_seal(bool header_touched) {
 
 Result<SealedParts> ActiveSegment::seal() {
   // Frames first: a footer must never be durable before what it describes.
-  VARVE_TRY(base::mutant("jss-seal-frames") ? write() : sync());
+  VARVE_TRY(sync());
   base::ZstdEncoder encoder(k_compression_level);
   VARVE_ASSIGN(SealedParts parts, encode_footer(summary_, end_, envelope_of(summary_), encoder));
   if (auto written = file_->write_at(parts.footer, end_); !written) {
     undo_seal(false);
     return std::unexpected(std::move(written).error());
   }
-  if (!base::mutant("jss-seal-footer")) {
-    VARVE_TRY(file_->data_sync());
-  }
+  VARVE_TRY(file_->data_sync());
   if (auto written = file_->write_at(parts.header_bytes, 0); !written) {
     undo_seal(true);
     return std::unexpected(std::move(written).error());

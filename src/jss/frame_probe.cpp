@@ -5,7 +5,6 @@
 #include <cassert>
 
 #include "base/compression.hpp"
-#include "base/mutant.hpp"
 
 namespace varve::jss {
 
@@ -82,7 +81,7 @@ Result<FrameExtent> probe_frame(WindowReader& reader, std::uint64_t offset, std:
     at += stored;
   }
   const std::uint64_t tail = header->has_checksum ? k_zstd_checksum_bytes : 0;
-  if (tail > end - at && !base::mutant("jss-probe-checksum")) {
+  if (tail > end - at) {
     return extent;
   }
   extent.kind = FrameExtent::Kind::complete;

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "base/endian.hpp"
-#include "base/mutant.hpp"
 #include "jss/footer.hpp"
 #include "jss/frame_search.hpp"
 #include "jss/segment_file.hpp"
@@ -35,8 +34,8 @@ std::optional<HeaderRule> first_broken_layout_rule(const Header& h, std::uint64_
   const HeaderRule rules[] = {
       {h.footer_offset >= k_header_bytes, k_footer_offset_offset, 8,
        "footer_offset lies inside the header", number(k_header_bytes), number(h.footer_offset)},
-      {h.footer_offset <= size + (base::mutant("jss-layout-end") ? 1 : 0), k_footer_offset_offset,
-       8, "footer_offset lies behind the end of the file", number(size), number(h.footer_offset)},
+      {h.footer_offset <= size, k_footer_offset_offset, 8,
+       "footer_offset lies behind the end of the file", number(size), number(h.footer_offset)},
       {h.block_index_offset == h.footer_offset, k_block_index_offset_offset, 8,
        "block_index_offset is not footer_offset", number(h.footer_offset),
        number(h.block_index_offset)},
@@ -139,7 +138,7 @@ SegmentHead parse_head(base::ByteSpan first_bytes, std::uint64_t size_bytes,
   }
   // A zero checksum means active, unless the rest of the header describes a sealed file: then the
   // checksum was lost, and the comparison with the computed one will say so.
-  if (h.checksum == 0 && (broken || h.version != k_version || base::mutant("jss-active-zero"))) {
+  if (h.checksum == 0 && (broken || h.version != k_version)) {
     head.state = SegmentState::active;
     note_dirty_active_header(head, name);
     return head;
@@ -230,12 +229,12 @@ Result<bool> is_outdated(const SegmentFile& file, const SegmentHead& head) {
     return false;  // true of any size that the file had
   }
   VARVE_ASSIGN(const bool touched, file.touched());
-  if (touched && !base::mutant("jss-head-size")) {
+  if (touched) {
     return true;
   }
   auto now = head.raw;
   VARVE_TRY(file.read(std::span(now).first(head.raw_bytes), 0));
-  return now != head.raw && !base::mutant("jss-head-twice");
+  return now != head.raw;
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutant.hpp"
 #include "base/pipeline.hpp"
 #include "jss/block.hpp"
 #include "jss/cut_tail.hpp"
@@ -118,7 +117,7 @@ class FrameReplay {
 // What the walk met that is no tail: committed bytes are hurt, so nothing may be cut.
 std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk) {
   for (const FrameRef& frame : walk.frames) {
-    if (frame.prefix_differs() && !base::mutant("jss-prefix")) {
+    if (frame.prefix_differs()) {
       return damage(file, frame.offset, frame.prefix_bytes, "block", k_corrupt_segment,
                     "the length prefix of a whole frame is wrong");
     }
@@ -127,14 +126,14 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
     return damage(file, 0, walk.gaps.front().length, "header", k_corrupt_segment,
                   "the header lacks bytes: the first frame begins too early");
   }
-  if (!walk.gaps.empty() && !base::mutant("jss-gaps")) {
+  if (!walk.gaps.empty()) {
     return damage(file, walk.gaps.front().offset, walk.gaps.front().length, "block",
                   k_corrupt_segment, "bytes between frames that are no frame");
   }
   if (walk.too_many) {
     return damage(file, walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
   }
-  if (walk.tail == TailState::unreadable && !base::mutant("jss-unreadable-tail")) {
+  if (walk.tail == TailState::unreadable) {
     return damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
                   "what follows the last whole frame is no tail that a crash explains");
   }
@@ -143,9 +142,6 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
 
 // Whether the file goes on behind `offset` with exactly these bytes and then ends.
 Result<bool> ends_with(const SegmentFile& file, std::uint64_t offset, base::ByteSpan bytes) {
-  if (base::mutant("jss-seal-compare")) {
-    return true;
-  }
   if (file.size() - offset != bytes.size()) {
     return false;
   }
@@ -239,13 +235,11 @@ Result<void> apply_recovery(io::Directory& directory, const SegmentFile& segment
       if (cuts_content(decision)) {
         VARVE_ASSIGN(decision.not_saved, save_tail(directory, segment, decision));
       }
-      VARVE_TRY(file.truncate(decision.frames_end - (base::mutant("jss-truncate-off") ? 1 : 0)));
+      VARVE_TRY(file.truncate(decision.frames_end));
       break;
     case RecoveryStep::complete_seal:
       // The footer may be in the cache only; it must not be outlived by the header.
-      if (!base::mutant("jss-recovery-order")) {
-        VARVE_TRY(file.sync());
-      }
+      VARVE_TRY(file.sync());
       VARVE_TRY(file.write_at(decision.sealed->header_bytes, 0));
       break;
   }

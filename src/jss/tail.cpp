@@ -6,7 +6,6 @@
 #include <cstring>
 #include <string_view>
 
-#include "base/mutant.hpp"
 #include "io/skip_hole.hpp"
 
 namespace varve::jss {
@@ -80,8 +79,7 @@ Result<bool> all_zero(const SegmentFile& file, std::uint64_t offset, std::uint64
     const auto piece = std::span(buffer).first(
         static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), end - offset)));
     VARVE_TRY(file.read(piece, offset));
-    if (!base::mutant("jss-zero-tail") &&
-        std::any_of(piece.begin(), piece.end(), [](std::byte b) { return b != std::byte{0}; })) {
+    if (std::any_of(piece.begin(), piece.end(), [](std::byte b) { return b != std::byte{0}; })) {
       return false;
     }
     VARVE_ASSIGN(offset, io::skip_hole(file.file(), offset + piece.size(), end));
@@ -116,7 +114,7 @@ Result<bool> matches_footer(const SegmentFile& file, std::span<const FrameRef> f
       return false;
     }
     VARVE_ASSIGN(const auto implied, prover.implied(frame));
-    if (implied && found != *implied && !base::mutant("jss-footer-match")) {
+    if (implied && found != *implied) {
       return false;
     }
   }
@@ -174,7 +172,7 @@ Result<Hunt> hunt_frame(const SegmentFile& file, std::uint64_t first, std::uint6
   bool left_out = false;
   base::Bytes buffer(static_cast<std::size_t>(std::min<std::uint64_t>(k_scan_bytes, end - first)));
   // The magic of the first frame that may be meant.
-  std::uint64_t at = first + (base::mutant("jss-hunt-first") ? 1 : 0) + k_length_prefix_bytes;
+  std::uint64_t at = first + k_length_prefix_bytes;
   while (at < end && end - at >= k_zstd_magic_bytes) {
     const auto piece = std::span(buffer).first(
         static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), end - at)));
@@ -189,7 +187,7 @@ Result<Hunt> hunt_frame(const SegmentFile& file, std::uint64_t first, std::uint6
       }
     }
     // The last three bytes may begin a magic that the next piece ends.
-    at += piece.size() - (base::mutant("jss-hunt-step") ? 0 : k_zstd_magic_bytes - 1);
+    at += piece.size() - (k_zstd_magic_bytes - 1);
     VARVE_ASSIGN(at, io::skip_hole(file.file(), at, end));
   }
   return Hunt{std::nullopt, left_out};

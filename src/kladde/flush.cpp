@@ -5,8 +5,6 @@
 #include <array>
 #include <cstring>
 
-#include "base/mutant.hpp"
-
 namespace varve::kladde {
 
 namespace {
@@ -296,9 +294,7 @@ Result<void> Flush::write() {
     const std::array<std::byte, k_page_bytes> zeros{};
     VARVE_TRY(store_.write_page(next_journal_, zeros));
   }
-  if (!base::mutant("kladde-flush-sync")) {
-    VARVE_TRY(store_.file->data_sync());
-  }
+  VARVE_TRY(store_.file->data_sync());
   return write_slot();
 }
 

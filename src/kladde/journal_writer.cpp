@@ -7,7 +7,6 @@
 
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
-#include "base/mutant.hpp"
 #include "kladde/statement.hpp"
 
 namespace varve::kladde {
@@ -32,7 +31,7 @@ void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
 std::size_t JournalWriter::pages_needed(std::size_t record_bytes) const {
   const std::size_t bytes = varint_bytes(record_bytes) + record_bytes + k_transaction_crc_bytes;
   const std::size_t left = k_stream_bytes - position_;
-  const std::size_t round_up = k_stream_bytes - (base::mutant("kladde-pages-needed") ? 0 : 1);
+  const std::size_t round_up = k_stream_bytes - 1;
   return bytes <= left ? 0 : (bytes - left + round_up) / k_stream_bytes;
 }
 
@@ -48,7 +47,7 @@ void JournalWriter::cross() {
   assert(!fresh_.empty());
   std::byte* trailer = images_.back()->data() + k_next_offset;
   base::store_le(trailer, fresh_.front());
-  chain_ = base::mutant("kladde-chain-next") ? chain_ : base::crc32c({trailer, 4}, chain_);
+  chain_ = base::crc32c({trailer, 4}, chain_);
   base::store_le(trailer + 4, chain_);
   enter(fresh_.front());
   fresh_ = fresh_.subspan(1);
@@ -129,7 +128,7 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
   extents_ = nullptr;
   std::array<std::byte, k_transaction_crc_bytes> crc;
   base::store_le(crc.data(), chain_);
-  put(crc, base::mutant("kladde-feed-crc"));
+  put(crc, false);
   ++transactions_;
   VARVE_TRY(write_out(file, first_image, from));
   if (images_.size() > k_max_images) {

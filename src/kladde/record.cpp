@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/record.hpp"
 
-#include "base/mutant.hpp"
-
 namespace varve::kladde {
 
 const char* to_text(RecordKind kind) {
@@ -25,18 +23,17 @@ const char* to_text(RecordKind kind) {
 
 bool within_bounds(const Record& record) {
   const auto fits = [](std::uint64_t offset, std::uint64_t length) {
-    return offset + length <= k_max_u32 + (base::mutant("kladde-length-bound") ? 1 : 0);
+    return offset + length <= k_max_u32;
   };
-  if ((record.id == 0 && !base::mutant("kladde-id-zero")) || !fits(record.offset, record.length)) {
+  if (record.id == 0 || !fits(record.offset, record.length)) {
     return false;
   }
   switch (record.kind) {
     case RecordKind::splice:
-      return fits(record.offset, record.old_length) || base::mutant("kladde-splice-bound");
+      return fits(record.offset, record.old_length);
     case RecordKind::copy:
     case RecordKind::move:
-      return (record.source != 0 || base::mutant("kladde-source-zero")) &&
-             fits(record.source_offset, record.length);
+      return record.source != 0 && fits(record.source_offset, record.length);
     default:
       return true;
   }
@@ -44,7 +41,7 @@ bool within_bounds(const Record& record) {
 
 bool RecordDecoder::take(std::uint32_t& out) {
   const auto value = cursor_.varint();
-  if (!value || (*value > k_max_u32 && !base::mutant("kladde-varint-range"))) {
+  if (!value || *value > k_max_u32) {
     return false;
   }
   out = static_cast<std::uint32_t>(*value);
@@ -80,8 +77,7 @@ std::expected<std::optional<Record>, Fault> RecordDecoder::next() {
   Record record;
   record.position = static_cast<std::uint32_t>(cursor_.position());
   const std::uint8_t tag = *cursor_.u8();
-  const bool reserved =
-      tag < k_record_free || tag > k_record_move - (base::mutant("kladde-tag-range") ? 1 : 0);
+  const bool reserved = tag < k_record_free || tag > k_record_move;
   record.kind = static_cast<RecordKind>(tag);
   if (reserved || !read_fields(record) || !within_bounds(record)) {
     return std::unexpected(Fault{word::transaction, record.position, {}, Number::hex8(tag)});

@@ -4,7 +4,6 @@
 #include <cassert>
 #include <cerrno>
 
-#include "base/mutant.hpp"
 #include "kladde/lost_header.hpp"
 #include "kladde/reader.hpp"
 #include "kladde/roots.hpp"
@@ -34,9 +33,7 @@ Result<void> Store::create(io::FileSystem& files, const std::string& path) {
   encode_slot(std::span<std::byte, k_page_bytes>(pages.data(), k_page_bytes), Header{},
               empty_table);
   VARVE_TRY(file->write_at(pages, 0));
-  if (!base::mutant("kladde-create-sync")) {
-    VARVE_TRY(file->sync());
-  }
+  VARVE_TRY(file->sync());
   return directory->sync();
 }
 
@@ -57,9 +54,7 @@ Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::str
   VARVE_TRY(check_writable(*world, checked.dialect, path));
   VARVE_TRY(core->make_slots(*world));
   // The governing header may not be durable yet: no page may be reused before it is.
-  if (!base::mutant("kladde-open-sync")) {
-    VARVE_TRY(core->file->data_sync());
-  }
+  VARVE_TRY(core->file->data_sync());
   core->committed = std::move(world->allocations);
   world->allocations.clear();
   world->tree.statements = {};  // resolved: nothing looks at them any more
@@ -309,9 +304,7 @@ Result<void> Store::compact() {
 }
 
 Result<void> StoreCore::sync() {
-  if (!base::mutant("kladde-store-sync")) {
-    VARVE_TRY(poison_on_error(file->data_sync()));
-  }
+  VARVE_TRY(poison_on_error(file->data_sync()));
   space.header_is_durable();
   return {};
 }

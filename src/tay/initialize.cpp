@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/mutant.hpp"
 #include "io/sync_ancestors.hpp"
 #include "tay/log_pass.hpp"
 #include "tay/refusal.hpp"
@@ -117,9 +116,7 @@ Result<void> make_store(Ownership& owner, Beginnings found, const InitializeOpti
   }
   VARVE_TRY(owner.check());
   VARVE_TRY(sync_file(segments, segment_name(1)));
-  if (!base::mutant("tay-init-sync")) {
-    VARVE_TRY(segments.sync());
-  }
+  VARVE_TRY(segments.sync());
   VARVE_TRY(make_store_marker(root, store_id, environment));
   return owner.check();
 }

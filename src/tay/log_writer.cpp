@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/mutant.hpp"
 #include "io/group_commit.hpp"
 #include "tay/record.hpp"
 #include "tay/refusal.hpp"
@@ -73,8 +72,7 @@ std::unexpected<Error> LogWriter::poisoned() const {
 
 bool LogWriter::rotates(std::uint64_t frame_bytes) const {
   return planned_count_ > 0 &&
-         planned_size_ + frame_bytes + (base::mutant("tay-rotates") ? 0 : k_footer_bytes) >
-             options_.rotation_bytes;
+         planned_size_ + frame_bytes + k_footer_bytes > options_.rotation_bytes;
 }
 
 Result<RecordPlace> LogWriter::plan(std::size_t payload_bytes) const {
@@ -138,7 +136,7 @@ Result<void> LogWriter::check_place(std::uint64_t end) const {
 }
 
 Result<void> LogWriter::check_size(const io::FileIdentity& now, std::uint64_t end) const {
-  if (now.size_bytes != end && !base::mutant("tay-check-size")) {
+  if (now.size_bytes != end) {
     return changed(*active_, "the active segment does not end where its writer left it");
   }
   return {};
@@ -161,7 +159,7 @@ Result<void> LogWriter::write_verified(ByteSpan bytes, bool sync) {
 
 Result<void> LogWriter::write_run(const Run& run, std::size_t end, bool sync) {
   const ByteSpan bytes = ByteSpan(waiting_).subspan(run.begin, end - run.begin);
-  VARVE_TRY(write_verified(bytes, sync && !base::mutant("tay-run-sync")));
+  VARVE_TRY(write_verified(bytes, sync));
   crc_ = base::crc32c(bytes, crc_);
   size_ += bytes.size();
   count_ += run.count;

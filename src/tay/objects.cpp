@@ -5,7 +5,6 @@
 #include <cstring>
 
 #include "base/checksum.hpp"
-#include "base/mutant.hpp"
 #include "tay/object_frame.hpp"
 
 namespace varve::tay {
@@ -53,18 +52,18 @@ std::optional<ObjectFault> check_fixed_object(ByteSpan bytes, std::string_view m
   const std::size_t crc_at = size - 4;
   const std::uint32_t stored = base::u32be(bytes.data() + crc_at);
   const std::uint32_t computed = base::crc32c(bytes.first(crc_at));
-  if (stored != computed && !base::mutant("tay-object-crc")) {
+  if (stored != computed) {
     return corrupt_object("checksum", crc_at, Number::hex32(stored), Number::hex32(computed));
   }
   const std::uint8_t flags = base::u8(bytes[k_flags_at]);
-  if (flags != 0 && !base::mutant("tay-object-flags")) {
+  if (flags != 0) {
     ObjectFault fault =
         corrupt_object("unsupported_flags", k_flags_at, Number::decimal(0), Number::decimal(flags));
     fault.type = FaultClass::unsupported;
     return fault;
   }
   const std::uint16_t reserved = base::u16be(bytes.data() + k_reserved_at);
-  if (reserved != 0 && !base::mutant("tay-object-reserved")) {
+  if (reserved != 0) {
     return corrupt_object("reserved_bytes", k_reserved_at, Number::decimal(0),
                           Number::decimal(reserved));
   }
@@ -75,12 +74,12 @@ std::optional<ObjectFault> decode_store(ByteSpan bytes, Id& out) {
   if (auto fault = check_fixed_object(bytes, k_store_magic, k_store_bytes, "incomplete_store")) {
     return fault;
   }
-  if (bytes.size() > k_store_bytes && !base::mutant("tay-store-trailing")) {
+  if (bytes.size() > k_store_bytes) {
     return corrupt_object("trailing_store_bytes", k_store_bytes, Number::decimal(k_store_bytes),
                           Number::decimal(bytes.size()));
   }
   out = load_id(bytes.data() + k_store_id_at);
-  if (is_zero(out) && !base::mutant("tay-store-id-zero")) {
+  if (is_zero(out)) {
     return corrupt_object("invalid_store_id", k_store_id_at);
   }
   return std::nullopt;
@@ -130,12 +129,12 @@ std::optional<ObjectFault> check_header_place(const SegmentHeader& header, std::
                                               const Id& store_id, std::uint64_t file_bytes) {
   ObjectFault fault;
   fault.type = FaultClass::mismatch;
-  if (header.segment_id != name_id && !base::mutant("tay-header-id")) {
+  if (header.segment_id != name_id) {
     fault.fault = {"id", k_header_id_at, Number::decimal(name_id),
                    Number::decimal(header.segment_id)};
     return fault;
   }
-  if (header.store_id != store_id && !base::mutant("tay-header-store")) {
+  if (header.store_id != store_id) {
     fault.fault = {"store_id", k_header_store_id_at, {}, {}};
     set_ids(fault.fault, store_id, header.store_id);
     return fault;
@@ -186,11 +185,11 @@ std::optional<ObjectFault> decode_footer(ByteSpan bytes, SegmentFooter& out) {
 
 std::optional<ObjectFault> check_footer_header(const SegmentFooter& footer,
                                                const SegmentHeader& header) {
-  if (footer.segment_id != header.segment_id && !base::mutant("tay-footer-id")) {
+  if (footer.segment_id != header.segment_id) {
     return corrupt_object("mismatch_id", k_footer_id_at, Number::decimal(header.segment_id),
                           Number::decimal(footer.segment_id));
   }
-  if (footer.first_sequence != header.first_sequence && !base::mutant("tay-footer-first")) {
+  if (footer.first_sequence != header.first_sequence) {
     return corrupt_object("mismatch_first_sequence", k_footer_first_at,
                           Number::decimal(header.first_sequence),
                           Number::decimal(footer.first_sequence));
@@ -198,14 +197,13 @@ std::optional<ObjectFault> check_footer_header(const SegmentFooter& footer,
   if (is_zero(footer.store_id)) {
     return corrupt_object("invalid_store_id", k_footer_store_id_at);
   }
-  if (footer.store_id != header.store_id && !base::mutant("tay-footer-store")) {
+  if (footer.store_id != header.store_id) {
     ObjectFault fault = corrupt_object("mismatch_store_id", k_footer_store_id_at);
     set_ids(fault.fault, header.store_id, footer.store_id);
     return fault;
   }
   if (footer.record_count - 1 > k_u64_max - footer.first_sequence ||
-      (footer.last_sequence != footer.first_sequence + (footer.record_count - 1) &&
-       !base::mutant("tay-relation"))) {
+      (footer.last_sequence != footer.first_sequence + (footer.record_count - 1))) {
     return corrupt_object("count_sequence_relation", k_footer_last_at,
                           Number::decimal(footer.first_sequence + (footer.record_count - 1)),
                           Number::decimal(footer.last_sequence));
@@ -217,15 +215,15 @@ std::optional<ObjectFault> check_footer_records(const SegmentFooter& footer,
                                                 std::uint64_t record_count,
                                                 std::uint64_t last_sequence,
                                                 std::uint32_t segment_crc) {
-  if (footer.record_count != record_count && !base::mutant("tay-footer-count")) {
+  if (footer.record_count != record_count) {
     return corrupt_object("mismatch_count", k_footer_count_at, Number::decimal(footer.record_count),
                           Number::decimal(record_count));
   }
-  if (footer.last_sequence != last_sequence + (base::mutant("tay-footer-last") ? 1 : 0)) {
+  if (footer.last_sequence != last_sequence) {
     return corrupt_object("mismatch_last_sequence", k_footer_last_at,
                           Number::decimal(footer.last_sequence), Number::decimal(last_sequence));
   }
-  if (footer.segment_crc != segment_crc && !base::mutant("tay-footer-crc")) {
+  if (footer.segment_crc != segment_crc) {
     return ObjectFault{FaultClass::segment_crc,
                        {"mismatch_segment_crc", k_footer_segment_crc_at,
                         Number::hex32(footer.segment_crc), Number::hex32(segment_crc)},

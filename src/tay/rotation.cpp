@@ -2,7 +2,6 @@
 // Sealing and rotation, step by step as in section 11.
 #include <utility>
 
-#include "base/mutant.hpp"
 #include "tay/log_writer.hpp"
 #include "tay/refusal.hpp"
 #include "tay/segment_files.hpp"
@@ -87,7 +86,7 @@ Result<void> LogWriter::seal_active() {
   footer.segment_crc = crc_;
   Bytes bytes;
   encode_footer(footer, bytes);
-  VARVE_TRY(write_verified(bytes, !base::mutant("tay-rotate-sync")));
+  VARVE_TRY(write_verified(bytes, true));
   active_.reset();
   size_ += bytes.size();
   return {};

@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "base/mutant.hpp"
 #include "io/group_commit.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
@@ -53,7 +52,7 @@ Result<void> make_store_marker(io::Directory& root, const Id& store_id,
 
 Result<void> sync_file(const io::Directory& directory, std::string_view name) {
   VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read));
-  return base::mutant("tay-begin-sync") ? Result<void>() : file->sync();
+  return file->sync();
 }
 
 }  // namespace varve::tay

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/mutant.hpp"
 #include "tay/refusal.hpp"
 
 namespace varve::tay {
@@ -188,7 +187,7 @@ void SegmentPass::leave_segment() {
 // Section 8: told only after every segment by itself.
 void SegmentPass::check_first_sequence() {
   const std::uint64_t first = segment().header->first_sequence;
-  if (!next_sequence_ || *next_sequence_ == first || base::mutant("tay-first-sequence")) {
+  if (!next_sequence_ || *next_sequence_ == first) {
     return;
   }
   const std::uint64_t expected = *next_sequence_;
@@ -318,7 +317,7 @@ Result<bool> SegmentPass::judge_stop(const WalkStop& stop) {
 Result<bool> SegmentPass::end_of_file() {
   ended_ = true;
   const bool highest = is_highest(index_);
-  if ((highest || base::mutant("tay-earlier-active")) && at_ <= k_max_active_bytes) {
+  if (highest && at_ <= k_max_active_bytes) {
     return true;
   }
   const char* word = highest ? "active_size_exceeds_format" : "earlier_active_segment";

@@ -14,9 +14,9 @@
 #include <thread>
 #include <vector>
 
-#include "arena/codec.hpp"
-#include "arena/manifest.hpp"
-#include "arena/view.hpp"
+#include "arena/codec/codec.hpp"
+#include "arena/codec/manifest.hpp"
+#include "arena/commands/view.hpp"
 #include "bench/arena_logs.hpp"
 #include "bench/arena_peers.hpp"
 #include "bench/harness.hpp"

@@ -10,7 +10,7 @@
 
 #include "base/text_coding.hpp"
 #include "bench/archive.hpp"
-#include "serve/explorer.hpp"
+#include "explorer/explorer.hpp"
 
 namespace varve::bench {
 namespace {

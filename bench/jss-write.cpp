@@ -13,12 +13,12 @@
 #include <thread>
 
 #include "bench/harness.hpp"
-#include "jss/block.hpp"
-#include "jss/block_builder.hpp"
-#include "jss/layout.hpp"
-#include "jss/names.hpp"
-#include "jss/press.hpp"
-#include "jss/writing.hpp"
+#include "jss/codec/block.hpp"
+#include "jss/codec/block_builder.hpp"
+#include "jss/codec/layout.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/codec/press.hpp"
+#include "jss/commands/append.hpp"
 #include "varve/jss.hpp"
 #include "varve/jss_compact.hpp"
 

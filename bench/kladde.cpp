@@ -15,7 +15,7 @@
 #include "bench/harness.hpp"
 #include "bench/kladde_limits.hpp"
 #include "bench/kladde_peers.hpp"
-#include "kladde/reader.hpp"
+#include "kladde/read/reader.hpp"
 #include "varve/kladde_store.hpp"
 
 namespace {

@@ -11,7 +11,7 @@
 #include "base/text_coding.hpp"
 #include "bench/scans.hpp"
 #include "bench/tay_store.hpp"
-#include "tay/view.hpp"
+#include "tay/commands/view.hpp"
 
 namespace {
 

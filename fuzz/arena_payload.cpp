@@ -3,9 +3,9 @@
 // something that decodes to the same.
 #include <string>
 
-#include "arena/manifest.hpp"
-#include "arena/transaction.hpp"
-#include "arena/txn3.hpp"
+#include "arena/codec/manifest.hpp"
+#include "arena/payload/transaction.hpp"
+#include "arena/payload/txn3.hpp"
 #include "fuzz/require.hpp"
 
 namespace {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // An arena of a few frames, edited; the first byte says which file is edited and whether the
 // frames' checksums are made right, so that what lies behind them is reached.
-#include "arena/codec.hpp"
+#include "arena/codec/codec.hpp"
 #include "base/checksum.hpp"
 #include "base/compression.hpp"
 #include "fuzz/store_fuzz.hpp"

@@ -7,7 +7,7 @@
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "fuzz/store_fuzz.hpp"
-#include "jss/compaction_note.hpp"
+#include "jss/write/compaction_note.hpp"
 #include "store/backup_directory.hpp"
 #include "varve/verify_receipt.hpp"
 

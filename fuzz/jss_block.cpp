@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "jss/block.hpp"
+#include "jss/codec/block.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;

@@ -2,7 +2,7 @@
 // Bloom blobs: whatever decodes can be asked, and was written by the encoder's rules.
 #include <cstdlib>
 
-#include "jss/bloom.hpp"
+#include "jss/codec/bloom.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;

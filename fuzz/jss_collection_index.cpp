@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "jss/footer.hpp"
+#include "jss/codec/footer.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;

@@ -3,8 +3,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "jss/dag_cbor.hpp"
-#include "jss/dag_cbor_encode.hpp"
+#include "jss/payload/dag_cbor.hpp"
+#include "jss/payload/dag_cbor_encode.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;

@@ -7,8 +7,8 @@
 
 #include "base/checksum.hpp"
 #include "fuzz/store_fuzz.hpp"
-#include "jss/layout.hpp"
-#include "jss/view.hpp"
+#include "jss/codec/layout.hpp"
+#include "jss/commands/view.hpp"
 
 namespace {
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "fuzz/require.hpp"
-#include "kladde/codec.hpp"
-#include "kladde/record.hpp"
+#include "kladde/codec/codec.hpp"
+#include "kladde/codec/record.hpp"
 
 namespace {
 

@@ -2,7 +2,7 @@
 // A kladde file of a few pages, edited; the first byte says of which dialect it is and whether the
 // checksums of headers and pages are made right, so that what lies behind them is reached.
 #include "fuzz/store_fuzz.hpp"
-#include "kladde/codec.hpp"
+#include "kladde/codec/codec.hpp"
 
 namespace {
 

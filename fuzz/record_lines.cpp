@@ -2,13 +2,13 @@
 // One JSON line through the parser of each format's records (`append`, and the C interface's
 // varve_writer_append), without a store behind them: what a line becomes does not depend on the
 // lines before it, and values of tay come back as the bytes they were.
-#include "arena/payload_line.hpp"
+#include "arena/payload/payload_line.hpp"
 #include "fuzz/require.hpp"
-#include "jss/dag_cbor.hpp"
-#include "jss/event_line.hpp"
-#include "kladde/record_line.hpp"
-#include "tay/event_line.hpp"
-#include "tay/value_json.hpp"
+#include "jss/payload/dag_cbor.hpp"
+#include "jss/payload/event_line.hpp"
+#include "kladde/payload/record_line.hpp"
+#include "tay/payload/event_line.hpp"
+#include "tay/payload/value_json.hpp"
 
 namespace {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What the server of a remote archive may answer, and what a client may ask it for.
 #include "fuzz/require.hpp"
-#include "serve/remote_archive.hpp"
+#include "remote/remote_archive.hpp"
 
 namespace {
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a client sends before its body: the head, and the headers that have a grammar of their own.
 #include "fuzz/require.hpp"
-#include "serve/byte_answer.hpp"
-#include "serve/host_policy.hpp"
-#include "serve/http_date.hpp"
-#include "serve/http_head.hpp"
+#include "http/byte_answer.hpp"
+#include "http/host_policy.hpp"
+#include "http/http_date.hpp"
+#include "http/http_head.hpp"
 
 namespace {
 

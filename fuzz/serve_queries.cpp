@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The query of a request, as the streams and the explorer read it; and the messages by which a
 // client of the legacy stream changes its filter. The first byte says which.
+#include "explorer/record_pages.hpp"
 #include "fuzz/require.hpp"
-#include "serve/http_head.hpp"
-#include "serve/record_pages.hpp"
+#include "http/http_head.hpp"
 #include "serve/stream_cursor.hpp"
 #include "serve/stream_options.hpp"
 

@@ -7,7 +7,7 @@
 #include <csignal>
 
 #include "fuzz/require.hpp"
-#include "serve/web_socket.hpp"
+#include "http/web_socket.hpp"
 
 namespace {
 

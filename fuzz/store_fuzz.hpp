@@ -14,8 +14,8 @@
 #include "base/checksum.hpp"
 #include "fuzz/require.hpp"
 #include "fuzz/writer_trial.hpp"
-#include "io/fixed_environment.hpp"
-#include "io/simulated.hpp"
+#include "tests/sim/fixed_environment.hpp"
+#include "tests/sim/simulated.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 

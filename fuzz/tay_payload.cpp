@@ -4,10 +4,10 @@
 #include <algorithm>
 
 #include "fuzz/require.hpp"
-#include "tay/event.hpp"
-#include "tay/record.hpp"
-#include "tay/v2_records.hpp"
-#include "tay/v2_root.hpp"
+#include "tay/codec/record.hpp"
+#include "tay/payload/event.hpp"
+#include "tay/payload/v2_records.hpp"
+#include "tay/read/v2_root.hpp"
 
 namespace {
 

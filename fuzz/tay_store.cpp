@@ -3,7 +3,7 @@
 // and whether the checksums are made right, so that what lies behind them is reached.
 #include "base/checksum.hpp"
 #include "fuzz/store_fuzz.hpp"
-#include "tay/layout.hpp"
+#include "tay/codec/layout.hpp"
 
 namespace {
 

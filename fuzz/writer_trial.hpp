@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "fuzz/require.hpp"
-#include "io/fixed_environment.hpp"
-#include "io/simulated.hpp"
+#include "tests/sim/fixed_environment.hpp"
+#include "tests/sim/simulated.hpp"
 #include "varve/store.hpp"
 
 namespace varve::fuzz {

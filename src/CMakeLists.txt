@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # One library. The objects are compiled once and serve the static and the shared form.
-file(GLOB varve_sources CONFIGURE_DEPENDS
-     base/*.cpp io/*.cpp model/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
+file(GLOB_RECURSE varve_sources CONFIGURE_DEPENDS
+     base/*.cpp io/*.cpp model/*.cpp engine/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
      store/*.cpp query/*.cpp output/*.cpp
      "${PROJECT_SOURCE_DIR}/bindings/c/*.cpp")
 if(VARVE_BASE_ONLY)
@@ -23,7 +23,7 @@ target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}")
 varve_precompile(varve_objects)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.
-set_source_files_properties(base/compression.cpp output/arrow_codes.cpp
+set_source_files_properties(base/compression.cpp output/arrow/arrow_codes.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 file(GLOB query_sources CONFIGURE_DEPENDS query/*.cpp)
@@ -52,21 +52,29 @@ endif()
 # The server and the client of remote archives are the program's, not the library's: who embeds
 # Varve does not inherit an HTTP stack.
 if(VARVE_BUILD_TOOL)
-  file(GLOB serve_sources CONFIGURE_DEPENDS serve/*.cpp)
-  file(GLOB page_files CONFIGURE_DEPENDS serve/page/*.html serve/page/*.css serve/page/*.js
-       serve/page/*.svg)
+  # The client needs HTTP's message types and nothing else of the server.
+  file(GLOB_RECURSE remote_sources CONFIGURE_DEPENDS remote/*.cpp)
+  add_library(varve_remote STATIC ${remote_sources} http/http.cpp)
+  target_include_directories(varve_remote PUBLIC "${PROJECT_SOURCE_DIR}/src")
+  target_link_libraries(varve_remote PUBLIC varve
+                        PRIVATE varve_settings $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
+                                PkgConfig::VARVE_HTTPLIB)
+  varve_precompile(varve_remote)
+  varve_batch(varve_remote)
+  # The kernel's header for TCP cannot stand beside the C library's.
+  set_source_files_properties(remote/received_bytes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+  file(GLOB serve_sources CONFIGURE_DEPENDS http/*.cpp serve/*.cpp explorer/*.cpp)
+  list(REMOVE_ITEM serve_sources "${CMAKE_CURRENT_SOURCE_DIR}/http/http.cpp")
+  file(GLOB page_files CONFIGURE_DEPENDS explorer/page/*.html explorer/page/*.css
+       explorer/page/*.js explorer/page/*.svg)
   set(page_source "${CMAKE_CURRENT_BINARY_DIR}/explorer_page_files.cpp")
   add_custom_command(OUTPUT "${page_source}"
     COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${page_source}" "-DFILES=${page_files}"
             -P "${PROJECT_SOURCE_DIR}/cmake/EmbedPage.cmake"
     DEPENDS ${page_files} "${PROJECT_SOURCE_DIR}/cmake/EmbedPage.cmake" VERBATIM)
   add_library(varve_serve STATIC ${serve_sources} "${page_source}")
-  target_include_directories(varve_serve PUBLIC "${PROJECT_SOURCE_DIR}/src")
-  target_link_libraries(varve_serve PUBLIC varve
-                        PRIVATE varve_settings wslay $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
-                                PkgConfig::VARVE_HTTPLIB)
+  target_link_libraries(varve_serve PUBLIC varve_remote PRIVATE varve_settings wslay)
   varve_precompile(varve_serve)
   varve_batch(varve_serve)
-  # The kernel's header for TCP cannot stand beside the C library's.
-  set_source_files_properties(serve/received_bytes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

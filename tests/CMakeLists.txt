@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# One test program a folder, named test_<folder>; each test case is a ctest entry of its own.
+# The folders mirror src/. A test program, test_<folder>, takes one of them with its sub-folders and
+# those listed in also_in_<folder>; each test case is a ctest entry of its own.
 find_package(GTest REQUIRED)
 find_library(VARVE_RAPIDCHECK rapidcheck REQUIRED)
 include(GoogleTest)
@@ -13,7 +14,7 @@ set(VARVE_SHARED_DIR "${PROJECT_SOURCE_DIR}/../shared" CACHE PATH "Shared specs 
 add_library(test_settings INTERFACE)
 target_include_directories(test_settings INTERFACE
   "${PROJECT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
-target_link_libraries(test_settings INTERFACE varve varve_settings GTest::gmock GTest::gtest_main
+target_link_libraries(test_settings INTERFACE varve_sim varve_settings GTest::gmock GTest::gtest_main
                       ${VARVE_RAPIDCHECK})
 target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
@@ -32,8 +33,15 @@ if(VARVE_PCH)
   varve_precompile(test_precompiled <gmock/gmock.h> <gtest/gtest.h>)
 endif()
 
+set(also_in_io sim)
+set(also_in_model engine)
+set(also_in_store output query)
+set(also_in_serve http remote explorer)
 foreach(folder base io model jss tay arena kladde store cli exhaustive damage metamorphic docs serve)
-  file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cpp")
+  set(patterns ${folder} ${also_in_${folder}})
+  list(TRANSFORM patterns APPEND "/*.cpp")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
+  list(REMOVE_ITEM sources ${varve_sim_sources})
   if(NOT sources OR (folder STREQUAL "serve" AND NOT TARGET varve_serve))
     continue()
   endif()
@@ -42,7 +50,7 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
   target_link_libraries(${target} PRIVATE test_settings)
   set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
   varve_batch(${target})
-  if(folder STREQUAL "kladde")
+  if(folder STREQUAL "kladde" AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
     target_compile_options(${target} PRIVATE -O1)
     varve_precompile(${target} <gmock/gmock.h> <gtest/gtest.h>)
   else()

@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "output/duckdb_rows.hpp"
+#include "output/parquet/duckdb_rows.hpp"
 #include "query/store_tables.hpp"
 #include "store/open.hpp"
 

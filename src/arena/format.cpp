@@ -3,12 +3,12 @@
 #include <span>
 #include <string>
 
-#include "arena/codec.hpp"
-#include "arena/explain_member.hpp"
-#include "arena/salvage.hpp"
-#include "arena/view.hpp"
-#include "arena/writing.hpp"
-#include "model/writable_format.hpp"
+#include "arena/codec/codec.hpp"
+#include "arena/commands/append.hpp"
+#include "arena/commands/explain_member.hpp"
+#include "arena/commands/salvage.hpp"
+#include "arena/commands/view.hpp"
+#include "engine/writable_format.hpp"
 
 namespace varve::arena {
 

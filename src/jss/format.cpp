@@ -4,11 +4,11 @@
 #include <span>
 #include <utility>
 
-#include "jss/archive_memory.hpp"
-#include "jss/names.hpp"
-#include "jss/view.hpp"
-#include "jss/writing.hpp"
-#include "model/writable_format.hpp"
+#include "engine/writable_format.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/commands/append.hpp"
+#include "jss/commands/view.hpp"
+#include "jss/read/archive_memory.hpp"
 
 namespace varve::jss {
 

@@ -4,10 +4,10 @@
 #include <string>
 
 #include "base/text_coding.hpp"
-#include "kladde/salvage.hpp"
-#include "kladde/view.hpp"
-#include "kladde/writing.hpp"
-#include "model/writable_format.hpp"
+#include "engine/writable_format.hpp"
+#include "kladde/commands/append.hpp"
+#include "kladde/commands/salvage.hpp"
+#include "kladde/commands/view.hpp"
 
 namespace varve::kladde {
 

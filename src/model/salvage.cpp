@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "varve/salvage.hpp"
 
+#include "model/finding_json.hpp"
+
 #include <utility>
 
 #include "varve/store.hpp"
@@ -17,8 +19,6 @@ Json optional_json(const std::optional<std::uint64_t>& value) {
   return value ? Json(*value) : Json();
 }
 
-Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
-
 Json range_json(const SalvageRange& range) {
   return Json::object()
       .set("file", range.file)
@@ -29,8 +29,8 @@ Json range_json(const SalvageRange& range) {
       .set("records", range.records)
       .set("first_seq", optional_json(range.first_seq))
       .set("last_seq", optional_json(range.last_seq))
-      .set("reason", text_or_null(range.reason))
-      .set("saved_as", text_or_null(range.saved_as));
+      .set("reason", output::text_or_null(range.reason))
+      .set("saved_as", output::text_or_null(range.saved_as));
 }
 
 bool joins(const SalvageRange& before, const SalvageRange& range) {
@@ -95,8 +95,8 @@ Json to_json(const SalvageReport& report) {
       .set("format", report.format)
       .set("verdict", to_text(report.verdict))
       .set("rehearsal", report.target.empty())
-      .set("target", text_or_null(report.target))
-      .set("lost_and_found", text_or_null(report.lost_and_found))
+      .set("target", output::text_or_null(report.target))
+      .set("lost_and_found", output::text_or_null(report.lost_and_found))
       .set("varve", version())
       .set("kept", totals_json(report.kept))
       .set("rebuilt", Json::object().set("bytes", report.rebuilt.bytes))

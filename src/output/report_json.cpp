@@ -8,7 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
-#include "output/explain_marks.hpp"
+#include "store/explain_marks.hpp"
 
 namespace varve::output {
 
@@ -18,8 +18,6 @@ template <class T>
 Json or_null(const std::optional<T>& value) {
   return value ? Json(*value) : Json();
 }
-
-Json text_or_null(const std::string& value) { return value.empty() ? Json() : Json(value); }
 
 Json records(std::uint64_t count) { return Json::object().set("records", count); }
 
@@ -64,29 +62,6 @@ Json info_json(const StoreInfo& info) {
   return json;
 }
 
-Json finding_json(const Finding& finding) {
-  Json json = Json::object();
-  json.set("severity", varve::to_text(finding.severity))
-      .set("verdict",
-           finding.severity == Severity::error ? Json(varve::to_text(finding.verdict)) : Json())
-      .set("code", finding.code);
-  if (!finding.kind.empty()) {
-    json.set("kind", finding.kind);
-  }
-  if (!finding.stage.empty()) {
-    json.set("stage", finding.stage);
-  }
-  json.set("file", finding.file)
-      .set("offset", finding.offset)
-      .set("length", finding.length)
-      .set("unit", text_or_null(finding.unit))
-      .set("index", or_null(finding.index))
-      .set("expected", Json(finding.expected))
-      .set("actual", Json(finding.actual))
-      .set("message", finding.message);
-  return json;
-}
-
 Finding truncation_finding(const FindingList& findings) {
   Finding finding;
   finding.severity = Severity::note;
@@ -96,14 +71,6 @@ Finding truncation_finding(const FindingList& findings) {
       findings.findings().size(), findings.total(), findings.errors(), findings.warnings(),
       findings.notes());
   return finding;
-}
-
-Json findings_json(std::span<const Finding> findings) {
-  Json list = Json::array();
-  for (const Finding& finding : findings) {
-    list.push(finding_json(finding));
-  }
-  return list;
 }
 
 Json findings_json(const FindingList& findings) {

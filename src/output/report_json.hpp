@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/finding_json.hpp"
 #include "varve/finding.hpp"
 #include "varve/json.hpp"
 #include "varve/report.hpp"
@@ -20,14 +21,9 @@ Json error_json(const Error& error, int exit_code);
 // varve.info/1
 Json info_json(const StoreInfo& info);
 
-// One element of `findings`.
-Json finding_json(const Finding& finding);
-
 // All elements of `findings`; if the list did not keep all, the last is one `findings_truncated`
 // with the totals.
 Json findings_json(const FindingList& findings);
-// The same of findings that were not cut short.
-Json findings_json(std::span<const Finding> findings);
 
 // The finding that stands for those which a full list did not keep.
 Finding truncation_finding(const FindingList& findings);

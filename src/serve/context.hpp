@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "serve/http_server.hpp"
-#include "serve/metrics.hpp"
+#include "http/http_server.hpp"
+#include "http/metrics.hpp"
 #include "varve/file_system.hpp"
 #include "varve/jss_plan.hpp"
 #include "varve/result.hpp"

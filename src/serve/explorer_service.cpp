@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The explorer among the services.
+#include "explorer/explorer.hpp"
 #include "serve/context.hpp"
-#include "serve/explorer.hpp"
 #include "varve/store.hpp"
 
 namespace varve::serve {

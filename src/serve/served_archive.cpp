@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "io/same_state.hpp"
-#include "jss/names.hpp"
-#include "jss/segment_directory.hpp"
-#include "jss/snapshot_plan.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/read/snapshot_plan.hpp"
+#include "jss/write/segment_directory.hpp"
 
 namespace varve::serve {
 

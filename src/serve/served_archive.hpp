@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "jss/segment_file.hpp"
-#include "serve/byte_answer.hpp"
+#include "http/byte_answer.hpp"
+#include "jss/read/segment_file.hpp"
 #include "varve/file_system.hpp"
 #include "varve/jss_plan.hpp"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "serve/answers.hpp"
+#include "http/answers.hpp"
 #include "serve/context.hpp"
 
 namespace varve::serve {

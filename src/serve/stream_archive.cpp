@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "jss/footer.hpp"
-#include "jss/seq_resumption.hpp"
+#include "jss/codec/footer.hpp"
+#include "jss/write/seq_resumption.hpp"
 
 namespace varve::serve {
 

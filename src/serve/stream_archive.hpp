@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "jss/archive.hpp"
-#include "jss/segment_directory.hpp"
+#include "jss/read/archive.hpp"
+#include "jss/write/segment_directory.hpp"
 #include "serve/stream_cursor.hpp"
 
 namespace varve::serve {

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "base/json_writer.hpp"
-#include "jss/block_builder.hpp"
-#include "jss/render_streams.hpp"
+#include "jss/codec/block_builder.hpp"
+#include "jss/payload/render_streams.hpp"
 
 namespace varve::serve {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "jss/block.hpp"
+#include "jss/codec/block.hpp"
 #include "serve/stream_request.hpp"
 #include "varve/jss_event.hpp"
 

@@ -8,9 +8,9 @@
 #include <optional>
 #include <vector>
 
-#include "jss/block_reader.hpp"
-#include "jss/select.hpp"
-#include "jss/walker.hpp"
+#include "jss/read/block_reader.hpp"
+#include "jss/read/select.hpp"
+#include "jss/read/walker.hpp"
 #include "serve/stream_tail.hpp"
 
 namespace varve::serve {

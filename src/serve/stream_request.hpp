@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "jss/filter.hpp"
-#include "serve/http.hpp"
+#include "http/http.hpp"
+#include "jss/read/filter.hpp"
 #include "serve/stream_dictionary.hpp"
 
 namespace varve::serve {

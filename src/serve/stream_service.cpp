@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "base/whole_number.hpp"
-#include "serve/answers.hpp"
+#include "http/answers.hpp"
 #include "serve/stream_options.hpp"
 
 namespace varve::serve {

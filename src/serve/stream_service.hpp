@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "serve/http.hpp"
+#include "http/http.hpp"
 #include "serve/stream_session.hpp"
 #include "varve/file_system.hpp"
 

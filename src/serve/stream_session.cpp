@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "jss/block_builder.hpp"
+#include "jss/codec/block_builder.hpp"
 #include "serve/stream_options.hpp"
 
 namespace varve::serve {

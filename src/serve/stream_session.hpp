@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "serve/http.hpp"
+#include "http/http.hpp"
 #include "serve/stream_cursor.hpp"
 #include "serve/stream_frames.hpp"
 #include "serve/stream_reader.hpp"

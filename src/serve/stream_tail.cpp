@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "jss/tail.hpp"
+#include "jss/read/tail.hpp"
 
 namespace varve::serve {
 

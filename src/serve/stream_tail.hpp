@@ -14,7 +14,7 @@
 #include <optional>
 #include <thread>
 
-#include "jss/block_reader.hpp"
+#include "jss/read/block_reader.hpp"
 #include "serve/stream_archive.hpp"
 #include "serve/stream_frames.hpp"
 

@@ -4,7 +4,7 @@
 #include <array>
 #include <string>
 
-#include "serve/answers.hpp"
+#include "http/answers.hpp"
 #include "serve/context.hpp"
 #include "serve/stream_service.hpp"
 

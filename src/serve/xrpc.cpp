@@ -5,8 +5,8 @@
 
 #include "base/bytes.hpp"
 #include "base/whole_number.hpp"
-#include "jss/names.hpp"
-#include "serve/answers.hpp"
+#include "http/answers.hpp"
+#include "jss/codec/names.hpp"
 #include "serve/context.hpp"
 #include "serve/served_archive.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <simdjson.h>
 
-#include "model/copy_catalogue.hpp"
+#include "engine/copy_catalogue.hpp"
 
 namespace varve::store {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/get.hpp"
 
-#include "model/verdict_sink.hpp"
+#include "engine/verdict_sink.hpp"
 
 namespace varve::store {
 

@@ -2,13 +2,13 @@
 // The registration table: the one place where the format-neutral code names the formats.
 #include <vector>
 
-#include "arena/view.hpp"
+#include "arena/commands/view.hpp"
+#include "jss/commands/view.hpp"
 #include "jss/sql_names.hpp"
-#include "jss/view.hpp"
-#include "kladde/view.hpp"
+#include "kladde/commands/view.hpp"
 #include "store/open.hpp"
 #include "store/sql_names.hpp"
-#include "tay/view.hpp"
+#include "tay/commands/view.hpp"
 #include "varve/store.hpp"
 
 namespace varve {

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "model/writable_format.hpp"
-#include "tay/explain_member.hpp"
-#include "tay/view.hpp"
-#include "tay/writing.hpp"
+#include "engine/writable_format.hpp"
+#include "tay/commands/append.hpp"
+#include "tay/commands/explain_member.hpp"
+#include "tay/commands/view.hpp"
 
 namespace varve::tay {
 

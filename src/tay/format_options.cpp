@@ -4,7 +4,7 @@
 #include <array>
 #include <charconv>
 
-#include "tay/layout.hpp"
+#include "tay/codec/layout.hpp"
 
 namespace varve::tay {
 

@@ -12,12 +12,12 @@
 #include <string_view>
 #include <vector>
 
-#include "arena/codec.hpp"
-#include "arena/recovery.hpp"
-#include "arena/segment_image.hpp"
+#include "arena/codec/codec.hpp"
+#include "arena/read/segment_image.hpp"
+#include "arena/write/recovery.hpp"
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
-#include "io/simulated.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::arena::test {
 

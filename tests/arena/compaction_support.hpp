@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "arena/state_source.hpp"
+#include "arena/state/state_source.hpp"
 #include "transactions.hpp"
 #include "writer_support.hpp"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "arena/transaction.hpp"
+#include "arena/payload/transaction.hpp"
 
 namespace varve::arena::test {
 

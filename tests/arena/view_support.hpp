@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "arena/view.hpp"
+#include "arena/commands/view.hpp"
 #include "arena_support.hpp"
 
 namespace varve::arena::test {

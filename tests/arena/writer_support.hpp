@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "arena/journal.hpp"
-#include "arena/log_frames.hpp"
-#include "io/fixed_environment.hpp"
+#include "arena/read/log_frames.hpp"
+#include "arena/write/journal.hpp"
+#include "tests/sim/fixed_environment.hpp"
 #include "view_support.hpp"
 
 namespace varve::arena::test {

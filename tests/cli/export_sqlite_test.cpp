@@ -8,7 +8,7 @@
 #include "cli/interrupt.hpp"
 #include "tests/cli/fake_format.hpp"
 #include "tests/cli/fixture_faces.hpp"
-#include "verbs/export_resume.hpp"
+#include "verbs/export/export_resume.hpp"
 
 namespace varve::test {
 namespace {

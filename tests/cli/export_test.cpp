@@ -10,9 +10,9 @@
 #include "base/bytes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/session.hpp"
-#include "io/simulated.hpp"
 #include "tests/cli/fake_format.hpp"
 #include "tests/cli/fixture_faces.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::test {
 namespace {

@@ -12,8 +12,8 @@
 #include "base/bytes.hpp"
 #include "base/json_writer.hpp"
 #include "cli/session.hpp"
-#include "model/copy_catalogue.hpp"
-#include "model/tally.hpp"
+#include "engine/copy_catalogue.hpp"
+#include "engine/tally.hpp"
 
 namespace varve::test {
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "tests/cli/fake_format.hpp"
-#include "verbs/map_page.hpp"
+#include "verbs/inspect/map_page.hpp"
 
 namespace varve::test {
 namespace {

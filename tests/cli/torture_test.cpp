@@ -6,7 +6,7 @@
 #include <fstream>
 
 #include "tests/support.hpp"
-#include "verbs/torture_run.hpp"
+#include "verbs/torture/torture_run.hpp"
 
 namespace varve::test {
 namespace {

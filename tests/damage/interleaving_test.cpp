@@ -12,10 +12,10 @@
 #include <random>
 #include <thread>
 
-#include "io/simulated.hpp"
 #include "tests/damage/live_look.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/metamorphic/operations.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {

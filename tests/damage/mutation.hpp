@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/bytes.hpp"
-#include "io/simulated.hpp"
 #include "tests/damage/field_path.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::test {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "io/simulated.hpp"
 #include "tests/damage/field_path.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::test {
 

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "io/fixed_environment.hpp"
-#include "io/simulated.hpp"
 #include "tests/exhaustive/sight.hpp"
+#include "tests/sim/fixed_environment.hpp"
+#include "tests/sim/simulated.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "io/simulated.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 #include "varve/store.hpp"
 

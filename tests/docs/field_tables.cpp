@@ -8,10 +8,10 @@
 #include <span>
 #include <stdexcept>
 
-#include "arena/fields.hpp"
-#include "jss/fields.hpp"
-#include "kladde/fields.hpp"
-#include "tay/fields.hpp"
+#include "arena/codec/fields.hpp"
+#include "jss/codec/fields.hpp"
+#include "kladde/codec/fields.hpp"
+#include "tay/codec/fields.hpp"
 
 namespace varve::test {
 

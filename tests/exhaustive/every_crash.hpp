@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "io/crash.hpp"
 #include "tests/exhaustive/tables.hpp"
+#include "tests/sim/crash.hpp"
 
 namespace varve::test {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "io/simulated.hpp"
 #include "tests/exhaustive/tables.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {

@@ -9,10 +9,10 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/cursor.hpp"
-#include "io/fixed_environment.hpp"
 #include "io/publish.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/exhaustive/every_crash.hpp"
+#include "tests/sim/fixed_environment.hpp"
 
 namespace varve::test {
 

@@ -13,7 +13,7 @@
 #include <filesystem>
 
 #include "base/bytes.hpp"
-#include "io/simulated.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::io {
 namespace {

@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "base/bytes.hpp"
-#include "io/simulated.hpp"
 #include "io/zero_ahead.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::io {
 namespace {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <gtest/gtest.h>
 
-#include "io/simulated.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 #include "varve/file_system.hpp"
 

@@ -7,8 +7,8 @@
 #include <set>
 
 #include "base/bytes.hpp"
-#include "io/crash.hpp"
-#include "io/fixed_environment.hpp"
+#include "tests/sim/crash.hpp"
+#include "tests/sim/fixed_environment.hpp"
 
 namespace varve::io {
 namespace {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/bytes.hpp"
-#include "io/simulated.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::io {
 

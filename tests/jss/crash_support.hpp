@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "fixture_rows.hpp"
-#include "io/simulated.hpp"
-#include "jss/names.hpp"
-#include "jss/writing.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/commands/append.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/exhaustive/every_crash.hpp"
+#include "tests/sim/simulated.hpp"
 #include "varve/jss.hpp"
 #include "varve/jss_compact.hpp"
 #include "view_support.hpp"

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "jss/cid.hpp"
+#include "jss/payload/cid.hpp"
 
 namespace varve::jss::test {
 

@@ -15,7 +15,7 @@
 #include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
-#include "jss/dag_cbor_encode.hpp"
+#include "jss/payload/dag_cbor_encode.hpp"
 #include "tests/support.hpp"
 #include "varve/jss_event.hpp"
 

@@ -9,7 +9,7 @@
 #include "base/compression.hpp"
 #include "base/endian.hpp"
 #include "fixture_rows.hpp"
-#include "jss/press.hpp"
+#include "jss/codec/press.hpp"
 #include "tests/support.hpp"
 
 namespace varve::jss::test {

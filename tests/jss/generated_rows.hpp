@@ -7,7 +7,7 @@
 #include <string>
 
 #include "fixture_rows.hpp"
-#include "jss/dag_cbor_encode.hpp"
+#include "jss/payload/dag_cbor_encode.hpp"
 
 namespace varve::jss::test {
 

@@ -6,7 +6,7 @@
 
 #include "crash_support.hpp"
 #include "frames.hpp"
-#include "jss/encode.hpp"
+#include "jss/codec/encode.hpp"
 #include "sealed_file.hpp"
 
 namespace varve::jss::test {

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "fixture_rows.hpp"
-#include "io/simulated.hpp"
-#include "jss/block.hpp"
-#include "jss/block_builder.hpp"
-#include "jss/footer.hpp"
-#include "jss/layout.hpp"
+#include "jss/codec/block.hpp"
+#include "jss/codec/block_builder.hpp"
+#include "jss/codec/footer.hpp"
+#include "jss/codec/layout.hpp"
+#include "tests/sim/simulated.hpp"
 
 namespace varve::jss::test {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "jss/view.hpp"
+#include "jss/commands/view.hpp"
 #include "tests/support.hpp"
 #include "varve/store.hpp"
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "kladde/journal_writer.hpp"
+#include "kladde/write/journal_writer.hpp"
 #include "tests/kladde/helpers.hpp"
 
 namespace varve::kladde::test {

@@ -13,8 +13,8 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
-#include "io/simulated.hpp"
-#include "kladde/reader.hpp"
+#include "kladde/read/reader.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 
 namespace varve::kladde::test {

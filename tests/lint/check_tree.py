@@ -16,16 +16,26 @@ import private_names
 
 FORMATS = {"arena", "kladde", "tay", "jss"}
 # What a folder of src/ may include besides itself and the public headers of its own layer.
+CORE = {"base", "io", "model", "engine"}
 ALLOWED = {
     "base": set(),
     "io": {"base"},
     "model": {"base", "io"},
-    "store": {"base", "io", "model"} | FORMATS,
-    "query": {"base", "io", "model", "store"},
-    "output": {"base", "io", "model", "store"},
-    "serve": {"base", "io", "model", "store", "query", "output", "jss"},
-    **{name: {"base", "io", "model"} for name in FORMATS},
+    "engine": {"base", "io", "model"},
+    **{name: CORE for name in FORMATS},
+    "store": CORE | FORMATS,
+    "http": CORE,
+    "remote": CORE | {"store", "http", "jss"},
+    "query": CORE | {"store"},
+    "output": CORE | {"store"},
+    "serve": CORE | {"store", "http", "explorer", "jss"},
+    "explorer": CORE | {"store", "http", "remote", "output", "jss"},
 }
+# The folders above the formats that may use jss directly; the others go through the registry.
+JSS_USERS = {"remote", "serve", "explorer"}
+FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
+COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
+MAX_FILES = 40
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
 PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp"}
@@ -57,24 +67,28 @@ def check_includes(path, text):
         target = header.split("/")[0]
         if target == "varve":
             owner = public_format(header)
-            if owner and owner != room and room not in {"store", "query", "output", "serve"}:
+            if owner and room not in {owner, "store", "query", "output", *JSS_USERS}:
                 yield f"{room} may not include the public header of {owner}: {header}"
             if room == "base" and header[6:] not in PUBLIC_BASE:
                 yield f"base may only include varve/result.hpp, not {header}"
             if room == "io" and header[6:] not in PUBLIC_IO:
                 yield f"io may not include {header}"
+        elif target == "tests":
+            yield f"the product may not include {header}"
+        elif room == "remote" and target == "http" and header != "http/http.hpp":
+            yield f"the client may not include the server: {header}"
         elif target in ALLOWED and target != room:
             if target not in ALLOWED.get(room, set()):
                 yield f"{room} may not include {header}"
-            if target in FORMATS and room != "serve" and path.name != "registry.cpp":
+            if target in FORMATS and room not in JSS_USERS and path.name != "registry.cpp":
                 yield f"only the registration table may include a format: {header}"
 
 
 def check_neutrality(path, text):
-    """base, io and model never name a format; the neutral engines never compare with one."""
+    """The core folders never name a format; the neutral ones above never compare with one."""
     code = re.sub(r"//[^\n]*", "", text)
     parts = path.parts
-    if parts[0] == "src" and parts[1] in {"base", "io", "model"}:
+    if parts[0] == "src" and parts[1] in CORE:
         for name in FORMATS:
             if re.search(rf"\b{name}\b", code):
                 yield f"names the format {name}"
@@ -98,6 +112,18 @@ def check_text(path, text):
             yield f"line {number} has {len(line)} columns"
     if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", text) and path.name != "check_tree.py":
         yield "something left open"
+
+
+def check_formats(root):
+    """Every format has the same folders, and the same file name for each command."""
+    for name in sorted(FORMATS):
+        top = root / "src" / name
+        found = {path.name for path in top.iterdir() if path.is_dir()}
+        for folder in sorted(found ^ FORMAT_FOLDERS):
+            yield f"src/{name}: the folder {folder} is missing or unexpected"
+        for command in sorted(COMMANDS):
+            if not (top / "commands" / f"{command}.cpp").exists():
+                yield f"src/{name}/commands: no {command}.cpp"
 
 
 def tracked(root):
@@ -132,9 +158,16 @@ def main():
                                  *private_names.hidden(texts, shared)):
                 print(f"{path}: {breach}")
                 breaches += 1
-        if folder.parts[0] in {"src", "tools"} and not (root / folder / "README.md").exists():
+        described = any((root / one / "README.md").exists() for one in (folder, folder.parent))
+        if folder.parts[0] in {"src", "tools"} and not described:
             print(f"{folder}: no README.md")
             breaches += 1
+        if folder.parts[0] != "fuzz" and len(texts) > MAX_FILES:
+            print(f"{folder}: {len(texts)} files")
+            breaches += 1
+    for breach in check_formats(root):
+        print(breach)
+        breaches += 1
     print(f"{breaches} breaches")
     return 1 if breaches else 0
 

@@ -4,10 +4,10 @@
 
 #include <regex>
 
-#include "io/simulated.hpp"
-#include "output/json_lines.hpp"
+#include "output/text/json_lines.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/metamorphic/operations.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {

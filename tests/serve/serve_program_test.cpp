@@ -7,7 +7,7 @@
 #include <csignal>
 #include <cstdio>
 
-#include "tests/serve/raw_client.hpp"
+#include "tests/http/raw_client.hpp"
 #include "tests/support.hpp"
 #include "varve/jss.hpp"
 

@@ -2,8 +2,8 @@
 // Whole streams of archives, to clients without a network.
 #include <gtest/gtest.h>
 
-#include "io/fixed_environment.hpp"
 #include "stream_support.hpp"
+#include "tests/sim/fixed_environment.hpp"
 
 namespace varve::serve {
 namespace {

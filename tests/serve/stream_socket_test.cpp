@@ -5,9 +5,9 @@
 #include <chrono>
 #include <thread>
 
-#include "raw_client.hpp"
 #include "serve/context.hpp"
 #include "stream_support.hpp"
+#include "tests/http/raw_client.hpp"
 #include "varve/jss.hpp"
 
 namespace varve::serve {

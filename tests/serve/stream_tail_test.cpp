@@ -6,8 +6,8 @@
 #include <functional>
 #include <set>
 
-#include "io/crash.hpp"
 #include "stream_support.hpp"
+#include "tests/sim/crash.hpp"
 #include "varve/jss_compact.hpp"
 
 namespace varve::serve {

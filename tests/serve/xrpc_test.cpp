@@ -6,9 +6,9 @@
 #include <atomic>
 #include <thread>
 
-#include "serve/byte_answer.hpp"
+#include "http/byte_answer.hpp"
 #include "serve/context.hpp"
-#include "tests/serve/raw_client.hpp"
+#include "tests/http/raw_client.hpp"
 #include "tests/support.hpp"
 
 namespace varve::serve {

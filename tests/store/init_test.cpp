@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "io/crash.hpp"
+#include "tests/sim/crash.hpp"
 #include "varve/store.hpp"
 
 namespace varve {

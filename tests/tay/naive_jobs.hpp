@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "tay/job_table.hpp"
+#include "tay/state/job_table.hpp"
 
 namespace varve::tay::test {
 

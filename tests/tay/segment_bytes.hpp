@@ -2,8 +2,8 @@
 // Segments byte by byte, and what a pass over one segment says of it.
 #pragma once
 
-#include "io/simulated.hpp"
-#include "tay/log_pass.hpp"
+#include "tay/read/log_pass.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/tay/fixtures.hpp"
 
 namespace varve::tay::test {

@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "io/fixed_environment.hpp"
-#include "io/simulated.hpp"
-#include "tay/activation.hpp"
-#include "tay/initialize.hpp"
-#include "tay/record.hpp"
+#include "tay/codec/record.hpp"
+#include "tay/write/activation.hpp"
+#include "tay/write/initialize.hpp"
+#include "tests/sim/fixed_environment.hpp"
+#include "tests/sim/simulated.hpp"
 #include "tests/tay/fixtures.hpp"
 
 namespace varve::tay::test {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "tay/v2_records.hpp"
-#include "tay/v2_root.hpp"
+#include "tay/payload/v2_records.hpp"
+#include "tay/read/v2_root.hpp"
 #include "tests/tay/fixtures.hpp"
 
 namespace varve::tay::test {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tay/view.hpp"
+#include "tay/commands/view.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "tests/tay/fixtures.hpp"
 

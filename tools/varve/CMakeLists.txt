@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # Everything but main() is one object library, so that tests can call the program in-process. It is
 # no static library: verbs register themselves, and a linker would drop objects nobody names.
-file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.cpp terminal/*.cpp verbs/*.cpp)
+file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS cli/*.cpp terminal/*.cpp verbs/*.cpp)
 add_library(varve_cli OBJECT ${cli_sources})
 target_include_directories(varve_cli PUBLIC
   "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")

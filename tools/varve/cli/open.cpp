@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "cli/output_place.hpp"
-#include "serve/remote_view.hpp"
+#include "remote/remote_view.hpp"
 #include "store/open.hpp"
 
 namespace varve::cli {

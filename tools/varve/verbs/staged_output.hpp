@@ -9,7 +9,7 @@
 #include "cli/interrupt.hpp"
 #include "io/publish.hpp"
 #include "output/byte_sink.hpp"
-#include "verbs/export_mark.hpp"
+#include "verbs/export/export_mark.hpp"
 #include "verbs/output_file.hpp"
 
 namespace varve::cli {

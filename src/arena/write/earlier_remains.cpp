@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/write/earlier_remains.hpp"
+
+#include "arena/read/findings.hpp"
+#include "arena/read/header_walk.hpp"
+#include "arena/read/log_frames.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+SegmentEnd end_of_run(const RunEnd& headers) {
+  using Kind = SegmentEnd::Kind;
+  return {headers.kind == UnitKind::marker        ? Kind::marker
+          : headers.kind == UnitKind::zero_header ? Kind::zero_header
+                                                  : Kind::short_end,
+          headers.offset, false};
+}
+
+Error hurt_header(const SegmentContext& segment, const HeaderSummary& headers) {
+  Damage damage;
+  damage.kind = Damage::Kind::earlier;
+  damage.at = headers.end;
+  return to_error(damage_finding(segment, damage, headers.frames));
+}
+
+}  // namespace
+
+Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map) {
+  std::vector<EarlierRemains> out;
+  for (std::size_t i = 0; i + 1 < map.segments.size(); ++i) {
+    VARVE_ASSIGN(const auto image, map.open_segment(i));
+    VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+    if (headers.end.kind == UnitKind::invalid) {
+      return std::unexpected(hurt_header({map, i, *image}, headers));
+    }
+    TailScanner scanner(*image);
+    VARVE_ASSIGN(const auto behind, look_behind(*image, end_of_run(headers.end), scanner));
+    if (!behind) {
+      continue;
+    }
+    // A hurt length may have led the headers here: then this is no end, and damage is what to say.
+    const std::uint32_t number = map.segments[i].number;
+    VARVE_TRY(each_frame(*map.live, map.geometry, {number, 0}, {number, headers.end.offset},
+                         [](const StoredFrame&) { return Result<void>(); }));
+    out.push_back({i,
+                   {behind->first_nonzero, behind->last_nonzero + 1},
+                   behind->frame.has_value() || behind->undecided});
+  }
+  return out;
+}
+
+Result<void> may_compact(const StoreMap& map, bool behind_last,
+                         std::span<const EarlierRemains> earlier, Consent consent) {
+  std::vector<std::size_t> hiding;
+  for (const EarlierRemains& remains : earlier) {
+    if (remains.needs_consent) {
+      hiding.push_back(remains.position);
+    }
+  }
+  if (behind_last) {
+    hiding.push_back(map.segments.size() - 1);
+  }
+  if (hiding.empty() || consent == Consent::yes) {
+    return {};
+  }
+  return fail(ErrorCode::invalid_argument, "frames-behind-end",
+              "a valid frame stands behind the end of " + map.segments[hiding.front()].name +
+                  ": a compaction would drop it",
+              map.path);
+}
+
+}  // namespace varve::arena

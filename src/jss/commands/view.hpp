@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The jss format as the store model sees it.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "jss/read/archive.hpp"
+#include "varve/store.hpp"
+
+namespace varve::jss {
+
+// The format's entry for the registration table.
+const Format& format();
+// The same, and what a view of it learned of an archive the next ones know: for who opens one
+// archive again and again. At most 128 MiB.
+std::unique_ptr<const Format> remembering_format();
+
+class Fold;
+
+class View final : public StoreView {
+ public:
+  View(std::unique_ptr<Archive> archive, OpenOptions options);
+
+  Result<StoreInfo> info() override;
+  Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override;
+  const Schema& schema(Face face) const override;
+  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                           FindingSink& findings) override;
+  void render(Face face, const Batch& batch, const RenderOptions& options,
+              std::string& out) const override;
+  Result<Json> plan(const ScanRequest& request) override;
+  Result<GetResult> get(const std::string& key, const RenderOptions& options,
+                        FindingSink& findings) override;
+  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
+                              FindingSink& findings) override;
+  Result<StatsReport> stats(FindingSink& findings) override;
+  Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override;
+
+  const Archive& archive() const { return *archive_; }
+
+ private:
+  // `tell_order`: whether blocks that do not ascend become a finding.
+  Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings,
+                               bool tell_order);
+  Result<ScanSummary> scan_state(const ScanRequest& request, BatchSink& sink,
+                                 FindingSink& findings);
+
+  // Where a rewrite dropped rows because of newer ones that the scan did not look at: folds those,
+  // until nothing is rewritten meanwhile. ErrorCode::locked if that does not end.
+  Result<void> fold_what_came(ScanRequest log, Fold& fold, FindingSink& findings,
+                              ScanSummary& summary) const;
+
+  std::unique_ptr<Archive> archive_;
+  OpenOptions options_;
+};
+
+}  // namespace varve::jss

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/read/archive_memory.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "io/same_state.hpp"
+#include "jss/codec/segment_summary.hpp"
+#include "jss/read/block_reader.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+constexpr std::size_t k_most_names = 256;  // of one frame
+// Blooms are sized for a multiple of this many DIDs, so that few sizes have to be worked out.
+constexpr std::uint64_t k_bloom_step = 256;
+
+// Whether the bounds of a frame exclude a query. An empty frame holds no row.
+bool outside(const IndexEntry& b, const RowQuery& query) {
+  return b.event_count == 0 || (query.seq_first && b.max_seq < *query.seq_first) ||
+         (query.seq_last && b.min_seq > *query.seq_last) ||
+         (query.since_us && b.max_witnessed_at < *query.since_us) ||
+         (query.until_us && b.min_witnessed_at >= *query.until_us);
+}
+
+bool facts_admit(const FrameFacts& facts, const RowFilter& filter) {
+  const auto kinds = static_cast<KindMask>(facts.kinds & filter.kinds());
+  if (kinds == 0) {
+    return false;
+  }
+  // Markers pass each filter of collections, and so do commits without one.
+  return filter.collections().empty() || (kinds & ~k_commit_kinds) != 0 || !facts.names_known ||
+         facts.nameless_commits || std::ranges::any_of(facts.names, [&](const std::string& name) {
+           return filter.collections().matches(name);
+         });
+}
+
+bool bloom_admits(const FrameFacts& facts, const RowFilter& filter) {
+  if (!filter.has_dids() || facts.did_bloom.empty()) {
+    return true;
+  }
+  const auto bloom = BloomView::parse(facts.did_bloom);
+  return !bloom || std::ranges::any_of(filter.did_keys(), [&](const BloomKey& key) {
+    return bloom->may_contain(key);
+  });
+}
+
+std::uint64_t bytes_of(const FrameFacts& facts) {
+  std::uint64_t bytes = sizeof facts + facts.did_bloom.size();
+  for (const std::string& name : facts.names) {
+    bytes += sizeof(std::string) + name.size();
+  }
+  return bytes;
+}
+
+Result<std::uint64_t> last_bytes_of(const SegmentFile& file, const FrameRef& frame) {
+  std::array<std::byte, 8> bytes{};
+  const auto count = std::min<std::uint64_t>(bytes.size(), frame.frame_bytes);
+  VARVE_TRY(
+      file.read(std::span(bytes).first(static_cast<std::size_t>(count)), frame.end() - count));
+  return base::u64le(bytes.data());
+}
+
+void learn(const BlockColumns& columns, BlockSummary& summary, FrameFacts& facts) {
+  summary.summarize(columns);
+  facts.decodes = true;
+  facts.entry = summary.entry();
+  for (std::uint32_t row = 0; row < columns.rows; ++row) {
+    const auto kind = static_cast<KindMask>(1U << columns.kind[row]);
+    facts.kinds |= kind;
+    facts.nameless_commits = facts.nameless_commits ||
+                             ((kind & k_commit_kinds) != 0 && columns.collection.at(row).empty());
+  }
+  facts.names_known = summary.names().size() <= k_most_names;
+  for (const BlockSummary::Name& name : summary.names()) {
+    if (facts.names_known && name.rows != 0) {
+      facts.names.emplace_back(name.text);
+    }
+  }
+  const DidTable& dids = summary.dids();
+  BloomBuilder bloom(
+      bloom_parameters((dids.size() + k_bloom_step - 1) / k_bloom_step * k_bloom_step));
+  for (std::uint32_t i = 0; i < dids.size(); ++i) {
+    bloom.insert(dids.key(i));
+  }
+  bloom.marshal(facts.did_bloom);
+}
+
+}  // namespace
+
+std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery& query) {
+  std::vector<std::uint32_t> out;
+  for (std::uint32_t i = 0; i < frames.size(); ++i) {
+    const FrameFacts& facts = *frames[i];
+    if (!facts.decodes || (!outside(facts.entry, query) && facts_admit(facts, query.filter) &&
+                           bloom_admits(facts, query.filter))) {
+      out.push_back(i);
+    }
+  }
+  return out;
+}
+
+std::shared_ptr<const Footer> ArchiveMemory::footer(const Member& member) const {
+  const std::scoped_lock lock(footers_mutex_);
+  const auto found = footers_.find(member.label);
+  return found != footers_.end() && io::same_state(found->second.identity, member.identity)
+             ? found->second.footer
+             : nullptr;
+}
+
+void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Footer> footer) {
+  const std::scoped_lock lock(footers_mutex_);
+  if (const auto old = footers_.find(member.label); old != footers_.end()) {
+    footer_bytes_ -= held_bytes(*old->second.footer);
+    footers_.erase(old);
+  }
+  const std::uint64_t bytes = held_bytes(*footer);
+  if (bytes <= max_bytes_ - footer_bytes_) {
+    footer_bytes_ += bytes;
+    footers_.emplace(member.label, KeptFooter{member.identity, std::move(footer)});
+  }
+}
+
+Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const SegmentWalk& walk,
+                                        std::uint64_t max_memory_bytes) {
+  const std::scoped_lock lock(frames_mutex_);
+  const SegmentFile& file = *segment.file;
+  if (frames_of_ != file.name() || !frames_identity_.same_object(file.identity())) {
+    forget_frames(0);
+    frames_of_ = file.name();
+  }
+  const bool untouched = io::same_state(frames_identity_, file.identity());
+  BlockReader reader(max_memory_bytes);
+  Block block;
+  BlockSummary summary;
+  for (std::size_t i = 0; i < walk.frames.size(); ++i) {
+    const FrameRef& frame = walk.frames[i];
+    const bool same_place = i < frames_.size() && frames_[i]->frame.offset == frame.offset &&
+                            frames_[i]->frame.frame_bytes == frame.frame_bytes;
+    if (same_place && untouched) {
+      continue;
+    }
+    VARVE_ASSIGN(const std::uint64_t last_bytes, last_bytes_of(file, frame));
+    if (same_place && frames_[i]->last_bytes == last_bytes) {
+      continue;
+    }
+    forget_frames(i);  // the segment was cut there, and written anew
+    auto facts = std::make_shared<FrameFacts>();
+    facts->frame = frame;
+    facts->last_bytes = last_bytes;
+    VARVE_ASSIGN(const auto fault, reader.read(segment, frame, i, block));
+    if (!fault) {
+      learn(block.columns, summary, *facts);
+      facts->body_bytes = block.body.size();
+    }
+    keep_frame(std::move(facts));
+  }
+  frames_identity_ = file.identity();
+  // A look that began earlier sees fewer of them.
+  return FrameList(frames_.begin(),
+                   frames_.begin() + static_cast<std::ptrdiff_t>(walk.frames.size()));
+}
+
+void ArchiveMemory::forget_frames(std::size_t from) {
+  while (frames_.size() > from) {
+    frame_bytes_ -= bytes_of(*frames_.back());
+    frames_.pop_back();
+  }
+}
+
+void ArchiveMemory::keep_frame(std::shared_ptr<FrameFacts> facts) {
+  if (frame_bytes_ + bytes_of(*facts) > max_bytes_) {
+    // Its bounds are worth their few bytes still.
+    facts->did_bloom = {};
+    facts->names = {};
+    facts->names_known = false;
+  }
+  frame_bytes_ += bytes_of(*facts);
+  frames_.push_back(std::move(facts));
+}
+
+}  // namespace varve::jss

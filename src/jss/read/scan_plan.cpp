@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/read/scan_plan.hpp"
+
+#include <numeric>
+#include <utility>
+
+#include "jss/read/archive_memory.hpp"
+
+namespace varve::jss {
+
+bool unreadable(const SegmentHead& head) {
+  return head.fault && head.fault->verdict == Verdict::unknown;
+}
+
+bool may_hold_between(const Member& before, const Member& after, const RowQuery& query) {
+  const auto bounds = [](const Member& member) {
+    const Header& header = member.head.header;
+    return member.hash_holds && header.max_seq != 0 ? &header : nullptr;
+  };
+  const Header* const lower = bounds(before);
+  const Header* const upper = bounds(after);
+  if (lower != nullptr && ((query.seq_last && *query.seq_last <= lower->max_seq) ||
+                           (query.until_us && *query.until_us <= lower->max_witnessed_at))) {
+    return false;
+  }
+  if (upper == nullptr) {
+    // Who follows a log has passed the place: the next rows are those of the active segment.
+    return lower == nullptr || !query.seq_first || *query.seq_first <= lower->max_seq;
+  }
+  return !(query.seq_first && *query.seq_first >= upper->min_seq) &&
+         !(query.since_us && *query.since_us > upper->min_witnessed_at) &&
+         !(lower != nullptr && upper->min_seq == lower->max_seq + 1);
+}
+
+Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQuery& query,
+                               const PlanOptions& options) {
+  MemberPlan plan;
+  const SegmentHead& head = archive.members()[member].head;
+  if (head.state == SegmentState::sealed) {
+    plan.skip = skip_by_header(head.header, query);
+    if (plan.skip != SkipReason::none) {
+      VARVE_ASSIGN(const bool believed, archive.hash_holds(member));
+      if (believed) {
+        return plan;
+      }
+      plan.skip = SkipReason::none;
+    }
+  }
+  VARVE_ASSIGN(plan.segment,
+               archive.open_segment(member, {.first_only = options.strict,
+                                             .keep_bytes = query.filter.has_dids(),
+                                             .max_memory_bytes = options.walk.max_memory_bytes}));
+  if (unreadable(plan.segment->head)) {
+    return plan;
+  }
+  VARVE_ASSIGN(plan.walk, walk_segment(*plan.segment->file, plan.segment->head,
+                                       plan.segment->footer.get(), options.walk));
+  if (plan.segment->trusted()) {
+    VARVE_ASSIGN(plan.selection, select_blocks(*plan.segment, query));
+    plan.frames = plan.selection.blocks;
+    if (plan.selection.segment_bloom_denies) {
+      plan.skip = SkipReason::bloom;
+    }
+    return plan;
+  }
+  if (archive.memory() != nullptr && plan.segment->head.state == SegmentState::active &&
+      !query.takes_all()) {
+    VARVE_ASSIGN(const FrameList known,
+                 archive.memory()->frames(*plan.segment, plan.walk, options.walk.max_memory_bytes));
+    plan.frames = select_frames(known, query);
+    return plan;
+  }
+  plan.frames.resize(plan.walk.frames.size());
+  std::iota(plan.frames.begin(), plan.frames.end(), 0U);
+  return plan;
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Where the numbers of a directory go on (section 15).
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "jss/write/segment_directory.hpp"
+
+namespace varve::jss {
+
+// Whether the highest segment is to be resumed: it is active, or was never born. A sealed one is
+// believed once its checksum holds; ErrorCode::damaged otherwise.
+Result<bool> last_is_active(const io::Directory& directory,
+                            const std::vector<NumberedSegment>& segments);
+
+// The last segment with rows before another one. The name is empty if there is none.
+struct RowsBefore {
+  std::string segment;
+  std::uint64_t max_seq = 0;
+};
+// Of these segments. One that is hurt says nothing and is passed over.
+Result<RowsBefore> rows_before(const io::Directory& directory,
+                               std::span<const NumberedSegment> before);
+// Refuses a segment whose rows begin at or below the end of those before it, ErrorCode::damaged:
+// numbers that go on from there would be given out twice.
+Result<void> check_ascent(const RowsBefore& before, const std::string& segment,
+                          std::uint64_t min_seq);
+
+// The highest number of the last of these segments that has rows, and of those behind it that lost
+// theirs; 0 if there is none. ErrorCode::damaged if that segment overlaps the one before it, or if
+// one that has to be asked is hurt.
+Result<std::uint64_t> last_settled_seq(const io::Directory& directory,
+                                       std::span<const NumberedSegment> segments);
+
+}  // namespace varve::jss

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/commands/append.hpp"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "kladde/commands/view.hpp"
+#include "kladde/payload/record_line.hpp"
+#include "kladde/read/lost_header.hpp"
+#include "kladde/write/store_core.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+WriteReport::Action action(std::string what, std::uint64_t offset, std::uint64_t length) {
+  return {{}, std::move(what), offset, length};
+}
+
+// What opening saved of a newer header, if there was one that does not hold.
+Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files,
+                                                           const Store& store) {
+  const std::string path = store.status().lost_header;
+  if (path.empty()) {
+    return std::vector<WriteReport::Action>();
+  }
+  VARVE_ASSIGN(const io::FileIdentity saved, files.identity_of(path));
+  return std::vector<WriteReport::Action>{
+      {path, "save a newer header that does not hold, and its pages", 0, saved.size_bytes}};
+}
+
+class RecordAppender final : public Appender {
+ public:
+  RecordAppender(std::unique_ptr<Store> store, std::vector<WriteReport::Action> opening)
+      : store_(std::move(store)), opening_(std::move(opening)) {}
+
+  Result<void> append_line(std::string_view json) override {
+    VARVE_ASSIGN(const RecordLineParser::Line line, parser_.parse(json));
+    if (line.header) {
+      VARVE_TRY(end_transaction_before());
+      store_->set_roots(*line.header);
+      ++written_;
+      return {};
+    }
+    if (!line.number || line.number != number_) {
+      VARVE_TRY(end_transaction_before());
+      number_ = line.number;
+    }
+    if (dropped_) {
+      return fail(ErrorCode::invalid_argument, "line", "a line of its transaction was refused");
+    }
+    if (auto added = parser_.add(transaction_); !added) {
+      drop();
+      dropped_ = line.number.has_value();
+      return added;
+    }
+    ++held_;
+    return line.number ? Result<void>() : end_transaction();
+  }
+  Result<std::uint64_t> sync() override {
+    VARVE_TRY(store_->sync());
+    return written_;
+  }
+  // What was committed is in the file already.
+  Result<std::uint64_t> flush() override { return written_; }
+  std::uint64_t held() const override { return held_; }
+  std::span<const WriteReport::Action> opening() const override { return opening_; }
+  Result<void> end_of_input() override { return end_transaction(); }
+  Result<void> close() override { return store_->close(); }
+
+ private:
+  // What is refused is refused as a whole, and does not stand in the way of what follows.
+  void drop() {
+    transaction_.clear();
+    held_ = 0;
+  }
+  // The line at hand is not to blame for what ended with the one before it.
+  Result<void> end_transaction_before() {
+    auto ended = end_transaction();
+    if (!ended && ended.error().code == ErrorCode::invalid_argument) {
+      ended.error().message = "the transaction before it: " + ended.error().message;
+    }
+    return ended;
+  }
+  Result<void> end_transaction() {
+    const auto committed = store_->commit(transaction_);
+    written_ += committed ? held_ : 0;
+    drop();
+    number_.reset();
+    dropped_ = false;
+    return committed;
+  }
+
+  std::unique_ptr<Store> store_;
+  std::vector<WriteReport::Action> opening_;
+  RecordLineParser parser_;
+  Transaction transaction_;
+  std::optional<std::int64_t> number_;  // of the transaction at hand
+  bool dropped_ = false;                // a line of it was refused, so that all of it is
+  std::uint64_t held_ = 0;
+  std::uint64_t written_ = 0;
+};
+
+LoadRequest load_request(const StoreOptions& options) {
+  LoadRequest load;
+  load.dialect = options.dialect;
+  load.max_memory_bytes = options.max_memory_bytes;
+  return load;
+}
+
+}  // namespace
+
+Result<StoreOptions> store_options(const WriteRequest& request) {
+  StoreOptions options;
+  VARVE_ASSIGN(options.dialect, dialect_option(request.options));
+  options.max_memory_bytes = request.max_memory_bytes;
+  return options;
+}
+
+Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
+                               const WriteRequest& request) {
+  VARVE_TRY(dialect_option(request.options));
+  WriteReport report;
+  report.dry_run = request.dry_run;
+  if (!request.dry_run) {
+    VARVE_TRY(Store::create(files, path));
+  } else if (files.identity_of(path)) {
+    return fail_errno(EEXIST, "open", path);
+  }
+  report.actions.push_back(action("create", 0, 2 * k_page_bytes));
+  return report;
+}
+
+Result<std::unique_ptr<Appender>> append_to_store(io::FileSystem& files, const std::string& path,
+                                                  const WriteRequest& request) {
+  VARVE_ASSIGN(const StoreOptions options, store_options(request));
+  VARVE_ASSIGN(auto store, Store::open(files, path, options));
+  VARVE_ASSIGN(auto opening, saved_when_opened(files, *store));
+  return std::make_unique<RecordAppender>(std::move(store), std::move(opening));
+}
+
+Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
+                                  const WriteRequest& request) {
+  VARVE_ASSIGN(const StoreOptions options, store_options(request));
+  WriteReport report;
+  report.dry_run = request.dry_run;
+  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+  const LoadRequest load = load_request(options);
+  const Policy policy = Policy::strict(path);
+  VARVE_ASSIGN(const auto world, load_world(*file, load, policy));
+  VARVE_TRY(check_writable(*world, load.dialect, path));
+  State state(world->allocations, pieces_within(load.max_memory_bytes));
+  VARVE_ASSIGN(const Journal journal, replay_journal(*file, *world, load, policy, state));
+  report.detail.set("epoch", world->header.epoch)
+      .set("transactions", journal.transactions)
+      .set("records", journal.records);
+  if (journal.went_on || !journal.tail_is_zero) {
+    // The next appends may use its place: who wants it salvages first.
+    report.detail.set("left_behind", journal.went_on ? word::torn_tail : word::unproven_tail)
+        .set("left_behind_offset", journal.stop_place.file_offset());
+  }
+  VARVE_ASSIGN(const bool hides, may_hide_newer_state(*file, *world, journal));
+  if (hides) {
+    report.detail.set("newer_header", "does not hold: what it had is not in this state");
+  }
+  if (journal.transactions == 0 && !journal.went_on) {
+    return report;
+  }
+  const std::uint64_t journal_offset = journal.pages.front() * std::uint64_t{k_page_bytes};
+  if (journal.transactions == 0) {
+    report.actions.push_back(
+        action("clear the unfinished transaction", journal_offset, k_page_bytes));
+  } else {
+    const std::uint64_t epoch = world->header.epoch + 1;
+    report.actions.push_back(action("fold the journal into epoch " + std::to_string(epoch),
+                                    journal_offset, journal.stream_bytes));
+    report.actions.push_back(action("write header", epoch % 2 * k_page_bytes, k_page_bytes));
+  }
+  if (!request.dry_run) {
+    VARVE_ASSIGN(const auto store, Store::open(files, path, options));
+    VARVE_ASSIGN(const auto saved, saved_when_opened(files, *store));
+    report.actions.insert(report.actions.begin(), saved.begin(), saved.end());
+    VARVE_TRY(store->close());
+  }
+  return report;
+}
+
+Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
+                                  const WriteRequest& request) {
+  VARVE_ASSIGN(const StoreOptions options, store_options(request));
+  WriteReport report;
+  report.dry_run = request.dry_run;
+  VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity before, file->identity());
+  if (request.dry_run) {
+    const LoadRequest load = load_request(options);
+    VARVE_ASSIGN(auto world, load_world(*file, load, Policy::strict(path)));
+    VARVE_TRY(check_writable(*world, load.dialect, path));
+    StoreCore core(std::move(file), path, options);
+    core.committed = std::move(world->allocations);
+    world->allocations.clear();
+    core.load(*world);
+    const Ledger& ledger = core.ledger;
+    report.detail.set("pages", world->page_count)
+        .set("live_bytes", ledger.live_bytes())
+        .set("data_pages", ledger.data_pages())
+        .set("table_pages", core.shape.leaves.size() + core.shape.interior.size());
+    report.actions.push_back(action(
+        "rewrite sparse pages, move the last ones down, truncate", k_slot_count * k_page_bytes,
+        before.size_bytes -
+            std::min<std::uint64_t>(before.size_bytes, k_slot_count * k_page_bytes)));
+    return report;
+  }
+  file.reset();
+  VARVE_ASSIGN(const auto store, Store::open(files, path, options));
+  VARVE_ASSIGN(report.actions, saved_when_opened(files, *store));
+  VARVE_TRY(store->compact());
+  const StoreStatus status = store->status();
+  VARVE_TRY(store->close());
+  VARVE_ASSIGN(const io::FileIdentity after, files.identity_of(path));
+  report.detail.set("bytes_before", before.size_bytes)
+      .set("bytes_after", after.size_bytes)
+      .set("live_bytes", status.live_bytes)
+      .set("bytes_written", status.bytes_written)
+      .set("damaged_pages", status.damaged_pages);
+  report.actions.push_back(
+      action("rewrite sparse pages, move the last ones down", 0, status.bytes_moved));
+  if (after.size_bytes < before.size_bytes) {
+    report.actions.push_back(
+        action("truncate", after.size_bytes, before.size_bytes - after.size_bytes));
+  }
+  return report;
+}
+
+}  // namespace varve::kladde

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `backup`: a consistent copy of the file, also while a writer has it open.
+#include "engine/copy_catalogue.hpp"
+#include "kladde/commands/append.hpp"
+#include "kladde/commands/view.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+constexpr std::uint64_t k_held_bytes = std::uint64_t{1} << 30;  // of a live store, for a backup
+constexpr unsigned k_backup_attempts = 20;
+
+// Where the journal's last whole transaction ends now; nothing where the store is hurt.
+std::optional<std::uint64_t> journal_end(const io::File& file, Dialect dialect) {
+  LoadRequest load;
+  load.dialect = dialect;
+  load.check_data = false;
+  const Policy policy = Policy::strict(file.path());
+  const auto world = load_world(file, load, policy);
+  if (!world || !*world) {
+    return std::nullopt;
+  }
+  const auto journal = read_journal(
+      file, **world, load, policy,
+      [](const JournalTransaction&, std::span<const Record>) -> Result<bool> { return true; });
+  return journal ? std::optional(journal->stop_place.file_offset()) : std::nullopt;
+}
+
+// The whole file in memory as it was at one moment between two flushes: while the header stays, its
+// world is not written to and its journal only grows. What a living writer appends meanwhile is
+// left out, for its last transaction may be half written.
+Result<std::string> snapshot(const io::File& file, Dialect dialect) {
+  for (unsigned attempt = 0; attempt < k_backup_attempts; ++attempt) {
+    VARVE_ASSIGN(const auto before, governing_epoch(file));
+    const auto end = file.locked_elsewhere() ? journal_end(file, dialect) : std::nullopt;
+    VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+    std::string bytes(identity.size_bytes, '\0');
+    VARVE_ASSIGN(const std::size_t got,
+                 file.read_at({reinterpret_cast<std::byte*>(bytes.data()), bytes.size()}, 0));
+    VARVE_ASSIGN(const auto after, governing_epoch(file));
+    if (before == after && got == bytes.size()) {
+      if (end && *end < bytes.size()) {
+        const std::uint64_t page_end = (*end / k_page_bytes + 1) * k_page_bytes;
+        const std::uint64_t left = std::min<std::uint64_t>(page_end, bytes.size()) - *end;
+        std::fill_n(bytes.begin() + static_cast<std::ptrdiff_t>(*end), left, '\0');
+      }
+      return bytes;
+    }
+  }
+  return changed_while_read(file, 0);
+}
+
+}  // namespace
+
+Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
+                                 const std::string& target, const WriteRequest& request) {
+  const io::SplitPath split = io::split_path(path);
+  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+  model::CopyRequest copy;
+  copy.format = "kladde";
+  copy.source_path = path;
+  copy.source_directory = split.parent;
+  copy.store_name = split.name;
+  copy.single_file = true;
+  copy.target = target;
+  model::CopyMember member;
+  member.path = split.name;
+  member.length = identity.size_bytes;
+  member.identity = identity;
+  if (identity.size_bytes <= k_held_bytes) {
+    VARVE_ASSIGN(const StoreOptions options, store_options(request));
+    VARVE_ASSIGN(member.content, snapshot(*file, options.dialect));
+    member.length = member.content->size();
+  } else {
+    // Too large to be held: a writer is kept away meanwhile.
+    VARVE_TRY(file->lock(io::LockKind::shared));
+  }
+  VARVE_ASSIGN(const auto epoch, governing_epoch(*file));
+  copy.detail.set("epoch", epoch ? Json(*epoch) : Json());
+  copy.members.push_back(std::move(member));
+  return model::copy_with_catalogue(files, copy, request);
+}
+
+}  // namespace varve::kladde

@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/commands/salvage.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/salvage_output.hpp"
+#include "kladde/codec/roots.hpp"
+#include "kladde/commands/salvage_pages.hpp"
+#include "kladde/read/contents.hpp"
+#include "varve/kladde_store.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+constexpr std::uint32_t k_piece_bytes = std::uint32_t{1} << 20;
+constexpr std::uint64_t k_flush_bytes = std::uint64_t{16} << 20;
+// The journal of the new store stays one: nothing is folded before it was asked for.
+constexpr std::uint32_t k_no_budget_pages = std::uint32_t{1} << 30;
+constexpr std::size_t k_most_holes = 10'000;
+
+class Salvage {
+ public:
+  Salvage(io::FileSystem& files, const SalvageSource& source, const SalvageRequest& request,
+          model::SalvageOutput* output, SalvageReport& report)
+      : files_(files),
+        source_(source),
+        world_(source.taken.world),
+        request_(request),
+        output_(output),
+        report_(report) {}
+
+  Result<void> run() {
+    if (output_ != nullptr) {
+      StoreOptions options;
+      options.dialect = source_.load.dialect;
+      options.journal_budget_pages = k_no_budget_pages;
+      options.max_memory_bytes = request_.max_memory_bytes;
+      VARVE_TRY(Store::create(files_, output_->store_path()));
+      VARVE_ASSIGN(store_, Store::open(files_, output_->store_path(), options));
+      VARVE_TRY(copy_flushed_state());
+    }
+    VARVE_TRY(copy_journal());
+    if (store_) {
+      VARVE_TRY(store_->sync());
+      store_.reset();  // without folding the journal
+    }
+    VARVE_TRY(find_holes());
+    return take_pages();
+  }
+
+ private:
+  Result<void> copy_flushed_state() {
+    store_->set_roots(roots_of(world_.header));
+    const State state(world_.allocations);
+    for (const auto& [id, allocation] : world_.allocations) {
+      if (allocation.exists) {
+        transaction_.resize(id, allocation.size);
+        waiting_bytes_ += 16;
+        VARVE_TRY(copy_bytes(state, id, allocation.size));
+      }
+    }
+    VARVE_TRY(flush());
+    return store_->flush();
+  }
+
+  Result<void> copy_bytes(const State& state, Id id, std::uint32_t size) {
+    std::vector<ByteRun> runs;
+    state.for_committed_runs(id, 0, size, [&](const ByteRun& run) {
+      if (!run.zero && holds(world_, run)) {
+        runs.push_back(run);
+      }
+    });
+    base::Bytes bytes;
+    for (const ByteRun& run : runs) {
+      for (std::uint32_t done = 0; done < run.size;) {
+        bytes.resize(std::min(run.size - done, k_piece_bytes));
+        VARVE_TRY(read(bytes, run.address + done));
+        transaction_.write(id, run.start + done, bytes);
+        done += static_cast<std::uint32_t>(bytes.size());
+        waiting_bytes_ += bytes.size();
+        if (waiting_bytes_ >= k_flush_bytes) {
+          VARVE_TRY(flush());
+        }
+      }
+    }
+    return {};
+  }
+
+  Result<void> flush() {
+    if (waiting_bytes_ != 0) {
+      VARVE_TRY(store_->commit(transaction_));
+      VARVE_TRY(store_->flush());
+      transaction_.clear();
+      waiting_bytes_ = 0;
+    }
+    return {};
+  }
+
+  // The transactions up to the first that is malformed: what follows it rests on it.
+  Result<void> copy_journal() {
+    FindingList findings;
+    VARVE_ASSIGN(journal_.journal,
+                 read_journal(
+                     *source_.file, world_, source_.load, Policy::report(findings),
+                     [&](const JournalTransaction& transaction, std::span<const Record> records) {
+                       return take(transaction, records);
+                     },
+                     [&](const JournalTransaction& transaction) { leave(transaction); }));
+    if (journal_.journal.went_on) {
+      ++report_.unknown_records;
+    }
+    return {};
+  }
+
+  Result<bool> take(const JournalTransaction& transaction, std::span<const Record> records) {
+    if (journal_.malformed) {
+      leave(transaction);
+      return true;
+    }
+    ++journal_.transactions;
+    journal_.records += records.size();
+    if (!store_ || records.empty()) {
+      return true;
+    }
+    const RecordDecoder decoder(transaction.records);
+    Transaction copy;
+    for (const Record& record : records) {
+      add(decoder, record, copy);
+    }
+    VARVE_TRY(store_->commit(copy));
+    return true;
+  }
+
+  void leave(const JournalTransaction& transaction) {
+    auto& place = journal_.malformed ? journal_.behind : journal_.malformed;
+    place = place.value_or(transaction.start);
+  }
+
+  static void add(const RecordDecoder& decoder, const Record& record, Transaction& out) {
+    switch (record.kind) {
+      case RecordKind::free:
+        return out.free(record.id);
+      case RecordKind::resize:
+        return out.resize(record.id, record.length);
+      case RecordKind::write:
+        return out.write(record.id, record.offset, decoder.payload(record));
+      case RecordKind::splice:
+        return out.splice(record.id, record.offset, record.old_length, decoder.payload(record));
+      case RecordKind::copy:
+        return out.copy(record.source, record.source_offset, record.length, record.id,
+                        record.offset);
+      case RecordKind::move:
+        return out.move(record.source, record.source_offset, record.length, record.id,
+                        record.offset);
+    }
+  }
+
+  // Bytes of the final state that stand in pages which do not hold.
+  Result<void> find_holes() {
+    State state(world_.allocations, pieces_within(request_.max_memory_bytes));
+    FindingList findings;
+    VARVE_TRY(replay_journal(*source_.file, world_, source_.load, Policy::report(findings), state));
+    if (std::ranges::count(findings.findings(), word::limit, &Finding::code) > 0) {
+      return fail(ErrorCode::limit, word::limit, "replaying the journal needs more memory",
+                  report_.path);
+    }
+    Json holes = Json::array();
+    std::uint64_t count = 0;
+    std::uint64_t hurt = 0;
+    std::uint64_t allocations = 0;
+    state.for_each([&](Id id, const Allocation* untouched) {
+      const std::uint64_t before = count;
+      const auto look_at = [&](const ByteRun& run) {
+        if (holds(world_, run)) {
+          return;
+        }
+        hole_bytes_ += run.size;
+        if (++count <= k_most_holes) {
+          holes.push(Json::object()
+                         .set("id", std::uint64_t{id})
+                         .set("offset", std::uint64_t{run.start})
+                         .set("length", std::uint64_t{run.size}));
+        }
+      };
+      if (untouched != nullptr) {
+        for_fragment_runs(&untouched->fragments, 0, untouched->size, look_at);
+      } else {
+        state.for_runs(id, 0, state.size(id), look_at);
+      }
+      ++allocations;
+      hurt += count != before ? 1 : 0;
+    });
+    Json mended = Json::array();
+    for (unsigned slot = 0; slot < k_slot_count; ++slot) {
+      if (const auto& mend = source_.mended[slot]) {
+        mended.push(Json::object()
+                        .set("offset", slot * k_page_bytes + mend->offset)
+                        .set("value", std::uint64_t{base::u8(mend->value)}));
+      }
+    }
+    report_.detail.set("mended_header_bytes", std::move(mended))
+        .set("world", source_.load.generation == Generation::older ? "older" : "newer")
+        .set("table_whole", source_.taken.table_whole)
+        .set("epoch", world_.header.epoch)
+        .set("allocations", allocations)
+        .set("hurt_allocations", hurt)
+        .set("hole_bytes", hole_bytes_)
+        .set("holes", std::move(holes))
+        .set("transactions", journal_.transactions);
+    return {};
+  }
+
+  // What becomes of every page.
+  Result<void> take_pages() {
+    VARVE_ASSIGN(const auto ranges, salvaged_ranges(source_, journal_));
+    for (const SalvagedRange& said : ranges) {
+      SalvageRange range;
+      range.unit = said.fate.unit;
+      range.fate = said.fate.fate;
+      range.reason = said.fate.reason;
+      range.offset = said.offset;
+      range.length = said.length;
+      range.records = said.records;
+      VARVE_TRY(save(std::move(range)));
+    }
+    const std::uint64_t whole = world_.page_count * k_page_bytes;
+    if (world_.file_bytes > whole) {
+      SalvageRange rest;
+      rest.unit = "partial page";
+      rest.fate = Fate::rebuilt;
+      rest.reason = word::partial_page;
+      rest.offset = whole;
+      rest.length = world_.file_bytes - whole;
+      VARVE_TRY(save(std::move(rest)));
+    }
+    return {};
+  }
+
+  Result<void> save(SalvageRange range) {
+    if (!range.reason.empty()) {
+      std::string name = "page-" + std::to_string(range.offset / k_page_bytes);
+      if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
+        name.append("-byte-").append(std::to_string(in_page));
+      }
+      VARVE_TRY(model::save_range(output_, model::reader_of(*source_.file), name, range));
+    }
+    report_.add(std::move(range));
+    return {};
+  }
+
+  // Short contents stand in the header itself.
+  Result<void> read(std::span<std::byte> out, std::uint64_t offset) const {
+    VARVE_TRY(model::reader_of(*source_.file)(out, offset));
+    for (unsigned slot = 0; slot < k_slot_count; ++slot) {
+      const auto& mend = source_.mended[slot];
+      const std::uint64_t at = slot * k_page_bytes + (mend ? mend->offset : 0);
+      if (mend && at >= offset && at - offset < out.size()) {
+        out[at - offset] = mend->value;
+      }
+    }
+    return {};
+  }
+
+  io::FileSystem& files_;
+  const SalvageSource& source_;
+  const World& world_;
+  const SalvageRequest& request_;
+  model::SalvageOutput* output_;
+  SalvageReport& report_;
+  std::unique_ptr<Store> store_;
+  Transaction transaction_;
+  std::uint64_t waiting_bytes_ = 0;
+  SalvagedJournal journal_;
+  std::uint64_t hole_bytes_ = 0;
+};
+
+}  // namespace
+
+Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
+                                    const SalvageRequest& request, FindingSink& findings) {
+  OpenOptions open;
+  open.threads = request.threads;
+  open.max_memory_bytes = request.max_memory_bytes;
+  open.options = request.options;
+  VARVE_ASSIGN(const auto view, View::open(files, path, open));
+  view->keep_world();
+  VerifyRequest verify;
+  verify.threads = request.threads;
+  LimitSink limits(&findings);
+  VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, limits));
+  if (!limits.said().empty()) {
+    return fail(ErrorCode::limit, word::limit, limits.said(), path);
+  }
+  if (verified.verdict == Verdict::unknown) {
+    return fail(ErrorCode::unsupported, "unsupported",
+                "this build does not understand the file, so that nothing of it can be proven",
+                path);
+  }
+  VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
+  return model::salvage_with(
+      files, request, model::LostAndFound::beside, findings,
+      [&](model::SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {
+        SalvageReport report;
+        report.path = path;
+        report.format = "kladde";
+        report.verdict = verified.verdict;
+        VARVE_TRY(Salvage(files, source, request, output, report).run());
+        // Once another header governs, a writer may use the pages again that were copied from.
+        VARVE_ASSIGN(const auto governing, governing_epoch(*source.file));
+        if (governing != source.governing) {
+          return changed_while_read(*source.file, 0);
+        }
+        return report;
+      });
+}
+
+}  // namespace varve::kladde

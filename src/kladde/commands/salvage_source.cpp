@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/commands/salvage_source.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "kladde/read/contents.hpp"
+#include "kladde/read/data_pages.hpp"
+#include "kladde/read/lost_header.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+// nullopt if the header does not hold. A world that needs more memory than allowed is an error:
+// without it, nobody could tell what is lost.
+Result<std::optional<LookedAtWorld>> look_at_world(const io::File& file,
+                                                   const LoadRequest& request) {
+  LoadRequest tables_only = request;
+  tables_only.check_data = false;
+  FindingList findings;
+  LimitSink limits(&findings);
+  VARVE_ASSIGN(auto world, load_world(file, tables_only, Policy::report(limits)));
+  if (!limits.said().empty()) {
+    return fail(ErrorCode::limit, word::limit, limits.said(), file.path());
+  }
+  if (!world) {
+    return std::nullopt;
+  }
+  LookedAtWorld out;
+  out.table_whole = findings.errors() == 0;
+  for (const Finding& finding : findings.findings()) {
+    const std::uint64_t page = finding.offset / k_page_bytes;
+    if (page >= k_first_free_page) {
+      out.bad_tables.try_emplace(page, finding.code);
+    }
+  }
+  FindingList of_data;
+  VARVE_TRY(check_data_pages(file, request, Policy::report(of_data), *world));
+  out.world = *std::move(world);
+  return out;
+}
+
+// How many allocations there are, the journal replayed, whose bytes all stand in pages that hold.
+Result<std::uint64_t> whole_allocations(const io::File& file, const LoadRequest& request,
+                                        const World& world) {
+  State state(world.allocations, pieces_within(request.max_memory_bytes));
+  FindingList findings;
+  VARVE_TRY(replay_journal(file, world, request, Policy::report(findings), state));
+  const std::vector<Id> ids = state.ids();
+  return static_cast<std::uint64_t>(
+      std::ranges::count_if(ids, [&](Id id) { return is_whole(world, state, id); }));
+}
+
+bool all_holds(const LookedAtWorld& of) { return of.table_whole && of.world.bad_pages.empty(); }
+
+// Whether the file as it stands shows all that was acknowledged, whatever a mended header says: a
+// writer may have gone on from the world before.
+Result<bool> shows_the_newest(const SalvageSource& source) {
+  VARVE_ASSIGN(const auto as_it_stands, look_at_world(*source.file, source.load));
+  if (!as_it_stands || !all_holds(*as_it_stands)) {
+    return false;
+  }
+  FindingList findings;
+  VARVE_ASSIGN(const Journal journal, read_journal(*source.file, as_it_stands->world, source.load,
+                                                   Policy::report(findings), {}));
+  VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source.file, as_it_stands->world, journal));
+  return !hides;
+}
+
+// Mends what can be mended. True if another header governs now.
+Result<bool> mend(SalvageSource& source) {
+  VARVE_ASSIGN(Slots slots, read_slots(*source.file));
+  const std::optional<unsigned> before = slots.governing;
+  const auto mended = mend_slots(slots);
+  const bool came_back = slots.governing != before;
+  if (came_back) {
+    VARVE_ASSIGN(const bool needless, shows_the_newest(source));
+    if (needless) {
+      return false;
+    }
+  }
+  source.mended = mended;
+  source.load.mend_slots = true;
+  return came_back;
+}
+
+}  // namespace
+
+Result<SalvageSource> open_salvage_source(const std::string& path, const SalvageRequest& request,
+                                          View& view) {
+  SalvageSource source;
+  VARVE_ASSIGN(source.load.dialect, dialect_option(request.options));
+  VARVE_ASSIGN(const Generation first, generation_option(request.options));
+  source.file = &view.file();
+  source.load.max_memory_bytes = request.max_memory_bytes;
+  source.load.threads = request.threads;
+  VARVE_ASSIGN(source.governing, governing_epoch(*source.file));
+  VARVE_ASSIGN(const bool came_back, mend(source));
+  LoadRequest load = source.load;
+  auto verified = view.take_world();
+  if (verified && !came_back && first == Generation::newer &&
+      source.governing == verified->header.epoch) {
+    source.taken = {*std::move(verified), true, {}};
+    if (!source.taken.world.bad_pages.empty()) {
+      load.generation = Generation::older;
+      VARVE_ASSIGN(source.other, look_at_world(*source.file, load));
+    }
+    return source;
+  }
+  VARVE_ASSIGN(auto newer, look_at_world(*source.file, load));
+  load.generation = Generation::older;
+  std::optional<LookedAtWorld> older;
+  if (first == Generation::older || came_back || !newer || !all_holds(*newer)) {
+    VARVE_ASSIGN(older, look_at_world(*source.file, load));
+  }
+  bool take_older = first == Generation::older;
+  if (!request.options.contains("world") && newer && older && !newer->table_whole) {
+    VARVE_ASSIGN(const auto of_newer, whole_allocations(*source.file, load, newer->world));
+    VARVE_ASSIGN(const auto of_older, whole_allocations(*source.file, load, older->world));
+    take_older = of_older > of_newer || (of_older == of_newer && older->table_whole);
+  }
+  auto& taken = take_older ? older : newer;
+  auto& left = take_older ? newer : older;
+  if (!taken) {
+    return fail(ErrorCode::damaged, "no-valid-header",
+                "no header holds that could say which pages are whose", path);
+  }
+  source.load.generation = take_older ? Generation::older : Generation::newer;
+  source.taken = *std::move(taken);
+  if (take_older || came_back || !all_holds(source.taken)) {
+    source.other = std::move(left);
+  }
+  return source;
+}
+
+}  // namespace varve::kladde

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which header's world a salvage copies, and what of the other one it must not pass over.
+#pragma once
+
+#include <array>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "kladde/commands/view.hpp"
+#include "kladde/read/reader.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::kladde {
+
+// Passes findings on and keeps what was said about a limit that ended a look.
+class LimitSink final : public FindingSink {
+ public:
+  explicit LimitSink(FindingSink* next) : next_(*next) {}
+  void add(Finding finding) override {
+    if (finding.code == word::limit) {
+      said_ = finding.message;
+    }
+    next_.add(std::move(finding));
+  }
+  const std::string& said() const { return said_; }  // empty if nothing was
+
+ private:
+  FindingSink& next_;
+  std::string said_;
+};
+
+struct LookedAtWorld {
+  World world;
+  bool table_whole = false;
+  // Pages that its table was complained about for, and the words.
+  std::map<std::uint64_t, std::string> bad_tables;
+};
+
+struct SalvageSource {
+  const io::File* file = nullptr;  // the view's, so that it is the one that verify looked at
+  LoadRequest load;
+  std::optional<std::uint64_t> governing;  // the epoch of the header before anything was read
+  // By slot: the hurt byte that was put back, so that its world can be read.
+  std::array<std::optional<SlotMend>, 2> mended;
+  LookedAtWorld taken;
+  // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
+  // then nothing is missing. What only this world has goes to lost+found.
+  std::optional<LookedAtWorld> other;
+};
+
+// Takes the world that the view's verify looked at, if its table held and no newer header can be
+// mended. Else the one that was asked for, or the one of more whole allocations; of two with as
+// many the one whose table is whole.
+Result<SalvageSource> open_salvage_source(const std::string& path, const SalvageRequest& request,
+                                          View& view);
+
+}  // namespace varve::kladde

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A newer header that does not hold any more. No reader sees what was flushed with it, and a writer
+// would use its pages again.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "kladde/read/reader.hpp"
+#include "kladde/read/slot_mending.hpp"
+#include "varve/finding.hpp"
+
+namespace varve::kladde {
+
+// Whether the world may be older than what was flushed last: the other slot is invalid and was the
+// newer one, as far as its bytes tell, and either the journal that its flush folded is not there,
+// or not to its end, or the header names other roots, or there is a journal behind it. After a
+// crash that tears a header the folded journal is there, unless the flush had none to fold.
+Result<bool> may_hide_newer_state(const io::File& file, const World& world, const Journal& journal);
+
+// Warns of it, if so. True if it did.
+Result<bool> note_hidden_state(const io::File& file, const World& world, const Journal& journal,
+                               FindingSink& findings);
+
+// What only the newer header's world has.
+struct HiddenState {
+  std::optional<MendedSlot> mended;  // the header, if one hurt byte explains it
+  PageSet flushed;                   // pages that its flush wrote
+  PageSet journal;                   // of the segment behind it
+  std::uint64_t records = 0;         // in that segment
+};
+// nullopt if none may be hidden.
+Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const World& world,
+                                                     const Journal& journal);
+
+// Saves it beside the store: all pages and the header as it was if that can be mended, which is a
+// store of its own, else the header as it is and the pages above at the offsets that they had.
+// Gives the new file's path; saving again changes nothing.
+Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& path,
+                                      const io::File& file, const World& world,
+                                      const HiddenState& hidden);
+
+}  // namespace varve::kladde

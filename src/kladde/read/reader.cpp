@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/read/reader.hpp"
+
+#include <algorithm>
+
+#include "kladde/read/data_pages.hpp"
+#include "kladde/state/id_order.hpp"
+#include "kladde/state/resolver.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+std::string id_text(Id id) { return "allocation " + std::to_string(id); }
+
+class WorldLoad {
+ public:
+  WorldLoad(const io::File& file, const LoadRequest& request, const Policy& policy)
+      : file_(file), request_(request), policy_(policy) {}
+
+  Result<std::optional<World>> run() {
+    VARVE_ASSIGN(const io::FileIdentity identity, file_.identity());
+    world_.file_bytes = identity.size_bytes;
+    world_.page_count = std::min(identity.size_bytes / k_page_bytes, k_max_pages);
+    VARVE_ASSIGN(world_.slots, read_slots(file_));
+    if (request_.mend_slots) {
+      mend_slots(world_.slots);
+    }
+    VARVE_ASSIGN(const auto slot,
+                 choose_slot(world_.slots, world_.file_bytes, request_.generation, policy_));
+    if (!slot) {
+      return std::nullopt;
+    }
+    world_.slot = *slot;
+    world_.header = world_.slots.slot[*slot].header;
+    PageReader pages(file_, world_.page_count);
+    VARVE_ASSIGN(auto tree, walk_tables(pages, world_.slots, *slot,
+                                        {request_.dialect, request_.max_memory_bytes}, policy_));
+    if (!tree) {
+      return std::nullopt;
+    }
+    world_.tree = *std::move(tree);
+    world_.bytes_checked = world_.tree.pages.size() * k_page_bytes;
+    VARVE_TRY(resolve_all(world_.tree, request_.dialect,
+                          [&](Id id, std::span<const Statement>, Resolution resolution) {
+                            return take(id, std::move(resolution));
+                          }));
+    collect_data_uses();
+    if (request_.check_data) {
+      VARVE_TRY(check_data_pages(file_, request_, policy_, world_));
+    }
+    return std::move(world_);
+  }
+
+ private:
+  Result<void> take(Id id, Resolution resolution) {
+    if (resolution.fault && world_.tree.complete) {
+      Finding finding;
+      finding.code = resolution.fault->word;
+      finding.offset = std::uint64_t{world_.slot} * k_page_bytes;
+      finding.unit = "allocation";
+      finding.index = id;
+      finding.expected = resolution.fault->expected;
+      finding.actual = resolution.fault->actual;
+      finding.message = finding.code == word::uncovered
+                            ? id_text(id) + ": byte " + std::to_string(resolution.fault->offset) +
+                                  " is covered by no statement"
+                            : id_text(id) + ": two statements of one epoch state its size";
+      VARVE_TRY(policy_.complain(std::move(finding)));
+    }
+    std::vector<Fragment> outside;
+    resolution.allocation.fragments.for_each([&](const Fragment& fragment) {
+      if (fragment.kind != FragmentKind::ref) {
+        return;
+      }
+      const std::uint64_t page = fragment.address / k_page_bytes;
+      if (page < k_first_free_page || page >= world_.page_count) {
+        outside.push_back(fragment);
+        return;
+      }
+      const auto first = static_cast<std::uint16_t>(fragment.address % k_page_bytes);
+      add_use({static_cast<PageNumber>(page), first,
+               static_cast<std::uint16_t>(first + fragment.size)});
+    });
+    for (const Fragment& fragment : outside) {
+      VARVE_TRY(complain_outside(id, fragment));
+    }
+    world_.allocations[id] = std::move(resolution.allocation);
+    return {};
+  }
+
+  Result<void> complain_outside(Id id, const Fragment& fragment) {
+    const std::uint64_t page = fragment.address / k_page_bytes;
+    return policy_.complain(page_finding(
+        fragment.table, "table page",
+        {word::reference, 0, Number::decimal(world_.page_count), Number::decimal(page)},
+        id_text(id) + ": bytes " + std::to_string(fragment.start) + " to " +
+            std::to_string(fragment.end()) + " refer to page " + std::to_string(page) +
+            ", which is not in the file"));
+  }
+
+  // Neighbours in id order are mostly neighbours in a page.
+  void add_use(const DataUse& use) {
+    auto& uses = world_.data_uses;
+    if (!uses.empty() && uses.back().page == use.page) {
+      uses.back().first = std::min(uses.back().first, use.first);
+      uses.back().end = std::max(uses.back().end, use.end);
+    } else {
+      uses.push_back(use);
+    }
+  }
+
+  void collect_data_uses() {
+    const std::vector<DataUse> found = std::move(world_.data_uses);
+    auto& uses = world_.data_uses = {};
+    uses.reserve(found.size());
+    for (const std::uint32_t index : order_by(std::span(found), &DataUse::page)) {
+      add_use(found[index]);
+    }
+    for (const DataUse& use : uses) {
+      world_.data_pages.insert(use.page);
+    }
+  }
+
+  const io::File& file_;
+  const LoadRequest& request_;
+  const Policy& policy_;
+  World world_;
+};
+
+}  // namespace
+
+Result<std::optional<World>> load_world(const io::File& file, const LoadRequest& request,
+                                        const Policy& policy) {
+  return WorldLoad(file, request, policy).run();
+}
+
+std::optional<Id> find_unsized(const World& world, Dialect dialect) {
+  if (dialect == Dialect::a || !world.tree.complete) {
+    return std::nullopt;
+  }
+  const auto unsized = std::ranges::find_if(world.allocations, [](const auto& entry) {
+    return entry.second.exists && entry.second.witness_table == k_no_table;
+  });
+  return unsized == world.allocations.end() ? std::nullopt : std::optional(unsized->first);
+}
+
+Result<void> check_writable(const World& world, Dialect dialect, const std::string& path) {
+  const auto id = find_unsized(world, dialect);
+  if (!id) {
+    return {};
+  }
+  Error error;
+  error.code = ErrorCode::unsupported;
+  error.path = path;
+  error.reason = word::no_size;
+  error.message = id_text(*id) +
+                  " has content and nothing states its size, which no writer of dialect b leaves: "
+                  "not written to (is the store of dialect a?)";
+  return std::unexpected(std::move(error));
+}
+
+Result<std::optional<std::uint64_t>> governing_epoch(const io::File& file) {
+  VARVE_ASSIGN(const Slots slots, read_slots(file));
+  if (!slots.governing) {
+    return std::nullopt;
+  }
+  return slots.slot[*slots.governing].header.epoch;
+}
+
+std::array<std::optional<SlotMend>, 2> mend_slots(Slots& slots) {
+  std::array<std::optional<SlotMend>, 2> out;
+  for (unsigned slot = 0; slot < k_slot_count; ++slot) {
+    if (auto mended = mend_slot(slot, slots.bytes[slot])) {
+      out[slot] = mended->mend;
+      slots.bytes[slot] = std::move(mended->page);
+      slots.slot[slot] = mended->slot;
+    }
+  }
+  slots.governing = governing_slot(slots.slot[0], slots.slot[1]);
+  return out;
+}
+
+}  // namespace varve::kladde

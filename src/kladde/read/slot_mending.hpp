@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A header slot that fails because of one hurt byte: its checksum says which byte that is, and what
+// it was. Only `salvage` reads a world through such a slot; the format's own readers pass it over.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+
+#include "kladde/codec/codec.hpp"
+
+namespace varve::kladde {
+
+struct SlotMend {
+  std::size_t offset = 0;  // in the slot
+  std::byte value{0};      // what stood there
+};
+
+struct MendedSlot {
+  SlotMend mend;
+  base::Bytes page;  // with that byte put back
+  Slot slot;
+};
+
+// Slot `index` as it was; nullopt if it is valid, or if not exactly one byte explains that it is
+// not. One that was hurt in many places passes for that once in some 4,000 cases.
+std::optional<MendedSlot> mend_slot(unsigned index, base::ByteSpan page);
+
+}  // namespace varve::kladde

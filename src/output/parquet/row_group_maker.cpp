@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "output/parquet/row_group_maker.hpp"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/in_quotes.hpp"
+#include "output/parquet/duckdb_rows.hpp"
+
+namespace varve::output {
+
+namespace {
+
+// A column, or the struct of its members.
+std::string expression(const Schema& schema, const ArrowNode& node) {
+  if (node.field >= 0) {
+    return base::in_quotes(schema.fields[static_cast<std::size_t>(node.field)].name, '"');
+  }
+  std::string members;
+  for (const ArrowNode& child : node.children) {
+    members += (members.empty() ? "" : ", ") + base::in_quotes(child.name, '\'') + ": " +
+               expression(schema, child);
+  }
+  return "{" + members + "}";
+}
+
+void collect_fields(const ArrowNode& node, std::vector<std::size_t>& fields) {
+  if (node.field >= 0) {
+    fields.push_back(static_cast<std::size_t>(node.field));
+  }
+  for (const ArrowNode& child : node.children) {
+    collect_fields(child, fields);
+  }
+}
+
+std::string copy_statement(const Schema& schema, const ArrowNode& layout, int file) {
+  std::string columns;
+  for (const ArrowNode& node : layout.children) {
+    columns += (columns.empty() ? "" : ", ") + expression(schema, node) + " AS " +
+               base::in_quotes(node.name, '"');
+  }
+  // More rows than a row group is ever given, so that there is one.
+  return "COPY (SELECT " + columns + " FROM varve_rows()) TO '/proc/self/fd/" +
+         std::to_string(file) +
+         "' (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false, ROW_GROUP_SIZE 1000000000000)";
+}
+
+}  // namespace
+
+RowGroupMaker::RowGroupMaker(const Schema& schema, const ArrowNode& layout) : schema_(schema) {
+  collect_fields(layout, fields_);
+}
+
+RowGroupMaker::~RowGroupMaker() {
+  if (connection_ != nullptr) {
+    duckdb().disconnect(&connection_);
+  }
+  if (database_ != nullptr) {
+    duckdb().close(&database_);
+  }
+  if (memory_ >= 0) {
+    ::close(memory_);
+  }
+}
+
+Result<std::unique_ptr<RowGroupMaker>> RowGroupMaker::open(const Schema& schema,
+                                                           const ArrowNode& layout) {
+  std::unique_ptr<RowGroupMaker> maker(new RowGroupMaker(schema, layout));
+  maker->memory_ = ::memfd_create("varve-row-group", MFD_CLOEXEC);
+  if (maker->memory_ < 0) {
+    return fail_errno(errno, "create", "memory for a row group");
+  }
+  maker->copy_ = copy_statement(schema, layout, maker->memory_);
+  VARVE_TRY(maker->set_up());
+  return maker;
+}
+
+// A database in memory that reads and writes nothing but the one file: no extension is fetched, and
+// nothing is spilled to the working directory.
+Result<void> RowGroupMaker::set_up() {
+  char* why = nullptr;
+  if (duckdb().open_ext(nullptr, &database_, nullptr, &why) != 0 ||
+      duckdb().connect(database_, &connection_) != 0) {
+    const std::string error = why != nullptr ? why : "no connection";
+    duckdb().free(why);
+    return fail(ErrorCode::io, "duckdb", "DuckDB does not start: " + error);
+  }
+  // One thread, and with it the order of the rows; others have databases of their own.
+  for (const char* setting :
+       {"SET autoinstall_known_extensions = false", "SET autoload_known_extensions = false",
+        "SET temp_directory = ''", "SET threads = 1"}) {
+    VARVE_TRY(run(setting));
+  }
+  DuckdbHandle function = duckdb().create_table_function();
+  duckdb().table_function_set_name(function, "varve_rows");
+  duckdb().table_function_set_extra_info(function, this, nullptr);
+  duckdb().table_function_set_bind(function, bind_rows);
+  duckdb().table_function_set_init(function, [](DuckdbHandle) {});
+  duckdb().table_function_set_function(function, fill_rows);
+  const bool failed = duckdb().register_table_function(connection_, function) != 0;
+  duckdb().destroy_table_function(&function);
+  if (failed) {
+    return fail(ErrorCode::io, "duckdb", "DuckDB takes no table function");
+  }
+  return {};
+}
+
+Result<void> RowGroupMaker::run(const std::string& sql) {
+  DuckdbResult result{};
+  const bool failed = duckdb().query(connection_, sql.c_str(), &result) != 0;
+  const char* said = failed ? duckdb().result_error(&result) : nullptr;
+  const std::string error = said != nullptr ? said : "it does not say why";
+  duckdb().destroy_result(&result);
+  if (failed) {
+    return fail(ErrorCode::io, "duckdb", "DuckDB: " + error);
+  }
+  return {};
+}
+
+void RowGroupMaker::bind_rows(DuckdbHandle info) {
+  const RowGroupMaker& maker = of(duckdb().bind_get_extra_info(info));
+  for (const std::size_t field : maker.fields_) {
+    add_duckdb_column(info, maker.schema_.fields[field]);
+  }
+}
+
+void RowGroupMaker::fill_rows(DuckdbHandle info, DuckdbHandle chunk) {
+  RowGroupMaker& maker = of(duckdb().function_get_extra_info(info));
+  const std::vector<Batch>& batches = *maker.batches_;
+  while (maker.batch_ < batches.size() && maker.row_ == batches[maker.batch_].rows) {
+    ++maker.batch_;
+    maker.row_ = 0;
+  }
+  std::size_t rows = 0;
+  if (maker.batch_ < batches.size()) {
+    const Batch& batch = batches[maker.batch_];
+    rows = std::min(batch.rows - maker.row_, k_duckdb_chunk_rows);
+    for (std::size_t i = 0; i < maker.fields_.size(); ++i) {
+      const std::size_t field = maker.fields_[i];
+      fill_duckdb_vector(maker.schema_.fields[field], batch.columns[field], maker.row_, rows,
+                         duckdb().data_chunk_get_vector(chunk, i));
+    }
+    maker.row_ += rows;
+  }
+  duckdb().data_chunk_set_size(chunk, rows);
+}
+
+Result<std::string> RowGroupMaker::make(const std::vector<Batch>& batches) {
+  batches_ = &batches;
+  batch_ = 0;
+  row_ = 0;
+  VARVE_TRY(run(copy_));
+  return content();
+}
+
+// DuckDB has cut the file to nothing before it wrote to it.
+Result<std::string> RowGroupMaker::content() const {
+  const off_t size = ::lseek(memory_, 0, SEEK_END);
+  std::string bytes(size > 0 ? static_cast<std::size_t>(size) : 0, '\0');
+  for (std::size_t at = 0; at < bytes.size();) {
+    const ssize_t got =
+        ::pread(memory_, bytes.data() + at, bytes.size() - at, static_cast<off_t>(at));
+    if (got <= 0) {
+      return fail_errno(got == 0 ? EIO : errno, "read", "memory of a row group");
+    }
+    at += static_cast<std::size_t>(got);
+  }
+  return bytes;
+}
+
+}  // namespace varve::output

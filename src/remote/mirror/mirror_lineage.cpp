@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "remote/mirror/mirror_lineage.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "jss/codec/footer.hpp"
+#include "jss/write/segment_directory.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+struct LocalSegment {
+  std::uint64_t number = 0;
+  bool active = false;   // with rows
+  SegmentBounds bounds;  // of a sealed one
+};
+
+// Nothing for a file that has no rows or is no segment. `proven`: only where the metadata is whole,
+// since a hurt header must not pass for another archive's.
+Result<std::optional<LocalSegment>> look_at(const io::Directory& directory,
+                                            const jss::NumberedSegment& found, bool proven) {
+  const std::string& name = found.name;
+  auto opened = directory.open_file(name, io::OpenMode::read);
+  if (!opened && opened.error().system_errno == ENOENT) {
+    return std::nullopt;  // removed since the directory was listed
+  }
+  if (!opened) {
+    return std::unexpected(std::move(opened).error());
+  }
+  VARVE_ASSIGN(const auto file, jss::SegmentFile::adopt(*std::move(opened), name));
+  VARVE_ASSIGN(const jss::SegmentHead head, jss::read_head(*file));
+  const bool has_bounds = head.header.max_seq != 0;
+  if (head.state == jss::SegmentState::active && !has_bounds &&
+      file->size() > jss::k_first_frame_offset) {
+    return LocalSegment{found.number, true, {}};
+  }
+  if (head.state != jss::SegmentState::sealed || !has_bounds) {
+    return std::nullopt;
+  }
+  if (proven) {
+    VARVE_ASSIGN(const std::uint64_t checksum, jss::metadata_checksum(*file, head));
+    if (checksum != head.header.checksum) {
+      return std::nullopt;
+    }
+  }
+  return LocalSegment{found.number, false, bounds_of(head.header)};
+}
+
+// Whether a local segment can be in one archive with those of the server. Without bounds in the
+// server's list nothing speaks against it.
+bool fits(const LocalSegment& local, const std::vector<RemoteSegment>& segments) {
+  const auto same = std::ranges::lower_bound(segments, local.number, {}, &RemoteSegment::index);
+  if (local.active) {
+    return same == segments.end();  // else it would be left behind, unsealed
+  }
+  const auto has_rows = [](const RemoteSegment& one) { return one.bounds.max_seq != 0; };
+  if (same != segments.end() && same->index == local.number) {
+    return !has_rows(*same) || same->bounds == local.bounds;
+  }
+  const auto above = std::find_if(same, segments.end(), has_rows);
+  const auto below = std::find_if(std::reverse_iterator(same), segments.rend(), has_rows);
+  return (above == segments.end() || above->bounds.min_seq > local.bounds.max_seq) &&
+         (below == segments.rend() || below->bounds.max_seq < local.bounds.min_seq);
+}
+
+std::string why(const LocalSegment& local) {
+  if (local.active) {
+    return "this segment is not sealed, and the server has sealed ones from there on: the "
+           "directory "
+           "is the archive of a writer, or a copy of one; nothing was changed";
+  }
+  return fmt::format(
+      "this segment (seq {} to {}) is of another archive than the one that the server has now; "
+      "nothing was changed",
+      local.bounds.min_seq, local.bounds.max_seq);
+}
+
+}  // namespace
+
+Result<void> check_same_archive(const io::Directory& directory,
+                                const std::vector<RemoteSegment>& segments) {
+  VARVE_ASSIGN(const auto found, jss::list_segments(directory));
+  for (const jss::NumberedSegment& one : found) {
+    VARVE_ASSIGN(auto local, look_at(directory, one, false));
+    if (!local || fits(*local, segments)) {
+      continue;
+    }
+    // Only now is the footer worth reading.
+    VARVE_ASSIGN(local, look_at(directory, one, true));
+    if (local) {
+      Error error = fail_errno(EEXIST, "mirror", directory.path() + "/" + one.name).error();
+      error.message = why(*local);
+      return std::unexpected(std::move(error));
+    }
+  }
+  return {};
+}
+
+bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment) {
+  auto opened = directory.open_file(segment.name, io::OpenMode::read);
+  if (!opened) {
+    return false;
+  }
+  const auto file = jss::SegmentFile::adopt(*std::move(opened), segment.name);
+  const auto head = file ? jss::read_head(**file) : std::unexpected(file.error());
+  if (!head || head->state != jss::SegmentState::sealed || !has_all_rows(head->header, segment)) {
+    return false;
+  }
+  const auto checksum = jss::metadata_checksum(**file, *head);
+  return checksum && *checksum == head->header.checksum;
+}
+
+}  // namespace varve::serve

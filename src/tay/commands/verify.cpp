@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `verify`: every segment, and the replay of their records.
+#include <utility>
+
+#include "tay/commands/verify_since.hpp"
+#include "tay/commands/view.hpp"
+#include "tay/read/examine.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// A payload that is larger than what the user allowed is told in the program's own word.
+Finding finding_of(const Refusal& refusal, bool memory_limited) {
+  Finding finding = to_finding(refusal);
+  if (memory_limited && refusal.word == "resource_limit") {
+    finding.code = "limit";
+  }
+  return finding;
+}
+
+}  // namespace
+
+Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
+  const bool memory_limited = budgets_.budgets.payload_bytes < k_max_payload_bytes;
+  VerifyReport report;
+  report.path = snapshot_.path;
+  report.format = format().name();
+  report.version = static_cast<std::uint32_t>(snapshot_.version);
+  tell_surroundings(snapshot_, true, findings);
+  ExamineRequest examine_with = examine_request(request.threads);
+  examine_with.policy = request.quick ? Policy::quick : Policy::report;
+  examine_with.replay = !request.quick;
+  examine_with.refused = [&](const Refusal& refusal) {
+    findings.add(finding_of(refusal, memory_limited));
+  };
+  examine_with.warned = [&](const Finding& finding) { findings.add(finding); };
+  const std::uint64_t total = snapshot_.segment_bytes();
+  if (request.progress) {
+    examine_with.progress = [&](std::uint64_t done) { request.progress(done, total); };
+  }
+  model::ReceiptWork receipt(request, store_text(snapshot_), options_.options, report, findings);
+  VARVE_ASSIGN(Since since, take_from_receipt(snapshot_, receipt));
+  const bool all_replayed = since.proven.empty();
+  examine_with.replay = examine_with.replay && all_replayed;
+  const std::vector<ProvenRun> proven = since.proven;
+  examine_with.proven = std::move(since.proven);
+  VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
+  tell_surroundings(snapshot_, false, findings);
+  const bool replayed =
+      all_replayed || (since.replayed && !has_new_records(found.segments, proven));
+  if (!replayed) {
+    findings.add(not_replayed_finding());
+  }
+
+  report.verdict = found.verdict();
+  report.counts.files = snapshot_.files();
+  report.counts.segments = found.segments.size();
+  report.counts.units = found.totals.units + snapshot_.marker_units();
+  report.counts.records = found.totals.records;
+  report.counts.bytes = found.totals.bytes + snapshot_.marker_bytes();
+  report.intact_records = request.quick ? found.totals.records : found.totals.intact;
+  report.lost_records = found.totals.lost;
+  report.unknown_records = found.totals.unknown;
+  if (report.verdict == Verdict::clean || report.verdict == Verdict::torn) {
+    VARVE_TRY(keep_in_receipt(snapshot_, found, replayed, receipt));
+  }
+  receipt.finish();
+  return report;
+}
+
+}  // namespace varve::tay

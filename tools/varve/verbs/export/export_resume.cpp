@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/export/export_resume.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "cli/interrupt.hpp"
+#include "model/column_types.hpp"
+#include "output/batch_slice.hpp"
+#include "varve/json.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+constexpr std::chrono::seconds k_keep_every{5};
+
+std::unexpected<Error> changed() {
+  return fail(ErrorCode::invalid_argument, std::string(k_changed),
+              "--resume: the store has changed since, and what is written of it does not fit any "
+              "more; with --force the export begins anew");
+}
+
+}  // namespace
+
+void RowsDigest::add(const Batch& batch, std::size_t rows) {
+  for (std::size_t i = 0; i < batch.columns.size(); ++i) {
+    if (columns_.size() == i) {
+      columns_.emplace_back();
+    }
+    if (batch.columns[i].layout != Column::Layout::absent) {
+      add(columns_[i], batch.columns[i], model::width_of(batch.schema->fields[i].type), rows);
+    }
+  }
+}
+
+// Whatever the layout, the same values give the same bytes.
+void RowsDigest::add(OfColumn& hash, const Column& column, std::size_t width, std::size_t rows) {
+  constexpr std::uint32_t k_null = UINT32_MAX;
+  lengths_.assign(rows, static_cast<std::uint32_t>(width));
+  const char* const fixed = static_cast<const char*>(column.values);
+  std::string_view values;
+  if (width != 0 && column.validity == nullptr) {
+    values = {fixed, rows * width};
+  } else if (column.layout == Column::Layout::variable && column.validity == nullptr) {
+    const std::uint32_t* const at = column.offsets;
+    std::transform(at, at + rows, at + 1, lengths_.begin(), [](auto a, auto b) { return b - a; });
+    values = {column.data + at[0], at[rows] - at[0]};
+  } else {
+    values_.clear();
+    for (std::size_t row = 0; row < rows; ++row) {
+      if (column.is_null(row)) {
+        lengths_[row] = k_null;
+      } else if (width != 0) {
+        values_.append(fixed + row * width, width);
+      } else {
+        const std::string_view value = column.bytes(row);
+        lengths_[row] = static_cast<std::uint32_t>(value.size());
+        values_ += value;
+      }
+    }
+    values = values_;
+  }
+  hash.values.update(base::as_bytes(values));
+  hash.lengths.update(std::as_bytes(std::span(lengths_)));
+}
+
+std::string RowsDigest::text() const {
+  std::string all;
+  for (const OfColumn& column : columns_) {
+    all += fmt::format("{:x} {:x} ", column.values.digest(), column.lengths.digest());
+  }
+  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(all)));
+}
+
+std::string export_identity(std::string_view to, const ScanRequest& request,
+                            const std::vector<std::string>& form) {
+  Json terms = Json::array();
+  for (const FilterTerm& term : request.predicate.terms) {
+    terms.push(term.name).push(term.value);
+  }
+  Json columns = Json::array();
+  for (const std::string& name : request.columns) {
+    columns.push(name);
+  }
+  Json options = Json::array();
+  for (const auto& [name, value] : request.options) {
+    options.push(name).push(value);
+  }
+  Json forms = Json::array();
+  for (const std::string& text : form) {
+    forms.push(text);
+  }
+  const auto number = [](const auto& value) { return value ? Json(*value) : Json(); };
+  const Predicate& predicate = request.predicate;
+  return Json::array()
+      .push(to)
+      .push(request.face == Face::state ? "state" : "log")
+      .push(number(predicate.seq_first))
+      .push(number(predicate.seq_last))
+      .push(number(predicate.since_us))
+      .push(number(predicate.until_us))
+      .push(std::move(terms))
+      .push(std::move(columns))
+      .push(std::move(options))
+      .push(std::move(forms))
+      .push(request.limit)
+      .push(request.reverse)
+      .push(request.strict)
+      .push(request.partial)
+      .text();
+}
+
+ResumingSink::ResumingSink(BatchSink& next, ScanRequest& request, Plan plan)
+    : next_(next), plan_(std::move(plan)) {
+  gate_.behind = std::exchange(request.mapper, &gate_);
+  gate_.open = !plan_.from || plan_.from->rows == 0;
+  kept_rows_ = plan_.from ? plan_.from->rows : 0;
+}
+
+Result<void> ResumingSink::pass_over(Batch& batch) {
+  const std::uint64_t left = plan_.from->rows - rows_;
+  const auto passed = static_cast<std::size_t>(std::min<std::uint64_t>(left, batch.rows));
+  rows_ += passed;
+  digest_.add(batch, passed);
+  if (passed == left) {
+    if (digest_.text() != plan_.from->digest) {
+      return changed();
+    }
+    gate_.open = true;
+  }
+  batch = output::slice_batch(batch, passed, batch.rows - passed);
+  return {};
+}
+
+Result<bool> ResumingSink::consume(Batch batch) {
+  if (plan_.from && rows_ < plan_.from->rows) {
+    VARVE_TRY(pass_over(batch));
+  }
+  bool more = true;
+  if (batch.rows != 0) {
+    ExportMark behind{rows_ + batch.rows};
+    if (plan_.from) {
+      digest_.add(batch, batch.rows);
+      behind.digest = digest_.text();
+    }
+    if (plan_.coming) {
+      plan_.coming(behind);
+    }
+    if (gate_.behind != nullptr && batch.mapped.empty()) {
+      gate_.behind->map(batch);
+    }
+    VARVE_ASSIGN(more, next_.consume(std::move(batch)));
+    rows_ = behind.rows;
+    if (plan_.from && (SignalGuard::pending() != 0 || Clock::now() - kept_ >= k_keep_every)) {
+      VARVE_ASSIGN(kept_rows_, plan_.keep(behind));
+      kept_ = Clock::now();
+    }
+  }
+  if (plan_.progress != nullptr) {
+    plan_.progress->update_rows(rows_);
+  }
+  if (plan_.from && SignalGuard::pending() != 0) {
+    interrupted_ = SignalGuard::pending();
+    return false;
+  }
+  return more;
+}
+
+Result<void> ResumingSink::end() const {
+  return plan_.from && rows_ < plan_.from->rows && interrupted_ == 0 ? changed() : Result<void>();
+}
+
+}  // namespace varve::cli

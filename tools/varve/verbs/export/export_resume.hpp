@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Exports that go on where an earlier run was interrupted (`export --resume`).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/checksum.hpp"
+#include "terminal/progress.hpp"
+#include "varve/scan.hpp"
+#include "verbs/export/export_mark.hpp"
+
+namespace varve::cli {
+
+// The reason of the error that the store's rows are no longer those that an earlier run has
+// written.
+inline constexpr std::string_view k_changed = "store_changed";
+
+// What makes two exports write the same rows in the same form, as one line of text.
+std::string export_identity(std::string_view to, const ScanRequest& request,
+                            const std::vector<std::string>& form);
+
+// Of all values of all rows so far: what tells that the rows which an earlier run has written are
+// still the store's. How the rows are spread over batches does not matter.
+class RowsDigest {
+ public:
+  // The rows [0, rows) of the batch.
+  void add(const Batch& batch, std::size_t rows);
+  std::string text() const;
+
+ private:
+  struct OfColumn {
+    base::Xxh3Stream values;
+    base::Xxh3Stream lengths;
+  };
+  void add(OfColumn& hash, const Column& column, std::size_t width, std::size_t rows);
+
+  std::deque<OfColumn> columns_;
+  // Reused.
+  std::string values_;
+  std::vector<std::uint32_t> lengths_;
+};
+
+// Stands before an exporter's sink: passes over the rows that an earlier run has written, keeps a
+// mark now and then and when a signal comes, and tells the progress.
+class ResumingSink final : public BatchSink {
+ public:
+  struct Plan {
+    std::optional<ExportMark> from;  // nullopt: the export is not resumable, nothing is kept
+    // Makes what was written durable together with the mark, and gives the rows that are kept.
+    std::function<Result<std::uint64_t>(const ExportMark&)> keep;
+    // Told before a batch goes on: where the export stands behind it.
+    std::function<void(const ExportMark&)> coming = {};
+    terminal::Progress* progress = nullptr;
+  };
+  // Takes the request's mapper behind itself: rows that are passed over are not rendered.
+  ResumingSink(BatchSink& next, ScanRequest& request, Plan plan);
+
+  Result<bool> consume(Batch batch) override;
+  // Called behind the last row. Errors: invalid_argument if there were fewer rows than the earlier
+  // run has written.
+  Result<void> end() const;
+  // The signal that stopped the export, or 0.
+  int interrupted() const { return interrupted_; }
+  // The rows that another run need not write.
+  std::uint64_t kept_rows() const { return kept_rows_; }
+
+ private:
+  class Gate final : public BatchMapper {
+   public:
+    void map(Batch& batch) const override {
+      if (open && behind != nullptr) {
+        behind->map(batch);
+      }
+    }
+    const BatchMapper* behind = nullptr;
+    std::atomic<bool> open{true};
+  };
+  using Clock = std::chrono::steady_clock;
+
+  Result<void> pass_over(Batch& batch);
+
+  BatchSink& next_;
+  Plan plan_;
+  Gate gate_;
+  RowsDigest digest_;
+  std::uint64_t rows_ = 0;
+  std::uint64_t kept_rows_ = 0;
+  Clock::time_point kept_ = Clock::now();
+  int interrupted_ = 0;
+};
+
+}  // namespace varve::cli

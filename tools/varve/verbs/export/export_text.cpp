@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The export targets that are text: `jsonl`, the lines of `cat` and `state`, and `csv`.
+#include "output/text/csv.hpp"
+#include "output/text/json_lines.hpp"
+#include "verbs/export/export_staged.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+class JsonLines final : public StagedExporter {
+ public:
+  explicit JsonLines(const ExportJob& job)
+      : StagedExporter(job.file),
+        renderer_(job.view, job.face, render_options(job.session, job.target)),
+        sink_(renderer_, job.out) {}
+  Result<void> begin(ScanRequest& request) override {
+    request.mapper = &renderer_;
+    return {};
+  }
+  BatchSink& sink() override { return sink_; }
+
+ private:
+  output::LineRenderer renderer_;
+  output::LineSink sink_;
+};
+
+class Csv final : public StagedExporter {
+ public:
+  Csv(const ExportJob& job, std::vector<std::size_t> columns)
+      : StagedExporter(job.file),
+        schema_(job.view.schema(job.face)),
+        columns_(columns),
+        renderer_(schema_, std::move(columns)),
+        out_(job.out),
+        sink_(renderer_, job.out) {}
+  Result<void> begin(ScanRequest& request) override {
+    for (const std::size_t at : columns_) {
+      request.columns.push_back(schema_.fields[at].name);
+    }
+    request.mapper = &renderer_;
+    if (!begun()) {
+      VARVE_TRY(out_.write(renderer_.header()));
+    }
+    return {};
+  }
+  BatchSink& sink() override { return sink_; }
+
+ private:
+  const Schema& schema_;
+  std::vector<std::size_t> columns_;
+  output::CsvRenderer renderer_;
+  output::ByteSink& out_;
+  output::LineSink sink_;
+};
+
+Result<std::unique_ptr<Exporter>> make_json_lines(const ExportJob& job) {
+  if (job.session.has("columns")) {
+    return fail(ErrorCode::invalid_argument, "usage", "--columns has no meaning for --to jsonl");
+  }
+  return std::make_unique<JsonLines>(job);
+}
+
+Result<std::unique_ptr<Exporter>> make_csv(const ExportJob& job) {
+  for (const char* option : {"payload", "int64"}) {
+    if (job.session.has(option)) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  std::string("--") + option + " has no meaning for --to csv");
+    }
+  }
+  VARVE_ASSIGN(auto columns, export_columns(job.session, job.view.schema(job.face)));
+  return std::make_unique<Csv>(job, std::move(columns));
+}
+
+const ExportTargetRegistration k_json_lines({"jsonl", make_json_lines});
+const ExportTargetRegistration k_csv({"csv", make_csv});
+
+}  // namespace
+
+}  // namespace varve::cli

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/inspect/verify_text.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "output/report_json.hpp"
+#include "remote/remote_view.hpp"
+#include "terminal/numbers.hpp"
+#include "terminal/table.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+using terminal::counted;
+using terminal::grouped;
+using terminal::printable;
+using terminal::Table;
+
+std::string verdict_line(const Session& session, const VerifyReport& report,
+                         const FindingList& findings) {
+  std::string says;
+  switch (report.verdict) {
+    case Verdict::clean:
+      says = findings.total() == 0 ? "nothing to complain about" : "no error";
+      break;
+    case Verdict::torn:
+      says = "the log ends in an incomplete or unverifiable last unit; all before it is proven";
+      break;
+    case Verdict::damaged:
+      says = "a committed unit is hurt, or a rule of the format is broken";
+      break;
+    case Verdict::unknown:
+      says = "this build cannot tell";
+      break;
+  }
+  return fmt::format(
+      "{}  {}  ({} version {}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
+      session.style().bold(printable(report.path)), report.format, report.version, says);
+}
+
+std::string findings_text(const Session& session, const FindingList& findings) {
+  Table table({Table::Align::left, Table::Align::left, Table::Align::left, Table::Align::left,
+               Table::Align::left});
+  const bool several_files = std::any_of(findings.findings().begin(), findings.findings().end(),
+                                         [](const Finding& f) { return !f.file.empty(); });
+  const terminal::Style& style = session.style();
+  table.add({style.dim("severity"), several_files ? style.dim("file") : "", style.dim("offset"),
+             style.dim("code"), style.dim("what is wrong")});
+  for (const Finding& finding : findings.findings()) {
+    std::string message = printable(finding.message);
+    if (const std::string values = disagreement_of(finding); !values.empty()) {
+      message += (message.empty() ? "" : "; ") + values;
+    }
+    table.add({style.of(finding.severity, to_text(finding.severity)), printable(finding.file),
+               std::to_string(finding.offset), printable(finding.code), message});
+  }
+  std::string out = table.text(session.width(), 2);
+  if (findings.truncated()) {
+    out += "  " + output::truncation_finding(findings).message + '\n';
+  }
+  return out;
+}
+
+std::string counts_text(const VerifyReport& report, double elapsed_s) {
+  const Counts& counts = report.counts;
+  std::string out =
+      fmt::format("checked {} in {}, {}, {}; {}: {} intact, {} lost", counted(counts.bytes, "byte"),
+                  counted(counts.files, "file"), counted(counts.segments, "segment"),
+                  counted(counts.units, "unit"), counted(counts.records, "record"),
+                  grouped(report.intact_records), grouped(report.lost_records));
+  if (report.unknown_records != 0) {
+    out += fmt::format(", {} of unknown fate", grouped(report.unknown_records));
+  }
+  return out + fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
+                           terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
+}
+
+std::string segments_text(const Session& session, const VerifyReport& report) {
+  std::string out;
+  std::uint64_t clean = 0;
+  for (const SegmentVerdict& segment : report.segments) {
+    if (segment.verdict == Verdict::clean) {
+      ++clean;
+    } else {
+      out +=
+          fmt::format("  {}  {}\n", session.style().of(segment.verdict, to_text(segment.verdict)),
+                      printable(segment.name));
+    }
+  }
+  return out.empty() ? out
+                     : fmt::format("segments that are not clean ({} are):\n", grouped(clean)) + out;
+}
+
+// `explain` takes places that are there: a finding may be about a file that is missing or ends.
+std::string place_to_explain(const Session& session, const VerifyReport& report,
+                             const Finding& finding) {
+  const std::string path =
+      finding.file.empty() ? report.path
+                           : report.path + (report.path.ends_with('/') ? "" : "/") + finding.file;
+  if (!serve::is_remote(path)) {
+    const auto there = session.context().files.identity_of(path);
+    if (!there || there->type != io::FileType::regular || finding.offset >= there->size_bytes) {
+      return {};
+    }
+  }
+  return ' ' + shell_word(fmt::format("{}@{}", finding.file, finding.offset));
+}
+
+// The first finding that decided the verdict, for "look here".
+const Finding* first_error(const FindingList& findings) {
+  for (const Finding& finding : findings.findings()) {
+    if (finding.severity == Severity::error) {
+      return &finding;
+    }
+  }
+  return nullptr;
+}
+
+// A finding about a store that opens may say that there is more to get back than the format shows.
+bool names_salvage(const FindingList& findings) {
+  return std::ranges::any_of(findings.findings(), [](const Finding& finding) {
+    return finding.message.contains("`varve salvage`");
+  });
+}
+
+struct Step {
+  std::string command;
+  std::string says;
+};
+
+// Command and comment side by side where all of them fit, else one under the other.
+std::string steps_text(const std::vector<Step>& steps, std::size_t width) {
+  std::size_t widest = 0;
+  for (const Step& step : steps) {
+    widest = std::max(widest, step.command.size());
+  }
+  const bool side_by_side = std::all_of(steps.begin(), steps.end(), [&](const Step& step) {
+    return 2 + widest + 4 + step.says.size() <= width;
+  });
+  std::string out;
+  for (const Step& step : steps) {
+    out += side_by_side ? fmt::format("  {:{}}  # {}\n", step.command, widest, step.says)
+                        : fmt::format("  # {}\n  {}\n", step.says, step.command);
+  }
+  return out;
+}
+
+// The commands that help with this verdict; only verbs that this program has.
+std::string next_steps(const Session& session, const Format& format, const VerifyReport& report,
+                       const FindingList& findings) {
+  std::vector<Step> steps;
+  const auto suggest = [&](std::string_view call, const std::string& more, const char* says) {
+    if (const Command* verb = find_command(call.substr(0, call.find(' ')))) {
+      steps.push_back({fmt::format("varve {}{} {}{}", call, carried_options(session, *verb),
+                                   shell_word(report.path), more),
+                       says});
+    }
+  };
+  std::string advice = printable(format.advice(report.verdict));
+  if (report.verdict != Verdict::damaged && names_salvage(findings)) {
+    suggest("salvage", "", "rehearse: what can be got back, what is lost");
+  }
+  if (report.verdict == Verdict::torn) {
+    suggest("cat", "", "print the records that are whole");
+    if (format.recovers_torn()) {
+      suggest("recover --dry-run", "", "show what the format's own recovery would write");
+    } else {
+      suggest("salvage", "", "rehearse: a new store of what is whole");
+    }
+  } else if (report.verdict == Verdict::damaged) {
+    const Finding* first = first_error(findings);
+    suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
+            "the bytes of the first fault, field by field");
+    suggest("salvage", "", "rehearse: what can be got back, what is lost");
+    suggest("cat", " > whole.jsonl", "print every record that is proven intact");
+    if (advice.empty()) {
+      advice = "Work on a copy (cp -a), and let nothing write to the store meanwhile.";
+    }
+  } else if (report.verdict == Verdict::unknown && advice.empty()) {
+    advice =
+        "The finding names what this build does not know or which limit was met "
+        "(--max-memory raises it). Nothing is said against the store.";
+  }
+  if (steps.empty() && advice.empty()) {
+    return {};
+  }
+  std::string out = session.style().bold("next") + '\n' + steps_text(steps, session.width());
+  return advice.empty() ? out
+                        : out + "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
+}
+
+}  // namespace
+
+std::string carried_options(const Session& session, const Command& verb) {
+  std::string out;
+  for (const Option& option : options_of(verb, session.context().formats)) {
+    if (option.name != "format" && option.name != "max-memory" && !option.from_formats) {
+      continue;
+    }
+    for (const std::string& value : session.arguments().values(option.name)) {
+      out += " --" + option.name;
+      out += option.value_name.empty() ? "" : ' ' + shell_word(value);
+    }
+  }
+  return out;
+}
+
+std::string shell_word(const std::string& text) {
+  constexpr std::string_view k_plain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./+,:@%=";
+  if (!text.empty() && text.find_first_not_of(k_plain) == std::string::npos) {
+    return text.front() == '-' ? "./" + text : text;
+  }
+  const bool plain_text = printable(text) == text;
+  std::string out = plain_text ? "'" : "$'";
+  for (const char c : text) {
+    if (plain_text) {
+      out += c == '\'' ? "'\\''" : std::string(1, c);
+    } else if (c < 0x20 || c >= 0x7F) {
+      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+    } else {
+      out += c == '\'' || c == '\\' ? std::string{'\\', c} : std::string(1, c);
+    }
+  }
+  return out + "'";
+}
+
+std::string place_of(const Finding& finding) {
+  return finding.file.empty() ? fmt::format("byte {}", finding.offset)
+                              : fmt::format("{} at byte {}", finding.file, finding.offset);
+}
+
+std::string disagreement_of(const Finding& finding) {
+  if (!finding.expected.present() && !finding.actual.present()) {
+    return {};
+  }
+  if (!finding.expected.present()) {
+    return fmt::format("found {}", to_text(finding.actual));
+  }
+  return finding.actual.present() ? fmt::format("expected {}, found {}", to_text(finding.expected),
+                                                to_text(finding.actual))
+                                  : fmt::format("expected {}", to_text(finding.expected));
+}
+
+namespace {
+
+std::string receipt_text(const VerifyReport& report) {
+  const ReceiptUse& use = report.receipt_use;
+  if (use.parts == 0 && use.reasons.empty()) {
+    return {};
+  }
+  std::string out = fmt::format(
+      "receipt: {} of {} taken from it and not read again ({}); {} checked now\n"
+      "what has rotted on the medium in the bytes not read is not seen\n",
+      counted(use.bytes_taken, "byte"), counted(use.parts, "part"),
+      counted(use.parts_taken, "part"), counted(report.counts.bytes, "byte"));
+  for (const std::string& reason : use.reasons) {
+    out += "receipt: " + printable(reason) + '\n';
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,
+                        const FindingList& findings, double elapsed_s) {
+  std::string out = verdict_line(session, report, findings);
+  if (findings.total() != 0) {
+    out += '\n' + findings_text(session, findings) + '\n';
+  }
+  out += segments_text(session, report);
+  out += counts_text(report, elapsed_s);
+  out += receipt_text(report);
+  if (const std::string next = next_steps(session, format, report, findings); !next.empty()) {
+    out += '\n' + next;
+  }
+  return out;
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve mirror`: a local copy of a remote archive, kept up.
+#include "remote/mirror/mirror.hpp"
+
+#include <fmt/format.h>
+
+#include <cerrno>
+#include <chrono>
+#include <thread>
+
+#include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
+#include "cli/output_place.hpp"
+#include "cli/parse.hpp"
+#include "cli/session.hpp"
+#include "remote/remote_view.hpp"
+#include "store/open.hpp"
+#include "terminal/numbers.hpp"
+#include "terminal/table.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+using serve::MirroredSegment;
+using serve::MirrorReport;
+using SegmentFate = MirroredSegment::Fate;
+
+constexpr std::chrono::milliseconds k_mirror_nap{100};
+constexpr std::uint64_t k_most_watch_seconds = 31'536'000;
+
+std::string note_of(const MirroredSegment& change, const Session& session) {
+  switch (change.fate) {
+    case SegmentFate::failed:
+      return change.error ? change.error->message : std::string();
+    case SegmentFate::foreign:
+      return change.findings.empty()
+                 ? "not this mirror's own, and not the server's either; left alone"
+                 : "hurt since it was fetched; left alone; delete it to have it fetched again";
+    case SegmentFate::kept:
+      return std::string(session.has("segments") ? "not of --segments, or no longer on the server"
+                                                 : "the server no longer has it") +
+             (session.has("prune")
+                  ? "; kept, since the server has none at all, or later ones that are not here"
+                  : "; --prune removes it");
+    case SegmentFate::waiting:
+      return "compacted on the server; replaced once all segments after it are here";
+    default:
+      return change.bytes_before == 0
+                 ? std::string()
+                 : terminal::counted(change.bytes_before, "byte") + " of an earlier run";
+  }
+}
+
+std::string mirror_text(const MirrorReport& report, const Session& session) {
+  using terminal::Table;
+  Table table({Table::Align::left, Table::Align::left, Table::Align::right, Table::Align::left});
+  bool complete = true;
+  for (const MirroredSegment& change : report.changes) {
+    complete = complete && change.fate != SegmentFate::failed &&
+               change.fate != SegmentFate::foreign && change.fate != SegmentFate::waiting;
+    table.add({std::string(to_text(change.fate)), change.name, terminal::grouped(change.bytes),
+               terminal::printable(note_of(change, session))});
+    for (const Finding& finding : change.findings) {
+      table.add({"", "", terminal::grouped(finding.offset),
+                 terminal::printable(finding.code + ": " + finding.message)});
+    }
+  }
+  const char* state = report.interrupted       ? "interrupted"
+                      : report.error           ? "ended early"
+                      : !complete              ? "incomplete"
+                      : report.changes.empty() ? "nothing new"
+                                               : "up to date";
+  return fmt::format("mirror {}: {}: {} on the server, {} there already; fetched {}\n",
+                     terminal::printable(report.directory), session.style().bold(state),
+                     terminal::counted(report.segments, "segment"),
+                     terminal::grouped(report.present),
+                     terminal::counted(report.bytes_fetched, "byte")) +
+         table.text(session.width(), 2);
+}
+
+int code_of(const MirrorReport& report) {
+  if (report.interrupted) {
+    return 128 + SignalGuard::pending();
+  }
+  int code = report.error ? exit_code(*report.error) : k_done;
+  bool foreign = false;
+  for (const MirroredSegment& change : report.changes) {
+    foreign = foreign || change.fate == SegmentFate::foreign;
+    if (change.error) {
+      code = combined_exit_code(code, exit_code(*change.error));
+    }
+  }
+  return code == k_done && foreign ? k_cannot_create : code;
+}
+
+// One round, told. Gives its exit code.
+int run_round(Session& session, serve::Mirror& mirror) {
+  auto report = mirror.round();
+  if (!report) {
+    return SignalGuard::pending() != 0 ? 128 + SignalGuard::pending()
+                                       : session.report(report.error());
+  }
+  if (session.json()) {
+    session.print_json(report->to_json());
+  } else {
+    session.out().print(mirror_text(*report, session));
+  }
+  session.out().flush();
+  if (report->error) {
+    session.message(report->error->text());
+  }
+  return code_of(*report);
+}
+
+// The mirror's files would hurt a store of another format.
+Result<void> check_place(const Session& session, const std::string& directory) {
+  const Context& context = session.context();
+  const auto there = store::locate(context.formats, context.files, directory);
+  if (there && there->confidence == Confidence::by_content &&
+      there->format->name() != serve::remote_format().name()) {
+    Error error = fail_errno(EEXIST, "mirror", directory).error();
+    error.message = fmt::format("this is a {} store; nothing was changed", there->format->name());
+    return std::unexpected(std::move(error));
+  }
+  return keep_out_of_stores(session, directory);
+}
+
+Result<int> mirror(Session& session) {
+  const std::string& url = session.arguments().operands[0];
+  const std::string& directory = session.arguments().operands[1];
+  if (!serve::is_remote(url)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "the first operand is the archive's address, http://HOST[:PORT]", url);
+  }
+  if (session.has("once") && session.has("watch")) {
+    return fail(ErrorCode::invalid_argument, "usage", "mirror: --once or --watch, not both");
+  }
+  std::uint64_t watch_seconds = 0;
+  if (session.has("watch")) {
+    VARVE_ASSIGN(watch_seconds, parse_count("watch", session.arguments().value("watch")));
+    if (watch_seconds == 0 || watch_seconds > k_most_watch_seconds) {
+      return fail(ErrorCode::invalid_argument, "watch", "--watch: 1 to 31536000 seconds");
+    }
+  }
+  serve::MirrorOptions options;
+  options.prune = session.has("prune");
+  if (session.has("segments")) {
+    const auto range = parse_seq(session.arguments().value("segments"));
+    if (!range) {
+      return fail(ErrorCode::invalid_argument, "segments",
+                  "--segments: A..B, A.. or ..B, the numbers in the names of segments");
+    }
+    options.first_segment = range->first.value_or(0);
+    options.last_segment = range->last.value_or(UINT64_MAX);
+  }
+  if (session.has("threads")) {
+    VARVE_ASSIGN(const std::uint64_t threads,
+                 parse_count("threads", session.arguments().value("threads")));
+    options.threads = static_cast<unsigned>(std::min<std::uint64_t>(threads, 1024));
+  }
+  const SignalGuard guard;
+  terminal::Progress progress(session.err(), session.progress_mode(), "mirror", url);
+  options.progress = [&](std::uint64_t done, std::uint64_t total) { progress.update(done, total); };
+  options.interrupted = [] { return SignalGuard::pending() != 0; };
+  options.check_place = [&](const std::string& place) { return check_place(session, place); };
+  VARVE_ASSIGN(
+      serve::RemoteOptions remote,
+      serve::remote_options(
+          {{serve::k_api_key_file_option, session.arguments().value(serve::k_api_key_file_option)},
+           {serve::k_ca_file_option, session.arguments().value(serve::k_ca_file_option)}}));
+  VARVE_ASSIGN(const auto mirror,
+               serve::Mirror::open(session.context().files, session.context().environment, url,
+                                   directory, std::move(remote), std::move(options)));
+  for (;;) {
+    const int code = run_round(session, *mirror);
+    if (watch_seconds == 0 || SignalGuard::pending() != 0 || session.out().closed_by_reader()) {
+      return code;
+    }
+    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(watch_seconds);
+    while (std::chrono::steady_clock::now() < until && SignalGuard::pending() == 0) {
+      std::this_thread::sleep_for(k_mirror_nap);
+    }
+    if (SignalGuard::pending() != 0) {
+      return 128 + SignalGuard::pending();
+    }
+  }
+}
+
+int run_mirror(Session& session) {
+  const auto code = mirror(session);
+  return code ? *code : session.report(code.error(), session.arguments().operands.front());
+}
+
+const Registration k_mirror({
+    .name = "mirror",
+    .group = Group::write,
+    .order = 7,
+    .summary = "keep a local copy of a jss archive that a server holds",
+    .description =
+        "Downloads the segments that are new or were compacted on the server, in parts and several "
+        "at once, verifies each in full, and puts it in its place only if it is clean. Killed or "
+        "interrupted it goes on where it was. Nothing is removed: a segment that the server no "
+        "longer has is kept, and told, unless --prune.\n\n"
+        "DIR/.varve-mirror has what tells the mirror's own files from others, which it never "
+        "touches. One mirror at a time works in a directory (exit code 75).",
+    .operands = {{"URL", "the archive's address: http://HOST[:PORT][/PATH]"},
+                 {"DIR", "the directory of the copy; made if it is missing"}},
+    .examples = {{"mirror http://127.0.0.1:8080/ copy", "fetch what is new"},
+                 {"mirror --watch 60 http://127.0.0.1:8080/ copy", "again every minute"},
+                 {"verify copy", "the copy is an archive like any other"}},
+    .options = {{"once", "", "one round (the default)"},
+                {"watch", "SECONDS", "another round so many seconds after each"},
+                {"prune", "", "remove own segments that the server no longer has"},
+                {"segments", "A..B", "only the segments of these numbers; A.. and ..B too"},
+                {"threads", "N", "threads that verify (default: all cores)"},
+                {"api-key-file", "FILE", "the server's key (else that of VARVE_API_KEY)", 0, false,
+                 "", false, true},
+                {"ca-file", "FILE",
+                 "who may have signed the server's certificate (default: whom the system trusts, "
+                 "or SSL_CERT_FILE names)",
+                 0, false, "", false, true}},
+    .shared = k_json_option | k_progress_option,
+    .run = run_mirror,
+});
+
+}  // namespace
+
+}  // namespace varve::cli

@@ -308,8 +308,10 @@ TEST(DagCbor, RandomDocumentsReadAsTheReferenceReadsThem) {
 TEST(DagCbor, WhatFuzzingFoundReadsAsTheReferenceReadsIt) {
   std::size_t accepted = 0;
   std::size_t inputs = 0;
-  for (const auto& entry :
-       std::filesystem::directory_iterator(VARVE_TEST_SOURCE_DIR "/fuzz/corpus/jss_dag_cbor")) {
+  const varve::test::ScratchDirectory corpus;
+  const std::string archive = VARVE_TEST_SOURCE_DIR "/fuzz/corpus/jss_dag_cbor.tar.xz";
+  ASSERT_EQ(varve::test::run_command({"tar", "-xf", archive, "-C", corpus.path()}).exit_code, 0);
+  for (const auto& entry : std::filesystem::directory_iterator(corpus.path())) {
     const std::string payload = varve::test::read_file(entry.path());
     accepted += json_of(base::as_bytes(payload)).starts_with("cbor-") ? 0 : 1;
     ++inputs;

@@ -28,7 +28,7 @@ foreach(path ${FILES})
   math(EXPR number "${number} + 1")
 endforeach()
 file(WRITE "${OUTPUT}" "// Made by cmake/EmbedPage.cmake.
-#include \"serve/explorer_page.hpp\"
+#include \"explorer/explorer_page.hpp\"
 
 namespace varve::serve {
 

@@ -66,7 +66,8 @@ class File {
   // Writes all bytes with as few calls as the system takes; a short write is an error.
   virtual Result<void> write_at(std::span<const std::byte> bytes, std::uint64_t offset) = 0;
   virtual Result<void> truncate(std::uint64_t size_bytes) = 0;
-  // Reserves space for [offset, offset+length); grows the file if it ends before.
+  // Reserves space for [offset, offset+length); grows the file if it ends before. Without
+  // fallocate, the file is extended with written zeros and existing holes stay unreserved.
   virtual Result<void> allocate(std::uint64_t offset, std::uint64_t length) = 0;
   // Frees the space below a range; it then reads as zeros. ENOTSUP where the system cannot.
   virtual Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) = 0;
@@ -87,6 +88,13 @@ class File {
   virtual bool poisoned() const = 0;
   // Hints that [offset, offset+length) will be read soon. Never fails.
   virtual void read_ahead(std::uint64_t offset, std::uint64_t length) const = 0;
+  // Reserves space for [offset, offset+length) without changing the file's size or content. A
+  // failure (ENOSPC, EDQUOT) does not poison the handle. Without fallocate this only compares
+  // `length` with the free space, so a later write can still fail.
+  virtual Result<void> reserve(std::uint64_t /*offset*/, std::uint64_t /*length*/) { return {}; }
+  // Whether the path that this file was opened by still leads to it: false once the file or a
+  // directory above it was deleted, renamed or replaced. Costs one stat call.
+  virtual Result<bool> is_at_path() const { return true; }
 };
 
 // An open directory. `name` arguments are single components: no '/', not "", ".", "..".
@@ -106,12 +114,20 @@ class Directory {
   // Renames within or across directories of one file system.
   virtual Result<void> rename(std::string_view from, Directory& to_directory,
                               std::string_view to) = 0;
-  // As rename, but fails with EEXIST if the target exists.
+  // As rename, but fails with EEXIST if the target exists. Without RENAME_NOREPLACE a file is
+  // linked and then unlinked, so a crash can leave it under both names.
   virtual Result<void> rename_no_replace(std::string_view from, Directory& to_directory,
                                          std::string_view to) = 0;
   virtual Result<void> remove_file(std::string_view name) = 0;
   virtual Result<void> remove_directory(std::string_view name) = 0;
   virtual Result<void> sync() = 0;
+  // As rename_no_replace within this directory, for a caller whose lock stops others from creating
+  // `to`. Never makes a hard link, so a crash leaves exactly one of the two names.
+  virtual Result<void> rename_under_lock(std::string_view from, std::string_view to) {
+    return rename_no_replace(from, *this, to);
+  }
+  // Atomically swaps two entries of this directory. ENOTSUP where the file system cannot.
+  virtual Result<void> exchange(std::string_view name, std::string_view other);
 };
 
 // A file system. Thread-safe.

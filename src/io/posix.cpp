@@ -6,10 +6,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <cstring>
 
+#include "io/fallbacks.hpp"
 #include "io/join.hpp"
 #include "io/posix_calls.hpp"
 #include "io/system_file.hpp"
@@ -46,8 +49,8 @@ Result<void> check_path(const std::string& path) {
 
 class PosixDirectory final : public SystemDirectory {
  public:
-  PosixDirectory(Descriptor descriptor, std::string path)
-      : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
+  PosixDirectory(Descriptor descriptor, std::string path, std::string origin)
+      : descriptor_(std::move(descriptor)), path_(std::move(path)), origin_(std::move(origin)) {}
 
   const std::string& path() const override { return path_; }
 
@@ -102,7 +105,8 @@ class PosixDirectory final : public SystemDirectory {
 
   Result<std::unique_ptr<File>> open_file(std::string_view name, OpenMode mode) const override {
     VARVE_TRY(check_name(name, path_));
-    return open_regular(fd(), std::string(name).c_str(), mode, O_NOFOLLOW, join(path_, name));
+    return open_regular(fd(), std::string(name).c_str(), mode, O_NOFOLLOW, join(path_, name),
+                        origin_);
   }
   Result<std::unique_ptr<Directory>> open_directory(std::string_view name) const override {
     VARVE_TRY(check_name(name, path_));
@@ -110,7 +114,7 @@ class PosixDirectory final : public SystemDirectory {
     if (!descriptor.valid()) {
       return fail_errno(errno, "open", join(path_, name));
     }
-    return std::make_unique<PosixDirectory>(std::move(descriptor), join(path_, name));
+    return std::make_unique<PosixDirectory>(std::move(descriptor), join(path_, name), origin_);
   }
 
   Result<void> make_directory(std::string_view name, std::uint32_t mode) override {
@@ -122,7 +126,30 @@ class PosixDirectory final : public SystemDirectory {
   }
   Result<void> rename_no_replace(std::string_view from, Directory& to_directory,
                                  std::string_view to) override {
-    return rename_with(from, to_directory, to, RENAME_NOREPLACE);
+    auto renamed = rename_with(from, to_directory, to, RENAME_NOREPLACE);
+    if (!is_unsupported(renamed)) {
+      return renamed;
+    }
+    return rename_without_flag(*this, from, to_directory, to, [&] {
+      const int target = descriptor_of(to_directory).value_or(-1);
+      return change(from, "link", [&](const char* n) {
+        return ::linkat(fd(), n, target, std::string(to).c_str(), 0);
+      });
+    });
+  }
+  Result<void> rename_under_lock(std::string_view from, std::string_view to) override {
+    auto renamed = rename_with(from, *this, to, RENAME_NOREPLACE);
+    if (!is_unsupported(renamed)) {
+      return renamed;
+    }
+    return rename_without_flag(*this, from, *this, to, nullptr);
+  }
+  Result<void> exchange(std::string_view name, std::string_view other) override {
+    auto exchanged = rename_with(name, *this, other, RENAME_EXCHANGE);
+    if (!is_unsupported(exchanged)) {
+      return exchanged;
+    }
+    return fail_errno(ENOTSUP, "exchange", join(path_, name));
   }
   Result<void> remove_file(std::string_view name) override {
     return change(name, "unlink", [&](const char* n) { return ::unlinkat(fd(), n, 0); });
@@ -164,6 +191,7 @@ class PosixDirectory final : public SystemDirectory {
 
   Descriptor descriptor_;
   std::string path_;
+  std::string origin_;
 };
 
 class PosixFileSystem final : public FileSystem {
@@ -182,11 +210,11 @@ class PosixFileSystem final : public FileSystem {
     if (!descriptor.valid()) {
       return fail_errno(errno, "open", path);
     }
-    return std::make_unique<PosixDirectory>(std::move(descriptor), path);
+    return std::make_unique<PosixDirectory>(std::move(descriptor), path, origin_of(path));
   }
   Result<std::unique_ptr<File>> open_file(const std::string& path, OpenMode mode) override {
     VARVE_TRY(check_path(path));
-    return open_regular(AT_FDCWD, path.c_str(), mode, 0, path);
+    return open_regular(AT_FDCWD, path.c_str(), mode, 0, path, origin_of(path));
   }
   Result<std::unique_ptr<Directory>> make_directories(const std::string& path) override {
     auto existing = open_directory(path);
@@ -208,6 +236,14 @@ class PosixFileSystem final : public FileSystem {
 };
 
 }  // namespace
+
+std::string origin_of(const std::string& path) {
+  std::array<char, PATH_MAX> buffer;
+  if (path.starts_with('/') || ::getcwd(buffer.data(), buffer.size()) == nullptr) {
+    return {};
+  }
+  return std::string(buffer.data()) + '/';
+}
 
 FileSystem& posix_file_system() {
   static PosixFileSystem file_system;

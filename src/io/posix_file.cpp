@@ -3,11 +3,13 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <limits>
 
+#include "io/fallbacks.hpp"
 #include "io/posix_calls.hpp"
 #include "io/system_file.hpp"
 #include "varve/file_system.hpp"
@@ -58,8 +60,12 @@ namespace {
 
 class PosixFile final : public SystemFile {
  public:
-  PosixFile(Descriptor descriptor, std::string path)
-      : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
+  PosixFile(Descriptor descriptor, std::string path, const std::string& origin,
+            const FileIdentity& opened)
+      : descriptor_(std::move(descriptor)),
+        path_(std::move(path)),
+        absolute_path_(origin + path_),
+        opened_(opened) {}
 
   const std::string& path() const override { return path_; }
 
@@ -82,6 +88,7 @@ class PosixFile final : public SystemFile {
 
   Result<void> write_at(std::span<const std::byte> bytes, std::uint64_t offset) override {
     VARVE_TRY(usable());
+    unsynced_ = true;
     std::size_t done = 0;
     while (done < bytes.size()) {
       const ssize_t n = ::pwrite(descriptor_.get(), bytes.data() + done, bytes.size() - done,
@@ -104,11 +111,39 @@ class PosixFile final : public SystemFile {
     });
   }
   Result<void> allocate(std::uint64_t offset, std::uint64_t length) override {
-    return reserve_or_free("allocate", 0, offset, length);
+    auto allocated = reserve_or_free("allocate", 0, offset, length);
+    if (length == 0 || !is_offset(offset) || !is_offset(length) || !is_unsupported(allocated)) {
+      return allocated;
+    }
+    // On NFS a failed write can report the loss of an earlier one. With none outstanding, only the
+    // zeros were lost and the handle stays usable.
+    const bool earlier_writes = unsynced_;
+    auto extended = extend_with_zeros(*this, offset + length);
+    poisoned_ = poisoned_ && earlier_writes;
+    return extended;
+  }
+  Result<void> reserve(std::uint64_t offset, std::uint64_t length) override {
+    auto reserved = reserve_or_free("reserve", FALLOC_FL_KEEP_SIZE, offset, length);
+    if (!is_unsupported(reserved)) {
+      return reserved;
+    }
+    struct statvfs space{};
+    if (::fstatvfs(fd(), &space) != 0 || space.f_blocks == 0 || space.f_frsize == 0) {
+      return {};  // the file system does not report its free space
+    }
+    const std::uint64_t free_blocks = ::geteuid() == 0 ? space.f_bfree : space.f_bavail;
+    const std::uint64_t block = space.f_frsize;
+    const std::uint64_t new_blocks =
+        (offset + length + block - 1) / block - (offset + block - 1) / block;
+    return new_blocks <= free_blocks ? Result<void>() : fail_errno(ENOSPC, "reserve", path_);
   }
   Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) override {
-    return reserve_or_free("punch_hole", FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
-                           length);
+    auto punched =
+        reserve_or_free("punch_hole", FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, length);
+    if (length != 0 && is_unsupported(punched)) {
+      return fail_errno(ENOTSUP, "punch_hole", path_);
+    }
+    return punched;
   }
 
   Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {
@@ -140,9 +175,11 @@ class PosixFile final : public SystemFile {
   }
 
   Result<void> sync() override {
+    unsynced_ = false;
     return change("sync", [&] { return ::fsync(fd()); });
   }
   Result<void> data_sync() override {
+    unsynced_ = false;
     return change("sync", [&] { return ::fdatasync(fd()); });
   }
 
@@ -152,6 +189,19 @@ class PosixFile final : public SystemFile {
       return fail_errno(errno, "stat", path_);
     }
     return identity_from(info);
+  }
+
+  Result<bool> is_at_path() const override {
+    struct stat info{};
+    if (::stat(absolute_path_.c_str(), &info) == 0) {
+      return identity_from(info).same_object(opened_);
+    }
+    if (errno == ENOENT || errno == ENOTDIR || errno == ESTALE) {
+      return false;
+    }
+    // The path cannot be followed (the process dropped privileges, say); a deletion still shows.
+    VARVE_ASSIGN(const FileIdentity now, identity());
+    return now.links != 0;
   }
 
   Result<void> lock(LockKind kind) override {
@@ -217,7 +267,10 @@ class PosixFile final : public SystemFile {
 
   Descriptor descriptor_;
   std::string path_;
+  std::string absolute_path_;
+  FileIdentity opened_;
   bool poisoned_ = false;
+  bool unsynced_ = false;
   bool locked_ = false;
 };
 
@@ -238,7 +291,8 @@ int flags_of(OpenMode mode) {
 }  // namespace
 
 Result<std::unique_ptr<File>> open_regular(int directory, const char* name, OpenMode mode,
-                                           int extra_flags, std::string path) {
+                                           int extra_flags, std::string path,
+                                           const std::string& origin) {
   const auto refuse = [&] {
     return fail(ErrorCode::invalid_argument, "file_type", "not a regular file", path);
   };
@@ -266,12 +320,15 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
   if (!descriptor.valid()) {
     return fail_errno(errno, "open", std::move(path));
   }
-  auto file = std::make_unique<PosixFile>(std::move(descriptor), path);
-  VARVE_ASSIGN(const FileIdentity info, file->identity());
-  if (info.type != FileType::regular) {
+  struct stat info{};
+  if (::fstat(descriptor.get(), &info) != 0) {
+    return fail_errno(errno, "stat", std::move(path));
+  }
+  if (!S_ISREG(info.st_mode)) {
     return refuse();
   }
-  return file;
+  return std::make_unique<PosixFile>(std::move(descriptor), std::move(path), origin,
+                                     identity_from(info));
 }
 
 }  // namespace varve::io

@@ -47,6 +47,8 @@ Result<void> StagedFile::publish(std::string_view name, Replace replace) {
   VARVE_TRY(file_->sync());
   if (replace == Replace::yes) {
     VARVE_TRY(directory_->rename(name_, *directory_, name));
+  } else if (replace == Replace::no_under_lock) {
+    VARVE_TRY(directory_->rename_under_lock(name_, name));
   } else {
     VARVE_TRY(directory_->rename_no_replace(name_, *directory_, name));
   }

@@ -18,6 +18,9 @@ std::string staging_name(Environment& environment, std::string_view prefix,
 enum class Replace : std::uint8_t {
   yes,  // takes the place of a file of that name
   no,   // EEXIST if there is anything of that name
+  // As `no`, where a lock or a fixed staging name excludes other writers of that name. Members of a
+  // store use this: a crash never leaves them with a second hard link.
+  no_under_lock,
 };
 
 // A file under its staging name. Destroyed before it was published it removes itself, as far as

@@ -36,10 +36,11 @@ Result<void> ZeroAhead::reserve(File& file, std::uint64_t end_bytes) {
   const std::uint64_t target = std::max(end_bytes, filled_bytes_ + ahead);
   // A write that finds the disk full would end the use of the file; asking for the room does not.
   const std::uint64_t from = std::exchange(filled_bytes_, target);
-  if (file.allocate(from, target - from)) {
+  auto allocated = file.allocate(from, target - from);
+  if (allocated) {
     return write_zeros(file, from, target - from);
   }
-  return {};
+  return file.poisoned() ? std::move(allocated) : Result<void>();
 }
 
 }  // namespace varve::io

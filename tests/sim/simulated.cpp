@@ -3,6 +3,7 @@
 #include "tests/sim/simulated.hpp"
 
 #include <cerrno>
+#include <cstdlib>
 
 #include "tests/sim/simulated_core.hpp"
 
@@ -19,6 +20,15 @@ std::string_view to_text(CallKind kind) {
 std::string_view to_text(FaultKind kind) {
   static constexpr std::string_view k_names[] = {"io_error", "no_space", "short_write"};
   return k_names[static_cast<std::size_t>(kind)];
+}
+
+Mount default_mount() {
+  static const Mount mount = [] {
+    const char* value = std::getenv("VARVE_TEST_MOUNT");
+    const std::string_view name = value != nullptr ? value : "";
+    return name == "nfs" ? Mount::nfs : name == "fuse" ? Mount::fuse : Mount::local;
+  }();
+  return mount;
 }
 
 SimulatedFileSystem::SimulatedFileSystem() : SimulatedFileSystem(Options{}) {}
@@ -51,6 +61,9 @@ Result<std::unique_ptr<Directory>> SimulatedFileSystem::open_directory(const std
   }
   if (core_->node(*inode).type != FileType::directory) {
     return fail_errno(ENOTDIR, "open", path);
+  }
+  if (core_->node(*inode).mode == 0) {
+    return fail_errno(EACCES, "open", path);
   }
   return make_simulated_directory(core_, *inode, path);
 }

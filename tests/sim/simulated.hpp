@@ -69,6 +69,15 @@ struct Call {
   std::string path;
 };
 
+// Which calls the simulated file system supports.
+enum class Mount : std::uint8_t {
+  local,  // all of them
+  nfs,    // no rename flags, fallocate or hole punching; exclusive locks need a writable handle
+  fuse,   // as nfs, and no hard links
+};
+// The value of VARVE_TEST_MOUNT ("nfs" or "fuse"), so that any test can be repeated on those.
+Mount default_mount();
+
 class SimulatedFileSystem final : public FileSystem {
  public:
   struct Options {
@@ -77,6 +86,7 @@ class SimulatedFileSystem final : public FileSystem {
     // A reader can meet a write half done. Given its offset and length: how many of its bytes are
     // there when the hook is called for it once more; 0 for a write in one piece.
     std::function<std::size_t(std::uint64_t, std::size_t)> first_piece = nullptr;
+    Mount mount = default_mount();
   };
   SimulatedFileSystem();
   explicit SimulatedFileSystem(const Options& options);
@@ -97,6 +107,7 @@ class SimulatedFileSystem final : public FileSystem {
   Result<void> add_symlink(const std::string& path, const std::string& target);
   Result<void> add_hard_link(const std::string& path, const std::string& existing);
   Result<void> add_other(const std::string& path);  // neither file, directory nor link
+  // Permissions are not enforced, except that a directory of mode 0 cannot be opened.
   Result<void> set_mode(const std::string& path, std::uint32_t mode);
   Result<void> set_size(const std::string& path, std::uint64_t size_bytes);
   Result<void> erase(const std::string& path);  // with everything below

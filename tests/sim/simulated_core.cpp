@@ -28,7 +28,8 @@ SimulatedFileSystem::Core::Bystander::~Bystander() { t_bystander = before_; }
 SimulatedFileSystem::Core::Core(const simulated::Image& image, const Options& options)
     : environment_(options.environment),
       record_(options.record),
-      first_piece_(options.first_piece) {
+      first_piece_(options.first_piece),
+      mount_(options.mount) {
   for (const auto& node : image) {
     nodes_.push_back(Slot{node, nullptr, 0});
   }

@@ -24,6 +24,8 @@ class SimulatedFileSystem::Core {
   void run_hook(CallKind kind, const std::string& path);
   std::size_t first_piece(std::uint64_t offset, std::size_t length) const;
 
+  Mount mount() const { return mount_; }
+
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(mutex_); }
 
   // All below: with the lock held.
@@ -50,6 +52,7 @@ class SimulatedFileSystem::Core {
   void set_name(InodeNumber directory, const std::string& name, InodeNumber target);
   void rename(InodeNumber from_directory, const std::string& from, InodeNumber to_directory,
               const std::string& to);
+  void exchange(InodeNumber directory, const std::string& name, const std::string& other);
   // errno of a rename that may not be, else 0.
   int check_rename(InodeNumber from_directory, const std::string& from, InodeNumber to_directory,
                    const std::string& to, bool replace) const;
@@ -116,6 +119,7 @@ class SimulatedFileSystem::Core {
   std::vector<Call> trace_;
   std::function<void(const Call&)> hook_;
   decltype(Options::first_piece) first_piece_;
+  Mount mount_;
 };
 
 // Handles; made by the file system and by directories.

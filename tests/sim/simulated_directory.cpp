@@ -2,6 +2,7 @@
 // Open directories of the simulated file system.
 #include <cerrno>
 
+#include "io/fallbacks.hpp"
 #include "io/join.hpp"
 #include "tests/sim/simulated_core.hpp"
 
@@ -57,6 +58,9 @@ class SimulatedDirectory final : public Directory {
     if (core_->node(inode).type != FileType::directory) {
       return fail_errno(ENOTDIR, "open", join(path_, name));
     }
+    if (core_->node(inode).mode == 0) {
+      return fail_errno(EACCES, "open", join(path_, name));
+    }
     return make_simulated_directory(core_, inode, join(path_, name));
   }
 
@@ -79,7 +83,30 @@ class SimulatedDirectory final : public Directory {
   }
   Result<void> rename_no_replace(std::string_view from, Directory& to_directory,
                                  std::string_view to) override {
-    return rename_with(from, to_directory, to, false);
+    if (core_->mount() == Mount::local) {
+      return rename_with(from, to_directory, to, false);
+    }
+    return rename_without_flag(*this, from, to_directory, to,
+                               [&] { return link(from, to_directory, to); });
+  }
+  Result<void> rename_under_lock(std::string_view from, std::string_view to) override {
+    if (core_->mount() == Mount::local) {
+      return rename_with(from, *this, to, false);
+    }
+    return rename_without_flag(*this, from, *this, to, nullptr);
+  }
+  Result<void> exchange(std::string_view name, std::string_view other) override {
+    if (core_->mount() != Mount::local) {
+      return Directory::exchange(name, other);
+    }
+    VARVE_TRY(check_name(other));
+    VARVE_TRY(start(CallKind::rename, "rename", name));
+    const auto held = core_->lock();
+    if (core_->find(inode_, name) == 0 || core_->find(inode_, other) == 0) {
+      return fail_errno(ENOENT, "rename", join(path_, name));
+    }
+    core_->exchange(inode_, std::string(name), std::string(other));
+    return {};
   }
 
   Result<void> remove_file(std::string_view name) override {
@@ -138,6 +165,24 @@ class SimulatedDirectory final : public Directory {
     if (name.size() > 255) {
       return fail_errno(ENAMETOOLONG, call, join(path_, name));
     }
+    return {};
+  }
+  Result<void> link(std::string_view from, Directory& to_directory, std::string_view to) {
+    const auto* target = dynamic_cast<SimulatedDirectory*>(&to_directory);
+    if (core_->mount() == Mount::fuse || target == nullptr || target->core_ != core_) {
+      return fail_errno(EPERM, "link", join(path_, from));
+    }
+    VARVE_TRY(check_name(to));
+    VARVE_TRY(start(CallKind::rename, "link", from));
+    const auto held = core_->lock();
+    const simulated::InodeNumber inode = core_->find(inode_, from);
+    if (inode == 0 || core_->links(target->inode_) == 0) {
+      return fail_errno(ENOENT, "link", join(path_, from));
+    }
+    if (core_->find(target->inode_, to) != 0) {
+      return fail_errno(EEXIST, "link", join(path_, from));
+    }
+    core_->set_name(target->inode_, std::string(to), inode);
     return {};
   }
   Result<void> rename_with(std::string_view from, Directory& to_directory, std::string_view to,

@@ -2,6 +2,7 @@
 // Open files of the simulated file system.
 #include <cerrno>
 
+#include "io/fallbacks.hpp"
 #include "tests/sim/simulated_core.hpp"
 
 namespace varve::io {
@@ -79,12 +80,23 @@ class SimulatedFile final : public File {
     if (offset > k_largest_file_bytes || length > k_largest_allocation_bytes) {
       return fail_errno(ENOSPC, "allocate", path_);
     }
+    if (core_->mount() != Mount::local) {
+      auto extended = extend_with_zeros(*this, offset + length);
+      poisoned_ = false;  // simulated writes never report the loss of earlier ones
+      return extended;
+    }
     const auto held = core_->lock();
     core_->allocate(inode_, offset, length);
     return {};
   }
+  Result<void> reserve(std::uint64_t, std::uint64_t length) override {
+    return length == 0 ? usable() : check_range(CallKind::allocate, "reserve", length);
+  }
   Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) override {
     VARVE_TRY(check_range(CallKind::punch, "punch_hole", length));
+    if (core_->mount() != Mount::local) {
+      return fail_errno(ENOTSUP, "punch_hole", path_);
+    }
     const auto held = core_->lock();
     core_->punch(inode_, offset, length);
     return {};
@@ -110,8 +122,17 @@ class SimulatedFile final : public File {
     return core_->identity(inode_);
   }
 
+  Result<bool> is_at_path() const override {
+    const auto held = core_->lock();
+    const auto named = core_->resolve(path_);
+    return named && *named == inode_;
+  }
+
   Result<void> lock(LockKind kind) override {
     VARVE_TRY(announce(CallKind::lock, "lock"));
+    if (core_->mount() != Mount::local && kind == LockKind::exclusive && !writable_) {
+      return fail_errno(EBADF, "lock", path_);
+    }
     const auto held = core_->lock();
     if (!core_->take_lock(inode_, this, kind)) {
       return fail(ErrorCode::locked, "locked", "another process holds the lock", path_);

@@ -202,4 +202,16 @@ void SimulatedFileSystem::Core::rename(InodeNumber from_directory, const std::st
   }
 }
 
+void SimulatedFileSystem::Core::exchange(InodeNumber directory, const std::string& name,
+                                         const std::string& other) {
+  Effect effect;
+  effect.kind = EffectKind::rename;
+  effect.inode = directory;
+  effect.name = other;
+  effect.from = name;
+  effect.target = find(directory, name);
+  effect.swapped = find(directory, other);
+  issue(std::move(effect));
+}
+
 }  // namespace varve::io

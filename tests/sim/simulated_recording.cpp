@@ -46,6 +46,9 @@ void apply(Node& node, const Effect& effect) {
       break;
     case EffectKind::rename:
       node.entries.erase(effect.from);
+      if (effect.swapped != 0) {
+        node.entries[effect.from] = effect.swapped;
+      }
       node.entries[effect.name] = effect.target;
       break;
     case EffectKind::name:

@@ -38,7 +38,7 @@ enum class EffectKind : std::uint8_t {
   cut,     // the size of a file, shrinking
   punch,   // a range of zeros
   name,    // directory: `name` leads to `target` (0: to nothing)
-  rename,  // directory: `name` leads to `target` and `from` to nothing, together
+  rename,  // directory: `name` leads to `target` and `from` to `swapped`, together
 };
 
 struct Effect {
@@ -50,6 +50,7 @@ struct Effect {
   std::string name;
   std::string from;
   InodeNumber target = 0;
+  InodeNumber swapped = 0;  // rename: 0 unless two entries are exchanged
   std::int64_t time_ns = 0;
   std::uint32_t call = 0;  // ordinal of the call that had this effect
   // Index of an effect without which this one does not reach the disk: a file moved to another

@@ -49,7 +49,7 @@ Result<std::unique_ptr<ActiveSegment>> ActiveSegment::create(io::Directory& dire
         io::take_after(staged.file(), directory, *segment_name(number - 1), io::MadeFor::writing));
   }
   VARVE_TRY(staged.file().write_at(active_header(), 0));
-  VARVE_TRY(staged.publish(name, io::Replace::no));
+  VARVE_TRY(staged.publish(name, io::Replace::no_under_lock));
   // The staged handle keeps the lock: whoever got in between would be overwritten. Errors of this
   // one tell the name that the file has now.
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read_write));

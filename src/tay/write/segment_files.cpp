@@ -30,7 +30,7 @@ Result<void> publish(io::Directory& directory, std::string stage, std::string_vi
     return fail(ErrorCode::io, "stage_size", "the new file has another size than was written",
                 staged.file().path());
   }
-  return staged.publish(name, io::Replace::no);
+  return staged.publish(name, io::Replace::no_under_lock);
 }
 
 }  // namespace

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Stops a writer from acknowledging records that went into a file nobody can find again.
+#pragma once
+
+#include <memory>
+
+#include "varve/file_system.hpp"
+
+namespace varve::io {
+
+// Wraps a writer's file, opened under its final name. Once the file was deleted, renamed or
+// replaced, a sync fails with ErrorCode::io and reason "replaced", and poisons the handle.
+//
+// A file overwritten in place (`cp backup store`) keeps its inode. So the first change after each
+// sync checks that the last bytes written are still there, and fails before it touches the copy.
+// The cost is one stat and one small read per sync. The wrapper has no system descriptor: call
+// take_after() first.
+Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file);
+
+}  // namespace varve::io

@@ -101,11 +101,11 @@ add_subdirectory(capi)
 add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
          "${PROJECT_SOURCE_DIR}")
 
-# Planted faults: the catalogue and the call sites agree. Running them is `scripts/mutants`.
 add_test(NAME lint.damage_table
          COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/damage/damage_table.py"
                  "${PROJECT_SOURCE_DIR}" --check)
-add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
+# Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
+add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 
 # The output pasted in the documents is what the program prints.
 if(TARGET varve_tool)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""docs/tables/damage.md from the case files, which the tests run.
+"""docs/damage-cases.md from the case files, which the tests run.
 
     damage_table.py ROOT            writes the table
     damage_table.py ROOT --check    says whether it is what the case files say; 1 if not
@@ -67,7 +67,7 @@ def page(root):
              "Each line is done to a healthy store of that format, and Varve must say what",
              "stands behind it: the verdict, the first error finding (`*`: one of several;",
              "`-`: none), where, and how many records `cat` still prints. The language is that of",
-             "[tests/damage](../../tests/damage/README.md). Made by `tests/damage/damage_table.py`",
+             "[tests/damage](../tests/damage/README.md). Made by `tests/damage/damage_table.py`",
              "from the case files that the tests run.", "", *kind_lines(root)]
     for name in FORMATS:
         lines += [f"## {name}", ""]
@@ -87,7 +87,7 @@ def page(root):
 
 def main():
     root = pathlib.Path(sys.argv[1])
-    path = root / "docs/tables/damage.md"
+    path = root / "docs/damage-cases.md"
     missing = list(untried(root))
     for one in missing:
         print(one)

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/renamed_segments.hpp"
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/archive_memory.hpp"
@@ -24,6 +25,10 @@ Finding note(const char* code, std::string file, std::string message) {
   finding.severity = Severity::note;
   return finding;
 }
+
+constexpr model::SegmentNaming k_segment_naming{
+    k_name_prefix, "0123456789abcdefghijklmnopqrstuvwxyz", k_name_suffix,
+    [](std::string_view name) { return segment_number(name) || is_temporary_name(name); }};
 
 }  // namespace
 
@@ -69,6 +74,7 @@ Result<void> Archive::add_directory() {
   // The order of names is the order of numbers and of time.
   std::sort(entries.begin(), entries.end(),
             [](const auto& a, const auto& b) { return a.name < b.name; });
+  notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {
       notes_.push_back(note("stale-temporary", prefix_ + entry.name,

@@ -59,7 +59,7 @@ class Archive {
   const std::string& path() const { return path_; }
   bool is_directory() const { return directory_ != nullptr; }
   const std::vector<Member>& members() const { return members_; }
-  // Oddities of the directory: leftover temporary files, entries that are no regular files.
+  // Oddities of the directory: renamed segments, leftover temporary files, irregular entries.
   const std::vector<Finding>& notes() const { return notes_; }
 
   // The error of a sealed segment that does not begin above the rows of those before it (section

@@ -174,7 +174,9 @@ TEST(JssArchive, OnlyValidNamesCount) {
   copy_tree(one, scratch / "a/seg_0000000001.jss.tmp");
   fs::create_directory(scratch / "a/seg_0000000001.jss");
   const Verified verified = verify_path(scratch / "a");
-  EXPECT_EQ(codes_of(verified), (Codes{"note not-a-regular-file", "note stale-temporary"}));
+  EXPECT_EQ(codes_of(verified),
+            (Codes{"warning renamed-segment", "warning renamed-segment", "warning renamed-segment",
+                   "note not-a-regular-file", "note stale-temporary"}));
   EXPECT_EQ(verified.report.verdict, Verdict::clean);
 }
 
@@ -210,6 +212,16 @@ TEST(JssDetect, ByContentThenByName) {
   const ScratchDirectory scratch;
   EXPECT_EQ(detect(scratch.path()), Confidence::none);
   EXPECT_FALSE(format().open(files, scratch.path().string(), {}).has_value());
+}
+
+TEST(JssArchive, VerifyNamesASegmentUnderAnotherName) {
+  VARVE_REQUIRE_SHARED();
+  const ScratchDirectory scratch;
+  copy_tree(fixture("plan"), scratch / "a/segments");
+  fs::rename(scratch / "a/segments/seg_0000000005.jss", scratch / "a/segments/SEG_0000000005.JSS");
+  const Verified verified = verify_path(scratch / "a");
+  ASSERT_EQ(codes_of(verified), Codes{"warning renamed-segment"});
+  EXPECT_EQ(verified.findings[0].file, "segments/SEG_0000000005.JSS");
 }
 
 }  // namespace

@@ -11,7 +11,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string>
-#include <thread>
 
 #include "varve/tay.hpp"
 
@@ -66,15 +65,20 @@ Result<void> insert_all(tay::JobStore& store, unsigned long jobs) {
   return {};
 }
 
-// Runs what is ready; true when every job has ended.
-Result<bool> run_ready(tay::JobStore& store) {
+// Runs jobs until every one has ended.
+Result<void> run_all(tay::JobStore& store) {
   for (;;) {
-    auto job = store.start_next("default");
+    auto due = store.next_due_ms();
+    if (!due) {
+      return std::unexpected(due.error());
+    }
+    // Sleeps only while a retry is pending.
+    auto job = store.wait_next("default", std::chrono::hours(due->has_value() ? 1 : 0));
     if (!job) {
       return std::unexpected(job.error());
     }
     if (!*job) {
-      break;
+      return {};
     }
     // Here a real worker would look at definition.args_json and do its work. What it does must bear
     // being done twice: after a kill nobody can know how far it came.
@@ -85,11 +89,6 @@ Result<bool> run_ready(tay::JobStore& store) {
     std::printf("finished %lu\n", number_of((*job)->id));
     std::fflush(stdout);
   }
-  auto due = store.next_due_ms();
-  if (!due) {
-    return std::unexpected(due.error());
-  }
-  return !due->has_value();
 }
 
 }  // namespace
@@ -110,14 +109,6 @@ int main(int argc, char** argv) {
   if (auto inserted = insert_all(**store, std::strtoul(argv[2], nullptr, 10)); !inserted) {
     return complain(inserted.error());
   }
-  for (;;) {
-    auto idle = run_ready(**store);
-    if (!idle) {
-      return complain(idle.error());
-    }
-    if (*idle) {
-      return 0;
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));  // until a retry is due
-  }
+  const auto done = run_all(**store);
+  return done ? 0 : complain(done.error());
 }

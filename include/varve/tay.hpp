@@ -4,10 +4,12 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +30,13 @@ struct JobStoreOptions {
   InsertionLimits insertion;
   unsigned threads = 1;                    // of recovery; 0: all cores
   io::Environment* environment = nullptr;  // clock and randomness; null: the system's
+  // open() settles a job that it finds executing as a failed attempt (Failure::died) instead of an
+  // interruption, so that a job which crashes its process is discarded after max_attempts.
+  bool crash_counts_as_attempt = false;
+  // A run that lasts JobDefinition::timeout_ms is ended with Outcome::timeout by the next call that
+  // may change a job, or by a waiting wait_next(). Its worker is not stopped; its finish() fails
+  // with `invalid_transition`.
+  bool enforce_timeouts = false;
 };
 
 // The one owner of a store, from recovery to the end. Thread-safe: many threads may call at once,
@@ -76,7 +85,12 @@ class JobStore {
   Result<std::optional<JobInfo>> next_ready(std::string_view queue_key);
   // The same, and starts it in the same step. JobInfo::execution names this run in finish().
   Result<std::optional<JobInfo>> start_next(std::string_view queue_key);
-  // Starts a job that is available and due.
+  // As start_next(), but sleeps until the queue has a job to start. nullopt once `timeout` has
+  // passed or `stop` is requested. Every waiting call must return before the store is destroyed.
+  Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
+                                           std::chrono::milliseconds timeout,
+                                           const std::stop_token& stop = {});
+  // Starts a job that is available, even if the clock was set back since it became so.
   Result<JobInfo> start(const JobId& id);
 
   // Ends the run `execution`. Failure and timeout lead to a retry after a growing delay, or discard

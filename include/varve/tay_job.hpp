@@ -50,7 +50,7 @@ struct JobDefinition {
   // other.
   std::string args_json = "{}";
   std::uint32_t max_attempts = 10;               // 1..65535
-  std::uint32_t timeout_ms = 30'000;             // 1..86400000; for the worker to keep to
+  std::uint32_t timeout_ms = 30'000;             // 1..86400000; see enforce_timeouts
   std::optional<std::uint64_t> scheduled_at_ms;  // since 1970; not to start before
 };
 

@@ -27,7 +27,7 @@ struct Budgets {
   std::uint64_t recovery_deadline_ms = 900'000;
   std::uint64_t activation_deadline_ms = 900'000;
   std::uint64_t activation_window_ms = 30'000;  // how long a recovered store may wait for activate
-  // What the replayed jobs may be charged, in sum.
+  // What the live jobs may be charged, in sum. Jobs that have ended are free.
   std::uint64_t retained_jobs = 100'000;
   std::uint64_t retained_bytes = 268'435'456;
   std::uint64_t retained_nodes = 2'000'000;

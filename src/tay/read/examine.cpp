@@ -19,7 +19,7 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
     return;
   }
   Refusal refusal = semantic_refusal(RefusalKind::resource_limit, limit,
-                                     "the jobs are charged more than the budget");
+                                     "the live jobs are charged more than the budget");
   refusal.unit = "store";
   if (request.retained_given) {
     refuse(std::move(refusal));
@@ -27,7 +27,8 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
   }
   Finding finding = to_finding(refusal);
   finding.severity = Severity::warning;
-  finding.message = "the format's own engine with its default budgets would not take so many jobs";
+  finding.message =
+      "the format's own engine with its default budgets would not take so many live jobs";
   if (request.warned) {
     request.warned(finding);
   }

@@ -12,6 +12,9 @@ namespace varve::tay {
 
 namespace {
 
+// Low enough for two stores to be read at once with 32 descriptors.
+constexpr std::size_t k_max_open_segments = 6;
+
 // What one worker does: a stretch of one segment.
 struct Piece {
   std::size_t segment = 0;
@@ -38,8 +41,17 @@ class LogPass {
     if (options_.policy == Policy::quick && options_.has_highest && !segments_.empty()) {
       VARVE_TRY(look_for_footer(segments_.back()));
     }
+    std::vector<std::size_t> pieces;
+    pieces.reserve(segments_.size());
+    for (std::size_t i = 0; i < segments_.size(); ++i) {
+      const std::uint64_t bytes = std::min(segments_[i].bytes(), k_max_sealed_bytes);
+      const std::uint64_t unread = bytes - std::min(bytes, pass_.walk_begin(i));
+      pieces.push_back(pass_.looks_quickly(i) ? 1 : unread / options_.piece_bytes);
+    }
+    const std::size_t in_flight = items_in_flight(windows_.size() * 3, pieces);
     base::run_ordered_pipeline<Piece>(
-        options_.threads, windows_.size() * 3, [this] { return produce(); },
+        static_cast<unsigned>(std::min(windows_.size(), in_flight)), in_flight,
+        [this] { return produce(); },
         [this](Piece& piece, unsigned worker) { work(piece, worker); },
         [this](Piece& piece) { return consume(piece); });
     if (error_) {
@@ -169,6 +181,18 @@ class LogPass {
 Result<LogPassResult> run_log_pass(const io::Directory& directory, std::vector<Segment>& segments,
                                    const LogPassOptions& options) {
   return LogPass(directory, segments, options).run();
+}
+
+std::size_t items_in_flight(std::size_t wanted, std::span<const std::size_t> items) {
+  std::size_t sum = 0;  // of the last k_max_open_segments segments
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    sum += items[i];
+    if (i >= k_max_open_segments) {
+      sum -= items[i - k_max_open_segments];
+      wanted = std::min(wanted, std::max(sum, k_max_open_segments));
+    }
+  }
+  return wanted;
 }
 
 std::vector<Segment> segments_of(const Listing& listing) {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -108,6 +109,10 @@ struct LogPassResult {
 // reason "changed" where a file is not what was listed.
 Result<LogPassResult> run_log_pass(const io::Directory& directory, std::vector<Segment>& segments,
                                    const LogPassOptions& options);
+
+// How many work items a pipeline over segments may hold at once: `wanted`, or fewer where so many
+// would keep more than a few segments open. `items`: how many each segment yields, in log order.
+std::size_t items_in_flight(std::size_t wanted, std::span<const std::size_t> items);
 
 // The segments that a listing names.
 std::vector<Segment> segments_of(const Listing& listing);

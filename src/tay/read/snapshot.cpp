@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/renamed_segments.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
 
@@ -66,6 +67,10 @@ Finding surrounding(Severity severity, const char* code, std::string file, std::
   out.message = std::move(message);
   out.unit = "entry";
   return out;
+}
+
+bool is_segment_or_stage(std::string_view name) {
+  return segment_id_of(name) || name.starts_with(k_segment_stage_prefix);
 }
 
 }  // namespace
@@ -178,6 +183,11 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
       findings.add(std::move(finding));
     }
     return;
+  }
+  const model::SegmentNaming naming{"", "0123456789", k_segment_suffix, is_segment_or_stage};
+  for (Finding& finding :
+       model::find_renamed_segments(snapshot.listing.segments, naming, snapshot.segments_prefix)) {
+    findings.add(std::move(finding));
   }
   for (const std::string& file : snapshot.listing.staging) {
     findings.add(surrounding(Severity::note, "staging_file", file,

@@ -171,6 +171,7 @@ Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, const Ma
     snapshot.listing.staging.push_back(place + '/' + name);
   }
   snapshot.segments = segments_of(inner);
+  snapshot.listing.segments = std::move(inner.segments);
   VARVE_TRY(refresh_earlier(*snapshot.segments_directory, snapshot.segments));
   check_base_segments(snapshot, manifest);
   return {};

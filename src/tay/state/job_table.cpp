@@ -116,6 +116,9 @@ void JobTable::put(const Job& job) {
   jobs_.push_back(job);
   slots_[slot] = {mark, static_cast<std::uint32_t>(jobs_.size())};
   ++states_[static_cast<std::size_t>(job.state)];
+  if (!is_terminal(job.state)) {
+    live_.add(job);
+  }
   charged_bytes_ += job.charge_bytes();
   charged_nodes_ += job.charge_nodes();
 }
@@ -163,6 +166,9 @@ bool JobTable::add(const Job& given, std::string_view queue_key, std::string_vie
 void JobTable::change_state(Job& job, JobState to) {
   --states_[static_cast<std::size_t>(job.state)];
   ++states_[static_cast<std::size_t>(to)];
+  if (is_terminal(job.state) != is_terminal(to)) {
+    is_terminal(to) ? live_.remove(job) : live_.add(job);
+  }
   job.state = to;
 }
 
@@ -174,9 +180,9 @@ std::vector<std::uint32_t> JobTable::sorted() const {
 }
 
 const char* exceeded_budget(const JobTable& jobs, const Budgets& budgets) {
-  if (jobs.size() > budgets.retained_jobs) return "retained_jobs";
-  if (jobs.charged_bytes() > budgets.retained_bytes) return "retained_bytes";
-  if (jobs.charged_nodes() > budgets.retained_nodes) return "retained_nodes";
+  if (jobs.live().jobs > budgets.retained_jobs) return "retained_jobs";
+  if (jobs.live().bytes > budgets.retained_bytes) return "retained_bytes";
+  if (jobs.live().nodes > budgets.retained_nodes) return "retained_nodes";
   return nullptr;
 }
 

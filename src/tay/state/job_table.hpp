@@ -91,6 +91,24 @@ struct EventPlace {
   std::uint32_t definition_offset = 0;  // inserted: of the definition in that file
 };
 
+// What the jobs that have not ended are charged. Only these count against the budgets.
+struct LiveCharge {
+  std::uint64_t jobs = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t nodes = 0;
+
+  void add(const Job& job) {
+    ++jobs;
+    bytes += job.charge_bytes();
+    nodes += job.charge_nodes();
+  }
+  void remove(const Job& job) {
+    --jobs;
+    bytes -= job.charge_bytes();
+    nodes -= job.charge_nodes();
+  }
+};
+
 // The jobs by id. Not thread-safe. Uses about 150 bytes a job, and the distinct queue and worker
 // keys; definitions stay on disk unless they are to be kept.
 class JobTable {
@@ -122,6 +140,8 @@ class JobTable {
   std::vector<std::uint32_t> sorted() const;
 
   const std::array<std::uint64_t, k_job_states>& states() const { return states_; }
+  const LiveCharge& live() const { return live_; }
+  // Of all jobs, ended ones included, as an inspection reports it.
   std::uint64_t charged_bytes() const { return charged_bytes_; }
   std::uint64_t charged_nodes() const { return charged_nodes_; }
 
@@ -158,6 +178,7 @@ class JobTable {
   std::vector<Slot> slots_;  // a power of two of them
   std::array<std::uint64_t, 2> seed_;
   std::array<std::uint64_t, k_job_states> states_{};
+  LiveCharge live_;
   std::uint64_t charged_bytes_ = 0;
   std::uint64_t charged_nodes_ = 0;
   bool keep_definitions_;

@@ -40,9 +40,16 @@ class Replay {
   }
 
   Result<std::vector<Refusal>> run() {
+    std::vector<std::size_t> runs;
+    runs.reserve(segments_.size());
+    for (const Segment& segment : segments_) {
+      runs.push_back(segment.runs.size());
+    }
+    const std::size_t threads = base::thread_count(options_.threads);
+    const std::size_t in_flight = items_in_flight(threads * 2, runs);
     base::run_ordered_pipeline<RunItem>(
-        options_.threads, base::thread_count(options_.threads) * 2, [this] { return produce(); },
-        [this](RunItem& item, unsigned) { work(item); },
+        static_cast<unsigned>(std::min(threads, in_flight)), in_flight,
+        [this] { return produce(); }, [this](RunItem& item, unsigned) { work(item); },
         [this](RunItem& item) { return consume(item); });
     if (error_) {
       return std::unexpected(std::move(*error_));
@@ -127,6 +134,7 @@ class Replay {
     }
     next_sequence_ = item.run.first_sequence + item.run.count;
     const bool more = v2_judge_ ? take_v2(item) : alone_ ? read_and_take(item) : take(item);
+    item.file.reset();
     spare_.push_back(std::move(item));
     return more;
   }

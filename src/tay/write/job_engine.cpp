@@ -62,6 +62,20 @@ std::uint64_t JobEngine::now_ms() const {
   return now_us < 0 ? 0 : static_cast<std::uint64_t>(now_us) / 1000;
 }
 
+std::uint64_t JobEngine::elapsed_ms() {
+  const std::uint64_t now = now_ms();
+  elapsed_ms_ += now - std::min(now, last_clock_ms_);
+  last_clock_ms_ = now;
+  return elapsed_ms_;
+}
+
+void JobEngine::forget_deadline(Index index) {
+  if (const auto found = deadline_of_.find(index); found != deadline_of_.end()) {
+    deadlines_.erase({found->second, index});
+    deadline_of_.erase(found);
+  }
+}
+
 // An unbiased integer in [0, most].
 std::uint64_t JobEngine::draw(std::uint64_t most) const {
   const std::uint64_t span = most + 1;
@@ -88,7 +102,13 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   place.revision = place.order = planned.sequence;
   const std::optional<Index> before = jobs_.index_of(event.job_id);
   if (event.type == EventType::inserted && !before) {
-    VARVE_TRY(check_retained(event.definition));
+    Job added;
+    added.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
+    added.definition_nodes = static_cast<std::uint32_t>(event.definition.nodes);
+    VARVE_TRY(check_retained(added));
+  } else if (event.type == EventType::retried && before &&
+             job(*before).state == JobState::discarded) {
+    VARVE_TRY(check_retained(job(*before)));
   }
   if (before) {
     ready_.remove(job(*before), *before);
@@ -101,6 +121,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   if (!applied) {
     return illegal(event, before ? &job(index) : nullptr);
   }
+  forget_deadline(index);
   auto added = writer_.add(static_cast<std::uint8_t>(event.type), k_event_schema, payload);
   assert(added && added->sequence == planned.sequence);
   return added;
@@ -120,23 +141,24 @@ std::uint64_t JobEngine::executing() const {
   return jobs_.states()[static_cast<std::size_t>(JobState::executing)];
 }
 
-// What replay would say of one more job.
-Result<void> JobEngine::check_retained(const DefinitionView& definition) const {
+// Whether the budgets allow one more live job.
+Result<void> JobEngine::check_retained(const Job& added) const {
   const Budgets& budgets = writer_.options().budgets;
-  Job job;
-  job.definition_length = static_cast<std::uint32_t>(definition.bytes.size());
-  job.definition_nodes = static_cast<std::uint32_t>(definition.nodes);
-  if (jobs_.size() + 1 > budgets.retained_jobs) {
-    return above("retained_jobs", budgets.retained_jobs, jobs_.size() + 1, "too many jobs");
+  LiveCharge live = jobs_.live();
+  live.add(added);
+  if (live.jobs > budgets.retained_jobs) {
+    return above("retained_jobs", budgets.retained_jobs, live.jobs,
+                 "too many live jobs; let some finish or raise the budget (--retained-jobs)");
   }
-  const std::uint64_t bytes = jobs_.charged_bytes() + job.charge_bytes();
-  if (bytes > budgets.retained_bytes) {
-    return above("retained_bytes", budgets.retained_bytes, bytes,
-                 "the jobs would be charged more bytes than they may");
+  if (live.bytes > budgets.retained_bytes) {
+    return above("retained_bytes", budgets.retained_bytes, live.bytes,
+                 "the live jobs are too large; let some finish or raise the budget "
+                 "(--retained-bytes)");
   }
-  const std::uint64_t nodes = jobs_.charged_nodes() + job.charge_nodes();
-  if (nodes > budgets.retained_nodes) {
-    return above("retained_nodes", budgets.retained_nodes, nodes, "the jobs have too many nodes");
+  if (live.nodes > budgets.retained_nodes) {
+    return above("retained_nodes", budgets.retained_nodes, live.nodes,
+                 "the live jobs have too many nodes; let some finish or raise the budget "
+                 "(--retained-nodes)");
   }
   return {};
 }
@@ -229,18 +251,56 @@ Result<std::uint64_t> JobEngine::make_due_available() {
 Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
   VARVE_TRY(make_due_available());
   const auto queue = jobs_.text_index(queue_key);
-  const auto first = queue ? ready_.first_ready(*queue) : std::nullopt;
-  // The wall clock may have been set back since the job became available.
-  return first && job(*first).eligible_at <= now_ms() ? first : std::nullopt;
+  return queue ? ready_.first_ready(*queue) : std::nullopt;
+}
+
+std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
+  const auto queue = jobs_.text_index(queue_key);
+  if (queue && ready_.first_ready(*queue)) {
+    return 0;
+  }
+  std::optional<std::uint64_t> idle;
+  const auto consider = [&idle](std::uint64_t time, std::uint64_t now) {
+    idle = std::min(idle.value_or(k_u64_max), time - std::min(time, now));
+  };
+  if (const auto first = ready_.first_waiting()) {
+    consider(job(*first).eligible_at, now_ms());
+  }
+  if (!deadlines_.empty()) {
+    consider(deadlines_.begin()->first, elapsed_ms());
+  }
+  return idle;
+}
+
+Result<void> JobEngine::expire_overdue() {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
+    const Index index = deadlines_.begin()->second;
+    VARVE_TRY(finish(index, job(index).execution, Outcome::timeout, {}));
+  }
+  return {};
 }
 
 Result<void> JobEngine::start(Index index) {
   Event event;
   event.type = EventType::started;
   event.at = now_ms();
+  if (job(index).state == JobState::available) {
+    // The clock may have been set back, and the log allows no start before the job was eligible.
+    event.at = std::max(event.at, job(index).eligible_at);
+  }
   event.attempt = std::max(job(index).next_attempt, 1U);
   event.token = job(index).cycle;
-  return emit(event, job(index));
+  VARVE_TRY(emit(event, job(index)));
+  if (!enforce_timeouts_) {
+    return {};
+  }
+  if (const auto definition =
+          decode_definition(jobs_.definition(job(index)), {k_u64_max, k_u64_max, k_u64_max})) {
+    const std::uint64_t deadline = elapsed_ms() + definition->timeout_ms;
+    deadlines_.emplace(deadline, index);
+    deadline_of_.emplace(index, deadline);
+  }
+  return {};
 }
 
 Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome outcome,
@@ -288,11 +348,12 @@ Result<void> JobEngine::retry(Index index) {
   return emit(event, job(index));
 }
 
-Result<std::uint64_t> JobEngine::settle() {
+Result<std::uint64_t> JobEngine::settle(bool as_failure) {
+  const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
   std::uint64_t count = 0;
   for (Index i = 0; i < jobs_.size(); ++i) {
     if (job(i).state == JobState::executing) {
-      VARVE_TRY(finish(i, job(i).execution, Outcome::interrupted, {}));
+      VARVE_TRY(finish(i, job(i).execution, outcome, Failure::died));
       ++count;
       if (writer_.waiting_bytes() > k_settle_bytes) {
         VARVE_TRY(writer_.commit());

@@ -4,8 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string_view>
+#include <utility>
 
 #include "tay/state/ready_index.hpp"
 #include "tay/write/log_writer.hpp"
@@ -46,11 +49,20 @@ class JobEngine {
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
   Result<std::uint64_t> make_due_available();
-  // Every executing job was interrupted (after activation, before anything else). Commits.
-  Result<std::uint64_t> settle();
+  // Ends the run of every executing job (after activation, before anything else): as interrupted,
+  // or with `as_failure` as an attempt whose worker died. Commits.
+  Result<std::uint64_t> settle(bool as_failure);
+
+  // From now on each run that start() begins has a deadline.
+  void enforce_timeouts() { enforce_timeouts_ = true; }
+  // Ends every run that is past its deadline with Outcome::timeout.
+  Result<void> expire_overdue();
+  // Milliseconds until next_ready() may have work for this queue or a deadline passes; 0 if that is
+  // so now; nullopt if only another call can change it.
+  std::optional<std::uint64_t> idle_ms(std::string_view queue_key);
 
   // An event as a whole, from elsewhere: `invalid_transition` unless it may follow, and for an
-  // insertion the limits of the retained jobs. `payload` is its encoding, which the event's spans
+  // event that makes a job live the budgets. `payload` is its encoding, which the event's spans
   // lie in.
   Result<RecordPlace> take(const Event& event, ByteSpan payload);
 
@@ -67,7 +79,9 @@ class JobEngine {
   Result<void> emit(Event& event, const Job& job);
   Result<void> make_insertion(const Id& id, NewJob& out) const;
   Result<void> check_insertion(const Event& event, std::size_t payload_bytes) const;
-  Result<void> check_retained(const DefinitionView& definition) const;
+  Result<void> check_retained(const Job& added) const;
+  std::uint64_t elapsed_ms();
+  void forget_deadline(Index index);
   std::uint64_t executing() const;
 
   JobTable jobs_;
@@ -75,6 +89,12 @@ class JobEngine {
   InsertionLimits limits_;
   ReadyIndex ready_;
   Bytes payload_;  // used again
+  bool enforce_timeouts_ = false;
+  // Deadlines are times of elapsed_ms(), which ignores steps of the clock backwards.
+  std::set<std::pair<std::uint64_t, Index>> deadlines_;
+  std::map<Index, std::uint64_t> deadline_of_;
+  std::uint64_t elapsed_ms_ = 0;
+  std::uint64_t last_clock_ms_ = 0;
 };
 
 // The definition as canonical bytes. ErrorCode::invalid_argument, reason `invalid_definition`.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store to embed: one engine behind a group-commit queue.
 #include <algorithm>
+#include <condition_variable>
 #include <mutex>
 #include <utility>
 
@@ -17,6 +18,10 @@ namespace {
 
 // A batch with more waiting bytes is written in parts.
 constexpr std::size_t k_part_bytes = std::size_t{16} << 20;
+
+// A wait for a time of day is measured again this often, in case the clock was set forward.
+constexpr std::uint64_t k_max_timed_sleep_ms = 1000;
+constexpr std::chrono::milliseconds k_max_wait = std::chrono::years(100);
 
 // What one caller wants, and the answer.
 struct Operation {
@@ -81,7 +86,11 @@ struct JobStore::Impl {
         queue([this](std::span<Operation* const> batch) { return commit(batch); }) {}
 
   Result<void> commit(std::span<Operation* const> batch);
+  Result<void> perform_all(std::span<Operation* const> batch);
   Result<void> perform(Operation& operation);
+  // False if the deadline passed or a stop was requested first.
+  bool sleep_until_work(std::string_view queue_key, std::chrono::steady_clock::time_point deadline,
+                        const std::stop_token& stop);
   Result<void> perform_on(Operation& operation, JobEngine::Index index);
   Result<JobInfo> submit_for_job(Operation operation);
   Result<std::optional<JobInfo>> submit_for_queue(Operation::Kind kind, std::string_view queue_key);
@@ -92,7 +101,8 @@ struct JobStore::Impl {
                   : Result<void>();
   }
 
-  mutable std::mutex mutex;  // of the engine; held while a batch is written
+  mutable std::mutex mutex;         // of the engine; held while a batch is written
+  std::condition_variable changed;  // a job changed, or the writer failed
   JobEngine engine;
   std::uint64_t settled = 0;
   io::GroupCommit<Operation> queue;
@@ -100,6 +110,38 @@ struct JobStore::Impl {
 
 Result<void> JobStore::Impl::commit(std::span<Operation* const> batch) {
   const std::lock_guard lock(mutex);
+  const std::uint64_t before = engine.writer().next_sequence();
+  auto done = perform_all(batch);
+  if (!done || engine.writer().next_sequence() != before) {
+    changed.notify_all();
+  }
+  return done;
+}
+
+bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
+                                      std::chrono::steady_clock::time_point deadline,
+                                      const std::stop_token& stop) {
+  const std::stop_callback wake(stop, [this] {
+    const std::lock_guard guard(mutex);
+    changed.notify_all();
+  });
+  std::unique_lock lock(mutex);
+  for (;;) {
+    const auto now = std::chrono::steady_clock::now();
+    if (stop.stop_requested() || now >= deadline) {
+      return false;
+    }
+    const std::optional<std::uint64_t> idle = engine.idle_ms(queue_key);
+    if (idle == 0U || engine.writer().poison()) {
+      return true;
+    }
+    const std::chrono::milliseconds sleep(
+        static_cast<std::int64_t>(std::min(idle.value_or(0), k_max_timed_sleep_ms)));
+    changed.wait_until(lock, idle ? std::min(deadline, now + sleep) : deadline);
+  }
+}
+
+Result<void> JobStore::Impl::perform_all(std::span<Operation* const> batch) {
   LogWriter& writer = engine.writer();
   for (Operation* operation : batch) {
     operation->refusal = perform(*operation);
@@ -112,6 +154,7 @@ Result<void> JobStore::Impl::commit(std::span<Operation* const> batch) {
 
 Result<void> JobStore::Impl::perform(Operation& operation) {
   VARVE_TRY(check_poison());
+  VARVE_TRY(engine.expire_overdue());
   switch (operation.kind) {
     case Operation::Kind::insert: {
       VARVE_ASSIGN(const auto inserted, engine.insert(*operation.new_job));
@@ -191,7 +234,11 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
   if (!writer) {
     return std::unexpected(to_error(writer.error()));
   }
-  return JobEngine(std::move(candidate->jobs), *std::move(writer), options.insertion);
+  JobEngine engine(std::move(candidate->jobs), *std::move(writer), options.insertion);
+  if (options.enforce_timeouts) {
+    engine.enforce_timeouts();
+  }
+  return engine;
 }
 
 }  // namespace
@@ -203,7 +250,7 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
                start_engine(recover(files, path, recovery_options(options)), options));
   auto impl = std::make_unique<Impl>(std::move(engine));
   if (impl->engine.writer().writable()) {
-    VARVE_ASSIGN(impl->settled, impl->engine.settle());
+    VARVE_ASSIGN(impl->settled, impl->engine.settle(options.crash_counts_as_attempt));
   }
   return std::unique_ptr<JobStore>(new JobStore(std::move(impl)));
 }
@@ -245,6 +292,20 @@ Result<std::optional<JobInfo>> JobStore::next_ready(std::string_view queue_key) 
 
 Result<std::optional<JobInfo>> JobStore::start_next(std::string_view queue_key) {
   return impl_->submit_for_queue(Operation::Kind::start_next, queue_key);
+}
+
+Result<std::optional<JobInfo>> JobStore::wait_next(std::string_view queue_key,
+                                                   std::chrono::milliseconds timeout,
+                                                   const std::stop_token& stop) {
+  const auto deadline = std::chrono::steady_clock::now() +
+                        std::clamp(timeout, std::chrono::milliseconds(0), k_max_wait);
+  while (!stop.stop_requested()) {
+    auto job = start_next(queue_key);
+    if (!job || *job || !impl_->sleep_until_work(queue_key, deadline, stop)) {
+      return job;
+    }
+  }
+  return std::nullopt;
 }
 
 Result<JobInfo> JobStore::start(const JobId& id) {
@@ -289,7 +350,9 @@ Result<std::uint64_t> JobStore::make_due_available() {
 
 Result<std::uint64_t> JobStore::seal() {
   const std::lock_guard lock(impl_->mutex);
-  return impl_->engine.writer().rotate();
+  auto sealed = impl_->engine.writer().rotate();
+  impl_->changed.notify_all();  // a failure poisons the store
+  return sealed;
 }
 
 Result<std::optional<JobInfo>> JobStore::find(const JobId& id) const {

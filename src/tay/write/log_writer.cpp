@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/write/log_writer.hpp"
 
+#include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -11,6 +13,9 @@
 namespace varve::tay {
 
 namespace {
+
+constexpr std::uint64_t k_reserve_block_bytes = 4096;
+constexpr std::uint64_t k_max_reserve_ahead_bytes = std::uint64_t{1} << 20;
 
 std::unexpected<Error> exhausted(const char* word, const char* message) {
   return fail(ErrorCode::limit, word, message);
@@ -142,10 +147,35 @@ Result<void> LogWriter::check_size(const io::FileIdentity& now, std::uint64_t en
   return {};
 }
 
+// A partial write could never be repaired, because the format forbids truncation. So the space up
+// to `end` is reserved first. Reserving up to an eighth more keeps the call off most commits.
+Result<void> LogWriter::reserve(std::uint64_t end) {
+  if (end <= reserved_end_) {
+    return {};
+  }
+  const std::uint64_t ahead = end + std::min(end / 8, k_max_reserve_ahead_bytes);
+  const std::uint64_t blocks = (ahead + k_reserve_block_bytes - 1) / k_reserve_block_bytes;
+  std::uint64_t wanted =
+      std::max(end, std::min(blocks * k_reserve_block_bytes, options_.rotation_bytes));
+  auto reserved = active_->reserve(size_, wanted - size_);
+  if (!reserved && wanted > end && reserved.error().system_errno != EIO) {
+    wanted = end;  // the write itself may still fit
+    reserved = active_->reserve(size_, wanted - size_);
+  }
+  if (!reserved) {
+    reserved.error().message += "; cannot reserve " + std::to_string(end - size_) +
+                                " bytes, so the log was left intact; free some disk space";
+    return reserved;
+  }
+  reserved_end_ = wanted;
+  return {};
+}
+
 // One write at the known end, read back, and made durable with `sync`.
 Result<void> LogWriter::write_verified(ByteSpan bytes, bool sync) {
   const std::uint64_t end = size_ + bytes.size();
   VARVE_TRY(check_place(size_));
+  VARVE_TRY(reserve(end));
   VARVE_TRY(io::commit_bytes(*active_, bytes, size_, {.read_back = true, .sync = false}));
   unsynced_ = true;
   if (sync) {

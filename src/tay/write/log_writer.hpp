@@ -94,6 +94,7 @@ class LogWriter {
 
   Result<void> check_place(std::uint64_t end) const;
   Result<void> check_size(const io::FileIdentity& now, std::uint64_t end) const;
+  Result<void> reserve(std::uint64_t end);
   Result<void> write_verified(ByteSpan bytes, bool sync);
   Result<void> write_run(const Run& run, std::size_t end, bool sync);
   Result<void> write_waiting(bool sync);
@@ -131,6 +132,7 @@ class LogWriter {
   std::uint64_t count_ = 0;
   std::uint32_t crc_ = 0;  // over [0, size_)
   bool unsynced_ = false;
+  std::uint64_t reserved_end_ = 0;      // disk space is reserved up to this offset
   std::uint64_t earlier_bytes_ = 0;     // of the segments before it
   std::uint64_t written_sequence_ = 0;  // that follows the last record written; 0: none can
   // With what waits.

@@ -119,6 +119,7 @@ Result<void> LogWriter::adopt(std::unique_ptr<io::File> file, const Segment& seg
   header_ = *segment.header;
   name_ = segment.name;
   size_ = segment.bytes();
+  reserved_end_ = 0;
   count_ = segment.records;
   crc_ = segment.crc;
   return {};

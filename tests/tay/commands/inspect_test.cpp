@@ -119,16 +119,16 @@ TEST(InspectBudgets, EachIsReportedByItsLimit) {
   EXPECT_EQ(word([](Budgets& b) { b.directory_entries = 2; }), "max_directory_entries");
   EXPECT_EQ(word([](Budgets& b) { b.total_segment_bytes = 7799; }), "max_total_segment_bytes");
   EXPECT_EQ(word([](Budgets& b) { b.replay_records = 27; }), "max_replay_records");
-  EXPECT_EQ(word([](Budgets& b) { b.retained_jobs = 7; }), "retained_jobs");
-  EXPECT_EQ(word([](Budgets& b) { b.retained_bytes = 36149; }), "retained_bytes");
-  EXPECT_EQ(word([](Budgets& b) { b.retained_nodes = 741; }), "retained_nodes");
+  EXPECT_EQ(word([](Budgets& b) { b.retained_jobs = 3; }), "retained_jobs");
+  EXPECT_EQ(word([](Budgets& b) { b.retained_bytes = 18939; }), "retained_bytes");
+  EXPECT_EQ(word([](Budgets& b) { b.retained_nodes = 381; }), "retained_nodes");
   Budgets exact;
   exact.directory_entries = 3;
   exact.total_segment_bytes = 7800;
   exact.replay_records = 28;
-  exact.retained_jobs = 8;
-  exact.retained_bytes = 36150;
-  exact.retained_nodes = 742;
+  exact.retained_jobs = 4;  // of 8 jobs, at most 4 are live at once
+  exact.retained_bytes = 18940;
+  exact.retained_nodes = 382;
   EXPECT_TRUE(store.inspect(exact));
 }
 

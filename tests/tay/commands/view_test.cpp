@@ -116,7 +116,7 @@ TEST(ViewVerify, BudgetsThatAreAskedForAreLimits) {
   for (const auto& [name, value, code] :
        {std::tuple{"event-depth", "3", "depth"}, std::tuple{"event-nodes", "30", "output_nodes"},
         std::tuple{"payload-budget", "100", "limit"},
-        std::tuple{"retained-jobs", "7", "retained_jobs"}}) {
+        std::tuple{"retained-jobs", "3", "retained_jobs"}}) {
     const Seen seen = verify(path, 1, {{name, value}});
     EXPECT_EQ(seen.report.verdict, Verdict::unknown) << name;
     ASSERT_NE(seen.first_error(), nullptr) << name;

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store to embed: its calls, its refusals, many callers at once, and what a restart finds.
+#include <algorithm>
 #include <atomic>
+#include <cerrno>
+#include <future>
 #include <set>
 #include <thread>
 
@@ -140,8 +143,129 @@ TEST_F(JobStoreTest, ReadyOrderAndTimes) {
   EXPECT_EQ(store->make_due_available().value(), 1U);
   EXPECT_EQ(find(3).state, JobState::available);
   environment.advance_ns(-8 * k_second_ns);  // the clock is set back below eligible_at
-  EXPECT_EQ(store->start_next("default").value(), std::nullopt);
-  EXPECT_EQ(store->start(id(3)).error().reason, "invalid_transition");
+  const auto run = store->start_next("default").value();
+  ASSERT_TRUE(run);
+  EXPECT_EQ(run->attempted_at_ms, later.scheduled_at_ms);
+  ASSERT_TRUE(store->finish(id(3), *run->execution, Outcome::success));
+  reopen();
+  EXPECT_EQ(find(3).state, JobState::completed);
+}
+
+TEST_F(JobStoreTest, EndedJobsAreNotCharged) {
+  options.budgets.retained_jobs = 1;
+  reopen();
+  JobDefinition once = job();
+  once.max_attempts = 1;
+  for (std::uint8_t n = 1; n <= 3; ++n) {
+    ASSERT_TRUE(store->insert(id(n), once));
+    EXPECT_EQ(store->insert(id(9), once).error().reason, "retained_jobs");
+    const JobInfo run = store->start(id(n)).value();
+    ASSERT_TRUE(n == 3 ? store->cancel(id(n))
+                       : store->finish(id(n), *run.execution,
+                                       n == 1 ? Outcome::timeout : Outcome::success));
+  }
+  reopen();
+  ASSERT_TRUE(store->insert(id(4), once));
+  EXPECT_EQ(store->retry(id(1)).error().reason, "retained_jobs");  // it would be live again
+  ASSERT_TRUE(store->cancel(id(4)));
+  EXPECT_EQ(store->retry(id(1)).value().state, JobState::available);
+}
+
+TEST_F(JobStoreTest, DiscardsAJobThatKeepsCrashingItsProcess) {
+  options.crash_counts_as_attempt = true;
+  JobDefinition twice = job();
+  twice.max_attempts = 2;
+  ASSERT_TRUE(store->insert(id(1), twice));
+  for (const JobState state : {JobState::retryable, JobState::discarded}) {
+    environment.advance_ns(2 * k_second_ns);
+    ASSERT_TRUE(store->start_next("default").value());
+    reopen();
+    EXPECT_EQ(store->settled(), 1U);
+    EXPECT_EQ(find(1).state, state);
+    EXPECT_EQ(find(1).diagnostic, static_cast<std::uint8_t>(Failure::died));
+  }
+}
+
+TEST_F(JobStoreTest, EndsOverdueRunsOnlyWhenAsked) {
+  ASSERT_TRUE(store->insert(id(1), job()));
+  const JobInfo slow = store->start(id(1)).value();
+  environment.advance_ns(100 * k_second_ns);
+  EXPECT_TRUE(store->finish(id(1), *slow.execution, Outcome::success));
+
+  options.enforce_timeouts = true;
+  reopen();
+  ASSERT_TRUE(store->insert(id(2), job()));
+  ASSERT_TRUE(store->insert(id(3), job()));
+  const JobInfo late = store->start(id(2)).value();
+  const JobInfo prompt = store->start(id(3)).value();
+  environment.advance_ns(29 * k_second_ns);
+  EXPECT_TRUE(store->finish(id(3), *prompt.execution, Outcome::success));
+  environment.advance_ns(-3600 * k_second_ns);  // does not postpone the deadline
+  ASSERT_TRUE(store->make_due_available());
+  EXPECT_EQ(find(2).state, JobState::executing);
+  environment.advance_ns(k_second_ns);
+  EXPECT_EQ(store->finish(id(2), *late.execution, Outcome::success).error().reason,
+            "invalid_transition");
+  reopen();
+  EXPECT_EQ(find(2).state, JobState::retryable);
+  EXPECT_EQ(find(2).diagnostic, 5);
+  EXPECT_EQ(find(2).next_attempt, 2U);
+  EXPECT_EQ(find(3).state, JobState::completed);
+}
+
+TEST_F(JobStoreTest, WaitingWorkersWakeForAJobAStopAndAFailure) {
+  constexpr auto k_forever = std::chrono::milliseconds::max();
+  EXPECT_EQ(store->wait_next("default", std::chrono::milliseconds(1)).value(), std::nullopt);
+  const auto wait = [&](const char* queue, const std::stop_token& stop) {
+    return std::async(std::launch::async,
+                      [=, this] { return store->wait_next(queue, k_forever, stop); });
+  };
+  std::stop_source source;
+  auto worker = wait("default", {});
+  auto stopped = wait("idle", source.get_token());
+  auto failed = wait("idle", {});
+  EXPECT_TRUE(store->insert(id(1), job()));
+  EXPECT_EQ(worker.get().value().value().state, JobState::executing);
+  source.request_stop();
+  EXPECT_EQ(stopped.get().value(), std::nullopt);
+
+  JobDefinition later = job();
+  later.scheduled_at_ms = static_cast<std::uint64_t>(environment.now_us()) / 1000 + 5;
+  worker = wait("default", {});
+  EXPECT_TRUE(store->insert(id(2), later));
+  environment.advance_ns(k_second_ns);  // no call announces this
+  EXPECT_EQ(worker.get().value().value().id, id(2));
+
+  files.set_fault(io::Fault{0, io::FaultKind::io_error, false, mask_of(io::CallKind::sync)});
+  EXPECT_FALSE(store->insert(id(3), job()));
+  EXPECT_FALSE(failed.get());
+}
+
+TEST_F(JobStoreTest, WritesNothingWhenSpaceCannotBeReserved) {
+  ASSERT_TRUE(store->insert(id(1), job()));
+  const Bytes before = files.get(segment_path(1)).value();
+  const io::Fault full{0, io::FaultKind::short_write, true,
+                       mask_of(io::CallKind::allocate) | mask_of(io::CallKind::write)};
+  for (const bool sealing : {false, true}) {
+    reopen();
+    files.set_fault(full);
+    const Error error = sealing ? store->seal().error() : store->insert(id(2), job()).error();
+    EXPECT_EQ(error.system_errno, ENOSPC);
+    files.set_fault(std::nullopt);
+    EXPECT_EQ(files.get(segment_path(1)).value(), before);
+  }
+  reopen();
+  EXPECT_TRUE(store->insert(id(2), job()));
+}
+
+TEST_F(JobStoreTest, ReservesSpaceForManyCommitsAtOnce) {
+  files.set_trace(true);
+  for (std::uint8_t n = 1; n <= 50; ++n) {
+    ASSERT_TRUE(store->insert(id(n), job()));
+  }
+  const auto calls = std::ranges::count(files.trace(), io::CallKind::allocate, &io::Call::kind);
+  EXPECT_GE(calls, 1);
+  EXPECT_LE(calls, 7);
 }
 
 TEST_F(JobStoreTest, SettlesWhatItFindsExecuting) {

@@ -34,6 +34,14 @@ struct StoreOptions {
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
   // That opening may use, for large stores; 0: one a core.
   unsigned threads = 0;
+  // For callers that do not know the file's dialect: with Dialect::a, opening for writing fails
+  // (ErrorCode::unsupported) if the file is also a store of dialect B with other contents.
+  bool refuse_ambiguous_dialect = false;
+  // Takes no lock and changes no byte; the journal is replayed in memory. The store shows the state
+  // at the time of opening. If another process has reused a page since, a read of it fails with
+  // ErrorCode::locked: open the store again. Calls that write fail with
+  // ErrorCode::invalid_argument.
+  bool read_only = false;
 };
 
 // What the header names (section 3). Ids are 0 where there is none.
@@ -103,7 +111,8 @@ class Store {
  public:
   // Makes a new, empty store and makes it durable. EEXIST if there is something already.
   static Result<void> create(io::FileSystem& files, const std::string& path);
-  // Opens for writing: recovers (sections 10 and 11), so that the journal is empty afterwards.
+  // Opens for writing, unless `options.read_only`: recovers (sections 10 and 11), so that the
+  // journal is empty afterwards. ErrorCode::unsupported for a file of the span revision.
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options = {});
   // Closes without writing anything: what was committed is in the file already.
@@ -121,6 +130,7 @@ class Store {
   std::uint32_t size(Id id) const;  // 0 if it does not exist
   std::vector<Id> ids() const;      // all that exist, ascending
   // Reads from `offset` on; fewer bytes than asked for only at the end of the allocation.
+  // ErrorCode::damaged if a page fails its checksum: corrupt bytes are never returned.
   Result<std::size_t> read(Id id, std::uint32_t offset, std::span<std::byte> out) const;
 
   const Roots& roots() const;

@@ -38,7 +38,7 @@ class RecordAppender final : public Appender {
     VARVE_ASSIGN(const RecordLineParser::Line line, parser_.parse(json));
     if (line.header) {
       VARVE_TRY(end_transaction_before());
-      store_->set_roots(*line.header);
+      VARVE_TRY(commit_roots(*line.header));
       ++written_;
       return {};
     }
@@ -69,6 +69,20 @@ class RecordAppender final : public Appender {
   Result<void> close() override { return store_->close(); }
 
  private:
+  // Only a header can store roots. It is written at once, so that no later transaction survives a
+  // crash without it.
+  Result<void> commit_roots(const Roots& roots) {
+    const Roots before = store_->roots();
+    if (roots == before) {
+      return {};
+    }
+    store_->set_roots(roots);
+    auto flushed = store_->flush();
+    if (!flushed) {
+      store_->set_roots(before);
+    }
+    return flushed;
+  }
   // What is refused is refused as a whole, and does not stand in the way of what follows.
   void drop() {
     transaction_.clear();
@@ -101,19 +115,13 @@ class RecordAppender final : public Appender {
   std::uint64_t written_ = 0;
 };
 
-LoadRequest load_request(const StoreOptions& options) {
-  LoadRequest load;
-  load.dialect = options.dialect;
-  load.max_memory_bytes = options.max_memory_bytes;
-  return load;
-}
-
 }  // namespace
 
 Result<StoreOptions> store_options(const WriteRequest& request) {
   StoreOptions options;
   VARVE_ASSIGN(options.dialect, dialect_option(request.options));
   options.max_memory_bytes = request.max_memory_bytes;
+  options.refuse_ambiguous_dialect = !request.options.contains("dialect");
   return options;
 }
 
@@ -145,10 +153,10 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   WriteReport report;
   report.dry_run = request.dry_run;
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
-  const LoadRequest load = load_request(options);
+  const LoadRequest load = load_request_for(options);
   const Policy policy = Policy::strict(path);
   VARVE_ASSIGN(const auto world, load_world(*file, load, policy));
-  VARVE_TRY(check_writable(*world, load.dialect, path));
+  VARVE_TRY(check_dialect(*file, *world, options));
   State state(world->allocations, pieces_within(load.max_memory_bytes));
   VARVE_ASSIGN(const Journal journal, replay_journal(*file, *world, load, policy, state));
   report.detail.set("epoch", world->header.epoch)
@@ -193,9 +201,9 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity before, file->identity());
   if (request.dry_run) {
-    const LoadRequest load = load_request(options);
+    const LoadRequest load = load_request_for(options);
     VARVE_ASSIGN(auto world, load_world(*file, load, Policy::strict(path)));
-    VARVE_TRY(check_writable(*world, load.dialect, path));
+    VARVE_TRY(check_dialect(*file, *world, options));
     StoreCore core(std::move(file), path, options);
     core.committed = std::move(world->allocations);
     world->allocations.clear();

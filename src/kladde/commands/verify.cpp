@@ -91,6 +91,17 @@ void note_unsized(const World& world, Dialect dialect, FindingSink& findings) {
   }
 }
 
+Result<void> note_ambiguous(const io::File& file, const World& world, const LoadRequest& load,
+                            FindingSink& findings) {
+  VARVE_ASSIGN(const bool ambiguous, is_ambiguous(file, world, load));
+  if (ambiguous) {
+    findings.add(aside(Severity::warning, word::ambiguous_dialect, world.slot * k_page_bytes,
+                       "the file is also valid in dialect b, with different contents; it was read "
+                       "as dialect a, and writing needs --dialect"));
+  }
+  return {};
+}
+
 // Pages in no world that look framed but fail their checksum: free to hold anything.
 Result<void> note_unreached(const io::File& file, const World& world, const Journal& journal,
                             FindingSink& findings) {
@@ -142,7 +153,7 @@ void report_tail(const Journal& journal, FindingSink& findings) {
                       to_text(journal.stop) +
                       "); the format opens the store without the unfinished one";
     findings.add(std::move(finding));
-  } else if (!journal.tail_is_zero) {
+  } else if (!journal.tail_is_zero && !journal.corrupt) {
     finding.severity = Severity::note;
     finding.code = word::unproven_tail;
     finding.message = "what follows the last whole transaction cannot be told from stale bytes";
@@ -241,6 +252,14 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   }
   note_partial_page(*world, findings);
   note_unsized(*world, dialect_, findings);
+  if (findings.verdict() == Verdict::clean || findings.verdict() == Verdict::torn) {
+    for (Finding& finding : dangling_roots(*world, state)) {
+      findings.add(std::move(finding));
+    }
+    if (!options_.options.contains("dialect")) {
+      VARVE_TRY(note_ambiguous(*file_, *world, load, findings));
+    }
+  }
   if (!request.quick) {
     VARVE_TRY(note_unreached(*file_, *world, journal, findings));
     if (findings.verdict() != Verdict::damaged) {
@@ -253,7 +272,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.counts.records = journal.records;
   report.counts.bytes = world->bytes_checked + journal.stream_bytes;
   report.intact_records = journal.records;
-  report.lost_records = journal.malformed;
+  report.lost_records = journal.malformed + (journal.corrupt ? 1 : 0);
   report.unknown_records = journal.went_on ? 1 : 0;
   report.verdict = findings.verdict();
   const std::uint64_t data_bytes = world->data_uses.size() * k_page_bytes;

@@ -27,6 +27,9 @@ std::string tail_words(const Journal& journal) {
   std::string out = journal.transactions == 0
                         ? "empty journal"
                         : std::to_string(journal.transactions) + " transactions to fold";
+  if (journal.corrupt) {
+    return out + ", then a corrupt one that committed transactions follow";
+  }
   return out + ": " + (journal.went_on ? "torn, " : "") + to_text(journal.stop);
 }
 
@@ -133,6 +136,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
                       [&](Epoch, FindingSink&) { return get_once(key, options); });
 }
 Result<StatsReport> View::stats(FindingSink& findings) {
+  VARVE_TRY(refuse_span_revision(*file_, dialect_));
   return read_settled(*file_, findings, [&](Epoch, FindingSink& held) { return stats_once(held); });
 }
 Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& sink,
@@ -150,6 +154,7 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
     HeldFindings& findings_;
     ExplainSink& next_;
   };
+  VARVE_TRY(refuse_span_revision(*file_, dialect_));
   return read_settled(*file_, findings, [&](Epoch, HeldFindings& held) {
     Rows rows(held, sink);
     return explain_once(request, rows, held);
@@ -164,6 +169,7 @@ Result<StoreInfo> View::info_once() {
   out.bytes = identity.size_bytes;
   out.bytes_allocated = identity.allocated_bytes;
   out.segments = 1;
+  VARVE_TRY(refuse_span_revision(*file_, dialect_));
   FirstFinding findings;
   const Policy policy = Policy::report(findings);
   VARVE_ASSIGN(const Slots slots, read_slots(*file_));

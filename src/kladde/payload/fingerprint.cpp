@@ -1,28 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Fingerprints of types (Appendix C), without recursion: tables may nest as deep as they are long.
+#include "kladde/payload/fingerprint.hpp"
+
 #include <algorithm>
 
-#include "base/bytes.hpp"
 #include "base/checksum.hpp"
-#include "varve/kladde_types.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
-// The input of one node: bytes, and behind each stretch of them the token of a type.
-struct Template {
-  base::Bytes bytes;
-  struct Token {
-    std::size_t position;  // in `bytes`, where the token belongs
-    std::uint32_t type;
-  };
-  std::vector<Token> tokens;
-};
-
 class TemplateWriter {
  public:
-  Template write(const Type& type) {
+  HashInput write(const Type& type) {
     if (type.kind == TypeKind::primitive) {
       out_.u8(static_cast<std::uint8_t>(type.primitive));
       return std::move(template_);
@@ -75,14 +65,14 @@ class TemplateWriter {
     }
   }
 
-  Template template_;
+  HashInput template_;
   base::ByteWriter out_{template_.bytes};
 };
 
 // A grey node: its template, and the input as far as it is built.
 struct Visit {
   std::uint32_t type = 0;
-  Template source;
+  const HashInput* source = nullptr;
   std::size_t next_token = 0;
   std::size_t copied = 0;
   base::Bytes input;
@@ -90,7 +80,8 @@ struct Visit {
 
 class Fingerprinter {
  public:
-  explicit Fingerprinter(const TypeTable& table) : table_(table), nodes_(table.size()) {}
+  explicit Fingerprinter(const std::vector<HashInput>& inputs)
+      : inputs_(inputs), nodes_(inputs.size()) {}
 
   Fingerprint run() {
     enter(0);
@@ -113,12 +104,12 @@ class Fingerprinter {
     nodes_[type].depth = visits_.size();
     Visit visit;
     visit.type = type;
-    visit.source = TemplateWriter().write(table_[type]);
+    visit.source = &inputs_[type];
     visits_.push_back(std::move(visit));
   }
 
   void copy_up_to(Visit& visit, std::size_t position) {
-    const base::ByteSpan bytes(visit.source.bytes);
+    const base::ByteSpan bytes(visit.source->bytes);
     const auto part = bytes.subspan(visit.copied, position - visit.copied);
     visit.input.insert(visit.input.end(), part.begin(), part.end());
     visit.copied = position;
@@ -128,8 +119,8 @@ class Fingerprinter {
   void step() {
     Visit& visit = visits_.back();
     base::ByteWriter input(visit.input);
-    for (; visit.next_token < visit.source.tokens.size(); ++visit.next_token) {
-      const Template::Token token = visit.source.tokens[visit.next_token];
+    for (; visit.next_token < visit.source->tokens.size(); ++visit.next_token) {
+      const HashInput::Token token = visit.source->tokens[visit.next_token];
       const Node& child = nodes_[token.type];
       if (child.colour == Colour::white) {
         return enter(token.type);  // this token again once the child is black
@@ -143,7 +134,7 @@ class Fingerprinter {
         input.varint(nodes_[visit.type].depth - child.depth);
       }
     }
-    copy_up_to(visit, visit.source.bytes.size());
+    copy_up_to(visit, visit.source->bytes.size());
     const base::Sha256 digest = base::sha256(visit.input);
     Node& node = nodes_[visit.type];
     std::copy_n(digest.begin(), node.fingerprint.size(), node.fingerprint.begin());
@@ -151,15 +142,24 @@ class Fingerprinter {
     visits_.pop_back();
   }
 
-  const TypeTable& table_;
+  const std::vector<HashInput>& inputs_;
   std::vector<Node> nodes_;
   std::vector<Visit> visits_;
 };
 
 }  // namespace
 
+Fingerprint fingerprint_of(const std::vector<HashInput>& inputs) {
+  return Fingerprinter(inputs).run();
+}
+
 Fingerprint type_fingerprint(const TypeTable& table) {
-  return table.empty() ? Fingerprint{} : Fingerprinter(table).run();
+  std::vector<HashInput> inputs;
+  inputs.reserve(table.size());
+  for (const Type& type : table) {
+    inputs.push_back(TemplateWriter().write(type));
+  }
+  return table.empty() ? Fingerprint{} : fingerprint_of(inputs);
 }
 
 }  // namespace varve::kladde

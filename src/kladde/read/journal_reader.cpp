@@ -4,12 +4,15 @@
 #include <utility>
 
 #include "base/endian.hpp"
+#include "kladde/read/journal_repair.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/read/sizes.hpp"
 
 namespace varve::kladde {
 
 namespace {
+
+constexpr std::size_t k_max_journal_repairs = 4096;
 
 // Whether the rest of the page behind a place is zero.
 Result<bool> rest_is_zero(PageReader& pages, Place place) {
@@ -44,23 +47,59 @@ class JournalRead {
       out_.stop = StopReason::no_page;
       return std::move(out_);
     }
+    if (request_.sum_journal_pages) {
+      walker_.record_sums(out_.sums);
+    }
     for (;;) {
       VARVE_ASSIGN(const auto transaction, walker_.next());
-      if (!transaction) {
-        break;
-      }
-      VARVE_ASSIGN(const bool more, take(*transaction));
+      VARVE_ASSIGN(const bool more, transaction ? take(*transaction) : examine_stop());
       if (!more) {
         break;
       }
     }
     VARVE_TRY(fill_in());
     VARVE_TRY(check_pages());
-    VARVE_ASSIGN(out_.tail_is_zero, rest_is_zero(pages_, out_.stop_place));
     return std::move(out_);
   }
 
  private:
+  // Returns true if the walk resumes past a repaired byte.
+  Result<bool> examine_stop() {
+    VARVE_ASSIGN(out_.tail_is_zero, rest_is_zero(pages_, walker_.stop_place()));
+    const StopReason stop = walker_.stop_reason();
+    if (out_.tail_is_zero || (stop != StopReason::length && stop != StopReason::transaction_crc &&
+                              stop != StopReason::trailer_crc)) {
+      return false;
+    }
+    VARVE_ASSIGN(const auto corrupt, find_corrupt_byte(pages_, out_.epoch, walker_.checkpoint(),
+                                                       request_.max_memory_bytes));
+    if (!corrupt) {
+      return false;
+    }
+    VARVE_TRY(policy_.complain(corrupt_transaction(*corrupt)));
+    out_.corrupt = !request_.mend_slots || out_.repairs.size() == k_max_journal_repairs;
+    if (!out_.corrupt) {
+      out_.repairs.push_back(corrupt->repair);
+      walker_.resume_with(corrupt->repair);
+    }
+    return !out_.corrupt;
+  }
+
+  Finding corrupt_transaction(const CorruptByte& corrupt) const {
+    Finding finding;
+    finding.code = word::corrupt_transaction;
+    finding.offset = walker_.stop_place().file_offset();
+    finding.unit = "transaction";
+    finding.index = out_.transactions;
+    finding.expected = Number::hex8(base::u8(corrupt.repair.value));
+    finding.actual = Number::hex8(base::u8(corrupt.found));
+    finding.message = "transaction " + std::to_string(out_.transactions) +
+                      " has a corrupt byte at file offset " +
+                      std::to_string(corrupt.repair.offset) +
+                      ", and committed transactions follow it; `varve salvage` recovers them";
+    return finding;
+  }
+
   Result<bool> take(const JournalTransaction& transaction) {
     ++out_.transactions;
     records_.clear();
@@ -141,6 +180,9 @@ class JournalRead {
     PageReader pages(file_, world_.page_count, request_.threads);
     JournalWalker walker(pages, world_.header.epoch + 1, world_.header.journal_pointer,
                          request_.max_memory_bytes);
+    for (const ByteRepair& repair : out_.repairs) {
+      walker.resume_with(repair);
+    }
     while (walker.transactions() < index) {
       VARVE_ASSIGN(const auto transaction, walker.next());
       if (!transaction) {
@@ -183,7 +225,7 @@ class JournalRead {
   Result<void> fill_in() {
     out_.stop = walker_.stop_reason();
     out_.stop_place = walker_.stop_place();
-    if (walker_.went_on()) {
+    if (walker_.went_on() && !out_.corrupt) {
       VARVE_ASSIGN(const bool live, is_written_to());
       out_.went_on = !live;
     }

@@ -40,7 +40,7 @@ class ReachCheck {
       note(word::fingerprint, "the header's root fingerprint is not that of the schema table, " +
                                   base::to_hex(fingerprint));
     }
-    if (header_.root_allocation == 0) {
+    if (!state_.exists(header_.root_allocation)) {
       return {};
     }
     const ValueReader reader(*table);
@@ -155,6 +155,21 @@ class ReachCheck {
 };
 
 }  // namespace
+
+std::vector<Finding> dangling_roots(const World& world, const State& state) {
+  std::vector<Finding> out;
+  const auto check = [&](Id id, std::size_t field, const char* what) {
+    if (id != 0 && !state.exists(id)) {
+      out.push_back(aside(Severity::warning, word::dangling_root, world.slot * k_page_bytes + field,
+                          "the header names allocation " + std::to_string(id) + " as " + what +
+                              ", but it does not exist; an interrupted copy can cause this"));
+      out.back().unit = "header";
+    }
+  };
+  check(world.header.root_allocation, k_root_allocation_offset, "the root");
+  check(world.header.schema_table, k_schema_table_offset, "the schema table");
+  return out;
+}
 
 Result<void> check_reach(const io::File& file, const World& world, const State& state,
                          std::uint64_t max_memory_bytes, FindingSink& findings) {

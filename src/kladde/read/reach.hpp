@@ -2,12 +2,15 @@
 // What the root reaches by its type descriptors: the leak check of section 16.
 #pragma once
 
-#include <functional>
+#include <vector>
 
 #include "kladde/read/contents.hpp"
 #include "kladde/read/reader.hpp"
 
 namespace varve::kladde {
+
+// Warnings for a root allocation and a schema table that the header names and that do not exist.
+std::vector<Finding> dangling_roots(const World& world, const State& state);
 
 // Compares the live allocations with those that the root value reaches and the header names, and
 // reports notes: allocations nothing reaches, pointers that lead nowhere, a schema table that is

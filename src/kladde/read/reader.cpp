@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "kladde/read/data_pages.hpp"
+#include "kladde/read/span_revision.hpp"
 #include "kladde/state/id_order.hpp"
 #include "kladde/state/resolver.hpp"
 
@@ -13,12 +14,72 @@ namespace {
 
 std::string id_text(Id id) { return "allocation " + std::to_string(id); }
 
+// For trial loads: passes on the errors that say nothing about the file's content.
+Result<bool> is_damage(const Error& error) {
+  if (error.code == ErrorCode::io || error.code == ErrorCode::locked) {
+    return std::unexpected(error);
+  }
+  return error.code == ErrorCode::damaged;
+}
+
+// A quick test that spares nearly all stores of dialect A a second load. Refs and Tombstones are
+// encoded alike in both dialects and state no size in B, so only a page with other statements can
+// make the file a store of B, and all such pages must decode.
+Result<bool> may_be_dialect_b(const io::File& file, const World& world) {
+  PageReader pages(file, world.page_count);
+  const auto differs = [](const Statement& statement) {
+    return statement.kind != StatementKind::ref && statement.kind != StatementKind::tombstone;
+  };
+  bool any = false;
+  for (const TablePage& table : world.tree.pages) {
+    const auto statements = std::span(world.tree.statements);
+    if (std::ranges::none_of(statements.subspan(table.first_statement, table.statement_count),
+                             differs)) {
+      continue;
+    }
+    any = true;
+    VARVE_ASSIGN(const base::ByteSpan page, pages.page(table.page));
+    TableDecoder decoder(
+        page.subspan(content_address(table.page) % k_page_bytes, table.content_bytes), Dialect::b);
+    auto child = decoder.next_child();
+    while (child && *child) {
+      child = decoder.next_child();
+    }
+    auto statement = decoder.next_statement();
+    while (statement && *statement) {
+      statement = decoder.next_statement();
+    }
+    if (!child || !statement) {
+      return false;
+    }
+  }
+  return any;
+}
+
+// Where the bytes of every allocation are stored; equal for worlds that read alike.
+std::vector<std::array<std::uint64_t, 4>> stored_ranges(const World& world) {
+  std::vector<std::array<std::uint64_t, 4>> ranges;
+  for (const auto& [id, allocation] : world.allocations) {
+    if (allocation.exists) {
+      ranges.push_back({id, allocation.size, 0, 0});
+      for_fragment_runs(&allocation.fragments, 0, allocation.size,
+                        [&, owner = id](const ByteRun& run) {
+                          if (!run.zero) {
+                            ranges.push_back({owner, run.start, run.size, run.address});
+                          }
+                        });
+    }
+  }
+  return ranges;
+}
+
 class WorldLoad {
  public:
   WorldLoad(const io::File& file, const LoadRequest& request, const Policy& policy)
       : file_(file), request_(request), policy_(policy) {}
 
-  Result<std::optional<World>> run() {
+  // The first step: reads the header slots.
+  Result<void> begin() {
     VARVE_ASSIGN(const io::FileIdentity identity, file_.identity());
     world_.file_bytes = identity.size_bytes;
     world_.page_count = std::min(identity.size_bytes / k_page_bytes, k_max_pages);
@@ -26,6 +87,38 @@ class WorldLoad {
     if (request_.mend_slots) {
       mend_slots(world_.slots);
     }
+    return {};
+  }
+
+  // Complains and returns true if the file is of the span revision.
+  Result<bool> reject_span_revision() const {
+    PageReader pages(file_, world_.page_count);
+    VARVE_ASSIGN(const SpanEvidence evidence,
+                 find_span_evidence(pages, world_.slots, request_.max_memory_bytes));
+    if (evidence == SpanEvidence::none) {
+      return false;
+    }
+    if (evidence == SpanEvidence::parses) {
+      VARVE_ASSIGN(const bool broken, breaks_dialect());
+      if (!broken) {
+        return false;
+      }
+    }
+    Finding finding;
+    finding.code = word::revision;
+    finding.verdict = Verdict::unknown;
+    finding.offset = world_.slots.governing.value_or(0) * k_page_bytes;
+    finding.length = k_page_bytes;
+    finding.unit = "header";
+    finding.message = std::string("the file ") +
+                      (evidence == SpanEvidence::proven ? "is" : "appears to be") +
+                      " of the span revision of kladde, which this build neither reads nor "
+                      "writes; open it with the program that wrote it";
+    VARVE_TRY(policy_.complain(std::move(finding)));
+    return true;
+  }
+
+  Result<std::optional<World>> run() {
     VARVE_ASSIGN(const auto slot,
                  choose_slot(world_.slots, world_.file_bytes, request_.generation, policy_));
     if (!slot) {
@@ -53,6 +146,28 @@ class WorldLoad {
   }
 
  private:
+  // Whether the newest table or journal is invalid in the dialect that was asked for.
+  Result<bool> breaks_dialect() const {
+    LoadRequest request;
+    request.dialect = request_.dialect;
+    request.check_data = false;
+    request.mend_slots = true;
+    request.max_memory_bytes = request_.max_memory_bytes;
+    const Policy strict = Policy::strict(file_.path());
+    WorldLoad load(file_, request, strict);
+    VARVE_TRY(load.begin());
+    const auto world = load.run();
+    if (!world) {
+      return is_damage(world.error());
+    }
+    const auto journal = read_journal(file_, **world, request, strict, {});
+    if (!journal) {
+      VARVE_TRY(is_damage(journal.error()));
+      return journal.error().reason == word::transaction;
+    }
+    return find_unsized(**world, request.dialect).has_value();
+  }
+
   Result<void> take(Id id, Resolution resolution) {
     if (resolution.fault && world_.tree.complete) {
       Finding finding;
@@ -132,7 +247,39 @@ class WorldLoad {
 
 Result<std::optional<World>> load_world(const io::File& file, const LoadRequest& request,
                                         const Policy& policy) {
-  return WorldLoad(file, request, policy).run();
+  WorldLoad load(file, request, policy);
+  VARVE_TRY(load.begin());
+  VARVE_ASSIGN(const bool rejected, load.reject_span_revision());
+  if (rejected) {
+    return std::nullopt;
+  }
+  return load.run();
+}
+
+Result<void> refuse_span_revision(const io::File& file, Dialect dialect) {
+  LoadRequest request;
+  request.dialect = dialect;
+  const Policy strict = Policy::strict(file.path());
+  WorldLoad load(file, request, strict);
+  VARVE_TRY(load.begin());
+  VARVE_TRY(load.reject_span_revision());
+  return {};
+}
+
+Result<bool> is_ambiguous(const io::File& file, const World& world, const LoadRequest& request) {
+  VARVE_ASSIGN(const bool possible, may_be_dialect_b(file, world));
+  if (!possible) {
+    return false;
+  }
+  LoadRequest as_b = request;
+  as_b.dialect = Dialect::b;
+  as_b.check_data = false;
+  const auto other = load_world(file, as_b, Policy::strict(file.path()));
+  if (!other) {
+    VARVE_TRY(is_damage(other.error()));
+    return false;
+  }
+  return !find_unsized(**other, Dialect::b) && stored_ranges(**other) != stored_ranges(world);
 }
 
 std::optional<Id> find_unsized(const World& world, Dialect dialect) {

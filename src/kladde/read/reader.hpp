@@ -23,8 +23,10 @@ namespace varve::kladde {
 struct LoadRequest {
   Dialect dialect = Dialect::a;
   Generation generation = Generation::newer;
-  bool check_data = true;   // read and check every data page in use
-  bool mend_slots = false;  // take a slot that fails because of one hurt byte as it was
+  bool check_data = true;  // read and check every data page in use
+  // Reads through a header slot or a committed transaction that has one corrupt byte.
+  bool mend_slots = false;
+  bool sum_journal_pages = false;  // fills in Journal::sums, for CheckedPages
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
   unsigned threads = 1;
   // Called now and then with the bytes checked so far; may be null.
@@ -57,8 +59,8 @@ struct World {
   }
 };
 
-// Loads the world of `file`. nullopt only where the policy went on after a fault in the header, or
-// after the limit on memory.
+// Loads the world of `file`. nullopt only where the policy went on after a fault in the header,
+// after the limit on memory, or after the file turned out to be of the span revision.
 Result<std::optional<World>> load_world(const io::File& file, const LoadRequest& request,
                                         const Policy& policy);
 
@@ -68,6 +70,13 @@ std::optional<Id> find_unsized(const World& world, Dialect dialect);
 // Refuses to write (ErrorCode::unsupported) where there is one: what reads as empty would be gone
 // with the next flush.
 Result<void> check_writable(const World& world, Dialect dialect, const std::string& path);
+
+// Fails with ErrorCode::unsupported if the file is of the span revision; any other fault is
+// ignored. For callers that do not load a world.
+Result<void> refuse_span_revision(const io::File& file, Dialect dialect);
+// Whether a file that was loaded as dialect A is also a writable store of dialect B with other
+// contents.
+Result<bool> is_ambiguous(const io::File& file, const World& world, const LoadRequest& request);
 
 // What a walk of the journal found.
 struct Journal {
@@ -85,6 +94,9 @@ struct Journal {
   std::uint64_t stream_bytes = 0;                  // of the whole transactions and their trailers
   // Whether the pointer asks a writer to flush before its first append (section 3.1).
   bool pointer_unusable = false;
+  bool corrupt = false;             // the walk stopped at a committed transaction that is corrupt
+  std::vector<ByteRepair> repairs;  // applied under LoadRequest::mend_slots
+  std::vector<PageSum> sums;        // see LoadRequest::sum_journal_pages
 };
 
 // Gets each whole, well-formed transaction with its records. Returns false to stop the walk.
@@ -96,8 +108,8 @@ using TakeTransaction = std::function<Result<bool>(const JournalTransaction& tra
 using SeeMalformed = std::function<void(const JournalTransaction& transaction)>;
 
 // Walks the segment that the world's header names. Complains about malformed transactions (splices
-// beyond the size bound among them), pages in use and impossible `next` fields; a torn tail is told
-// in the result, never complained about.
+// beyond the size bound among them), corrupt committed ones, pages in use and impossible `next`
+// fields; a torn tail is told in the result, never complained about.
 Result<Journal> read_journal(const io::File& file, const World& world, const LoadRequest& request,
                              const Policy& policy, const TakeTransaction& take,
                              const SeeMalformed& malformed = {});

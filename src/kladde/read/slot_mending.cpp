@@ -7,23 +7,11 @@
 
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
+#include "kladde/codec/crc_unwinder.hpp"
 
 namespace varve::kladde {
 
 namespace {
-
-// How a changed byte changes the checksum, and which one it was by the highest byte of that.
-struct ByteEffects {
-  std::array<std::uint32_t, 256> of{};
-  std::array<std::uint8_t, 256> by_top{};
-  ByteEffects() {
-    const std::uint32_t zero = base::crc32c(std::array{std::byte{0}});
-    for (unsigned change = 0; change < 256; ++change) {
-      of[change] = base::crc32c(std::array{static_cast<std::byte>(change)}) ^ zero;
-      by_top[of[change] >> 24] = static_cast<std::uint8_t>(change);
-    }
-  }
-};
 
 class Search {
  public:
@@ -73,14 +61,11 @@ class Search {
   }
   // Takes the difference back byte by byte, to where a single one would have made it.
   void try_covered(std::size_t size) {
-    static const ByteEffects k_effects;
-    std::uint32_t difference = stored(size) ^ sums_[size];
+    CrcUnwinder unwinder(stored(size) ^ sums_[size]);
     const auto step = [&](std::size_t offset) {
-      const std::uint8_t change = k_effects.by_top[difference >> 24];
-      if (difference == k_effects.of[change]) {
-        found_.push_back({offset, page_[offset] ^ static_cast<std::byte>(change)});
+      if (const auto change = unwinder.step_back()) {
+        found_.push_back({offset, page_[offset] ^ *change});
       }
-      difference = ((difference ^ k_effects.of[change]) << 8) | change;
     };
     for (std::size_t i = size; i > 0; --i) {
       step(k_slot_content_offset + i - 1);

@@ -62,22 +62,63 @@ void add_extent(std::vector<Extent>& extents, std::size_t position, Place place)
 
 JournalWalker::JournalWalker(PageReader& reader, std::uint64_t epoch, PageNumber first,
                              std::uint64_t max_bytes)
-    : reader_(reader), max_bytes_(max_bytes), chain_(chain_start(epoch)) {
-  chain_at_end_ = chain_;
-  end_ = {first, 0};
-  if (first < k_first_free_page) {
+    : JournalWalker(reader, {{first, 0}, chain_start(epoch)}, max_bytes) {}
+
+JournalWalker::JournalWalker(PageReader& reader, const Checkpoint& start, std::uint64_t max_bytes)
+    : reader_(reader),
+      max_bytes_(max_bytes),
+      chain_(start.chain),
+      chain_at_end_(start.chain),
+      end_(start.place) {
+  if (end_.page < k_first_free_page) {
     stop_ = StopReason::no_page;
-  } else if (first >= reader.page_count()) {
+  } else if (end_.page >= reader.page_count()) {
     stop_ = StopReason::pointer_past_end;
   }
 }
 
+void JournalWalker::resume_with(const ByteRepair& repair) {
+  repairs_.push_back(repair);
+  // next() enters the page of `end_` again.
+  while (!pages_.empty() && pages_.size() >= whole_pages_) {
+    seen_.erase(pages_.back());
+    pages_.pop_back();
+  }
+  page_ = {};
+  chain_ = chain_at_end_;
+  trailers_since_end_ = 0;
+  stop_ = StopReason::none;
+}
+
 Result<bool> JournalWalker::enter(PageNumber page) {
   VARVE_ASSIGN(page_, reader_.page(page));
+  for (const ByteRepair& repair : repairs_) {
+    if (repair.offset / k_page_bytes == page) {
+      if (page_.data() != repaired_page_.data()) {
+        repaired_page_.assign(page_.begin(), page_.end());
+        page_ = repaired_page_;
+      }
+      repaired_page_[repair.offset % k_page_bytes] = repair.value;
+    }
+  }
   pages_.push_back(page);
   seen_.insert(page);
   position_ = fed_ = 0;
   return true;
+}
+
+void JournalWalker::add_sum(std::uint32_t length) {
+  if (sums_ != nullptr) {
+    sums_->push_back({pages_.back(), length, base::crc32c(page_.first(length))});
+  }
+}
+
+bool JournalWalker::stop(StopReason reason) {
+  stop_ = reason;
+  if (trailers_since_end_ == 0) {
+    add_sum(end_.offset);
+  }
+  return false;
 }
 
 void JournalWalker::feed() {
@@ -91,16 +132,19 @@ Result<bool> JournalWalker::cross() {
   static const base::Crc32cShift k_whole_page(k_trailer_crc_offset);
   position_ = k_trailer_crc_offset;
   const bool whole = fed_ == 0;
-  if (const auto hashed = reader_.whole_crc(); whole && hashed) {
+  if (const auto hashed = reader_.whole_crc(); whole && hashed && repairs_.empty()) {
     chain_ = k_whole_page.combine(chain_, *hashed);
     fed_ = position_;
   } else {
     feed();
   }
   reader_.want_whole_crcs(whole);
-  if (chain_ != base::u32le(page_.data() + k_trailer_crc_offset)) {
+  if (const std::uint32_t stored = base::u32le(page_.data() + k_trailer_crc_offset);
+      stored != chain_) {
+    mismatch_ = {stored ^ chain_, {pages_.back(), k_page_bytes}, 0};
     return stop(StopReason::trailer_crc);
   }
+  add_sum(k_stream_bytes);
   ++trailers_since_end_;
   const PageNumber next = base::u32le(page_.data() + k_next_offset);
   if (next < k_first_free_page) {
@@ -179,6 +223,7 @@ Result<std::optional<std::uint32_t>> JournalWalker::read_crc() {
     }
     VARVE_ASSIGN(const bool more, need_byte());
     if (!more) {
+      mismatch_.skipped = i;
       return std::nullopt;
     }
     value |= static_cast<std::uint32_t>(base::u8(page_[position_++])) << (8 * i);
@@ -191,9 +236,10 @@ Result<std::optional<JournalTransaction>> JournalWalker::next() {
   if (stop_ != StopReason::none) {
     return std::nullopt;
   }
-  if (pages_.empty()) {
+  if (page_.empty()) {
     VARVE_TRY(enter(end_.page));
-    whole_pages_ = 1;
+    position_ = fed_ = end_.offset;
+    whole_pages_ = pages_.size();
   }
   VARVE_ASSIGN(const bool more, need_byte());
   if (!more) {
@@ -218,6 +264,7 @@ Result<std::optional<JournalTransaction>> JournalWalker::next() {
     return std::nullopt;
   }
   if (*stored != expected) {
+    mismatch_ = {*stored ^ expected, {pages_.back(), static_cast<std::uint32_t>(position_)}, 0};
     stop(StopReason::transaction_crc);
     return std::nullopt;
   }

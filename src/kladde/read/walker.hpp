@@ -75,11 +75,45 @@ enum class StopReason : std::uint8_t {
 };
 const char* to_text(StopReason reason);
 
+// The position and chain value between two transactions, from which a walk can start.
+struct Checkpoint {
+  Place place;
+  std::uint32_t chain = 0;
+};
+
+// A byte of the file that is to be read as `value`.
+struct ByteRepair {
+  std::uint64_t offset = 0;
+  std::byte value{0};
+};
+
+// The checksum mismatch that stopped a walk.
+struct Mismatch {
+  std::uint32_t difference = 0;  // stored XOR computed
+  Place end;                     // one past the stored checksum
+  // For a trailer: the bytes of a transaction's checksum that precede it, which it does not cover.
+  std::uint32_t skipped = 0;
+};
+
+// The CRC-32C of the first `length` bytes of a journal page, as a walk verified them.
+struct PageSum {
+  PageNumber page = 0;
+  std::uint32_t length = 0;
+  std::uint32_t crc = 0;
+};
+
 class JournalWalker {
  public:
   // `epoch` is the segment's: one more than that of the header which names `first`. `reader` is not
   // owned. A transaction of more than `max_bytes` stops the walk.
   JournalWalker(PageReader& reader, std::uint64_t epoch, PageNumber first, std::uint64_t max_bytes);
+  JournalWalker(PageReader& reader, const Checkpoint& start, std::uint64_t max_bytes);
+
+  // Returns to the end of the last complete transaction and resumes with one more byte replaced.
+  void resume_with(const ByteRepair& repair);
+  // Appends to `sums` the pages that the walk verifies. A page may be listed again after
+  // resume_with(); the later entry counts. `sums` is not owned.
+  void record_sums(std::vector<PageSum>& sums) { sums_ = &sums; }
 
   // The next complete transaction whose checksum holds; nullopt at the stop. Errors are those of
   // reading.
@@ -99,6 +133,9 @@ class JournalWalker {
   std::span<const PageNumber> reached() const { return pages_; }
   // The chain value after the last whole transaction.
   std::uint32_t chain() const { return chain_at_end_; }
+  Checkpoint checkpoint() const { return {end_, chain_at_end_}; }
+  // Valid if the stop reason is transaction_crc or trailer_crc.
+  const Mismatch& mismatch() const { return mismatch_; }
   std::uint64_t record_bytes() const { return record_bytes_; }
 
  private:
@@ -114,10 +151,8 @@ class JournalWalker {
   Result<bool> read_records(std::uint32_t length);
   Result<std::optional<std::uint32_t>> read_crc();
   void feed();
-  bool stop(StopReason reason) {
-    stop_ = reason;
-    return false;
-  }
+  bool stop(StopReason reason);
+  void add_sum(std::uint32_t length);
 
   PageReader& reader_;
   std::uint64_t max_bytes_;
@@ -137,6 +172,10 @@ class JournalWalker {
   base::Bytes scratch_;  // the record bytes of a transaction that straddles pages
   base::ByteSpan records_;
   std::vector<Extent> extents_;
+  Mismatch mismatch_;
+  std::vector<ByteRepair> repairs_;
+  base::Bytes repaired_page_;
+  std::vector<PageSum>* sums_ = nullptr;
 };
 
 // The chain value of a segment before its first byte.

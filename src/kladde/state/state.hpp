@@ -46,6 +46,8 @@ class State {
   // and so are copies that cost more work than a multiple of them.
   explicit State(const Allocations& committed, std::size_t max_pieces = SIZE_MAX)
       : committed_(&committed), max_pieces_(max_pieces) {}
+  // The committed state has been moved to `committed`.
+  void rebind(const Allocations& committed) { committed_ = &committed; }
   void set_max_pieces(std::size_t max_pieces) { max_pieces_ = max_pieces; }
 
   bool exists(Id id) const;

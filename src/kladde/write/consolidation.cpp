@@ -2,7 +2,6 @@
 #include "kladde/write/consolidation.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 #include <vector>
 
@@ -221,9 +220,11 @@ class Chooser {
 
   // Reads a page that is to be copied from: what does not hold must not get a fresh checksum.
   Result<bool> holds(PageNumber page, std::uint8_t kind) const {
-    std::array<std::byte, k_page_bytes> bytes;
-    VARVE_TRY(store_.read_bytes(std::uint64_t{page} * k_page_bytes, bytes));
-    return expect_page(bytes, kind, store_.header.epoch).has_value();
+    const auto bytes = store_.checked.page(page);
+    if (!bytes && bytes.error().code != ErrorCode::damaged) {
+      return std::unexpected(bytes.error());
+    }
+    return bytes && base::u8((*bytes)[k_kind_offset]) == kind;
   }
 
   Result<bool> data_holds(PageNumber page) {

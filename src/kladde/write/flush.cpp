@@ -349,8 +349,6 @@ Result<void> Flush::write_tables() {
 Result<void> Flush::write_slot() {
   Header header = store_.header;
   header.epoch = epoch_;
-  header.format_version = k_format_version;
-  header.min_reader_version = 0;
   header.root_allocation = store_.roots.root_allocation;
   header.schema_table = store_.roots.schema_table;
   header.consolidator_state = store_.roots.consolidator_state;
@@ -360,6 +358,7 @@ Result<void> Flush::write_slot() {
   encode_slot(page, header, layout_.header_content);
   VARVE_TRY(store_.write_page(slot_, page));
   store_.header = header;
+  store_.checked.reset(page);
   return {};
 }
 

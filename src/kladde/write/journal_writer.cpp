@@ -114,6 +114,7 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
   assert(fresh.size() == pages_needed(records.size()));
   fresh_ = fresh;
   extents.clear();
+  evicted_.clear();
   if (pages_.empty()) {
     enter(first_);
   }
@@ -136,6 +137,7 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
     const std::size_t gone = images_.size() - k_max_images / 2;
     for (std::size_t i = 0; i < gone; ++i) {
       by_page_.erase(pages_[page_shift + i]);
+      evicted_.push_back({pages_[page_shift + i], k_page_bytes, base::crc32c(*images_[i])});
     }
     images_.erase(images_.begin(), images_.begin() + static_cast<std::ptrdiff_t>(gone));
   }

@@ -44,6 +44,8 @@ class JournalWriter {
 
   // The bytes at a file address, if this segment wrote them and still has them in memory.
   const std::byte* find(std::uint64_t address, std::size_t size) const;
+  // The pages that the last append dropped from memory.
+  std::span<const PageSum> evicted() const { return evicted_; }
 
  private:
   using Image = std::array<std::byte, k_page_bytes>;
@@ -67,6 +69,7 @@ class JournalWriter {
   std::size_t record_position_ = 0;
   std::uint64_t bytes_written_ = 0;
   base::Bytes stream_;
+  std::vector<PageSum> evicted_;
 };
 
 }  // namespace varve::kladde

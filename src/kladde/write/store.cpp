@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "kladde/codec/roots.hpp"
+#include "kladde/read/live.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/read/sizes.hpp"
@@ -24,6 +25,28 @@ constexpr std::size_t k_most_pieces = std::size_t{1} << 22;
 
 }  // namespace
 
+LoadRequest load_request_for(const StoreOptions& options) {
+  LoadRequest request;
+  request.dialect = options.dialect;
+  request.max_memory_bytes = options.max_memory_bytes;
+  request.threads = options.threads;
+  return request;
+}
+
+Result<void> check_dialect(const io::File& file, const World& world, const StoreOptions& options) {
+  VARVE_TRY(check_writable(world, options.dialect, file.path()));
+  if (options.dialect == Dialect::a && options.refuse_ambiguous_dialect) {
+    VARVE_ASSIGN(const bool ambiguous, is_ambiguous(file, world, load_request_for(options)));
+    if (ambiguous) {
+      return fail(ErrorCode::unsupported, word::ambiguous_dialect,
+                  "the file is valid in dialects a and b with different contents, and writing in "
+                  "the wrong one would destroy it; pass --dialect a or --dialect b",
+                  file.path());
+    }
+  }
+  return {};
+}
+
 Result<void> Store::create(io::FileSystem& files, const std::string& path) {
   const io::SplitPath split = io::split_path(path);
   VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
@@ -42,16 +65,23 @@ Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::str
   StoreOptions checked = options;
   checked.journal_budget_pages = std::max<std::uint32_t>(options.journal_budget_pages, 1);
   checked.inline_bytes = std::min(options.inline_bytes, k_b_max_inline_bytes);
+  if (options.read_only) {
+    VARVE_ASSIGN(auto reader, files.open_file(path, io::OpenMode::read));
+    auto snapshot = std::make_unique<StoreCore>(std::move(reader), path, checked);
+    FindingList none;
+    VARVE_ASSIGN(snapshot->snapshot_status,
+                 read_settled(*snapshot->file, none,
+                              [&](Epoch, FindingSink&) { return snapshot->load_read_only(); }));
+    return std::unique_ptr<Store>(new Store(std::move(snapshot)));
+  }
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read_write));
   VARVE_TRY(file->lock(io::LockKind::exclusive));
   auto core = std::make_unique<StoreCore>(std::move(file), path, checked);
-  LoadRequest request;
-  request.dialect = checked.dialect;
-  request.max_memory_bytes = checked.max_memory_bytes;
-  request.threads = checked.threads;
+  LoadRequest request = load_request_for(checked);
+  request.sum_journal_pages = true;
   const Policy policy = Policy::strict(path);
   VARVE_ASSIGN(auto world, load_world(*core->file, request, policy));
-  VARVE_TRY(check_writable(*world, checked.dialect, path));
+  VARVE_TRY(check_dialect(*core->file, *world, checked));
   VARVE_TRY(core->make_slots(*world));
   // The governing header may not be durable yet: no page may be reused before it is.
   VARVE_TRY(core->file->data_sync());
@@ -60,6 +90,33 @@ Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::str
   world->tree.statements = {};  // resolved: nothing looks at them any more
   VARVE_TRY(core->recover(files, *world, request));
   return std::unique_ptr<Store>(new Store(std::move(core)));
+}
+
+Result<StoreStatus> StoreCore::load_read_only() {
+  LoadRequest request = load_request_for(options);
+  request.sum_journal_pages = true;
+  const Policy policy = Policy::strict(path);
+  VARVE_ASSIGN(auto world, load_world(*file, request, policy));
+  header = world->header;
+  roots = roots_of(header);
+  // read_journal() needs the flushed sizes, so they move only after the replay.
+  state = State(world->allocations, pieces_within(options.max_memory_bytes));
+  const auto found = replay_journal(*file, *world, request, policy, state);
+  committed = std::move(world->allocations);
+  state.rebind(committed);
+  if (!found) {
+    return std::unexpected(found.error());
+  }
+  checked.reset(world->slots.bytes[world->slot]);
+  checked.add_journal(found->sums);
+  StoreStatus status;
+  status.epoch = header.epoch;
+  status.pages = world->page_count;
+  status.table_pages = world->tree.page_set.count();
+  status.data_pages = world->data_pages.count();
+  status.journal_pages = found->transactions > 0 ? found->pages.size() : 0;
+  status.journal_transactions = found->transactions;
+  return status;
 }
 
 // Page 1 may be absent (section 3); it is a header slot all the same and never handed out. What is
@@ -121,6 +178,10 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   state.set_max_pieces(pieces_within(request.max_memory_bytes));
   VARVE_ASSIGN(const Journal found,
                replay_journal(*file, world, request, Policy::strict(path), state, see));
+  checked.reset(world.slots.bytes[world.slot]);
+  if (found.transactions > 0) {
+    checked.add_journal(found.sums);
+  }
   VARVE_ASSIGN(const auto hidden, find_hidden_state(*file, world, found));
   if (hidden) {
     VARVE_ASSIGN(lost_header, save_hidden_state(files, path, *file, world, *hidden));
@@ -170,6 +231,12 @@ Result<void> StoreCore::check_alive() const {
                   : Result<void>();
 }
 
+Result<void> StoreCore::check_writer() const {
+  return options.read_only ? fail(ErrorCode::invalid_argument, "read_only",
+                                  "the store was opened read-only", path)
+                           : check_alive();
+}
+
 const State& StoreCore::settled() {
   [[maybe_unused]] const auto done = state.settle();
   assert(done);  // records are checked before they are applied, and pieces are not limited
@@ -210,6 +277,7 @@ Result<void> StoreCore::append(const TransactionBody& body) {
                space.take(*file, journal.pages_needed(body.bytes.size())));
   std::vector<Extent> extents;
   VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, extents)));
+  checked.add_journal(journal.evicted());
   for (const Record& record : body.records) {
     unused_ids.erase(record.id);
     if (const auto applied = state.apply(record, extents); !applied) {
@@ -221,7 +289,7 @@ Result<void> StoreCore::append(const TransactionBody& body) {
 }
 
 Result<void> Store::commit(const Transaction& transaction) {
-  VARVE_TRY(core_->check_alive());
+  VARVE_TRY(core_->check_writer());
   VARVE_TRY(core_->check(*transaction.body_));
   if (transaction.records() == 0) {
     return {};
@@ -235,7 +303,7 @@ Result<void> Store::commit(const Transaction& transaction) {
 }
 
 Result<Id> Store::fresh_id() {
-  VARVE_TRY(core_->check_alive());
+  VARVE_TRY(core_->check_writer());
   const auto id = core_->unused_ids.take_lowest();
   if (!id) {
     return fail(ErrorCode::limit, word::limit, "every allocation id is in use", core_->path);
@@ -247,13 +315,12 @@ bool Store::exists(Id id) const { return core_->settled().exists(id); }
 std::uint32_t Store::size(Id id) const { return core_->settled().size(id); }
 std::vector<Id> Store::ids() const { return core_->settled().ids(); }
 
-Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) const {
+Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) {
   if (const std::byte* held = journal.find(address, out.size())) {
     std::copy_n(held, out.size(), out.data());
     return {};
   }
-  VARVE_ASSIGN(const std::size_t got, file->read_at(out, address));
-  return got == out.size() ? Result<void>() : changed_while_read(*file, address);
+  return checked.read(address, out);
 }
 
 Result<std::size_t> Store::read(Id id, std::uint32_t offset, std::span<std::byte> out) const {
@@ -284,11 +351,15 @@ bool StoreCore::has_news() const {
 }
 
 Result<void> Store::flush() {
-  VARVE_TRY(core_->check_alive());
+  VARVE_TRY(core_->check_writer());
   if (!core_->has_news()) {
     return {};
   }
+  const bool new_roots = core_->roots != roots_of(core_->header);
   VARVE_TRY(core_->flush());
+  if (new_roots) {
+    VARVE_TRY(core_->sync());  // no journal could restore them if the header were lost
+  }
   const std::uint64_t least =
       std::clamp(core_->space.page_count() / 16, k_least_trim_pages, k_most_trim_pages);
   VARVE_TRY(core_->poison_on_error(core_->space.trim(*core_->file, least, false)));
@@ -299,7 +370,7 @@ Result<void> Store::flush() {
 }
 
 Result<void> Store::compact() {
-  VARVE_TRY(core_->check_alive());
+  VARVE_TRY(core_->check_writer());
   return core_->compact();
 }
 
@@ -310,11 +381,15 @@ Result<void> StoreCore::sync() {
 }
 
 Result<void> Store::sync() {
-  VARVE_TRY(core_->check_alive());
+  VARVE_TRY(core_->check_writer());
   return core_->sync();
 }
 
 Result<void> Store::close() {
+  if (core_->options.read_only) {
+    core_->poisoned = true;
+    return {};
+  }
   VARVE_TRY(flush());
   VARVE_TRY(core_->sync());
   VARVE_TRY(core_->poison_on_error(
@@ -324,6 +399,9 @@ Result<void> Store::close() {
 }
 
 StoreStatus Store::status() const {
+  if (core_->options.read_only) {
+    return core_->snapshot_status;
+  }
   StoreStatus out;
   out.epoch = core_->header.epoch;
   out.pages = core_->space.page_count();

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
 #include "kladde/write/journal_writer.hpp"
@@ -16,13 +17,24 @@
 
 namespace varve::kladde {
 
+// Refuses to write where the dialect is wrong or, if the options ask for that, ambiguous.
+Result<void> check_dialect(const io::File& file, const World& world, const StoreOptions& options);
+LoadRequest load_request_for(const StoreOptions& options);
+
 struct StoreCore {
+  static constexpr std::size_t k_cache_pages = 4096;  // 16 MiB
+
   StoreCore(std::unique_ptr<io::File> opened, std::string where, const StoreOptions& wanted)
-      : file(std::move(opened)), path(std::move(where)), options(wanted), state(committed) {}
+      : file(std::move(opened)),
+        path(std::move(where)),
+        options(wanted),
+        checked(*file, k_cache_pages),
+        state(committed) {}
 
   std::unique_ptr<io::File> file;
   std::string path;
   StoreOptions options;
+  CheckedPages checked;
 
   // The committed state (what the governing header says), what the journal adds to it, and what
   // the pages hold.
@@ -48,13 +60,17 @@ struct StoreCore {
   std::uint64_t damaged_pages = 0;  // that consolidation came across
   std::uint64_t next_crumbs = 1;    // the id that a full consolidation looks at next
   std::string lost_header;          // see StoreStatus
+  StoreStatus snapshot_status;      // of a read-only store
 
   // Brings the file to both of its header slots.
   Result<void> make_slots(World& world);
   void load(const World& world);
   Result<void> recover(io::FileSystem& files, const World& world, const LoadRequest& request);
+  Result<StoreStatus> load_read_only();
 
   Result<void> check_alive() const;
+  // As check_alive(), and fails for a read-only store.
+  Result<void> check_writer() const;
   // Says whether the records keep the bounds in the state as it is.
   Result<void> check(const TransactionBody& body);
   Result<void> append(const TransactionBody& body);
@@ -65,8 +81,8 @@ struct StoreCore {
   // The state with everything brought in.
   const State& settled();
 
-  // Reads bytes of the file, from memory where the journal still has them.
-  Result<void> read_bytes(std::uint64_t address, std::span<std::byte> out) const;
+  // Reads verified bytes within one page, from memory where the journal still has them.
+  Result<void> read_bytes(std::uint64_t address, std::span<std::byte> out);
   Result<void> write_page(PageNumber page, base::ByteSpan bytes);
 
   // Runs what must not be interrupted half-way: after an error the store is dead.

@@ -63,6 +63,7 @@ TEST_F(KladdeSalvage, WhatFollowsAHurtTransactionIsSaved) {
   const std::uint64_t first = 2 * k_page_bytes;
   const std::uint64_t hurt = first + k_small_bytes;
   flip(hurt + 10);
+  flip(hurt + 12);  // one byte alone would be repaired
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.kept.records, 1U);
   EXPECT_EQ(salvaged.report.kept.bytes, hurt - first);
@@ -119,6 +120,7 @@ TEST_F(KladdeSalvage, WhatFollowsATransactionHurtInALaterPageIsSaved) {
   journal.append(write_record(3, 6000));
   journal.append(write_record(4, 10));
   flip(3 * k_page_bytes + 10);
+  flip(3 * k_page_bytes + 12);
   const Salvaged salvaged = salvage();
   EXPECT_EQ(salvaged.report.kept.records, 1U);
   EXPECT_EQ(saved_bytes(salvaged), files.get("/store")->size() - 2 * k_page_bytes - k_small_bytes);

@@ -98,11 +98,16 @@ TEST(JournalPrefix, CorruptedAtEveryByte) {
       bytes[offset] ^= std::byte{0x41};
       const auto files = memory(bytes);
       const auto opened = open_strictly(*files, k_path);
-      ASSERT_TRUE(opened) << offset << ": " << opened.error().text();
       const std::size_t whole = store.whole_before(offset);
+      ++tried;
+      if (whole + 1 < store.ends.size()) {  // its successors prove that it was committed
+        ASSERT_FALSE(opened) << offset;
+        ASSERT_EQ(opened.error().reason, word::corrupt_transaction) << offset;
+        continue;
+      }
+      ASSERT_TRUE(opened) << offset << ": " << opened.error().text();
       ASSERT_EQ(opened->journal.transactions, whole) << offset;
       ASSERT_EQ(difference(opened->recovered, store.script.states[1 + whole]), "") << offset;
-      ++tried;
     }
   }
   EXPECT_EQ(tried, store.journal.pages.size() * varve::test::scaled(k_page_bytes));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "engine/explain_rows.hpp"
 
 namespace varve::output {
 
@@ -19,11 +20,6 @@ bool is_about_content(const Error& error) {
   return error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
          error.code == ErrorCode::unsupported || error.code == ErrorCode::limit ||
          error.code == ErrorCode::not_a_store;
-}
-
-bool asked_for(const std::string& asked, const std::string& file) {
-  return asked.empty() || asked == file ||
-         (file.size() > asked.size() && file.ends_with("/" + asked));
 }
 
 }  // namespace
@@ -77,7 +73,7 @@ Result<void> StoreExplainer::explain_directory(const ExplainRequest& where) {
   if (summary) {
     const std::set<std::string> complained = complained_;
     for (const std::string& file : complained) {
-      if (asked_for(where.file, file) && !where.offset && !rows_.seen().contains(file) &&
+      if (model::selects_file(where.file, file) && !where.offset && !rows_.seen().contains(file) &&
           !file.empty() && is_member(file)) {
         VARVE_TRY(explain_member(file, where.offset));
       }
@@ -126,20 +122,11 @@ Result<void> StoreExplainer::explain_raw(const std::string& file, const Error& e
   VARVE_ASSIGN(const auto opened,
                target_.files->open_file(path_in_store(target_.path, file), io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, opened->identity());
-  std::byte raw[32];
+  std::byte raw[model::k_explain_raw_bytes];
   VARVE_ASSIGN(const std::size_t got, opened->read_at(raw, 0));
-  ExplainRow row;
-  row.file = file;
-  row.length = identity.size_bytes;
-  row.field = "unreadable";
-  row.value = error.reason;
-  row.meaning = error.message;
-  row.raw = base::as_text(base::ByteSpan(raw).first(got));
-  row.check = ExplainRow::Check::fails;
-  row.sort = ExplainRow::Class::gap;
-  if (row.length != 0) {
-    rows_.add(std::move(row));
-  }
+  model::ExplainRows(file, std::nullopt, rows_)
+      .bytes(0, base::ByteSpan(raw).first(got), identity.size_bytes, 0, "unreadable", error.reason,
+             error.message, ExplainRow::Check::fails, ExplainRow::Class::gap);
   return {};
 }
 
@@ -147,7 +134,7 @@ Result<void> StoreExplainer::explain_members(const ExplainRequest& where) {
   std::set<std::string> members;
   VARVE_TRY(find_members("", 0, members));
   for (const std::string& file : members) {
-    if (asked_for(where.file, file) && !rows_.seen().contains(file)) {
+    if (model::selects_file(where.file, file) && !rows_.seen().contains(file)) {
       VARVE_TRY(explain_member(file, where.offset));
     }
   }

@@ -11,7 +11,8 @@
 #include "arena/payload/txn3.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
-#include "engine/renamed_sinks.hpp"
+#include "engine/explain_rows.hpp"
+#include "engine/verdict_sink.hpp"
 
 namespace varve::arena {
 
@@ -19,8 +20,8 @@ namespace {
 
 using Check = ExplainRow::Check;
 using Class = ExplainRow::Class;
+using model::ExplainRows;
 constexpr std::size_t k_most_stale_frames = 64;
-constexpr std::size_t k_raw_bytes = 32;
 
 std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload,
                           PayloadScratch& scratch) {
@@ -55,84 +56,14 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
   return "bytes of no known form";
 }
 
-// Writes the rows of one file; only those of the unit at `wanted`, if set.
-class Rows {
- public:
-  Rows(std::string file, std::uint64_t file_bytes, std::optional<std::uint64_t> wanted,
-       ExplainSink& sink)
-      : file_(std::move(file)), file_bytes_(file_bytes), wanted_(wanted), sink_(sink) {}
-
-  // A unit with fields. `bytes` are its bytes as far as they are in the file.
-  void unit(std::uint64_t offset, std::uint64_t length, std::string name, std::string meaning,
-            Check check, std::span<const FieldSpec> fields, base::ByteSpan bytes) {
-    if (!covers(offset, length)) {
-      return;
-    }
-    row(offset, length, 0, true, name, {}, std::move(meaning), bytes, check, Class::unset);
-    for (const FieldSpec& field : fields) {
-      const std::uint64_t field_length = field.length != 0 ? field.length : length - field.offset;
-      const base::ByteSpan part = bytes.subspan(field.offset);
-      row(offset + field.offset, field_length, 1, false, field.name,
-          field.type == FieldType::opaque
-              ? fmt::format("{} bytes", field_length)
-              : model::field_text(field.type, part.first(field_length), std::endian::little),
-          field.meaning, part.first(std::min<std::size_t>(part.size(), field_length)), Check::none,
-          field.type == FieldType::opaque ? Class::payload : Class::unset);
-    }
+// A small file is one row.
+void explain_small_file(ExplainRows& rows, std::string_view name, const char* meaning,
+                        const std::string& text) {
+  if (rows.wants(0, text.size())) {
+    rows.bytes(0, base::as_bytes(text), text.size(), 0, std::string(name), "", meaning, Check::none,
+               Class::field);
   }
-  // A stretch without fields.
-  void stretch(std::uint64_t offset, std::uint64_t end, std::string name, std::string meaning,
-               base::ByteSpan bytes, Class sort, std::vector<ByteMark> stale = {}) {
-    if (end > offset && covers(offset, end - offset)) {
-      row(offset, end - offset, 0, false, std::move(name), {}, std::move(meaning), bytes,
-          Check::none, sort, std::move(stale));
-    }
-  }
-  // Too few bytes for a header before a whole frame: what was read as fields is partly that frame.
-  void stray(std::uint64_t offset, std::uint64_t length, std::string meaning,
-             base::ByteSpan bytes) {
-    if (covers(offset, length)) {
-      row(offset, length, 0, false, "gap", {}, std::move(meaning), bytes, Check::fails, Class::gap);
-    }
-  }
-  bool stopped() const { return stopped_; }
-  std::uint64_t rows() const { return rows_; }
-
- private:
-  bool covers(std::uint64_t offset, std::uint64_t length) const {
-    return !wanted_ || (*wanted_ >= offset && *wanted_ - offset < length);
-  }
-  void row(std::uint64_t offset, std::uint64_t length, unsigned depth, bool container,
-           std::string field, std::string value, std::string meaning, base::ByteSpan bytes,
-           Check check, Class sort, std::vector<ByteMark> stale = {}) {
-    if (stopped_ || offset >= file_bytes_) {
-      return;  // a trimmed copy: what is not in the file has no row
-    }
-    ExplainRow out;
-    out.file = file_;
-    out.offset = offset;
-    out.length = std::min(length, file_bytes_ - offset);
-    out.depth = depth;
-    out.container = container;
-    out.field = std::move(field);
-    out.value = std::move(value);
-    out.meaning = std::move(meaning);
-    const std::size_t raw = std::min<std::size_t>({bytes.size(), k_raw_bytes, out.length});
-    out.raw = base::as_text(bytes.first(raw));
-    out.check = check;
-    out.sort = sort;
-    out.marks = std::move(stale);
-    ++rows_;
-    stopped_ = !sink_.add(std::move(out));
-  }
-
-  std::string file_;
-  std::uint64_t file_bytes_;
-  std::optional<std::uint64_t> wanted_;
-  ExplainSink& sink_;
-  bool stopped_ = false;
-  std::uint64_t rows_ = 0;
-};
+}
 
 // The handler of a single-threaded walk that explains as it goes.
 class Explainer {
@@ -140,8 +71,9 @@ class Explainer {
   struct Output {
     const RawChunk* chunk = nullptr;
   };
-  Explainer(const PayloadContext& payloads, Rows& rows, FindingSink& findings, ScanSummary& summary)
-      : payloads_(payloads), rows_(rows), findings_(findings), summary_(summary) {}
+  Explainer(const PayloadContext& payloads, ExplainRows& rows, FindingSink& findings)
+      : payloads_(payloads), rows_(rows), findings_(&findings) {}
+  Verdict verdict() const { return findings_.verdict(); }
 
   void begin(Output& output, const RawChunk& chunk) { output.chunk = &chunk; }
   std::byte* room(Output&, const PlannedFrame& frame, unsigned) {
@@ -150,8 +82,8 @@ class Explainer {
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned) {
     const base::ByteSpan data = output.chunk->data_of(frame);
     const base::ByteSpan bytes{data.data() - k_header_bytes, data.size() + k_header_bytes};
-    rows_.unit(frame.offset, frame.header.frame_bytes(), "frame",
-               payload_words(payloads_, payload, scratch_), Check::holds, k_frame_fields, bytes);
+    unit(frame.offset, bytes, "frame", payload_words(payloads_, payload, scratch_), Check::holds,
+         k_frame_fields);
   }
   void finish(Output&, unsigned) {}
   Result<bool> deliver(Output&, std::span<const PlannedFrame> frames) {
@@ -162,19 +94,19 @@ class Explainer {
 
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     Finding finding = damage_finding(context, damage, index_++);
-    if (finding.severity == Severity::error) {
-      summary_.verdict = worse(summary_.verdict, finding.verdict);
-    }
     std::byte header[k_header_bytes];
     VARVE_TRY(context.image.read(header, damage.at.offset));
     const std::uint64_t end = damage.resume.value_or(context.file().file_bytes);
-    if (damage.resume && end < damage.at.offset + k_header_bytes) {
-      rows_.stray(damage.at.offset, end - damage.at.offset, finding.message, header);
-    } else {
-      rows_.unit(damage.at.offset, k_header_bytes, "bad frame", finding.message, Check::fails,
-                 std::span(k_frame_fields).first(4), header);
+    if (!damage.resume || end >= damage.at.offset + k_header_bytes) {
+      unit(damage.at.offset, header, "bad frame", finding.message, Check::fails,
+           std::span(k_frame_fields).first(4));
+    } else if (rows_.wants(damage.at.offset, end)) {
+      // Too few bytes for a header before a whole frame: what was read as fields is partly that
+      // frame.
+      rows_.bytes(damage.at.offset, header, end - damage.at.offset, 0, "gap", "", finding.message,
+                  Check::fails, Class::gap);
     }
-    findings_.add(std::move(finding));
+    report(std::move(finding));
     return stretch(context, damage.at.offset + k_header_bytes, end, "gap",
                    "bytes behind a bad frame that no valid frame holds", Class::gap);
   }
@@ -188,8 +120,7 @@ class Explainer {
     if (end.kind == SegmentEnd::Kind::marker) {
       std::byte marker[k_header_bytes];
       VARVE_TRY(context.image.read(marker, at));
-      rows_.unit(at, k_header_bytes, "end marker", "the segment ends here", Check::holds,
-                 k_marker_fields, marker);
+      unit(at, marker, "end marker", "the segment ends here", Check::holds, k_marker_fields);
       at += k_header_bytes;
     }
     VARVE_ASSIGN(const auto nonzero, context.image.first_nonzero(at));
@@ -204,9 +135,28 @@ class Explainer {
     return {};
   }
 
-  void early_end(Finding finding) { findings_.add(std::move(finding)); }
+  void early_end(Finding finding) { report(std::move(finding)); }
 
  private:
+  void report(Finding finding) {
+    finding.file = rows_.file();
+    findings_.add(std::move(finding));
+  }
+  // A unit with fields.
+  void unit(std::uint64_t offset, base::ByteSpan bytes, std::string name, std::string meaning,
+            Check check, std::span<const FieldSpec> fields) {
+    if (!rows_.wants(offset, offset + bytes.size())) {
+      return;
+    }
+    rows_.container(offset, bytes.size(), 0, std::move(name), "", std::move(meaning), check, bytes);
+    rows_.fields(fields, offset, bytes, 1, std::endian::little,
+                 [](const FieldSpec& spec, ExplainRow& row) {
+                   if (spec.type == FieldType::opaque) {
+                     row.value = fmt::format("{} bytes", row.length);
+                     row.sort = Class::payload;
+                   }
+                 });
+  }
   // Valid frames behind the end: what an older log left there, or what lies behind a lost header.
   static Result<std::vector<ByteMark>> stale_frames(TailScanner& scanner, std::uint64_t begin,
                                                     std::uint64_t end) {
@@ -230,18 +180,18 @@ class Explainer {
   Result<bool> stretch(const SegmentContext& context, std::uint64_t begin, std::uint64_t end,
                        std::string name, std::string meaning, Class sort,
                        std::vector<ByteMark> stale = {}) {
-    if (end > begin) {
-      std::byte raw[k_raw_bytes];
+    if (end > begin && rows_.wants(begin, end)) {
+      std::byte raw[model::k_explain_raw_bytes];
       VARVE_TRY(context.image.read(raw, begin));
-      rows_.stretch(begin, end, std::move(name), std::move(meaning), raw, sort, std::move(stale));
+      rows_.bytes(begin, raw, end - begin, 0, std::move(name), "", std::move(meaning), Check::none,
+                  sort, std::move(stale));
     }
     return !rows_.stopped();
   }
 
   const PayloadContext& payloads_;
-  Rows& rows_;
-  FindingSink& findings_;
-  ScanSummary& summary_;
+  ExplainRows& rows_;
+  model::VerdictSink findings_;
   base::Buffer room_;
   PayloadScratch scratch_;
   std::uint64_t index_ = 0;
@@ -272,12 +222,10 @@ Result<Verdict> explain_loose_segment(io::FileSystem& files, const std::string& 
   map.segments.push_back(
       {segment_number(name).value_or(0), name, identity.size_bytes, identity.allocated_bytes});
   const PayloadContext payloads;
-  ScanSummary summary;
-  model::RenamedFindings renamed(findings, shown);
-  Rows rows(shown, identity.size_bytes, request.offset, sink);
-  Explainer explainer(payloads, rows, renamed, summary);
+  ExplainRows rows(shown, request.offset, sink, identity.size_bytes);
+  Explainer explainer(payloads, rows, findings);
   VARVE_TRY(walk_one_segment(map, 0, options, explainer));
-  return summary.verdict;
+  return explainer.verdict();
 }
 
 bool is_small_file(std::string_view name) {
@@ -313,8 +261,8 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
     VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
     VARVE_ASSIGN(const auto text, read_small_file(*directory, split.name));
     if (text) {
-      Rows rows("", text->size(), request.offset, sink);
-      rows.stretch(0, text->size(), split.name, "text", base::as_bytes(*text), Class::field);
+      ExplainRows rows("", request.offset, sink);
+      explain_small_file(rows, split.name, "text", *text);
     }
     return summary;
   }
@@ -365,8 +313,7 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
   bool known = false;
   bool stopped = false;
   const auto wanted = [&](const std::string& path) {
-    const bool is = request.file.empty() || request.file == path ||
-                    (path.size() > request.file.size() && path.ends_with("/" + request.file));
+    const bool is = model::selects_file(request.file, path);
     known = known || is;
     return is && !stopped;
   };
@@ -389,10 +336,9 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
     if (!text || !wanted(file.path)) {
       continue;
     }
-    Rows rows(file.path, text->size(), request.offset, sink);
-    rows.stretch(0, text->size(), std::string(file.name), file.meaning, base::as_bytes(*text),
-                 Class::field);
-    summary.rows += rows.rows();
+    ExplainRows rows(file.path, request.offset, sink);
+    explain_small_file(rows, file.name, file.meaning, *text);
+    summary.rows += rows.count();
     stopped = rows.stopped();
   }
   WalkOptions options = walk_options(Policy::report, 1);
@@ -401,10 +347,11 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
     if (!wanted(path)) {
       continue;
     }
-    Rows rows(path, map_.segments[i].file_bytes, request.offset, sink);
-    Explainer explainer(payloads_, rows, findings, summary);
+    ExplainRows rows(path, request.offset, sink, map_.segments[i].file_bytes);
+    Explainer explainer(payloads_, rows, findings);
     VARVE_TRY(walk_one_segment(map_, i, options, explainer));
-    summary.rows += rows.rows();
+    summary.verdict = worse(summary.verdict, explainer.verdict());
+    summary.rows += rows.count();
     stopped = rows.stopped();
   }
   if (!map_.live) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "engine/verdict_sink.hpp"
 #include "jss/commands/explain_frame.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
@@ -30,17 +31,16 @@ class FileExplainer {
         file_(*segment.file),
         h_(segment.head.header),
         walk_(walk),
-        only_(only),
-        rows_(*segment.file, sink),
+        rows_(*segment.file, only, sink),
         reader_(max_memory_bytes),
-        findings_(findings) {}
+        findings_(&findings) {}
 
   Result<Verdict> run() {
     for (const Finding& finding : segment_.findings) {
-      tell(finding);
+      findings_.add(finding);
     }
     VARVE_TRY(explain_header());
-    for (std::size_t i = 0; i < walk_.frames.size() && go_on_; ++i) {
+    for (std::size_t i = 0; i < walk_.frames.size() && !rows_.stopped(); ++i) {
       VARVE_TRY(explain_block(i));
     }
     VARVE_TRY(explain_tail());
@@ -50,26 +50,16 @@ class FileExplainer {
       VARVE_TRY(explain_footer());
     }
     VARVE_TRY(fill_up_to(file_.size(), "bytes of no known unit"));
-    return verdict_;
+    return findings_.verdict();
   }
 
  private:
-  void tell(const Finding& finding) {
-    if (finding.severity == Severity::error) {
-      verdict_ = worse(verdict_, finding.verdict);
-    }
-    findings_.add(finding);
-  }
-
   // Visits the unit [begin, end) if it is asked for. `explain` sends its rows.
   Result<void> unit(std::uint64_t begin, std::uint64_t end,
-                    const std::function<Result<bool>()>& explain) {
+                    const std::function<Result<void>()>& explain) {
     VARVE_TRY(fill_up_to(begin, "bytes that belong to no unit"));
     position_ = std::max(position_, end);
-    if (go_on_ && (!only_ || (*only_ >= begin && *only_ < end))) {
-      VARVE_ASSIGN(go_on_, explain());
-    }
-    return {};
+    return rows_.wants(begin, end) ? explain() : Result<void>();
   }
 
   Result<void> fill_up_to(std::uint64_t offset, const char* meaning) {
@@ -77,15 +67,14 @@ class FileExplainer {
       return {};
     }
     const std::uint64_t begin = std::exchange(position_, offset);
-    if (go_on_ && (!only_ || (*only_ >= begin && *only_ < offset))) {
-      VARVE_ASSIGN(go_on_, rows_.stretch(begin, offset - begin, 0, "unexplained", meaning));
-    }
-    return {};
+    return rows_.wants(begin, offset)
+               ? rows_.stretch(begin, offset - begin, 0, "unexplained", meaning)
+               : Result<void>();
   }
 
   Result<void> explain_header() {
     const std::uint64_t end = std::min(segment_.head.raw_bytes, walk_.header_end());
-    return unit(0, end, [&, end]() -> Result<bool> {
+    return unit(0, end, [&, end]() -> Result<void> {
       const SegmentHead& head = segment_.head;
       std::string meaning = head.fault ? head.fault->message : "";
       const bool sealed = head.state == SegmentState::sealed;
@@ -97,37 +86,36 @@ class FileExplainer {
       const Check check = head.fault                          ? Check::fails
                           : sealed && computed == h_.checksum ? Check::holds
                                                               : Check::none;
-      VARVE_TRY(rows_.container(0, end, 0, "header", std::string(to_text(head.state)),
-                                std::move(meaning), check));
+      rows_.container(0, end, 0, "header", std::string(to_text(head.state)), std::move(meaning),
+                      check);
       rows_.expect("magic", head.magic_holds);
       if (sealed) {
         rows_.expect("checksum", computed == h_.checksum);
         rows_.expect("version", h_.version == k_version);
         rows_.expect("block_index_offset", h_.block_index_offset == h_.footer_offset);
       }
-      return rows_.fields(k_header_fields, 0, end, 1);
+      return rows_.read_fields(k_header_fields, 0, end, 1);
     });
   }
 
   Result<void> explain_block(std::size_t index) {
     const FrameRef& frame = walk_.frames[index];
-    return unit(frame.offset, frame.end(), [&]() -> Result<bool> {
+    return unit(frame.offset, frame.end(), [&]() -> Result<void> {
       VARVE_ASSIGN(const auto fault, reader_.read(segment_, frame, index, block_));
       std::string meaning;
       if (fault) {
-        tell(*fault);
+        findings_.add(*fault);
         meaning = fault->message;
       } else {
         meaning = rows_text();
       }
-      VARVE_TRY(rows_.container(frame.offset, frame.end() - frame.offset, 0,
-                                "block " + std::to_string(index),
-                                fault ? "does not decode" : "decodes", std::move(meaning),
-                                fault ? Check::fails : Check::holds));
+      rows_.container(frame.offset, frame.end() - frame.offset, 0, "block " + std::to_string(index),
+                      fault ? "does not decode" : "decodes", std::move(meaning),
+                      fault ? Check::fails : Check::holds);
       std::array<std::byte, k_length_prefix_bytes> raw;
       VARVE_TRY(file_.read(raw, frame.offset));
       rows_.expect("block_len", base::u64le(raw.data()) == frame.frame_bytes);
-      VARVE_TRY(rows_.fields(k_length_prefix_fields, frame.offset, frame.prefix_bytes, 1));
+      VARVE_TRY(rows_.read_fields(k_length_prefix_fields, frame.offset, frame.prefix_bytes, 1));
       return explain_zstd_frame(rows_, frame.zstd_offset(), frame.frame_bytes, 1, !fault);
     });
   }
@@ -148,14 +136,13 @@ class FileExplainer {
       return {};
     }
     const Finding finding = tail_finding(file_, walk_);
-    tell(finding);
-    return unit(walk_.frames_end, file_.size(), [&]() -> Result<bool> {
+    findings_.add(finding);
+    return unit(walk_.frames_end, file_.size(), [&]() -> Result<void> {
       std::uint64_t at = walk_.frames_end;
       const std::uint64_t end = file_.size();
-      VARVE_TRY(
-          rows_.container(at, end - at, 0, "tail", finding.code, finding.message, Check::fails));
+      rows_.container(at, end - at, 0, "tail", finding.code, finding.message, Check::fails);
       if (walk_.tail == TailState::torn) {
-        VARVE_TRY(rows_.fields(k_length_prefix_fields, at, end - at, 1));
+        VARVE_TRY(rows_.read_fields(k_length_prefix_fields, at, end - at, 1));
         at = std::min(at + k_length_prefix_bytes, end);
         return rows_.stretch(at, end - at, 1, "incomplete frame", "the part that was written");
       }
@@ -171,24 +158,22 @@ class FileExplainer {
     });
   }
 
-  Result<bool> explain_index(std::uint64_t at, std::uint64_t entries, unsigned depth) {
-    bool more = true;
-    for (std::uint64_t i = 0; i < entries && more; ++i, at += k_index_entry_bytes) {
-      VARVE_TRY(rows_.container(at, k_index_entry_bytes, depth, "index entry " + std::to_string(i),
-                                "", ""));
-      VARVE_ASSIGN(more, rows_.fields(k_index_entry_fields, at, k_index_entry_bytes, depth + 1));
+  Result<void> explain_index(std::uint64_t at, std::uint64_t entries, unsigned depth) {
+    for (std::uint64_t i = 0; i < entries && !rows_.stopped(); ++i, at += k_index_entry_bytes) {
+      rows_.container(at, k_index_entry_bytes, depth, "index entry " + std::to_string(i), "", "");
+      VARVE_TRY(rows_.read_fields(k_index_entry_fields, at, k_index_entry_bytes, depth + 1));
     }
-    return more;
+    return {};
   }
 
   Result<void> explain_footer() {
-    const auto explain_whole_index = [&]() -> Result<bool> {
+    const auto explain_whole_index = [&]() -> Result<void> {
       const std::uint64_t length = h_.did_bloom_offset - h_.footer_offset;
       const std::uint64_t entries =
           std::min<std::uint64_t>(h_.block_count, length / k_index_entry_bytes);
-      VARVE_TRY(rows_.container(h_.footer_offset, length, 0, "block index",
-                                count_text(h_.block_count, "block"), "",
-                                entries == h_.block_count ? Check::none : Check::fails));
+      rows_.container(h_.footer_offset, length, 0, "block index",
+                      count_text(h_.block_count, "block"), "",
+                      entries == h_.block_count ? Check::none : Check::fails);
       VARVE_TRY(explain_index(h_.footer_offset, entries, 1));
       const std::uint64_t done = entries * k_index_entry_bytes;
       return rows_.stretch(h_.footer_offset + done, length - done, 1, "index rest",
@@ -204,60 +189,56 @@ class FileExplainer {
     return unit(h_.collection_index_offset, file_.size(), [&] { return explain_collections(); });
   }
 
-  Result<bool> explain_bloom(std::uint64_t at, std::uint64_t length, unsigned depth,
+  Result<void> explain_bloom(std::uint64_t at, std::uint64_t length, unsigned depth,
                              std::string field) {
     blob_.resize(static_cast<std::size_t>(length));
     VARVE_TRY(file_.read(blob_, at));
     const auto bloom = BloomView::parse(blob_);
     if (!bloom) {
-      verdict_ = worse(verdict_, Verdict::damaged);
+      findings_.worsen(Verdict::damaged);
     }
-    VARVE_TRY(rows_.container(at, length, depth, std::move(field),
-                              bloom ? count_text(bloom->count(), "DID") : "does not decode",
-                              bloom ? "" : bloom.error().word,
-                              bloom ? Check::holds : Check::fails));
+    rows_.container(at, length, depth, std::move(field),
+                    bloom ? count_text(bloom->count(), "DID") : "does not decode",
+                    bloom ? "" : bloom.error().word, bloom ? Check::holds : Check::fails);
     if (length < k_bloom_fixed_bytes) {
-      return rows_.bytes(at, length, depth + 1, "bloom bytes", "", "too short for a bloom",
-                         Check::fails);
+      return rows_.part(at, length, depth + 1, "bloom bytes", "", "too short for a bloom",
+                        Check::fails);
     }
-    VARVE_TRY(rows_.fields(k_bloom_fields, at, k_bloom_header_bytes, depth + 1));
+    VARVE_TRY(rows_.read_fields(k_bloom_fields, at, k_bloom_header_bytes, depth + 1));
     const std::uint64_t crc_at = at + length - k_bloom_crc_bytes;
-    VARVE_TRY(rows_.bytes(at + k_bloom_header_bytes, length - k_bloom_fixed_bytes, depth + 1,
-                          "bits", "", "eight u64 a bit block"));
+    VARVE_TRY(rows_.part(at + k_bloom_header_bytes, length - k_bloom_fixed_bytes, depth + 1, "bits",
+                         "", "eight u64 a bit block"));
     const bool crc_fails = !bloom && std::string_view(bloom.error().word) == k_bloom_crc;
-    return rows_.bytes(
+    return rows_.part(
         crc_at, k_bloom_crc_bytes, depth + 1, "crc",
         to_text(Number::hex32(base::u32le(blob_.data() + length - k_bloom_crc_bytes))),
         "CRC-32C of the bytes before",
         bloom ? Check::holds : (crc_fails ? Check::fails : Check::none));
   }
 
-  Result<bool> explain_block_blooms() {
+  Result<void> explain_block_blooms() {
     const std::uint64_t begin = h_.block_did_bloom_offset;
     const std::uint64_t length = h_.collection_index_offset - begin;
     const bool holds = segment_.footer && segment_.footer->bloom_region_holds;
-    VARVE_TRY(rows_.container(begin, length, 0, "block blooms", "", "",
-                              holds ? Check::holds : Check::fails));
-    VARVE_TRY(rows_.fields(k_bloom_region_fields, begin, length, 1));
+    rows_.container(begin, length, 0, "block blooms", "", "", holds ? Check::holds : Check::fails);
+    VARVE_TRY(rows_.read_fields(k_bloom_region_fields, begin, length, 1));
     std::uint64_t at = begin + std::min(length, k_bloom_region_header_bytes);
-    bool more = true;
-    for (std::uint32_t i = 0; holds && more && i < h_.block_count; ++i) {
+    for (std::uint32_t i = 0; holds && !rows_.stopped() && i < h_.block_count; ++i) {
       const std::uint32_t bytes = segment_.footer->bloom_size_bytes;
-      VARVE_ASSIGN(more, explain_bloom(at, bytes, 1, "bloom of block " + std::to_string(i)));
+      VARVE_TRY(explain_bloom(at, bytes, 1, "bloom of block " + std::to_string(i)));
       at += bytes;
     }
     return rows_.stretch(at, begin + length - at, 1, "blooms",
                          "the region's size does not fit what it says", Check::fails);
   }
 
-  Result<bool> explain_collections() {
+  Result<void> explain_collections() {
     const std::uint64_t begin = h_.collection_index_offset;
     const std::uint64_t length = file_.size() - begin;
     const bool holds = segment_.footer && segment_.footer->collections;
-    VARVE_TRY(rows_.container(begin, length, 0, "collection index",
-                              holds ? names_text() : "does not hold", "",
-                              holds ? Check::holds : Check::fails));
-    VARVE_TRY(rows_.fields(k_collection_index_fields, begin, length, 1));
+    rows_.container(begin, length, 0, "collection index", holds ? names_text() : "does not hold",
+                    "", holds ? Check::holds : Check::fails);
+    VARVE_TRY(rows_.read_fields(k_collection_index_fields, begin, length, 1));
     const std::uint64_t at = std::min(length, k_collection_header_bytes);
     return explain_zstd_frame(rows_, begin + at, length - at, 1,
                               holds ? std::optional(true) : std::nullopt);
@@ -279,15 +260,12 @@ class FileExplainer {
   const SegmentFile& file_;
   const Header& h_;
   const SegmentWalk& walk_;
-  std::optional<std::uint64_t> only_;
   RowWriter rows_;
   BlockReader reader_;
   Block block_;
   base::Bytes blob_;
-  FindingSink& findings_;
-  Verdict verdict_ = Verdict::clean;
+  model::VerdictSink findings_;
   std::uint64_t position_ = 0;
-  bool go_on_ = true;
 };
 
 }  // namespace

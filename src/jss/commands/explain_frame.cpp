@@ -13,67 +13,36 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::uint64_t k_most_shown_bytes = 32;
 constexpr std::size_t k_most_stale_frames = 64;
 
 }  // namespace
 
-Result<bool> RowWriter::send(ExplainRow row) {
-  if (!row.container && row.length != 0) {
-    row.raw.resize(static_cast<std::size_t>(std::min(row.length, k_most_shown_bytes)));
-    VARVE_TRY(file_.read(std::as_writable_bytes(std::span(row.raw)), row.offset));
-  }
-  row.file = file_.name();
-  stopped_ = stopped_ || !sink_.add(std::move(row));
-  return !stopped_;
-}
-
-Result<bool> RowWriter::container(std::uint64_t offset, std::uint64_t length, unsigned depth,
-                                  std::string field, std::string value, std::string meaning,
-                                  Check check) {
-  ExplainRow row;
-  row.offset = offset;
-  row.length = length;
-  row.depth = depth;
-  row.container = true;
-  row.field = std::move(field);
-  row.value = std::move(value);
-  row.meaning = std::move(meaning);
-  row.check = check;
-  return send(std::move(row));
-}
-
-Result<bool> RowWriter::bytes(std::uint64_t offset, std::uint64_t length, unsigned depth,
-                              std::string field, std::string value, std::string meaning,
-                              Check check, Class sort, std::vector<ByteMark> marks) {
+Result<void> RowWriter::part(std::uint64_t offset, std::uint64_t length, unsigned depth,
+                             std::string field, std::string value, std::string meaning, Check check,
+                             Class sort, std::vector<ByteMark> marks) {
   if (length == 0) {
-    return !stopped_;
+    return {};
   }
-  ExplainRow row;
-  row.offset = offset;
-  row.length = length;
-  row.depth = depth;
-  row.field = std::move(field);
-  row.value = std::move(value);
-  row.meaning = std::move(meaning);
-  row.check = check;
-  row.sort = sort;
-  row.marks = std::move(marks);
-  return send(std::move(row));
+  std::array<std::byte, model::k_explain_raw_bytes> buffer;
+  const auto raw = std::span(buffer).first(std::min<std::uint64_t>(length, buffer.size()));
+  VARVE_TRY(segment_.read(raw, offset));
+  bytes(offset, raw, length, depth, std::move(field), std::move(value), std::move(meaning), check,
+        sort, std::move(marks));
+  return {};
 }
 
-Result<bool> RowWriter::stretch(std::uint64_t offset, std::uint64_t length, unsigned depth,
+Result<void> RowWriter::stretch(std::uint64_t offset, std::uint64_t length, unsigned depth,
                                 std::string field, std::string meaning, Check check) {
   if (length == 0) {
-    return !stopped_;
+    return {};
   }
   std::vector<ByteMark> marks;
-  FrameProver prover(file_, k_max_body_bytes);
+  FrameProver prover(segment_, k_max_body_bytes);
   HuntBudget budget(length);
   std::uint64_t from = offset;
   while (marks.size() < k_most_stale_frames && from < offset + length) {
     VARVE_ASSIGN(const Hunt hunt,
-                 hunt_frame(file_, from, offset + length, WalkPolicy::report, prover, budget));
+                 hunt_frame(segment_, from, offset + length, WalkPolicy::report, prover, budget));
     const auto& frame = hunt.frame;
     if (!frame) {
       break;
@@ -83,41 +52,28 @@ Result<bool> RowWriter::stretch(std::uint64_t offset, std::uint64_t length, unsi
                      "block of " + std::to_string(rows) + (rows == 1 ? " row" : " rows")});
     from = frame->end();
   }
-  return bytes(offset, length, depth, std::move(field), "", std::move(meaning), check, Class::gap,
-               std::move(marks));
+  return part(offset, length, depth, std::move(field), "", std::move(meaning), check, Class::gap,
+              std::move(marks));
 }
 
-Result<bool> RowWriter::fields(std::span<const FieldSpec> specs, std::uint64_t offset,
-                               std::uint64_t available, unsigned depth) {
-  bool go_on = !stopped_;
-  for (const FieldSpec& spec : specs) {
-    if (spec.offset >= available) {
-      break;
-    }
-    if (spec.length > available - spec.offset) {
-      VARVE_ASSIGN(go_on,
-                   bytes(offset + spec.offset, available - spec.offset, depth, spec.name, "",
-                         "cut off: the file or section ends inside this field", Check::fails));
-      break;
-    }
-    std::array<std::byte, k_header_bytes> raw;
-    const auto value = std::span(raw).first(static_cast<std::size_t>(spec.length));
-    VARVE_TRY(file_.read(value, offset + spec.offset));
-    Check check = Check::none;
-    const auto expected = std::ranges::find(expected_, spec.name, &Expectation::field);
-    if (expected != expected_.end()) {
-      check = expected->holds ? Check::holds : Check::fails;
-    }
-    VARVE_ASSIGN(
-        go_on, bytes(offset + spec.offset, spec.length, depth, spec.name,
-                     model::field_text(spec.type, value, std::endian::little), spec.meaning, check,
-                     spec.type == FieldType::zeros ? Class::padding : Class::unset));
-    if (!go_on) {
-      break;
-    }
-  }
+Result<void> RowWriter::read_fields(std::span<const FieldSpec> specs, std::uint64_t offset,
+                                    std::uint64_t available, unsigned depth) {
+  base::Bytes unit(std::min(available, specs.back().offset + specs.back().length));
+  VARVE_TRY(segment_.read(unit, offset));
+  fields(specs, offset, unit, depth, std::endian::little,
+         [&](const FieldSpec& spec, ExplainRow& row) {
+           if (row.length < spec.length) {
+             row.meaning = "cut off: the file or section ends inside this field";
+             return;
+           }
+           const auto expected = std::ranges::find(expected_, spec.name, &Expectation::field);
+           if (expected != expected_.end()) {
+             row.check = expected->holds ? Check::holds : Check::fails;
+           }
+           row.sort = spec.type == FieldType::zeros ? Class::padding : Class::unset;
+         });
   expected_.clear();
-  return go_on;
+  return {};
 }
 
 namespace {
@@ -128,20 +84,20 @@ class FrameExplainer {
   FrameExplainer(RowWriter& rows, std::uint64_t offset, std::uint64_t length, unsigned depth,
                  std::optional<bool> decodes)
       : rows_(rows),
-        reader_(rows.file()),
+        reader_(rows.segment()),
         at_(offset),
         end_(offset + length),
         depth_(depth),
         decodes_(decodes) {}
 
-  Result<bool> run() {
+  Result<void> run() {
     VARVE_ASSIGN(const bool header, explain_header());
     if (header) {
       VARVE_TRY(explain_blocks());
     }
-    return rows_.bytes(at_, end_ - at_, depth_, "frame rest", "",
-                       "bytes that are no part of a well-formed frame", RowWriter::Check::fails,
-                       RowWriter::Class::gap);
+    return rows_.part(at_, end_ - at_, depth_, "frame rest", "",
+                      "bytes that are no part of a well-formed frame", RowWriter::Check::fails,
+                      RowWriter::Class::gap);
   }
 
  private:
@@ -155,12 +111,12 @@ class FrameExplainer {
     }
     return value;
   }
-  Result<bool> part(std::uint64_t length, const char* field, std::string value, const char* meaning,
+  Result<void> part(std::uint64_t length, const char* field, std::string value, const char* meaning,
                     RowWriter::Check check = RowWriter::Check::none,
                     RowWriter::Class sort = RowWriter::Class::unset) {
     const std::uint64_t offset = at_;
     at_ += length;
-    return rows_.bytes(offset, length, depth_, field, std::move(value), meaning, check, sort);
+    return rows_.part(offset, length, depth_, field, std::move(value), meaning, check, sort);
   }
 
   // False if there is no whole frame header.
@@ -253,7 +209,7 @@ class FrameExplainer {
 
 }  // namespace
 
-Result<bool> explain_zstd_frame(RowWriter& rows, std::uint64_t offset, std::uint64_t length,
+Result<void> explain_zstd_frame(RowWriter& rows, std::uint64_t offset, std::uint64_t length,
                                 unsigned depth, std::optional<bool> decodes) {
   return FrameExplainer(rows, offset, length, depth, decodes).run();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text_coding.hpp"
+#include "engine/explain_rows.hpp"
 #include "engine/verdict_sink.hpp"
 #include "io/skip_hole.hpp"
 #include "kladde/codec/fields.hpp"
@@ -16,7 +17,6 @@ namespace {
 
 using Check = ExplainRow::Check;
 using Class = ExplainRow::Class;
-constexpr std::size_t k_raw_bytes = 32;
 constexpr std::uint64_t k_long_hole_pages = 1024;
 
 std::string statement_text(const Statement& statement) {
@@ -38,13 +38,13 @@ std::string statement_text(const Statement& statement) {
 class Explainer {
  public:
   Explainer(const io::File& file, const World* world, const JournalLayout& journal, Dialect dialect,
-            bool whole_world, ExplainSink& sink)
+            bool whole_world, model::ExplainRows& rows)
       : file_(file),
         world_(world),
         journal_(journal),
         dialect_(dialect),
         whole_world_(whole_world),
-        sink_(sink) {}
+        rows_(rows) {}
 
   Result<void> run(std::uint64_t file_bytes, std::optional<std::uint64_t> wanted,
                    const PageOwners* owners) {
@@ -52,7 +52,7 @@ class Explainer {
     const std::uint64_t first = wanted ? std::min(*wanted / k_page_bytes, pages) : 0;
     const std::uint64_t end = wanted ? std::min(first + 1, pages) : pages;
     PageReader reader(file_, pages);
-    for (std::uint64_t page = first; page < end && !stopped_; ++page) {
+    for (std::uint64_t page = first; page < end && !rows_.stopped(); ++page) {
       VARVE_ASSIGN(const std::uint64_t hole_pages, explain_hole(page, end, owners));
       if (hole_pages != 0) {
         page += hole_pages - 1;
@@ -63,22 +63,15 @@ class Explainer {
       explain_page(page, owners);
     }
     const std::uint64_t whole = pages * k_page_bytes;
-    if (file_bytes > whole && (!wanted || *wanted >= whole)) {
-      ExplainRow row;
-      row.offset = whole;
-      row.length = file_bytes - whole;
-      row.field = "partial page";
-      row.meaning = "a file is a whole number of pages: the rest is ignored";
-      row.sort = Class::gap;
-      std::byte raw[k_raw_bytes];
+    if (file_bytes > whole && rows_.wants(whole, UINT64_MAX)) {
+      std::byte raw[model::k_explain_raw_bytes];
       VARVE_ASSIGN(const std::size_t got, file_.read_at(raw, whole));
-      row.raw = base::as_text(base::ByteSpan(raw).first(
-          static_cast<std::size_t>(std::min<std::uint64_t>(got, row.length))));
-      send(std::move(row));
+      rows_.bytes(whole, base::ByteSpan(raw).first(got), file_bytes - whole, 0, "partial page", "",
+                  "a file is a whole number of pages: the rest is ignored", Check::none,
+                  Class::gap);
     }
     return {};
   }
-  std::uint64_t rows() const { return rows_; }
   bool refused() const { return refused_; }  // a page that the current state needs
 
  private:
@@ -95,15 +88,10 @@ class Explainer {
     if (count < k_long_hole_pages) {
       return 0;
     }
-    ExplainRow row;
-    row.offset = page * k_page_bytes;
-    row.length = count * k_page_bytes;
-    row.field = "hole";
-    row.value = std::to_string(count) + " pages";
-    row.meaning = "reachable from nowhere, and not stored: reads as zeros";
-    row.raw.assign(k_raw_bytes, '\0');
-    row.sort = Class::gap;
-    send(std::move(row));
+    const std::byte zeros[model::k_explain_raw_bytes]{};
+    rows_.bytes(page * k_page_bytes, zeros, count * k_page_bytes, 0, "hole",
+                std::to_string(count) + " pages",
+                "reachable from nowhere, and not stored: reads as zeros", Check::none, Class::gap);
     return count;
   }
 
@@ -125,7 +113,7 @@ class Explainer {
       case PageRole::data:
         return framed(static_cast<PageNumber>(page), use, std::move(row), owners);
       case PageRole::journal:
-        send(std::move(row));
+        rows_.add(std::move(row));
         return journal_page(static_cast<PageNumber>(page));
       case PageRole::journal_next:
       case PageRole::free:
@@ -139,8 +127,8 @@ class Explainer {
     const auto view = decode_page(bytes_);
     const bool known = view && (view->kind == k_kind_table || view->kind == k_kind_data);
     if (!known) {
-      send(std::move(row));
-      return field(0, k_page_bytes, 1, "unused", "", "reachable from nowhere: may hold anything",
+      rows_.add(std::move(row));
+      return field(0, k_page_bytes, "unused", "", "reachable from nowhere: may hold anything",
                    Class::gap);
     }
     const std::string what = std::string(view->kind == k_kind_table ? "table page" : "data page") +
@@ -151,7 +139,7 @@ class Explainer {
       row.sort = Class::stale;
       row.marks.push_back({ByteMark::Kind::stale, base_, k_page_bytes, what});
     }
-    send(std::move(row));
+    rows_.add(std::move(row));
     const std::size_t content = view->content.size();
     const std::uint32_t crc = base::u32le(bytes_.data() + k_content_offset + content);
     table_fields(0, k_frame_fields);
@@ -166,9 +154,9 @@ class Explainer {
     if (!slot.valid()) {
       row.meaning += std::string(": ") + to_text(slot.status);
     }
-    send(std::move(row));
+    rows_.add(std::move(row));
     if (!slot.has_magic) {
-      return field(0, k_page_bytes, 1, "unused", "", "no header was written here", Class::gap);
+      return field(0, k_page_bytes, "unused", "", "no header was written here", Class::gap);
     }
     table_fields(0, k_header_fields);
     table_fields(k_header_bytes, k_frame_fields);
@@ -177,20 +165,18 @@ class Explainer {
       content_and_rest(k_slot_content_offset, slot.content_bytes, slot.stored_crc,
                        slot.calculated_crc, true, nullptr);
     } else {
-      field(k_slot_content_offset, k_page_bytes - k_slot_content_offset, 1, "rest", "",
+      field(k_slot_content_offset, k_page_bytes - k_slot_content_offset, "rest", "",
             "content_size does not fit", Class::gap);
     }
   }
 
   void table_fields(std::size_t at, std::span<const FieldSpec> fields) {
-    for (const FieldSpec& spec : fields) {
-      const base::ByteSpan part = bytes_.subspan(at + spec.offset, spec.length);
-      // The magic is not all text.
-      field(at + spec.offset, spec.length, 1, spec.name,
-            spec.type == FieldType::magic ? "kladde"
-                                          : model::field_text(spec.type, part, std::endian::little),
-            spec.meaning);
-    }
+    rows_.fields(fields, base_ + at, bytes_.subspan(at), 1, std::endian::little,
+                 [](const FieldSpec& spec, ExplainRow& row) {
+                   if (spec.type == FieldType::magic) {
+                     row.value = "kladde";  // the magic is not all text
+                   }
+                 });
   }
 
   void framed(PageNumber page, PageRole use, ExplainRow row, const PageOwners* owners) {
@@ -201,12 +187,12 @@ class Explainer {
       refused_ = true;
       row.meaning += std::string(", refused: ") + view.error().word;
     }
-    send(std::move(row));
+    rows_.add(std::move(row));
     const std::size_t content = base::u16le(bytes_.data() + k_content_size_offset);
     const bool fits = content <= k_max_page_content;
     table_fields(0, k_frame_fields);
     if (!fits) {
-      return field(k_content_offset, k_page_bytes - k_content_offset, 1, "rest", "",
+      return field(k_content_offset, k_page_bytes - k_content_offset, "rest", "",
                    "content_size does not fit", Class::gap);
     }
     const std::uint32_t stored = base::u32le(bytes_.data() + k_content_offset + content);
@@ -221,21 +207,17 @@ class Explainer {
     if (table) {
       table_content(at, content);
     } else if (owners == nullptr) {
-      field(at, content, 1, "content", "", "whose it was, only the address table said",
+      field(at, content, "content", "", "whose it was, only the address table said",
             Class::payload);
     } else {
       data_content(at, content, *owners);
     }
     const auto end = static_cast<std::uint32_t>(at + content);
-    ExplainRow row = make(end, k_page_crc_bytes, 1, "crc", to_text(Number::hex32(stored)),
-                          "CRC-32C of what stands before content_size, and of the content");
-    row.check = stored == calculated ? Check::holds : Check::fails;
-    send(std::move(row));
+    field(end, k_page_crc_bytes, "crc", to_text(Number::hex32(stored)),
+          "CRC-32C of what stands before content_size, and of the content", Class::unset,
+          stored == calculated ? Check::holds : Check::fails);
     const std::uint32_t padding = end + k_page_crc_bytes;
-    if (padding < k_page_bytes) {
-      field(padding, k_page_bytes - padding, 1, "padding", "", "not covered, not read",
-            Class::padding);
-    }
+    field(padding, k_page_bytes - padding, "padding", "", "not covered, not read", Class::padding);
   }
 
   void table_content(std::size_t at, std::size_t content) {
@@ -244,7 +226,7 @@ class Explainer {
     for (;;) {
       const auto child = decoder.next_child();
       if (!child) {
-        return field(at, content, 1, "content", "", "malformed child list", Class::gap);
+        return field(at, content, "content", "", "malformed child list", Class::gap);
       }
       if (!*child) {
         break;
@@ -252,18 +234,18 @@ class Explainer {
       children += (children.empty() ? "" : ", ") + std::to_string(**child);
     }
     std::size_t done = decoder.position();
-    field(at, done, 1, "children", children.empty() ? "none" : children, "ends with a zero byte");
+    field(at, done, "children", children.empty() ? "none" : children, "ends with a zero byte");
     for (;;) {
       const auto statement = decoder.next_statement();
       if (!statement) {
-        return field(at + done, content - done, 1, "statements", "",
+        return field(at + done, content - done, "statements", "",
                      "malformed at byte " + std::to_string(statement.error().offset), Class::gap);
       }
       if (!*statement) {
         return;
       }
       const std::size_t end = decoder.position();
-      field(at + done, end - done, 1, "statement", statement_text(**statement), "");
+      field(at + done, end - done, "statement", statement_text(**statement), "");
       done = end;
     }
   }
@@ -275,65 +257,33 @@ class Explainer {
     for (const DataOwner& owner : owners) {
       const std::size_t from = std::clamp<std::size_t>(owner.offset, done, end);
       const std::size_t to = std::clamp<std::size_t>(owner.offset + owner.size, from, end);
-      if (from > done) {
-        field(done, from - done, 1, "dead bytes", "", "no statement that wins refers to them",
-              Class::gap);
-      }
-      if (to > from) {
-        field(from, to - from, 1, "content", "allocation " + std::to_string(owner.id),
-              "bytes " + std::to_string(owner.start) + " to " +
-                  std::to_string(std::uint64_t{owner.start} + owner.size),
-              Class::payload);
-      }
+      field(done, from - done, "dead bytes", "", "no statement that wins refers to them",
+            Class::gap);
+      field(from, to - from, "content", "allocation " + std::to_string(owner.id),
+            "bytes " + std::to_string(owner.start) + " to " +
+                std::to_string(std::uint64_t{owner.start} + owner.size),
+            Class::payload);
       done = to;
     }
-    if (done < end) {
-      field(done, end - done, 1, "dead bytes", "", "no statement that wins refers to them",
-            Class::gap);
-    }
+    field(done, end - done, "dead bytes", "", "no statement that wins refers to them", Class::gap);
   }
 
   void journal_page(PageNumber page) {
     std::uint32_t done = 0;
     for (const JournalPart& part : journal_.parts(page)) {
-      ExplainRow row = make(part.offset, part.length, 1, part.field, part.value, part.meaning);
-      row.check = part.checked ? Check::holds : Check::none;
-      send(std::move(row));
+      field(part.offset, part.length, part.field, part.value, part.meaning, Class::unset,
+            part.checked ? Check::holds : Check::none);
       done = part.offset + part.length;
     }
-    if (done < k_page_bytes) {
-      field(done, k_page_bytes - done, 1, "tail", "",
-            "behind the last whole transaction: stale bytes, zeros or an unfinished one",
-            Class::gap);
-    }
+    field(done, k_page_bytes - done, "tail", "",
+          "behind the last whole transaction: stale bytes, zeros or an unfinished one", Class::gap);
   }
 
-  ExplainRow make(std::size_t offset, std::size_t length, unsigned depth, std::string name,
-                  std::string value, std::string meaning) {
-    ExplainRow row;
-    row.offset = base_ + offset;
-    row.length = length;
-    row.depth = depth;
-    row.field = std::move(name);
-    row.value = std::move(value);
-    row.meaning = std::move(meaning);
-    row.raw = base::as_text(bytes_.subspan(offset, std::min(length, k_raw_bytes)));
-    return row;
-  }
-  void field(std::size_t offset, std::size_t length, unsigned depth, std::string name,
-             std::string value, std::string meaning, Class sort = Class::unset) {
-    if (length > 0) {
-      ExplainRow row =
-          make(offset, length, depth, std::move(name), std::move(value), std::move(meaning));
-      row.sort = sort;
-      send(std::move(row));
-    }
-  }
-  void send(ExplainRow row) {
-    if (!stopped_) {
-      ++rows_;
-      stopped_ = !sink_.add(std::move(row));
-    }
+  // A part of the current page; skipped if it is empty.
+  void field(std::size_t offset, std::size_t length, std::string name, std::string value,
+             std::string meaning, Class sort = Class::unset, Check check = Check::none) {
+    rows_.bytes(base_ + offset, bytes_.subspan(offset), length, 1, std::move(name),
+                std::move(value), std::move(meaning), check, sort);
   }
 
   const io::File& file_;
@@ -341,11 +291,9 @@ class Explainer {
   const JournalLayout& journal_;
   Dialect dialect_;
   bool whole_world_;  // nothing in it is hurt: what it does not reach is not part of it
-  ExplainSink& sink_;
+  model::ExplainRows& rows_;
   base::ByteSpan bytes_;  // of the page at hand
   std::uint64_t base_ = 0;
-  std::uint64_t rows_ = 0;
-  bool stopped_ = false;
   bool refused_ = false;
 };
 
@@ -388,10 +336,11 @@ Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSin
     owners.emplace(*world, journal);
   }
   const bool whole_world = world && findings.verdict() != Verdict::damaged;
-  Explainer explainer(*file_, world ? &*world : nullptr, layout, dialect_, whole_world, sink);
+  model::ExplainRows rows("", request.offset, sink);
+  Explainer explainer(*file_, world ? &*world : nullptr, layout, dialect_, whole_world, rows);
   VARVE_TRY(explainer.run(identity.size_bytes, request.offset, owners ? &*owners : nullptr));
   ScanSummary summary;
-  summary.rows = explainer.rows();
+  summary.rows = rows.count();
   summary.verdict = explainer.refused() ? Verdict::damaged : worse(verdict, findings.verdict());
   return summary;
 }

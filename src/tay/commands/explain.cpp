@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "engine/renamed_sinks.hpp"
 #include "tay/commands/explain_member.hpp"
 #include "tay/commands/explain_segment.hpp"
 #include "tay/commands/view.hpp"
@@ -32,15 +31,12 @@ std::size_t fixed_bytes(std::span<const FieldSpec> fields) {
 }
 
 bool explain_marker(const Snapshot::Marker& marker, const Refusal* refusal,
-                    const EventBudget& budget, ExplainSink& sink) {
-  RowWriter rows(marker.name, sink);
+                    const EventBudget& budget, RowWriter rows) {
   const std::uint64_t size = marker.identity.size_bytes;
   const auto fields = marker_fields(marker.name);
-  rows.container(0, size, 0, marker.name, refusal != nullptr ? refusal->word : "",
-                 refusal != nullptr ? refusal->message : "",
-                 refusal != nullptr ? Check::fails : Check::holds);
+  rows.unit(0, size, marker.name, refusal);
   const std::size_t fixed = std::min(marker.bytes.size(), fixed_bytes(fields));
-  rows.fields(fields, 0, ByteSpan(marker.bytes).first(fixed), 1);
+  rows.checked_fields(fields, 0, ByteSpan(marker.bytes).first(fixed));
   ByteSpan rest = ByteSpan(marker.bytes).subspan(fixed);
   std::uint64_t at = fixed;
   if (marker.name.ends_with(k_manifest_name) && rest.size() > 4 &&
@@ -55,10 +51,8 @@ bool explain_marker(const Snapshot::Marker& marker, const Refusal* refusal,
     at += 4;
     rest = {};
   }
-  if (at < size) {
-    rows.bytes(at, rest, size - at, 1, "trailing bytes", "", "behind the end of the object",
-               Check::fails, Class::gap);
-  }
+  rows.bytes(at, rest, size - std::min(at, size), 1, "trailing bytes", "",
+             "behind the end of the object", Check::fails, Class::gap);
   return !rows.stopped();
 }
 
@@ -78,8 +72,7 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   summary.verdict = found.verdict();
   const auto asked = [&](const std::string& name) {
-    return request.file.empty() || request.file == name ||
-           (name.size() > request.file.size() && name.ends_with("/" + request.file));
+    return model::selects_file(request.file, name);
   };
   bool any = false;
   for (const Snapshot::Marker& marker : snapshot_.markers) {
@@ -87,12 +80,12 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
       any = true;
       const auto& told = refusals[marker.name];
       if (!explain_marker(marker, told.empty() ? nullptr : &told.front(), budgets_.budgets.event,
-                          sink)) {
+                          RowWriter(marker.name, {}, sink))) {
         return summary;
       }
     } else if (asked(marker.name) && !request.file.empty()) {
       any = true;
-      explain_marker(marker, nullptr, budgets_.budgets.event, sink);
+      explain_marker(marker, nullptr, budgets_.budgets.event, RowWriter(marker.name, {}, sink));
     }
   }
   const RecordMeaning meaning{snapshot_.version, budgets_.budgets.event};
@@ -214,8 +207,7 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
   const std::string name(marker_name(
       split.name, base::as_text(ByteSpan(head).first(std::min(head.size(), k_magic_bytes)))));
   VARVE_TRY(read_marker(*directory, split.name, name, k_most_marker_bytes, scratch));
-  model::RenamedRows unnamed(sink, "");
-  explain_marker(scratch.markers.front(), nullptr, Budgets{}.event, unnamed);
+  explain_marker(scratch.markers.front(), nullptr, Budgets{}.event, RowWriter("", {}, sink));
   return ScanSummary{};
 }
 

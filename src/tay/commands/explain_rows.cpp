@@ -1,23 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/explain_rows.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/text_coding.hpp"
 #include "tay/payload/value_json.hpp"
 
 namespace varve::tay {
 
 namespace {
 
-constexpr std::size_t k_shown_bytes = 32;
 constexpr std::size_t k_shown_text_bytes = 120;
-
-std::string shown(ByteSpan bytes) {
-  return std::string(base::as_text(bytes.first(std::min(bytes.size(), k_shown_bytes))));
-}
 
 const char* tag_meaning(std::uint8_t tag) {
   constexpr const char* k_meanings[] = {"nil",     "false", "true", "negative integer",
@@ -28,84 +21,22 @@ const char* tag_meaning(std::uint8_t tag) {
 
 }  // namespace
 
-void RowWriter::send(ExplainRow row) {
-  if (!stopped_) {
-    row.file = file_;
-    stopped_ = !sink_.add(std::move(row));
-  }
+void RowWriter::unit(std::uint64_t offset, std::uint64_t length, std::string name,
+                     const Refusal* refusal) {
+  container(offset, length, 0, std::move(name), refusal != nullptr ? refusal->word : "",
+            refusal != nullptr ? refusal->message : "",
+            refusal != nullptr ? Check::fails : Check::holds);
 }
 
-void RowWriter::container(std::uint64_t offset, std::uint64_t length, unsigned depth,
-                          std::string field, std::string value, std::string meaning, Check check) {
-  ExplainRow row;
-  row.offset = offset;
-  row.length = length;
-  row.depth = depth;
-  row.container = true;
-  row.field = std::move(field);
-  row.value = std::move(value);
-  row.meaning = std::move(meaning);
-  row.check = check;
-  send(std::move(row));
-}
-
-ExplainRow RowWriter::row_of(std::uint64_t offset, ByteSpan bytes, std::uint64_t length,
-                             unsigned depth, std::string field, std::string value,
-                             std::string meaning, Check check) {
-  ExplainRow row;
-  row.offset = offset;
-  row.length = length;
-  row.depth = depth;
-  row.field = std::move(field);
-  row.value = std::move(value);
-  row.meaning = std::move(meaning);
-  row.raw = shown(bytes);
-  row.check = check;
-  return row;
-}
-
-void RowWriter::bytes(std::uint64_t offset, ByteSpan bytes, std::uint64_t length, unsigned depth,
-                      std::string field, std::string value, std::string meaning, Check check,
-                      Class sort) {
-  ExplainRow row = row_of(offset, bytes, length, depth, std::move(field), std::move(value),
-                          std::move(meaning), check);
-  row.sort = sort;
-  send(std::move(row));
-}
-
-void RowWriter::stretch(std::uint64_t offset, ByteSpan bytes, std::uint64_t length, unsigned depth,
-                        std::string field, std::string value, std::string meaning, Check check,
-                        std::vector<ByteMark> stale) {
-  ExplainRow row = row_of(offset, bytes, length, depth, std::move(field), std::move(value),
-                          std::move(meaning), check);
-  row.sort = Class::gap;
-  row.marks = std::move(stale);
-  send(std::move(row));
-}
-
-void RowWriter::fields(std::span<const FieldSpec> specs, std::uint64_t offset, ByteSpan unit,
-                       unsigned depth) {
-  for (const FieldSpec& spec : specs) {
-    if (spec.offset >= unit.size()) {
-      return;
+void RowWriter::checked_fields(std::span<const FieldSpec> specs, std::uint64_t offset,
+                               ByteSpan data) {
+  fields(specs, offset, data, 1, std::endian::big, [&](const FieldSpec& spec, ExplainRow& row) {
+    if (row.length == spec.length && (row.field == "crc" || row.field == "header_crc")) {
+      const bool matches =
+          base::crc32c(data.first(spec.offset)) == base::u32be(data.data() + spec.offset);
+      row.check = matches ? Check::holds : Check::fails;
     }
-    const ByteSpan rest = unit.subspan(static_cast<std::size_t>(spec.offset));
-    if (rest.size() < spec.length) {
-      bytes(offset + spec.offset, rest, rest.size(), depth, spec.name, "",
-            std::string("cut short: ") + spec.meaning, Check::fails);
-      return;
-    }
-    const ByteSpan field = rest.first(static_cast<std::size_t>(spec.length));
-    Check check = Check::none;
-    const std::string_view name = spec.name;
-    if (name == "crc" || name == "header_crc") {
-      const std::uint32_t computed =
-          base::crc32c(unit.first(static_cast<std::size_t>(spec.offset)));
-      check = computed == base::u32be(field.data()) ? Check::holds : Check::fails;
-    }
-    bytes(offset + spec.offset, field, spec.length, depth, spec.name,
-          model::field_text(spec.type, field, std::endian::big), spec.meaning, check);
-  }
+  });
 }
 
 void RowWriter::value(std::uint64_t offset, ByteSpan value, unsigned depth, std::string field) {

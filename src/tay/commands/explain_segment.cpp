@@ -17,14 +17,14 @@ constexpr std::size_t k_most_stale_records = 64;
 
 Result<void> SegmentExplainer::run(const io::File& file) {
   window_.open(file, segment_.bytes());
-  VARVE_TRY(header());
+  VARVE_TRY(fixed_unit("header", k_header_fields, k_header_bytes));
   for (const LogRun& run : segment_.runs) {
     VARVE_TRY(gap(run.begin));
     VARVE_TRY(records(file, run));
   }
   VARVE_TRY(gap(segment_.sealed ? segment_.bytes() - k_footer_bytes : segment_.bytes()));
   if (segment_.sealed) {
-    VARVE_TRY(footer());
+    VARVE_TRY(fixed_unit("footer", k_footer_fields, k_footer_bytes));
   }
   return {};
 }
@@ -39,28 +39,14 @@ const Refusal* SegmentExplainer::refusal_at(std::uint64_t offset) const {
   return found == refusals_.end() ? nullptr : &*found;
 }
 
-Result<void> SegmentExplainer::header() {
-  VARVE_ASSIGN(const ByteSpan bytes, at(0, k_header_bytes));
-  position_ = bytes.size();
-  if (asked_for(0, bytes.size())) {
-    const Refusal* refusal = refusal_at(0);
-    rows_.container(0, bytes.size(), 0, "header", refusal != nullptr ? refusal->word : "",
-                    refusal != nullptr ? refusal->message : "",
-                    refusal != nullptr ? Check::fails : Check::holds);
-    rows_.fields(k_header_fields, 0, bytes, 1);
-  }
-  return {};
-}
-
-Result<void> SegmentExplainer::footer() {
+Result<void> SegmentExplainer::fixed_unit(const char* name, std::span<const FieldSpec> fields,
+                                          std::size_t length) {
   const std::uint64_t begin = position_;
-  VARVE_ASSIGN(const ByteSpan bytes, at(begin, k_footer_bytes));
-  if (asked_for(begin, begin + bytes.size())) {
-    const Refusal* refusal = refusal_at(begin);
-    rows_.container(begin, bytes.size(), 0, "footer", refusal != nullptr ? refusal->word : "",
-                    refusal != nullptr ? refusal->message : "",
-                    refusal != nullptr ? Check::fails : Check::holds);
-    rows_.fields(k_footer_fields, begin, bytes, 1);
+  VARVE_ASSIGN(const ByteSpan bytes, at(begin, length));
+  position_ += bytes.size();
+  if (rows_.wants(begin, position_)) {
+    rows_.unit(begin, bytes.size(), name, refusal_at(begin));
+    rows_.checked_fields(fields, begin, bytes);
   }
   return {};
 }
@@ -75,7 +61,7 @@ Result<void> SegmentExplainer::gap(std::uint64_t end) {
       unit_end = std::min(end, begin + record.header.frame_bytes());
     }
     position_ = unit_end;
-    if (asked_for(begin, unit_end)) {
+    if (rows_.wants(begin, unit_end)) {
       VARVE_TRY(hurt(begin, unit_end));
     }
   }
@@ -98,20 +84,20 @@ Result<void> SegmentExplainer::hurt(std::uint64_t begin, std::uint64_t end) {
   const bool is_footer = magic == k_footer_magic;
   if (!is_record && !is_footer) {
     VARVE_ASSIGN(auto stale, stale_records(begin, end));
-    rows_.stretch(begin, bytes, length, 0, "unreadable", word, message, Check::fails,
-                  std::move(stale));
+    rows_.bytes(begin, bytes, length, 0, "unreadable", word, message, Check::fails, Class::gap,
+                std::move(stale));
     return {};
   }
   rows_.container(begin, length, 0, is_record ? "record" : "footer", word, message, Check::fails);
   const std::size_t fixed =
       std::min(bytes.size(), is_record ? k_record_header_bytes : k_footer_bytes);
-  is_record ? rows_.fields(k_record_fields, begin, bytes.first(fixed), 1)
-            : rows_.fields(k_footer_fields, begin, bytes.first(fixed), 1);
+  is_record ? rows_.checked_fields(k_record_fields, begin, bytes.first(fixed))
+            : rows_.checked_fields(k_footer_fields, begin, bytes.first(fixed));
   if (length > fixed) {
     VARVE_ASSIGN(auto stale, stale_records(begin + fixed, end));
-    rows_.stretch(begin + fixed, bytes.subspan(fixed), length - fixed, 1, "rest", "",
-                  is_record ? "payload and record_crc, as far as they are there" : "behind it",
-                  Check::none, std::move(stale));
+    rows_.bytes(begin + fixed, bytes.subspan(fixed), length - fixed, 1, "rest", "",
+                is_record ? "payload and record_crc, as far as they are there" : "behind it",
+                Check::none, Class::gap, std::move(stale));
   }
   return {};
 }
@@ -145,13 +131,13 @@ Result<std::vector<ByteMark>> SegmentExplainer::stale_records(std::uint64_t begi
 
 Result<void> SegmentExplainer::records(const io::File& file, const LogRun& run) {
   position_ = run.end;
-  if (!asked_for(run.begin, run.end)) {
+  if (!rows_.wants(run.begin, run.end)) {
     return {};
   }
   VARVE_TRY(read_run(file, run, bytes_));
   for_each_record(bytes_, run.begin,
                   [this](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
-                    if (asked_for(offset, offset + header.frame_bytes())) {
+                    if (rows_.wants(offset, offset + header.frame_bytes())) {
                       record(header, offset, payload);
                     }
                     return !rows_.stopped();
@@ -167,8 +153,8 @@ void SegmentExplainer::record(const RecordHeader& header, std::uint64_t offset, 
   rows_.container(offset, header.frame_bytes(), 0, "record", std::move(value),
                   refusal != nullptr ? refusal->message : "",
                   refusal != nullptr ? Check::fails : Check::holds);
-  rows_.fields(k_record_fields, offset,
-               ByteSpan(payload.data() - k_record_header_bytes, k_record_header_bytes), 1);
+  rows_.checked_fields(k_record_fields, offset,
+                       ByteSpan(payload.data() - k_record_header_bytes, k_record_header_bytes));
   explain_payload(header, offset + k_record_header_bytes, payload);
   const std::uint64_t trailer = offset + header.frame_bytes() - k_record_trailer_bytes;
   rows_.bytes(trailer, ByteSpan(payload.data() + payload.size(), k_record_trailer_bytes),

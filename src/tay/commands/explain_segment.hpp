@@ -25,20 +25,16 @@ class SegmentExplainer {
       : segment_(segment),
         refusals_(std::move(refusals)),
         meaning_(meaning),
-        only_(only),
-        rows_(std::move(name), sink) {}
+        rows_(std::move(name), only, sink) {}
 
   Result<void> run(const io::File& file);
   bool stopped() const { return rows_.stopped(); }
 
  private:
-  bool asked_for(std::uint64_t begin, std::uint64_t end) const {
-    return !rows_.stopped() && (!only_ || (*only_ >= begin && *only_ < end));
-  }
   Result<ByteSpan> at(std::uint64_t offset, std::size_t length);
   const Refusal* refusal_at(std::uint64_t offset) const;
-  Result<void> header();
-  Result<void> footer();
+  // The header or the footer, at the current position.
+  Result<void> fixed_unit(const char* name, std::span<const FieldSpec> fields, std::size_t length);
   // What lies between the last unit that was understood and the next one.
   Result<void> gap(std::uint64_t end);
   Result<void> hurt(std::uint64_t begin, std::uint64_t end);
@@ -51,7 +47,6 @@ class SegmentExplainer {
   const Segment& segment_;
   std::vector<Refusal> refusals_;
   const RecordMeaning& meaning_;
-  std::optional<std::uint64_t> only_;
   RowWriter rows_;
   Window window_;
   Bytes bytes_;

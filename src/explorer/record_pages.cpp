@@ -5,7 +5,7 @@
 #include <deque>
 #include <utility>
 
-#include "output/batch_slice.hpp"
+#include "model/batch_slice.hpp"
 #include "output/report_json.hpp"
 #include "store/row_stream.hpp"
 
@@ -90,7 +90,7 @@ class RecordList {
         break;
       }
       while (position_ < batch_->rows && rows.size() < limit && bytes < k_page_bytes) {
-        rows.push_back(row_of(output::slice_batch(*batch_, position_++, 1)));
+        rows.push_back(row_of(model::slice_batch(*batch_, position_++, 1)));
         bytes += rows.back().line.size();
       }
     }
@@ -105,7 +105,7 @@ class RecordList {
       if (!more || seq_at(position_).value_or(seq) >= seq) {
         break;
       }
-      kept.push_back(output::slice_batch(*batch_, position_++, 1));
+      kept.push_back(model::slice_batch(*batch_, position_++, 1));
       if (kept.size() > limit) {
         kept.pop_front();
       }

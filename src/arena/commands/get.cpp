@@ -8,61 +8,11 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/whole_number.hpp"
+#include "engine/get.hpp"
 
 namespace varve::arena {
 
 namespace {
-
-// A line as the JSON value that `get` prints.
-Json json_of(std::string_view token);
-
-Json json_of(JsonReader& reader) {
-  std::string_view token;
-  switch (reader.peek()) {
-    case '{': {
-      Json out = Json::object();
-      reader.object([&](std::string_view key) {
-        const std::string name = text_of(key);
-        out.set(name, json_of(reader));
-        return true;
-      });
-      return out;
-    }
-    case '[': {
-      Json out = Json::array();
-      reader.array([&] {
-        out.push(json_of(reader));
-        return true;
-      });
-      return out;
-    }
-    case '"':
-      reader.string(token);
-      return Json(text_of(token));
-    case 't':
-    case 'f':
-      reader.boolean(token);
-      return Json(token == "true");
-    case 'n':
-      reader.null();
-      return {};
-    default:
-      break;
-  }
-  reader.number(token);
-  if (const auto integer = base::whole_number<std::uint64_t>(token)) {
-    return Json(*integer);
-  }
-  if (const auto negative = base::whole_number<std::int64_t>(token); negative && *negative != 0) {
-    return Json(*negative);
-  }
-  return Json::raw(std::string(token));  // with all its digits
-}
-
-Json json_of(std::string_view token) {
-  JsonReader reader(token);
-  return json_of(reader);
-}
 
 // The text of a document, whose chunks may overlap. Nothing where they leave something out.
 std::optional<std::string> whole_text(const LiveDocument& document) {
@@ -89,10 +39,6 @@ std::optional<std::string> whole_text(const LiveDocument& document) {
   return out;
 }
 
-std::unexpected<Error> not_found(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "the store has nothing under " + key, path);
-}
-
 }  // namespace
 
 Result<GetResult> ArenaView::get_frame(std::size_t position, std::uint64_t offset,
@@ -105,7 +51,7 @@ Result<GetResult> ArenaView::get_frame(std::size_t position, std::uint64_t offse
   VARVE_ASSIGN(const UnitCheck check, check_at(*image, offset, data, room));
   if (check.kind != UnitKind::frame) {
     if (check.kind != UnitKind::invalid) {
-      return not_found("@" + std::to_string(segment.global(offset)), map_.path);
+      return model::nothing_under("@" + std::to_string(segment.global(offset)), map_.path);
     }
     Error error;
     error.code = ErrorCode::damaged;
@@ -126,8 +72,8 @@ Result<GetResult> ArenaView::get_frame(std::size_t position, std::uint64_t offse
   std::string line;
   PayloadScratch again;
   append_log_line(line, payloads_, rows->batch(rows), 0, options, again);
-  Json document = json_of(line);
-  if (!index) {
+  Json document = model::parse_line(line, model::JsonNumbers::verbatim);
+  if (!index && document.as_object() != nullptr) {
     Json::Object members = *document.as_object();
     members.front().second = nullptr;
     document = std::move(members);
@@ -177,28 +123,21 @@ Result<GetResult> ArenaView::get_by_index(std::uint64_t index, const RenderOptio
       return get_frame(i, found->offset, index, options);
     }
   }
-  return not_found(std::to_string(index), map_.path);
+  return model::nothing_under(std::to_string(index), map_.path);
 }
 
 Result<GetResult> ArenaView::get_by_id(const std::string& id, FindingSink& findings) {
   LiveState state(payloads_.rules.meaning_enabled, payloads_.rules.dimensions.value_or(0));
   VARVE_TRY(fold(state, false, options_.threads, findings));
-  Json rows = Json::array();
-  const auto emit = [&](Batch batch) -> Result<bool> {
-    std::string line;
-    for (std::size_t row = 0; row < batch.rows; ++row) {
-      line.clear();
-      append_state_line(line, batch, row);
-      rows.push(json_of(line));
-    }
-    return true;
-  };
-  VARVE_TRY(each_state_batch(state, {id}, emit));
-  if (rows.as_array()->empty()) {
-    return not_found(id, map_.path);
+  ScanRequest request;
+  request.predicate.terms = {{"id", id}};
+  model::JsonRowSink sink(*this, Face::state, {}, model::JsonNumbers::verbatim);
+  VARVE_TRY(scan_live_state(state, request, sink));
+  if (sink.rows().empty()) {
+    return model::nothing_under(id, map_.path);
   }
   GetResult out;
-  out.document = Json::object().set("id", id).set("state", std::move(rows));
+  out.document = Json::object().set("id", id).set("state", std::move(sink.rows()));
   const auto document = state.documents.find(id);
   if (document != state.documents.end()) {
     out.raw = whole_text(document->second);
@@ -215,20 +154,17 @@ Result<GetResult> ArenaView::get(const std::string& key, const RenderOptions& op
     const auto index = base::whole_number<std::uint64_t>(key);
     return index ? get_by_index(*index, options, findings) : get_by_id(key, findings);
   }
-  const auto global = base::whole_number<std::uint64_t>(std::string_view(key).substr(1));
-  if (!global) {
-    return fail(ErrorCode::invalid_argument, "key", "not a byte offset: " + key);
-  }
+  VARVE_ASSIGN(const std::uint64_t global, model::offset_key(key));
   if (map_.segments.empty()) {
-    return not_found(key, map_.path);
+    return model::nothing_under(key, map_.path);
   }
   // Only a last segment that is too long has offsets beyond its place.
   const std::uint64_t number =
-      std::min<std::uint64_t>(*global / map_.geometry.segment_bytes, map_.segments.back().number);
-  const std::uint64_t offset = *global - number * map_.geometry.segment_bytes;
+      std::min<std::uint64_t>(global / map_.geometry.segment_bytes, map_.segments.back().number);
+  const std::uint64_t offset = global - number * map_.geometry.segment_bytes;
   const auto segment = std::ranges::find(map_.segments, number, &SegmentFile::number);
   if (segment == map_.segments.end()) {
-    return not_found(key, map_.path);
+    return model::nothing_under(key, map_.path);
   }
   const auto wanted = [&](const FramePlace& place) {
     return place.segment == number && place.offset == offset;

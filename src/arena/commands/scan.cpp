@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Scanning the log face, forwards and backwards.
-#include <algorithm>
 
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
+#include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
 
 namespace varve::arena {
@@ -13,18 +13,9 @@ namespace varve::arena {
 namespace {
 
 LogRequest log_request(const ScanRequest& request) {
-  LogRequest out;
-  const auto wanted = [&](std::string_view name) {
-    return request.columns.empty() ||
-           std::ranges::find(request.columns, name) != request.columns.end();
-  };
-  out.wants_payload = wanted("payload") || request.mapper != nullptr;
-  for (const FilterTerm& term : request.predicate.terms) {
-    if (term.name == "id") {
-      out.ids.push_back(term.value);
-    }
-  }
-  return out;
+  const model::Projection wanted = model::project(log_schema(), request.columns);
+  return {wanted[static_cast<std::size_t>(LogColumn::payload)] || request.mapper != nullptr,
+          model::filter_values(request.predicate, "id")};
 }
 
 // Makes rows of the frames of a chunk; any thread.

@@ -31,23 +31,7 @@ Result<ScanSummary> ArenaView::scan_state(const ScanRequest& request, BatchSink&
   ScanSummary summary;
   LiveState state(payloads_.rules.meaning_enabled, payloads_.rules.dimensions.value_or(0));
   VARVE_ASSIGN(summary.verdict, fold(state, request.partial, request.threads, findings));
-  std::vector<std::string> ids;
-  for (const FilterTerm& term : request.predicate.terms) {
-    if (term.name == "id") {
-      ids.push_back(term.value);
-    }
-  }
-  const auto emit = [&](Batch batch) -> Result<bool> {
-    batch.rows =
-        static_cast<std::size_t>(std::min<std::uint64_t>(batch.rows, request.limit - summary.rows));
-    if (request.mapper != nullptr) {
-      request.mapper->map(batch);
-    }
-    summary.rows += batch.rows;
-    VARVE_ASSIGN(const bool go_on, sink.consume(std::move(batch)));
-    return go_on && summary.rows < request.limit;
-  };
-  VARVE_TRY(each_state_batch(state, ids, emit));
+  VARVE_ASSIGN(summary.rows, scan_live_state(state, request, sink));
   return summary;
 }
 

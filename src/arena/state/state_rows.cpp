@@ -5,6 +5,7 @@
 
 #include "arena/payload/json_text.hpp"
 #include "base/json_writer.hpp"
+#include "engine/row_batcher.hpp"
 
 namespace varve::arena {
 
@@ -38,7 +39,6 @@ enum StateColumn : std::size_t {
 };
 
 constexpr std::size_t k_batch_rows = 1024;
-constexpr std::size_t k_batch_bytes = std::size_t{1} << 20;
 
 std::string json_list(const std::vector<std::string>& texts) {
   std::string out = "[";
@@ -53,8 +53,9 @@ std::string json_list(const std::vector<std::string>& texts) {
 
 class RowWriter {
  public:
-  RowWriter(const std::vector<std::string>& ids, const std::function<Result<bool>(Batch)>& emit)
-      : ids_(ids), emit_(emit), builder_(state_schema()) {}
+  RowWriter(const ScanRequest& request, BatchSink& sink)
+      : ids_(model::filter_values(request.predicate, "id")),
+        batcher_(state_schema(), request, sink, k_batch_rows) {}
 
   // Whether a row with these names is wanted.
   bool wanted(std::initializer_list<std::string_view> names) const {
@@ -81,19 +82,14 @@ class RowWriter {
   // False if the consumer has enough.
   Result<bool> end() {
     builder_.end_row();
-    if (builder_.rows() < k_batch_rows && builder_.data_bytes() < k_batch_bytes) {
-      return true;
-    }
-    return flush();
+    return batcher_.row_added();
   }
-  Result<bool> flush() {
-    return builder_.rows() == 0 ? Result<bool>(true) : emit_(builder_.finish());
-  }
+  Result<std::uint64_t> finish() { return batcher_.finish(); }
 
  private:
-  const std::vector<std::string>& ids_;
-  const std::function<Result<bool>(Batch)>& emit_;
-  BatchBuilder builder_;
+  std::vector<std::string> ids_;
+  model::RowBatcher batcher_;
+  BatchBuilder& builder_ = batcher_.builder();
 };
 
 Result<bool> write_vector(RowWriter& rows, std::string_view kind, const std::string& id,
@@ -271,17 +267,16 @@ const Schema& state_schema() {
   return schema;
 }
 
-Result<void> each_state_batch(const LiveState& state, const std::vector<std::string>& ids,
-                              const std::function<Result<bool>(Batch)>& emit) {
-  RowWriter rows(ids, emit);
+Result<std::uint64_t> scan_live_state(const LiveState& state, const ScanRequest& request,
+                                      BatchSink& sink) {
+  RowWriter rows(request, sink);
   for (const auto part : {write_vectors, write_documents, write_relations}) {
     VARVE_ASSIGN(const bool go_on, part(rows, state));
     if (!go_on) {
-      return {};
+      break;
     }
   }
-  VARVE_TRY(rows.flush());
-  return {};
+  return rows.finish();
 }
 
 void append_state_line(std::string& out, const Batch& batch, std::size_t row) {

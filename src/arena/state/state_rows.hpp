@@ -2,7 +2,6 @@
 // The live state as rows of the state face, and as lines of CONTRACT section 6.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -14,12 +13,11 @@ namespace varve::arena {
 
 const Schema& state_schema();
 
-// Calls `emit` with batches of the state's rows: vectors, atoms, composites, documents, derived,
-// triples, relations, relation types, rules; within a kind by id, rules as they were declared.
-// `ids`: only rows that carry one of these as id, end or name; empty: all. `emit` returns false to
-// stop.
-Result<void> each_state_batch(const LiveState& state, const std::vector<std::string>& ids,
-                              const std::function<Result<bool>(Batch)>& emit);
+// Delivers the state's rows: vectors, atoms, composites, documents, derived, triples, relations,
+// relation types, rules; within a kind by id, rules as they were declared. A filter `id` selects
+// the rows that carry it as id, end or name. Returns the number of rows.
+Result<std::uint64_t> scan_live_state(const LiveState& state, const ScanRequest& request,
+                                      BatchSink& sink);
 
 // Appends one row as a line.
 void append_state_line(std::string& out, const Batch& batch, std::size_t row);

@@ -5,12 +5,14 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "engine/get.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/walker.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/tombstones.hpp"
+#include "model/batch_slice.hpp"
 
 namespace varve::jss {
 
@@ -64,30 +66,8 @@ class LineSink final : public Fold {
   }
   // One row of a batch as a line without its end.
   std::string line_of(const Batch& batch, std::size_t row) const {
-    Batch one = batch;
-    one.rows = 1;
-    for (Column& column : one.columns) {
-      switch (column.layout) {
-        case Column::Layout::variable:
-          column.offsets += row;
-          break;
-        case Column::Layout::dictionary8:
-          column.values = static_cast<const std::uint8_t*>(column.values) + row;
-          break;
-        default:
-          break;
-      }
-    }
-    const auto skip = [&]<class T>(LogColumn column, T) {
-      one.columns[column].values = static_cast<const T*>(one.columns[column].values) + row;
-    };
-    skip(k_log_seq, std::uint64_t{});
-    skip(k_log_witnessed_at, std::int64_t{});
-    skip(k_log_indexed_at, std::int64_t{});
-    skip(k_log_at_block, std::uint32_t{});
-    skip(k_log_at_row, std::uint32_t{});
     std::string line;
-    view_.render(Face::log, one, options_, line);
+    view_.render(Face::log, model::slice_batch(batch, row, 1), options_, line);
     if (line.ends_with('\n')) {
       line.pop_back();
     }
@@ -115,10 +95,6 @@ std::optional<RecordPath> parse_at_uri(std::string_view text) {
   return RecordPath{std::string(text.substr(0, first)),
                     std::string(text.substr(first + 1, second - first - 1)),
                     std::string(text.substr(second + 1))};
-}
-
-std::unexpected<Error> not_found(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "the store has nothing under " + key, path);
 }
 
 // The facts of one block, with its frame as the raw bytes.
@@ -194,7 +170,7 @@ Result<GetResult> unit_at(Archive& archive, std::uint64_t offset, std::uint64_t 
   const SegmentFile& file = *segment->file;
   const Member& member = archive.members()[0];
   if (offset >= file.size()) {
-    return not_found("@" + std::to_string(offset), archive.path());
+    return model::nothing_under("@" + std::to_string(offset), archive.path());
   }
   VARVE_ASSIGN(const SegmentWalk walk, walk_segment(file, segment->head, segment->footer.get(),
                                                     {WalkPolicy::report, max_memory_bytes}));
@@ -227,11 +203,8 @@ Result<GetResult> unit_at(Archive& archive, std::uint64_t offset, std::uint64_t 
 Result<GetResult> View::get(const std::string& key, const RenderOptions& options,
                             FindingSink& findings) {
   if (key.starts_with('@')) {
-    const auto offset = base::whole_number<std::uint64_t>(std::string_view(key).substr(1));
-    if (!offset) {
-      return fail(ErrorCode::invalid_argument, "key", "not a byte offset: " + key);
-    }
-    return unit_at(*archive_, *offset, options_.max_memory_bytes, findings);
+    VARVE_ASSIGN(const std::uint64_t offset, model::offset_key(key));
+    return unit_at(*archive_, offset, options_.max_memory_bytes, findings);
   }
   const auto path = parse_at_uri(key);
   const auto seq = path ? std::nullopt : base::whole_number<std::uint64_t>(key);
@@ -255,7 +228,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   }
   std::erase_if(sink.rows, [](const LineSink::Row& row) { return row.line.empty(); });
   if (sink.rows.empty()) {
-    return not_found(key, archive_->path());
+    return model::nothing_under(key, archive_->path());
   }
   GetResult result;
   const LineSink::Row& last = sink.rows.back();

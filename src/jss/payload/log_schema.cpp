@@ -33,21 +33,8 @@ const Schema& log_schema() {
 }
 
 Result<Projection> make_projection(const std::vector<std::string>& names) {
-  Projection projection{};
-  if (names.empty()) {
-    for (std::size_t i = 0; i < k_log_columns; ++i) {
-      projection[i] = !log_schema().fields[i].computed;
-    }
-    return projection;
-  }
-  for (const std::string& name : names) {
-    const int at = log_schema().find(name);
-    if (at < 0) {
-      return fail(ErrorCode::invalid_argument, "column", "the log has no column " + name);
-    }
-    projection[static_cast<std::size_t>(at)] = true;
-  }
-  return projection;
+  VARVE_TRY(model::check_columns(log_schema(), names, "log"));
+  return model::project(log_schema(), names);
 }
 
 }  // namespace varve::jss

@@ -2,11 +2,11 @@
 // The columns of the log, in the order of CONTRACT section 5.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <string>
 #include <vector>
 
+#include "engine/row_batcher.hpp"
 #include "varve/batch.hpp"
 #include "varve/result.hpp"
 
@@ -32,8 +32,7 @@ enum LogColumn : std::size_t {
 
 const Schema& log_schema();
 
-// Which columns a scan fills.
-using Projection = std::array<bool, k_log_columns>;
+using model::Projection;
 // The named columns; all but the computed ones if `names` is empty. ErrorCode::invalid_argument for
 // an unknown name.
 Result<Projection> make_projection(const std::vector<std::string>& names);

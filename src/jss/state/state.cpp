@@ -4,7 +4,6 @@
 #include "jss/state/state.hpp"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -148,78 +147,30 @@ ScanRequest log_request(const ScanRequest& request) {
   return log;
 }
 
-// Gathers records into batches and hands them on.
-class Emitter {
- public:
-  Emitter(const ScanRequest& request, BatchSink& sink) : request_(request), sink_(sink) {
-    for (std::size_t i = 0; i < k_state_columns; ++i) {
-      const Field& field = state_schema().fields[i];
-      wanted_[i] = request.columns.empty()
-                       ? !field.computed
-                       : std::ranges::find(request.columns, field.name) != request.columns.end();
+Result<bool> add_state_row(model::RowBatcher& rows, const LiveRecord& record) {
+  const auto text = [&](StateColumn column, std::string_view value) {
+    if (rows.wants(column)) {
+      rows.builder().add_bytes(column, value);
     }
-  }
-
-  Result<bool> add(const LiveRecord& record) {
-    text(k_state_did, record.did);
-    text(k_state_collection, record.collection);
-    text(k_state_rkey, record.rkey);
-    text(k_state_rev, record.rev);
-    computed(record);
-    text(k_state_payload, record.payload);
-    if (wanted_[k_state_seq]) {
-      builder_.add_u64(k_state_seq, record.seq);
-    }
-    builder_.end_row();
-    ++rows_;
-    const bool last = rows_ == request_.limit;
-    if (builder_.rows() == k_batch_rows || builder_.data_bytes() >= k_batch_bytes || last) {
-      VARVE_ASSIGN(const bool more, flush());
-      return more && !last;
-    }
-    return true;
-  }
-
-  Result<bool> flush() {
-    if (builder_.rows() == 0) {
-      return true;
-    }
-    Batch batch = builder_.finish();
-    if (request_.mapper != nullptr) {
-      request_.mapper->map(batch);
-    }
-    return sink_.consume(std::move(batch));
-  }
-
-  std::uint64_t rows() const { return rows_; }
-
- private:
-  void text(StateColumn column, std::string_view value) {
-    if (wanted_[column]) {
-      builder_.add_bytes(column, value);
-    }
-  }
-  void computed(const LiveRecord& record) {
-    if (!wanted_[k_state_cid] && !wanted_[k_state_record]) {
-      return;
-    }
-    const base::ByteSpan payload = base::as_bytes(record.payload);
-    std::string json;
-    if (payload.empty() || append_dag_cbor_json(json, payload)) {
-      return;  // null
-    }
+  };
+  text(k_state_did, record.did);
+  text(k_state_collection, record.collection);
+  text(k_state_rkey, record.rkey);
+  text(k_state_rev, record.rev);
+  text(k_state_payload, record.payload);
+  const base::ByteSpan payload = base::as_bytes(record.payload);
+  std::string json;
+  if ((rows.wants(k_state_cid) || rows.wants(k_state_record)) && !payload.empty() &&
+      !append_dag_cbor_json(json, payload)) {
     text(k_state_record, json);
     std::string cid;
     append_record_cid(cid, payload);
     text(k_state_cid, cid);
   }
-
-  const ScanRequest& request_;
-  BatchSink& sink_;
-  BatchBuilder builder_{state_schema()};
-  std::array<bool, k_state_columns> wanted_{};
-  std::uint64_t rows_ = 0;
-};
+  rows.builder().add_u64(k_state_seq, record.seq);
+  rows.builder().end_row();
+  return rows.row_added();
+}
 
 }  // namespace
 
@@ -277,11 +228,7 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
 Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink,
                                      FindingSink& findings) {
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
-  for (const std::string& name : request.columns) {
-    if (state_schema().find(name) < 0) {
-      return fail(ErrorCode::invalid_argument, "column", "the state has no column " + name);
-    }
-  }
+  VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {
     return std::unexpected(*std::move(overlap));
   }
@@ -303,16 +250,15 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   if (request.limit == 0) {
     return summary;
   }
-  Emitter emitter(request, sink);
+  model::RowBatcher rows(state_schema(), request, sink, k_batch_rows, k_batch_bytes);
   VARVE_TRY(records.visit([&](const LiveRecord& record) -> Result<bool> {
     return (!request.partial || partial.is_live(record)) &&
                    query.wants(record.seq, record.witnessed_at, record.kind, record.did,
                                record.collection)
-               ? emitter.add(record)
+               ? add_state_row(rows, record)
                : Result<bool>(true);
   }));
-  VARVE_TRY(emitter.flush());
-  summary.rows = emitter.rows();
+  VARVE_ASSIGN(summary.rows, rows.finish());
   return summary;
 }
 

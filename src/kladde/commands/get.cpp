@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `get`: an allocation, the root value by its descriptor, or whatever owns a byte.
 
+#include "engine/get.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "kladde/commands/view.hpp"
@@ -56,10 +57,6 @@ Json owner_json(const DataOwner& owner) {
       .set("offset", owner.start)
       .set("size", owner.size)
       .set("offset_in_page", owner.offset);
-}
-
-std::unexpected<Error> nothing_under(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "the store has nothing under " + key, path);
 }
 
 }  // namespace
@@ -150,7 +147,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
   GetResult out;
   if (!by_place) {
     if (*number > k_max_u32 || !state.exists(static_cast<Id>(*number))) {
-      return nothing_under(key, path_);
+      return model::nothing_under(key, path_);
     }
     out.raw.emplace();
     VARVE_ASSIGN(out.document,
@@ -159,7 +156,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
   }
   const std::uint64_t page = *number / k_page_bytes;
   if (page >= world->page_count) {
-    return nothing_under(key, path_);
+    return model::nothing_under(key, path_);
   }
   const PageOwners owners(*world, journal);
   const auto offset = static_cast<std::uint32_t>(*number % k_page_bytes);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/whole_number.hpp"
+#include "engine/row_batcher.hpp"
 #include "engine/verdict_sink.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/contents.hpp"
@@ -13,8 +14,6 @@ namespace varve::kladde {
 
 namespace {
 
-constexpr std::size_t k_batch_rows = 4096;
-constexpr std::size_t k_batch_bytes = std::size_t{1} << 20;
 constexpr std::uint32_t k_row_bytes = std::uint32_t{64} << 10;  // of a row of the flushed state
 
 Result<std::vector<Id>> wanted_ids(const Predicate& predicate) {
@@ -29,43 +28,6 @@ Result<std::vector<Id>> wanted_ids(const Predicate& predicate) {
   return ids;
 }
 
-// Collects rows into batches and delivers them, with the scan's limit and direction.
-class Delivery {
- public:
-  Delivery(const Schema& schema, const ScanRequest& request, BatchSink& sink, ScanSummary& summary)
-      : builder_(schema), request_(request), sink_(sink), summary_(summary) {}
-
-  BatchBuilder& builder() { return builder_; }
-  // After each row. False: enough.
-  Result<bool> row_added() {
-    ++rows_;
-    const bool full = summary_.rows + rows_ >= request_.limit;
-    if (full || rows_ >= k_batch_rows || builder_.data_bytes() >= k_batch_bytes) {
-      VARVE_ASSIGN(const bool go_on, deliver());
-      return go_on && !full;
-    }
-    return true;
-  }
-  Result<bool> deliver() {
-    if (rows_ == 0) {
-      return true;
-    }
-    Batch batch = builder_.finish();
-    if (request_.mapper != nullptr) {
-      request_.mapper->map(batch);
-    }
-    summary_.rows += std::exchange(rows_, 0);
-    return sink_.consume(std::move(batch));
-  }
-
- private:
-  BatchBuilder builder_;
-  const ScanRequest& request_;
-  BatchSink& sink_;
-  ScanSummary& summary_;
-  std::uint64_t rows_ = 0;
-};
-
 // A row that waits for the end of a backward scan.
 struct KeptRow {
   RowPlace place;
@@ -76,11 +38,11 @@ struct KeptRow {
 // Turns transactions into rows.
 class LogRows {
  public:
-  LogRows(std::vector<Id> ids, const ScanRequest& request, BatchSink& sink, ScanSummary& summary)
+  LogRows(std::vector<Id> ids, const ScanRequest& request, BatchSink& sink)
       : ids_(std::move(ids)),
         reverse_(request.reverse),
         max_bytes_(request.max_memory_bytes),
-        delivery_(log_schema(), request, sink, summary) {}
+        delivery_(log_schema(), request, sink) {}
 
   Result<bool> add(const RowPlace& place, const Record& record, std::string_view payload) {
     if (!wanted(record)) {
@@ -116,16 +78,16 @@ class LogRows {
     }
     return true;
   }
-  Result<void> finish() {
+  // Returns the number of rows delivered.
+  Result<std::uint64_t> finish() {
     for (auto row = kept_.rbegin(); row != kept_.rend(); ++row) {
       add_record_row(delivery_.builder(), row->place, row->record, row->payload);
       VARVE_ASSIGN(const bool go_on, delivery_.row_added());
       if (!go_on) {
-        return {};
+        break;
       }
     }
-    VARVE_TRY(delivery_.deliver());
-    return {};
+    return delivery_.finish();
   }
 
  private:
@@ -137,7 +99,7 @@ class LogRows {
   std::vector<Id> ids_;
   bool reverse_;
   std::uint64_t max_bytes_;
-  Delivery delivery_;
+  model::RowBatcher delivery_;
   std::vector<KeptRow> kept_;
   std::uint64_t kept_bytes_ = 0;
 };
@@ -237,7 +199,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink, 
     return summary;
   }
   const bool filtered = !ids.empty();
-  LogRows rows(std::move(ids), request, sink, summary);
+  LogRows rows(std::move(ids), request, sink);
   bool go_on = true;
   if (full && !filtered && !request.reverse) {
     VARVE_ASSIGN(go_on, rows.add_header(world->header, world->slot));
@@ -257,7 +219,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink, 
     summary.verdict = journal.went_on ? Verdict::torn : Verdict::clean;
     VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
   }
-  VARVE_TRY(rows.finish());
+  VARVE_ASSIGN(summary.rows, rows.finish());
   summary.verdict = worse(summary.verdict, findings.verdict());
   return summary;
 }
@@ -278,7 +240,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, load_options, policy, state));
   VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
   note_lost_statements(*world, findings);
-  Delivery delivery(state_schema(), request, sink, summary);
+  model::RowBatcher delivery(state_schema(), request, sink);
   std::vector<Id> wanted = state.ids();
   if (!ids.empty()) {
     std::erase_if(wanted, [&](Id id) { return std::ranges::find(ids, id) == ids.end(); });
@@ -312,7 +274,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
       break;
     }
   }
-  VARVE_TRY(delivery.deliver());
+  VARVE_ASSIGN(summary.rows, delivery.finish());
   summary.verdict = worse(journal.went_on ? Verdict::torn : Verdict::clean, findings.verdict());
   return summary;
 }

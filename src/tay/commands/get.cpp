@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `get`: one record by sequence or place, or one job with its history.
-#include <simdjson.h>
-
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "engine/get.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/commands/scan_state.hpp"
 #include "tay/commands/view.hpp"
@@ -14,81 +13,6 @@
 namespace varve::tay {
 
 namespace {
-
-// What `cat` and `state` print, as a value.
-Json json_of(simdjson::dom::element element) {
-  using simdjson::dom::element_type;
-  switch (element.type()) {
-    case element_type::BOOL:
-      return element.get_bool().value_unsafe();
-    case element_type::INT64:
-      return element.get_int64().value_unsafe();
-    case element_type::UINT64:
-      return element.get_uint64().value_unsafe();
-    case element_type::DOUBLE:
-      return element.get_double().value_unsafe();
-    case element_type::STRING:
-      return std::string_view(element.get_string().value_unsafe());
-    case element_type::ARRAY: {
-      Json out = Json::array();
-      const simdjson::dom::array items = element.get_array().value_unsafe();
-      for (const simdjson::dom::element item : items) {
-        out.push(json_of(item));
-      }
-      return out;
-    }
-    case element_type::OBJECT: {
-      Json out = Json::object();
-      const simdjson::dom::object members = element.get_object().value_unsafe();
-      for (const auto [key, value] : members) {
-        out.set(std::string(key), json_of(value));
-      }
-      return out;
-    }
-    default:
-      return {};
-  }
-}
-
-Json json_of_line(const std::string& line) {
-  simdjson::dom::parser parser;
-  simdjson::dom::element element;
-  if (parser.parse(line).get(element) != simdjson::SUCCESS) {
-    return {};
-  }
-  return json_of(element);
-}
-
-// Collects rendered rows, and the raw bytes of the last one.
-class RowsInMemory final : public BatchSink {
- public:
-  RowsInMemory(const StoreView& view, Face face, const RenderOptions& options,
-               std::size_t raw_column)
-      : view_(view), face_(face), options_(options), raw_column_(raw_column) {
-    options_.int64_as_string = false;  // decided when the document is printed
-  }
-  Result<bool> consume(Batch batch) override {
-    std::string text;
-    view_.render(face_, batch, options_, text);
-    for (std::size_t at = 0; at < text.size();) {
-      const std::size_t end = text.find('\n', at);
-      rows_.push_back(json_of_line(text.substr(at, end - at)));
-      at = end + 1;
-    }
-    raw_ = std::string(batch.columns[raw_column_].bytes(batch.rows - 1));
-    return true;
-  }
-  std::vector<Json>& rows() { return rows_; }
-  const std::string& raw() const { return raw_; }
-
- private:
-  const StoreView& view_;
-  Face face_;
-  RenderOptions options_;
-  std::size_t raw_column_;
-  std::vector<Json> rows_;
-  std::string raw_;
-};
 
 std::unexpected<Error> nothing(const std::string& key, const char* what) {
   return fail(ErrorCode::invalid_argument, "not_found", std::string(what) + " '" + key + "'");
@@ -151,12 +75,12 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   } else {
     return nothing(key, "a job id of 32 hex digits, a sequence, or @SEGMENT:OFFSET is wanted, not");
   }
-  RowsInMemory rows(*this, Face::log, options, k_log_payload);
+  model::JsonRowSink rows(*this, Face::log, options, model::JsonNumbers::typed);
   VARVE_TRY(scan(request, rows, findings));
   if (rows.rows().empty()) {
     return nothing(key, "there is no record");
   }
-  return GetResult{std::move(rows.rows().front()), rows.raw()};
+  return GetResult{std::move(rows.rows().front()), rows.last_bytes(k_log_payload)};
 }
 
 // The sequence of the record that holds a byte.
@@ -196,7 +120,7 @@ Result<GetResult> View::get_job(const std::string& key, const RenderOptions& opt
   request.predicate.terms.push_back({"job", key});
   request.face = Face::state;
   request.partial = true;
-  RowsInMemory job(*this, Face::state, options, k_state_definition);
+  model::JsonRowSink job(*this, Face::state, options, model::JsonNumbers::typed);
   VARVE_TRY(scan(request, job, findings));
   if (job.rows().empty()) {
     return nothing(key, "there is no job");
@@ -204,15 +128,11 @@ Result<GetResult> View::get_job(const std::string& key, const RenderOptions& opt
   request.face = Face::log;
   request.partial = false;
   FindingList repeated(0);
-  RowsInMemory history(*this, Face::log, options, k_log_payload);
+  model::JsonRowSink history(*this, Face::log, options, model::JsonNumbers::typed);
   VARVE_TRY(scan(request, history, repeated));
   Json document = std::move(job.rows().front());
-  Json events = Json::array();
-  for (Json& row : history.rows()) {
-    events.push(std::move(row));
-  }
-  document.set("history", std::move(events));
-  return GetResult{std::move(document), job.raw()};
+  document.set("history", std::move(history.rows()));
+  return GetResult{std::move(document), job.last_bytes(k_state_definition)};
 }
 
 }  // namespace varve::tay

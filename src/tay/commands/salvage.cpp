@@ -122,7 +122,7 @@ class Salvage {
         options_(options),
         renumber_(request.options.contains("renumber")),
         chooser_(renumber_, options.budgets.event),
-        wanted_(wanted_columns(log_schema(), {})) {
+        wanted_(model::project(log_schema(), {})) {
     meaning_.budget = options.budgets.event;
     store_id_ = owner_of(found.segments, snapshot.store_id);
     report_.path = snapshot.path;

@@ -24,7 +24,7 @@ class LogScan {
         sink_(sink),
         findings_(findings),
         meaning_{snapshot.version, budgets.event},
-        wanted_(wanted_columns(log_schema(), request.columns)) {}
+        wanted_(model::project(log_schema(), request.columns)) {}
 
   Result<ScanSummary> run() {
     VARVE_ASSIGN(filter_, log_filter(request_.predicate));

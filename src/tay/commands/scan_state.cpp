@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "engine/row_batcher.hpp"
 #include "tay/commands/scan.hpp"
-#include "tay/read/log_collector.hpp"
 #include "tay/read/rows.hpp"
 
 namespace varve::tay {
@@ -14,8 +14,6 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_most_open_files = 64;
-constexpr std::size_t k_batch_rows = 4096;
-constexpr std::size_t k_batch_bytes = std::size_t{1} << 20;
 
 // Which jobs a request asks for.
 struct StateFilter {
@@ -72,46 +70,6 @@ Error state_refused(const Refusal& refusal) {
                   "; `partial` folds what can be read";
   return error;
 }
-
-// Gathers rows into batches and hands them on.
-class StateRowsOut {
- public:
-  StateRowsOut(const ScanRequest& request, BatchSink& sink)
-      : request_(request),
-        sink_(sink),
-        wanted_(wanted_columns(state_schema(), request.columns)),
-        builder_(state_schema()) {}
-
-  Result<bool> add(const Job& job, const JobTable& jobs, const DefinitionView& definition) {
-    add_job_row(job, jobs, definition, builder_);
-    ++rows_;
-    const bool last = rows_ == request_.limit;
-    if (last || builder_.rows() >= k_batch_rows || builder_.data_bytes() >= k_batch_bytes) {
-      VARVE_ASSIGN(const bool more, flush());
-      return more && !last;
-    }
-    return true;
-  }
-  Result<bool> flush() {
-    if (builder_.rows() == 0) {
-      return true;
-    }
-    Batch batch = builder_.finish();
-    drop_unwanted(batch, wanted_);
-    if (request_.mapper != nullptr) {
-      request_.mapper->map(batch);
-    }
-    return sink_.consume(std::move(batch));
-  }
-  std::uint64_t rows() const { return rows_; }
-
- private:
-  const ScanRequest& request_;
-  BatchSink& sink_;
-  std::vector<bool> wanted_;
-  BatchBuilder builder_;
-  std::uint64_t rows_ = 0;
-};
 
 }  // namespace
 
@@ -198,7 +156,7 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
     return summary;
   }
   DefinitionReader definitions(*snapshot.segments_directory, found.segments);
-  StateRowsOut out(request, sink);
+  model::RowBatcher out(state_schema(), request, sink);
   std::vector<std::uint32_t> order = found.jobs.sorted();
   if (request.reverse) {
     std::ranges::reverse(order);
@@ -210,12 +168,10 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
       continue;
     }
     VARVE_ASSIGN(const DefinitionView definition, definitions.read(job));
-    VARVE_ASSIGN(more, out.add(job, found.jobs, definition));
+    add_job_row(job, found.jobs, definition, out.builder());
+    VARVE_ASSIGN(more, out.row_added());
   }
-  if (more) {
-    VARVE_TRY(out.flush());
-  }
-  summary.rows = out.rows();
+  VARVE_ASSIGN(summary.rows, out.finish());
   return summary;
 }
 

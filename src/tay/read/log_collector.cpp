@@ -91,30 +91,6 @@ void LogCollector::add_row(const RecordHeader& header, std::uint64_t offset, Byt
   builder_.end_row();
 }
 
-void LogCollector::finish() {
-  batch_ = builder_.finish();
-  drop_unwanted(batch_, wanted_);
-  if (mapper_ != nullptr && batch_.rows != 0) {
-    mapper_->map(batch_);
-  }
-}
-
-std::vector<bool> wanted_columns(const Schema& schema, const std::vector<std::string>& names) {
-  std::vector<bool> wanted(schema.fields.size(), names.empty());
-  for (const std::string& name : names) {
-    if (const int column = schema.find(name); column >= 0) {
-      wanted[static_cast<std::size_t>(column)] = true;
-    }
-  }
-  return wanted;
-}
-
-void drop_unwanted(Batch& batch, const std::vector<bool>& wanted) {
-  for (std::size_t i = 0; i < batch.columns.size(); ++i) {
-    if (!wanted[i]) {
-      batch.columns[i] = Column();
-    }
-  }
-}
+void LogCollector::finish() { batch_ = model::finish_batch(builder_, wanted_, mapper_); }
 
 }  // namespace varve::tay

@@ -2,6 +2,7 @@
 // Turns the records of one run into a batch of log rows.
 #pragma once
 
+#include "engine/row_batcher.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/read/rows.hpp"
 #include "tay/read/walker.hpp"
@@ -45,10 +46,5 @@ class LogCollector final : public RecordCollector {
   BatchBuilder builder_;
   Batch batch_;
 };
-
-// Which columns of a schema a request asks for.
-std::vector<bool> wanted_columns(const Schema& schema, const std::vector<std::string>& names);
-// Marks the others as absent.
-void drop_unwanted(Batch& batch, const std::vector<bool>& wanted);
 
 }  // namespace varve::tay

@@ -9,8 +9,8 @@
 
 #include "base/bytes.hpp"
 #include "cli/interrupt.hpp"
+#include "model/batch_slice.hpp"
 #include "model/column_types.hpp"
-#include "output/batch_slice.hpp"
 #include "varve/json.hpp"
 
 namespace varve::cli {
@@ -133,7 +133,7 @@ Result<void> ResumingSink::pass_over(Batch& batch) {
     }
     gate_.open = true;
   }
-  batch = output::slice_batch(batch, passed, batch.rows - passed);
+  batch = model::slice_batch(batch, passed, batch.rows - passed);
   return {};
 }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "output/batch_slice.hpp"
+#include "model/batch_slice.hpp"
 
 #include <gtest/gtest.h>
 
-namespace varve::output {
+namespace varve::model {
 namespace {
 
 TEST(BatchSlice, HasTheRowsAndTheirNulls) {
@@ -62,4 +62,4 @@ TEST(BatchSlice, TakesDictionariesAndAbsentColumns) {
 }
 
 }  // namespace
-}  // namespace varve::output
+}  // namespace varve::model

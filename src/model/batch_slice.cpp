@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "output/batch_slice.hpp"
+#include "model/batch_slice.hpp"
 
 #include <cassert>
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 #include "model/column_types.hpp"
 
-namespace varve::output {
+namespace varve::model {
 
 namespace {
 
@@ -68,4 +68,4 @@ Batch slice_batch(const Batch& batch, std::size_t first, std::size_t count) {
   return slice;
 }
 
-}  // namespace varve::output
+}  // namespace varve::model

@@ -3,26 +3,27 @@
 
 #include <algorithm>
 #include <bit>
+#include <cmath>
 #include <tuple>
 #include <utility>
 
 namespace varve::model {
 
-// Values below 16 have a bucket each; above, a bucket is the top five bits of the value.
-std::size_t Tally::bucket_of(std::uint64_t value) {
-  if (value < (1U << k_step_bits)) {
+// Small values have a bucket each; above them, a bucket is the top step_bits() + 1 bits.
+std::size_t Tally::bucket_of(std::uint64_t value) const {
+  if (value < (1U << step_bits())) {
     return static_cast<std::size_t>(value);
   }
-  const unsigned shift = static_cast<unsigned>(std::bit_width(value)) - k_step_bits - 1;
-  return ((shift + 1ULL) << k_step_bits) + ((value >> shift) & ((1U << k_step_bits) - 1));
+  const unsigned shift = static_cast<unsigned>(std::bit_width(value)) - step_bits() - 1;
+  return ((shift + 1ULL) << step_bits()) + ((value >> shift) & ((1U << step_bits()) - 1));
 }
 
-std::uint64_t Tally::largest_in(std::size_t bucket) {
-  if (bucket < (1U << k_step_bits)) {
+std::uint64_t Tally::largest_in(std::size_t bucket) const {
+  if (bucket < (1U << step_bits())) {
     return bucket;
   }
-  const std::size_t shift = (bucket >> k_step_bits) - 1;
-  const std::uint64_t top = (bucket & ((1U << k_step_bits) - 1)) | (1U << k_step_bits);
+  const std::size_t shift = (bucket >> step_bits()) - 1;
+  const std::uint64_t top = (bucket & ((1U << step_bits()) - 1)) | (1U << step_bits());
   return (top << shift) + ((std::uint64_t{1} << shift) - 1);
 }
 
@@ -36,9 +37,11 @@ void Tally::add(std::uint64_t value) {
 }
 
 std::uint64_t Tally::quantile(double share) const {
-  const auto rank = static_cast<std::uint64_t>(share * static_cast<double>(count_ - 1));
+  const auto percent = static_cast<std::uint64_t>(std::lround(share * 100));
+  const auto rank = fine_ ? (count_ * percent - 1) / 100
+                          : static_cast<std::uint64_t>(share * static_cast<double>(count_ - 1));
   std::uint64_t below = 0;
-  for (std::size_t i = 0; i < k_buckets; ++i) {
+  for (std::size_t i = 0; i < buckets_.size(); ++i) {
     below += buckets_[i];
     if (below > rank) {
       return std::clamp(largest_in(i), minimum_, maximum_);

@@ -7,25 +7,33 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-// Numeric values: a histogram of 16 steps a power of two.
+// Numeric values: a histogram with a fixed number of steps per power of two.
 class Tally {
  public:
+  // How quantiles are estimated.
+  enum class Quantiles : std::uint8_t {
+    coarse,  // 16 steps; the rank is rounded down
+    fine,    // 32 steps; the nearest-rank method
+  };
+  explicit Tally(Quantiles quantiles = Quantiles::coarse)
+      : fine_(quantiles == Quantiles::fine), buckets_((65 - step_bits()) << step_bits()) {}
   void add(std::uint64_t value);
   Distribution finish(std::string name, std::string unit) const;
 
  private:
-  static constexpr unsigned k_step_bits = 4;
-  static constexpr std::size_t k_buckets = (64 - k_step_bits + 1) << k_step_bits;
-  static std::size_t bucket_of(std::uint64_t value);
-  static std::uint64_t largest_in(std::size_t bucket);
+  unsigned step_bits() const { return fine_ ? 5 : 4; }
+  std::size_t bucket_of(std::uint64_t value) const;
+  std::uint64_t largest_in(std::size_t bucket) const;
   std::uint64_t quantile(double share) const;
 
-  std::array<std::uint64_t, k_buckets> buckets_{};
+  bool fine_;
+  std::vector<std::uint64_t> buckets_;
   std::array<std::uint64_t, 65> by_bit_width_{};
   std::uint64_t count_ = 0;
   std::uint64_t sum_ = 0;

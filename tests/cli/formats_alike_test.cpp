@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Commands behave alike on the stores of all formats.
+#include <gmock/gmock.h>
+
+#include "tests/cli/fake_format.hpp"
+
+namespace varve::test {
+namespace {
+
+class FormatsAlike : public testing::TestWithParam<const char*> {
+ protected:
+  // A new store, filled with `lines`.
+  std::string store_with(const std::string& name, const std::string& lines) {
+    std::string store = (scratch_ / (name + "." + GetParam())).string();
+    EXPECT_EQ(run_real({"init", "--format", GetParam(), store}).exit_code, 0);
+    const RunResult appended = run_real({"append", store}, lines);
+    EXPECT_EQ(appended.exit_code, 0) << appended.err;
+    return store;
+  }
+
+  // Three records whose payloads contain `text`.
+  static std::string probe_lines(const std::string& text = "probe") {
+    std::string lines;
+    for (std::uint64_t i = 0; i < 3; ++i) {
+      const auto record = find_format(GetParam())->probe_record(i, std::to_string(i) + "-" + text);
+      lines += record.value_or(ProbeRecord{}).line + '\n';
+    }
+    return lines;
+  }
+
+  ScratchDirectory scratch_;
+};
+
+INSTANTIATE_TEST_SUITE_P(All, FormatsAlike, testing::Values("arena", "kladde", "tay", "jss"),
+                         [](const auto& chosen) { return std::string(chosen.param); });
+
+TEST_P(FormatsAlike, StatsCountsEveryValueUnderItsBitWidth) {
+  const auto view = open_store(store_with("a", probe_lines()));
+  ASSERT_TRUE(view);
+  FindingList findings;
+  const auto report = (*view)->stats(findings);
+  ASSERT_TRUE(report);
+  std::uint64_t values = 0;
+  for (const Distribution& distribution : report->distributions) {
+    if (distribution.categories.empty()) {
+      std::uint64_t counted = 0;
+      for (const std::uint64_t count : distribution.by_bit_width) {
+        counted += count;
+      }
+      EXPECT_EQ(counted, distribution.count) << distribution.name;
+      values += counted;
+    }
+  }
+  EXPECT_GE(values, 3U);
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -5,9 +5,8 @@
 #include <cstring>
 
 #include "arena/payload/mutation_table.hpp"
-#include "base/checksum.hpp"
-#include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "engine/json_line.hpp"
 
 namespace varve::arena {
 
@@ -168,10 +167,7 @@ bool names_an_id(const PayloadContext& context, base::ByteSpan payload,
 
 namespace {
 
-template <class T>
-T value_of(const Batch& batch, LogColumn column, std::size_t row) {
-  return batch.columns[static_cast<std::size_t>(column)].value<T>(row);
-}
+constexpr std::size_t index_of(LogColumn column) { return static_cast<std::size_t>(column); }
 
 void append_payload(std::string& out, const PayloadContext& context, base::ByteSpan payload,
                     PayloadScratch& scratch) {
@@ -198,54 +194,17 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
 
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
                      std::size_t row, const RenderOptions& options, PayloadScratch& scratch) {
-  const auto wide = [&](std::uint64_t value) {
-    if (options.int64_as_string) {
-      out += '"';
-    }
-    base::append_integer(out, value);
-    if (options.int64_as_string) {
-      out += '"';
-    }
-  };
-  out += "{\"frame\":";
-  wide(value_of<std::uint64_t>(batch, LogColumn::frame, row));
-  out += ",\"seq\":";
-  base::append_integer(out, value_of<std::uint32_t>(batch, LogColumn::seq, row));
-  out += ",\"raw_len\":";
-  base::append_integer(out, value_of<std::uint32_t>(batch, LogColumn::raw_len, row));
-  out += ",\"comp_len\":";
-  base::append_integer(out, value_of<std::uint32_t>(batch, LogColumn::comp_len, row));
+  model::JsonLine line(out, options);
+  line.columns(batch, index_of(LogColumn::frame), index_of(LogColumn::comp_len), row);
   const base::ByteSpan payload =
-      base::as_bytes(batch.columns[static_cast<std::size_t>(LogColumn::payload)].bytes(row));
-  switch (options.payload) {
-    case PayloadForm::json:
-      out += ",\"payload\":";
-      append_payload(out, context, payload, scratch);
-      break;
-    case PayloadForm::base64:
-      out += ",\"payload\":";
-      base::append_json_bytes(out, payload);
-      break;
-    case PayloadForm::hex:
-      out += ",\"hex\":\"";
-      base::append_hex(out, payload);
-      out += '"';
-      break;
-    case PayloadForm::sha256:
-      out += ",\"sha256\":\"";
-      base::append_hex(out, base::sha256(payload));
-      out += '"';
-      break;
-    case PayloadForm::none:
-      break;
+      base::as_bytes(batch.columns[index_of(LogColumn::payload)].bytes(row));
+  if (options.payload == PayloadForm::json) {
+    append_payload(line.key("payload"), context, payload, scratch);
+  } else {
+    line.payload("payload", payload);
   }
-  out += ",\"at\":{\"segment\":";
-  base::append_integer(out, value_of<std::uint32_t>(batch, LogColumn::segment, row));
-  out += ",\"offset\":";
-  wide(value_of<std::uint64_t>(batch, LogColumn::offset, row));
-  out += ",\"global\":";
-  wide(value_of<std::uint64_t>(batch, LogColumn::global, row));
-  out += "}}\n";
+  line.object("at", batch, index_of(LogColumn::segment), index_of(LogColumn::global), row);
+  line.end_line();
 }
 
 }  // namespace varve::arena

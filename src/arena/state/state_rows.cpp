@@ -5,6 +5,7 @@
 
 #include "arena/payload/json_text.hpp"
 #include "base/json_writer.hpp"
+#include "engine/json_line.hpp"
 #include "engine/row_batcher.hpp"
 
 namespace varve::arena {
@@ -198,34 +199,30 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
 }
 
 // How a column's value stands in a line.
-enum class Shape : std::uint8_t { text, json, real, number, boolean };
+enum class Shape : std::uint8_t { plain, json, real };
 
 struct LineKey {
   StateColumn column;
-  Shape shape;
+  Shape shape = Shape::plain;
 };
 
 // The keys of each kind's line, behind `kind`.
 std::span<const LineKey> keys_of_line(std::string_view kind) {
-  static constexpr LineKey k_vector[] = {
-      {k_id, Shape::text}, {k_dim, Shape::number}, {k_indices, Shape::json}};
-  static constexpr LineKey k_document[] = {{k_id, Shape::text},
-                                           {k_source_uri, Shape::text},
-                                           {k_version, Shape::text},
-                                           {k_metadata, Shape::json},
-                                           {k_chunks, Shape::json}};
-  static constexpr LineKey k_derived[] = {{k_id, Shape::text}, {k_children, Shape::json}};
-  static constexpr LineKey k_triple[] = {{k_composite_id, Shape::text},
-                                         {k_subject_id, Shape::text},
-                                         {k_relation_id, Shape::text},
-                                         {k_object_id, Shape::text}};
-  static constexpr LineKey k_edge[] = {{k_source, Shape::text},     {k_relation, Shape::text},
-                                       {k_target, Shape::text},     {k_properties, Shape::text},
-                                       {k_valid_from, Shape::real}, {k_valid_to, Shape::real}};
-  static constexpr LineKey k_type[] = {
-      {k_name, Shape::text}, {k_transitive, Shape::boolean}, {k_symmetric, Shape::boolean}};
+  static constexpr LineKey k_vector[] = {{k_id}, {k_dim}, {k_indices, Shape::json}};
+  static constexpr LineKey k_document[] = {
+      {k_id}, {k_source_uri}, {k_version}, {k_metadata, Shape::json}, {k_chunks, Shape::json}};
+  static constexpr LineKey k_derived[] = {{k_id}, {k_children, Shape::json}};
+  static constexpr LineKey k_triple[] = {
+      {k_composite_id}, {k_subject_id}, {k_relation_id}, {k_object_id}};
+  static constexpr LineKey k_edge[] = {{k_source},
+                                       {k_relation},
+                                       {k_target},
+                                       {k_properties},
+                                       {k_valid_from, Shape::real},
+                                       {k_valid_to, Shape::real}};
+  static constexpr LineKey k_type[] = {{k_name}, {k_transitive}, {k_symmetric}};
   static constexpr LineKey k_rule[] = {
-      {k_name, Shape::text}, {k_input_relations, Shape::json}, {k_output_relation, Shape::text}};
+      {k_name}, {k_input_relations, Shape::json}, {k_output_relation}};
   if (kind == "document") return k_document;
   if (kind == "derived") return k_derived;
   if (kind == "triple") return k_triple;
@@ -281,40 +278,22 @@ Result<std::uint64_t> scan_live_state(const LiveState& state, const ScanRequest&
 
 void append_state_line(std::string& out, const Batch& batch, std::size_t row) {
   const std::string_view kind = batch.columns[k_kind].bytes(row);
-  out += "{\"kind\":\"";
-  out += kind;
-  out += '"';
+  const RenderOptions options;  // `dim` is always a number
+  model::JsonLine line(out, options);
+  line.text("kind", kind);
   for (const LineKey& key : keys_of_line(kind)) {
-    const Column& column = batch.columns[key.column];
-    out += ",\"";
-    out += state_schema().fields[key.column].name;
-    out += "\":";
-    if (column.is_null(row)) {
-      out += "null";
+    const std::string_view json =
+        key.shape == Shape::plain ? "" : batch.columns[key.column].bytes(row);
+    if (json.empty()) {
+      line.column(batch, key.column, row);
       continue;
     }
-    switch (key.shape) {
-      case Shape::text:
-        base::append_json_text_or_bytes(out, column.bytes(row));
-        break;
-      case Shape::json:
-        out += column.bytes(row);
-        break;
-      case Shape::real:
-        out += column.bytes(row);
-        if (column.bytes(row).find_first_of(".eE") == std::string_view::npos) {
-          out += ".0";
-        }
-        break;
-      case Shape::number:
-        base::append_integer(out, column.value<std::uint64_t>(row));
-        break;
-      case Shape::boolean:
-        out += column.value<std::uint8_t>(row) != 0 ? "true" : "false";
-        break;
+    line.key(state_schema().fields[key.column].name) += json;
+    if (key.shape == Shape::real && json.find_first_of(".eE") == std::string_view::npos) {
+      out += ".0";
     }
   }
-  out += "}\n";
+  line.end_line();
 }
 
 }  // namespace varve::arena

@@ -45,7 +45,7 @@ class LineWriter {
   void write(std::size_t row) {
     const base::ByteSpan payload = base::as_bytes(text(k_log_payload, row));
     write_fields(row);
-    append_payload_members(out_, is_materialization(kind_of(row)), payload, options_.payload);
+    append_payload_members(out_, is_materialization(kind_of(row)), payload, options_);
     out_ += at_;
     base::append_integer(out_, number<std::uint32_t>(k_log_at_row, row));
     out_ += "}}\n";

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/render_payload.hpp"
 
-#include "base/checksum.hpp"
-#include "base/json_writer.hpp"
-#include "base/text_coding.hpp"
+#include "engine/json_line.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 
@@ -40,9 +38,9 @@ void append_record(std::string& out, bool wants_cid, base::ByteSpan payload) {
 }  // namespace
 
 void append_payload_members(std::string& out, bool is_record, base::ByteSpan payload,
-                            PayloadForm form) {
+                            const RenderOptions& options) {
   const bool wants_cid = is_record && !payload.empty();
-  if (form == PayloadForm::json) {
+  if (options.payload == PayloadForm::json) {
     append_record(out, wants_cid, payload);
     return;
   }
@@ -54,24 +52,7 @@ void append_payload_members(std::string& out, bool is_record, base::ByteSpan pay
   } else {
     out += "null";
   }
-  switch (form) {
-    case PayloadForm::base64:
-      out += ",\"payload\":";
-      base::append_json_bytes(out, payload);
-      break;
-    case PayloadForm::hex:
-      out += ",\"hex\":\"";
-      base::append_hex(out, payload);
-      out += '"';
-      break;
-    case PayloadForm::sha256:
-      out += ",\"sha256\":\"";
-      base::append_hex(out, base::sha256(payload));
-      out += '"';
-      break;
-    default:
-      break;
-  }
+  model::JsonLine(out, options, true).payload("payload", payload);
 }
 
 }  // namespace varve::jss

@@ -12,6 +12,6 @@ namespace varve::jss {
 // Appends `,"cid":...` and the payload in the form asked for. `is_record`: the row carries a
 // record, which has a CID.
 void append_payload_members(std::string& out, bool is_record, base::ByteSpan payload,
-                            PayloadForm form);
+                            const RenderOptions& options);
 
 }  // namespace varve::jss

@@ -8,7 +8,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "base/json_writer.hpp"
+#include "engine/json_line.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -189,18 +189,13 @@ const Schema& state_schema() {
 }
 
 void render_state(const Batch& batch, const RenderOptions& options, std::string& out) {
-  static constexpr std::string_view k_keys[] = {
-      "{\"did\":", ",\"collection\":", ",\"rkey\":", ",\"rev\":"};
+  model::JsonLine line(out, options);
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    for (std::size_t i = 0; i < std::size(k_keys); ++i) {
-      out += k_keys[i];
-      base::append_json_text_or_bytes(out, batch.columns[k_state_did + i].bytes(row));
-    }
+    line.columns(batch, k_state_did, k_state_rev, row);
     append_payload_members(out, true, base::as_bytes(batch.columns[k_state_payload].bytes(row)),
-                           options.payload);
-    out += options.int64_as_string ? ",\"seq\":\"" : ",\"seq\":";
-    base::append_integer(out, batch.columns[k_state_seq].value<std::uint64_t>(row));
-    out += options.int64_as_string ? "\"}\n" : "}\n";
+                           options);
+    line.column(batch, k_state_seq, row);
+    line.end_line();
   }
 }
 

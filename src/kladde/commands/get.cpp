@@ -4,11 +4,11 @@
 #include "engine/get.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
+#include "engine/json_line.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/payload/value.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/owners.hpp"
-#include "kladde/read/rows.hpp"
 
 namespace varve::kladde {
 
@@ -68,15 +68,13 @@ Result<Json> View::get_allocation(const World& world, const State& state, Id id,
                 "allocation " + std::to_string(id) + " is larger than the memory limit", path_);
   }
   VARVE_TRY(append_contents(*file_, state, id, 0, state.size(id), bytes));
-  std::string payload = "{\"id\":" + std::to_string(id);
-  append_payload(payload, bytes, options);
+  std::string payload;
+  model::JsonLine(payload, options).payload("bytes", base::as_bytes(bytes));
   Json out = Json::object();
   out.set("id", id).set("size", state.size(id));
-  // `append_payload` writes one member, which is taken over as it stands.
-  if (options.payload != PayloadForm::none) {
-    const std::size_t key = payload.find(",\"") + 2;
-    const std::size_t colon = payload.find("\":", key);
-    out.set(payload.substr(key, colon - key), Json::raw(payload.substr(colon + 2)));
+  // The text is `{"KEY":VALUE`, or empty if no payload is shown.
+  if (const std::size_t colon = payload.find("\":"); colon != std::string::npos) {
+    out.set(payload.substr(2, colon - 2), Json::raw(payload.substr(colon + 2)));
   }
   out.set("changed_since_flush", state.touched().contains(id));
   const auto committed = world.allocations.find(id);

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/read/rows.hpp"
 
-#include "base/checksum.hpp"
-#include "base/json_writer.hpp"
-#include "base/text_coding.hpp"
+#include "engine/json_line.hpp"
 
 namespace varve::kladde {
 
@@ -12,33 +10,6 @@ namespace {
 constexpr std::size_t at(LogColumn column) { return static_cast<std::size_t>(column); }
 
 const Column& column_of(const Batch& batch, LogColumn column) { return batch.columns[at(column)]; }
-
-template <class T>
-void append_number(std::string& out, const Batch& batch, LogColumn column, std::size_t row,
-                   std::string_view name) {
-  out += ",\"";
-  out += name;
-  out += "\":";
-  base::append_integer(out, column_of(batch, column).value<T>(row));
-}
-
-void append_wide(std::string& out, auto value, const RenderOptions& options) {
-  const char* quote = options.int64_as_string ? "\"" : "";
-  out += quote;
-  base::append_integer(out, value);
-  out += quote;
-}
-
-void append_header_line(std::string& out, const Batch& batch, std::size_t row) {
-  out += "{\"header\":{\"root_allocation\":";
-  base::append_integer(out, column_of(batch, LogColumn::root_allocation).value<std::uint32_t>(row));
-  append_number<std::uint32_t>(out, batch, LogColumn::schema_table, row, "schema_table");
-  append_number<std::uint32_t>(out, batch, LogColumn::consolidator_state, row,
-                               "consolidator_state");
-  out += ",\"root_fingerprint\":\"";
-  base::append_hex(out, base::as_bytes(column_of(batch, LogColumn::root_fingerprint).bytes(row)));
-  out += "\"}}\n";
-}
 
 }  // namespace
 
@@ -117,77 +88,34 @@ void add_header_row(BatchBuilder& out, const Header& header, Place place) {
   out.end_row();
 }
 
-void append_payload(std::string& out, std::string_view bytes, const RenderOptions& options) {
-  switch (options.payload) {
-    case PayloadForm::json:
-    case PayloadForm::base64:
-      out += ",\"bytes\":";
-      base::append_json_bytes(out, base::as_bytes(bytes));
-      break;
-    case PayloadForm::hex:
-      out += ",\"hex\":\"";
-      base::append_hex(out, base::as_bytes(bytes));
-      out += '"';
-      break;
-    case PayloadForm::sha256:
-      out += ",\"sha256\":\"";
-      base::append_hex(out, base::sha256(base::as_bytes(bytes)));
-      out += '"';
-      break;
-    case PayloadForm::none:
-      break;
-  }
-}
-
 void append_log_line(std::string& out, const Batch& batch, std::size_t row,
                      const RenderOptions& options) {
-  const std::string_view op = column_of(batch, LogColumn::op).bytes(row);
-  if (op == k_header_op) {
-    return append_header_line(out, batch, row);
+  using enum LogColumn;
+  model::JsonLine line(out, options);
+  if (column_of(batch, op).bytes(row) == k_header_op) {
+    line.object("header", batch, at(root_allocation), at(root_fingerprint), row);
+    return line.end_line();
   }
-  const auto number = [&](LogColumn column, std::string_view name) {
+  line.columns(batch, at(txn), at(op), row);
+  for (const LogColumn column :
+       {id, size, offset, old_len, src, src_offset, len, dst, dst_offset}) {
     if (!column_of(batch, column).is_null(row)) {
-      append_number<std::uint32_t>(out, batch, column, row, name);
-    }
-  };
-  out += "{\"txn\":";
-  append_wide(out, column_of(batch, LogColumn::txn).value<std::int64_t>(row), options);
-  out += ",\"index\":";
-  append_wide(out, column_of(batch, LogColumn::index).value<std::uint64_t>(row), options);
-  out += ",\"op\":\"";
-  out += op;
-  out += '"';
-  if (column_of(batch, LogColumn::id).is_null(row)) {
-    number(LogColumn::src, "src");
-    number(LogColumn::src_offset, "src_offset");
-    number(LogColumn::len, "len");
-    number(LogColumn::dst, "dst");
-    number(LogColumn::dst_offset, "dst_offset");
-  } else {
-    number(LogColumn::id, "id");
-    number(LogColumn::size, "size");
-    number(LogColumn::offset, "offset");
-    number(LogColumn::old_len, "old_len");
-    number(LogColumn::len, "len");
-    const Column& bytes = column_of(batch, LogColumn::bytes);
-    if (!bytes.is_null(row)) {
-      append_payload(out, bytes.bytes(row), options);
+      line.column(batch, at(column), row);
     }
   }
-  out += ",\"at\":{\"page\":";
-  base::append_integer(out, column_of(batch, LogColumn::page).value<std::uint32_t>(row));
-  append_number<std::uint32_t>(out, batch, LogColumn::page_offset, row, "offset");
-  out += "}}\n";
+  if (!column_of(batch, bytes).is_null(row)) {
+    line.payload("bytes", base::as_bytes(column_of(batch, bytes).bytes(row)));
+  }
+  line.object("at", batch, at(page), at(page_offset), row);
+  line.end_line();
 }
 
 void append_state_line(std::string& out, const Batch& batch, std::size_t row,
                        const RenderOptions& options) {
-  out += "{\"id\":";
-  base::append_integer(out, batch.columns[0].value<std::uint32_t>(row));
-  out += ",\"size\":";
-  base::append_integer(out, batch.columns[1].value<std::uint32_t>(row));
-  append_payload(out, batch.columns[2].bytes(row), options);
-  out += "}\n";
+  model::JsonLine line(out, options);
+  line.columns(batch, 0, 1, row);
+  line.payload("bytes", base::as_bytes(batch.columns[2].bytes(row)));
+  line.end_line();
 }
 
 }  // namespace varve::kladde

@@ -54,7 +54,5 @@ void append_log_line(std::string& out, const Batch& batch, std::size_t row,
                      const RenderOptions& options);
 void append_state_line(std::string& out, const Batch& batch, std::size_t row,
                        const RenderOptions& options);
-// Appends `,"bytes":{...}` in the form that the options ask for.
-void append_payload(std::string& out, std::string_view bytes, const RenderOptions& options);
 
 }  // namespace varve::kladde

@@ -7,6 +7,7 @@
 
 #include "arena/payload/json_text.hpp"
 #include "base/text_coding.hpp"
+#include "engine/line_fields.hpp"
 
 namespace varve::arena {
 
@@ -15,12 +16,7 @@ namespace {
 constexpr std::array<std::string_view, 5> k_derived_keys = {"frame", "seq", "raw_len", "comp_len",
                                                             "at"};
 
-std::unexpected<Error> bad_line(std::string message) {
-  return fail(ErrorCode::invalid_argument, "line", std::move(message));
-}
-
-// For messages; cut so that a hostile key does not fill them.
-std::string shown(std::string_view key) { return "\"" + std::string(key.substr(0, 32)) + "\""; }
+using model::bad_line;
 
 // Calls take(key, value_token) -> Result<void> for each member of the object.
 template <class Take>
@@ -85,7 +81,7 @@ Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
         } else if (key == "$bytes") {
           bytes = value;
         } else if (key != "encrypted") {
-          return bad_line("no key " + shown(key) + " is known in a payload");
+          return bad_line("no key " + model::quoted_key(key) + " is known in a payload");
         }
         return {};
       }));
@@ -108,7 +104,7 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
       return {};
     }
     if (key != "payload" && key != "hex") {
-      return bad_line("no key " + shown(key) + " is known");
+      return bad_line("no key " + model::quoted_key(key) + " is known");
     }
     if (has_payload) {
       return bad_line("a second payload");

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/event_line.hpp"
 
-#include <charconv>
-
 #include "base/text_coding.hpp"
+#include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/dag_cbor_encode.hpp"
 
@@ -29,10 +28,9 @@ const char* take_integer(ondemand::value value, Integer& out) {
     }
     token = text;
   }
-  const auto [end, error] = std::from_chars(token.data(), token.data() + token.size(), out);
-  return error == std::errc{} && end == token.data() + token.size() && !token.empty()
-             ? nullptr
-             : "no integer of 64 bits";
+  const auto number = base::whole_number<Integer>(token);
+  out = number.value_or(0);
+  return number ? nullptr : "no integer of 64 bits";
 }
 
 // The bytes of {"$bytes": "<base64>"}.
@@ -89,7 +87,7 @@ const char* EventLineParser::take_kind(Value value) {
   return "no kind has that name";
 }
 
-const char* EventLineParser::take_record(Value value) {
+const char* EventLineParser::take_payload(Value value, Decode decode) {
   if (is_null(value)) {
     return nullptr;
   }
@@ -98,20 +96,7 @@ const char* EventLineParser::take_record(Value value) {
   }
   has_payload_ = true;
   payload_.clear();
-  const char* wrong = encode_dag_cbor(value, payload_);
-  event_.payload = payload_;
-  return wrong;
-}
-
-const char* EventLineParser::take_payload(Value value) {
-  if (is_null(value)) {
-    return nullptr;
-  }
-  if (has_payload_) {
-    return "a row has a record or a payload, not both";
-  }
-  has_payload_ = true;
-  const char* wrong = take_bytes(value, payload_);
+  const char* wrong = decode(value, payload_);
   event_.payload = payload_;
   return wrong;
 }
@@ -134,8 +119,8 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "collection") return take_text(value, collection_, event_.collection);
   if (key == "rkey") return take_text(value, rkey_, event_.rkey);
   if (key == "rev") return take_text(value, rev_, event_.rev);
-  if (key == "record") return take_record(value);
-  if (key == "payload") return take_payload(value);
+  if (key == "record") return take_payload(value, encode_dag_cbor);
+  if (key == "payload") return take_payload(value, take_bytes);
   return key == "cid" || key == "at" ? nullptr : "no such key";
 }
 
@@ -145,34 +130,29 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   witnessed_at_.reset();
   padded_.assign(line);
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
-  const auto wrong_line = [](std::string message) {
-    return fail(ErrorCode::invalid_argument, "line", std::move(message));
-  };
   ondemand::document document;
   ondemand::object members;
   if (parser_.iterate(padded_.data(), line.size(), padded_.size()).get(document) !=
           simdjson::SUCCESS ||
       document.get_object().get(members) != simdjson::SUCCESS) {
-    return wrong_line("no JSON object");
+    return model::bad_line("no JSON object");
   }
   for (auto member : members) {
     std::string_view key;
     Value value;
     if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
         member.value().get(value) != simdjson::SUCCESS) {
-      return wrong_line(k_malformed_line);
+      return model::bad_line(k_malformed_line);
     }
-    // For messages only; cut so that a hostile key does not fill them.
-    const std::string name(key.substr(0, 32));
     if (const char* wrong = take(key, value)) {
-      return wrong_line("\"" + name + "\": " + wrong);
+      return model::bad_line(model::quoted_key(key) + ": " + wrong);
     }
   }
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS) {
-    return wrong_line("bytes behind the object");
+    return model::bad_line("bytes behind the object");
   }
   if (!has_kind_ || !has_did_) {
-    return wrong_line(has_kind_ ? "no \"did\"" : "no \"kind\"");
+    return model::bad_line(has_kind_ ? "no \"did\"" : "no \"kind\"");
   }
   event_.witnessed_at = witnessed_at_.value_or(default_time);
   return event_;

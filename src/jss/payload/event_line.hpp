@@ -29,8 +29,8 @@ class EventLineParser {
   const char* take(std::string_view key, Value value);
   const char* take_text(Value value, std::string& memory, std::string_view& out);
   const char* take_kind(Value value);
-  const char* take_payload(Value value);
-  const char* take_record(Value value);
+  using Decode = const char* (*)(Value, base::Bytes&);
+  const char* take_payload(Value value, Decode decode);
 
   simdjson::ondemand::parser parser_;
   std::string padded_;

@@ -2,46 +2,27 @@
 #include "kladde/payload/record_line.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/text_coding.hpp"
-#include "kladde/codec/layout.hpp"
+#include "engine/line_fields.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
 namespace dom = simdjson::dom;
-
-std::unexpected<Error> bad_line(std::string message) {
-  return fail(ErrorCode::invalid_argument, "line", std::move(message));
-}
-
-// An integer, or a string that holds one (--int64 string).
-std::optional<std::int64_t> integer_of(dom::element value) {
-  std::int64_t number = 0;
-  if (value.get(number) == simdjson::SUCCESS) {
-    return number;
-  }
-  std::string_view text;
-  if (value.get(text) != simdjson::SUCCESS) {
-    return std::nullopt;
-  }
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size() ? std::optional(number)
-                                                                  : std::nullopt;
-}
+using model::bad_line;
 
 Result<std::uint32_t> number_in(dom::element object, const char* key) {
   dom::element value;
   if (object[key].get(value) != simdjson::SUCCESS) {
     return bad_line(std::string("\"") + key + "\" is missing");
   }
-  const auto number = integer_of(value);
-  if (!number || *number < 0 || static_cast<std::uint64_t>(*number) > k_max_u32) {
+  const auto number = model::line_integer<std::uint32_t>(value);
+  if (!number) {
     return bad_line(std::string("\"") + key + "\" is no integer of 32 bits");
   }
-  return static_cast<std::uint32_t>(*number);
+  return *number;
 }
 
 // "bytes":{"$bytes":"<base64>"}, or "hex":"...".
@@ -93,7 +74,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   }
   dom::element number;
   if (line_["txn"].get(number) == simdjson::SUCCESS) {
-    out.number = integer_of(number);
+    out.number = model::line_integer<std::int64_t>(number);
     if (!out.number) {
       return bad_line("\"txn\" is no integer");
     }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/text_coding.hpp"
+#include "engine/line_fields.hpp"
 #include "tay/payload/event.hpp"
 #include "tay/payload/json_encoder.hpp"
 
@@ -12,11 +13,8 @@ namespace varve::tay {
 
 namespace {
 
+using model::bad_line;
 using simdjson::dom::element;
-
-std::unexpected<Error> bad_line(std::string message) {
-  return fail(ErrorCode::invalid_argument, "line", std::move(message));
-}
 
 template <class Integer>
 Result<Integer> integer(std::string_view key, element value) {
@@ -35,7 +33,7 @@ Result<std::uint8_t> type_of(element value) {
   }
   const std::uint8_t type = event_type_of(name);
   if (type == 0) {
-    return bad_line("no event type has the name \"" + std::string(name.substr(0, 32)) + "\"");
+    return bad_line("no event type has the name " + model::quoted_key(name));
   }
   return type;
 }
@@ -75,7 +73,7 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
     }
     VARVE_ASSIGN(payload_, bytes_of(value));
   } else if (key != "at") {
-    return bad_line("no key \"" + std::string(key.substr(0, 32)) + "\" is known");
+    return bad_line("no key " + model::quoted_key(key) + " is known");
   }
   return {};
 }

@@ -28,6 +28,16 @@ class FormatsAlike : public testing::TestWithParam<const char*> {
     return lines;
   }
 
+  // Expects `cat OPTION VALUE | append` to copy a store made of `lines` exactly.
+  void expect_round_trip(const std::string& lines, const char* option, const char* value) {
+    const std::string source = store_with(std::string("source-") + value, lines);
+    const std::string copy =
+        store_with(std::string("copy-") + value, run_real({"cat", option, value, source}).out);
+    EXPECT_GE(lines_of(run_real({"cat", copy}).out).size(), 3U);
+    const RunResult compared = run_real({"diff", source, copy});
+    EXPECT_EQ(compared.exit_code, 0) << compared.out;
+  }
+
   ScratchDirectory scratch_;
 };
 
@@ -52,6 +62,12 @@ TEST_P(FormatsAlike, StatsCountsEveryValueUnderItsBitWidth) {
     }
   }
   EXPECT_GE(values, 3U);
+}
+
+TEST_P(FormatsAlike, AppendAcceptsEveryLosslessPayloadForm) {
+  for (const char* form : {"json", "base64", "hex"}) {
+    expect_round_trip(probe_lines(), "--payload", form);
+  }
 }
 
 }  // namespace

@@ -49,6 +49,17 @@ const char* take_bytes(ondemand::value value, base::Bytes& out) {
   return nullptr;
 }
 
+const char* take_hex(ondemand::value value, base::Bytes& out) {
+  std::string_view text;
+  auto bytes =
+      value.get_string().get(text) == simdjson::SUCCESS ? base::from_hex(text) : std::nullopt;
+  if (!bytes) {
+    return "not a string of hex digit pairs";
+  }
+  out = *std::move(bytes);
+  return nullptr;
+}
+
 bool is_null(ondemand::value value) {
   bool null = false;
   return value.is_null().get(null) == simdjson::SUCCESS && null;
@@ -121,6 +132,7 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "rev") return take_text(value, rev_, event_.rev);
   if (key == "record") return take_payload(value, encode_dag_cbor);
   if (key == "payload") return take_payload(value, take_bytes);
+  if (key == "hex") return take_payload(value, take_hex);
   return key == "cid" || key == "at" ? nullptr : "no such key";
 }
 

@@ -51,6 +51,15 @@ Result<Bytes> bytes_of(element value) {
   return bad_line("\"payload\" is not {\"$bytes\":\"<base64>\"}");
 }
 
+Result<Bytes> hex_bytes_of(element value) {
+  std::string_view text;
+  auto bytes = value.get(text) == simdjson::SUCCESS ? base::from_hex(text) : std::nullopt;
+  if (!bytes) {
+    return bad_line("\"hex\" is not a string of hex digit pairs");
+  }
+  return *std::move(bytes);
+}
+
 }  // namespace
 
 Result<void> EventLineParser::take(std::string_view key, element value, EventLine& out) {
@@ -60,7 +69,7 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
     VARVE_ASSIGN(out.type, type_of(value));
   } else if (key == "schema") {
     VARVE_ASSIGN(out.schema, integer<std::uint8_t>(key, value));
-  } else if (key == "event" || key == "payload") {
+  } else if (key == "event" || key == "payload" || key == "hex") {
     if (value.is_null()) {
       return {};
     }
@@ -71,7 +80,7 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
     if (key == "event") {
       return JsonEncoder(payload_).element(value, true);
     }
-    VARVE_ASSIGN(payload_, bytes_of(value));
+    VARVE_ASSIGN(payload_, key == "hex" ? hex_bytes_of(value) : bytes_of(value));
   } else if (key != "at") {
     return bad_line("no key " + model::quoted_key(key) + " is known");
   }

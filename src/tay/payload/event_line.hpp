@@ -22,8 +22,8 @@ struct EventLine {
 
 class EventLineParser {
  public:
-  // `{"type", "event" or "payload", "seq"?, "schema"?, "at"?}`; `at` is ignored. The payload is
-  // encoded canonically, not judged. ErrorCode::invalid_argument for anything else.
+  // `{"type", "event" or "payload" or "hex", "seq"?, "schema"?, "at"?}`; `at` is ignored. The
+  // payload is encoded canonically, not judged. ErrorCode::invalid_argument for anything else.
   Result<EventLine> parse(std::string_view json);
 
  private:

@@ -70,5 +70,41 @@ TEST_P(FormatsAlike, AppendAcceptsEveryLosslessPayloadForm) {
   }
 }
 
+TEST_P(FormatsAlike, AppendAcceptsIntegersAsStrings) {
+  expect_round_trip(probe_lines(), "--int64", "string");
+}
+
+// The arguments of a tay job have no schema that says which strings are integers.
+class TayIntegersAsStrings : public FormatsAlike {
+ protected:
+  static std::string replaced(std::string text, const std::string& from, const std::string& to) {
+    return text.replace(text.find(from), from.size(), to);
+  }
+  static std::string mixed_lines() {
+    return replaced(replaced(probe_lines(), R"("0-probe")", R"([18446744073709551615,"7",-7,0.5])"),
+                    R"("1-probe")", R"({"at":"12"})");
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Tay, TayIntegersAsStrings, testing::Values("tay"));
+
+TEST_P(TayIntegersAsStrings, ArgumentsKeepTheirTypes) {
+  expect_round_trip(mixed_lines(), "--int64", "string");
+}
+
+TEST_P(TayIntegersAsStrings, EditedOrAmbiguousLinesAreRefused) {
+  const std::string line =
+      lines_of(run_real({"cat", "--int64", "string", store_with("a", mixed_lines())}).out).at(0);
+  const std::string target = store_with("b", "");
+  const RunResult edited = run_real({"append", target}, replaced(line, "\"7\"", "\"8\"") + '\n');
+  EXPECT_EQ(edited.exit_code, 64);
+  EXPECT_THAT(edited.err, testing::HasSubstr("disagree"));
+  const RunResult ambiguous =
+      run_real({"append", target}, line.substr(0, line.find(",\"payload\"")) + "}\n");
+  EXPECT_EQ(ambiguous.exit_code, 64);
+  EXPECT_THAT(ambiguous.err, testing::HasSubstr("text or an integer"));
+  EXPECT_EQ(run_real({"cat", target}).out, "");
+}
+
 }  // namespace
 }  // namespace varve::test

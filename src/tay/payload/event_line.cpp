@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/payload/event_line.hpp"
 
-#include <limits>
 #include <string>
 
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/payload/event.hpp"
 #include "tay/payload/json_encoder.hpp"
+#include "tay/payload/value_json.hpp"
 
 namespace varve::tay {
 
@@ -18,12 +18,11 @@ using simdjson::dom::element;
 
 template <class Integer>
 Result<Integer> integer(std::string_view key, element value) {
-  std::uint64_t number = 0;
-  if (value.get_uint64().get(number) != simdjson::SUCCESS ||
-      number > std::numeric_limits<Integer>::max()) {
+  const auto number = model::line_integer<Integer>(value);
+  if (!number) {
     return bad_line("\"" + std::string(key) + "\" is no number that fits");
   }
-  return static_cast<Integer>(number);
+  return *number;
 }
 
 Result<std::uint8_t> type_of(element value) {
@@ -73,13 +72,16 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
     if (value.is_null()) {
       return {};
     }
-    if (has_payload_) {
+    if (key == "event" ? !event_.empty() : has_payload_) {
       return bad_line("a record has an event or a payload, not both");
     }
-    has_payload_ = true;
     if (key == "event") {
-      return JsonEncoder(payload_).element(value, true);
+      JsonEncoder encoder(event_, true);
+      VARVE_TRY(encoder.element(value, true));
+      ambiguous_ = encoder.ambiguous();
+      return {};
     }
+    has_payload_ = true;
     VARVE_ASSIGN(payload_, key == "hex" ? hex_bytes_of(value) : bytes_of(value));
   } else if (key != "at") {
     return bad_line("no key " + model::quoted_key(key) + " is known");
@@ -87,9 +89,21 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
   return {};
 }
 
+// `cat --int64 string` may print both. The bytes are used, so an edit of the event would be lost.
+Result<void> EventLineParser::check_agreement() {
+  Bytes expected;
+  element shown;
+  if (check_value(payload_, Budgets{}.event) ||
+      parser_.parse(value_json(payload_, true)).get(shown) != simdjson::SUCCESS ||
+      !JsonEncoder(expected, true).element(shown, true) || expected != event_) {
+    return bad_line("\"event\" and \"payload\" disagree; remove one of them");
+  }
+  return {};
+}
+
 Result<EventLine> EventLineParser::parse(std::string_view json) {
   EventLine out;
-  payload_.clear();
+  event_.clear();
   has_payload_ = false;
   simdjson::dom::object members;
   element root;
@@ -100,19 +114,25 @@ Result<EventLine> EventLineParser::parse(std::string_view json) {
     return bad_line("no JSON object");
   }
   bool has_type = false;
-  bool has_event = false;
   for (const auto [key, value] : members) {
     has_type = has_type || key == "type";
-    has_event = has_event || (key == "event" && !value.is_null());
     VARVE_TRY(take(key, value, out));
   }
-  if (!has_type || !has_payload_) {
+  const bool has_event = !event_.empty();
+  if (!has_type || !(has_payload_ || has_event)) {
     return bad_line(has_type ? "no \"event\" and no \"payload\"" : "no \"type\"");
   }
   if (has_event && out.type > k_event_types) {
     return bad_line("the fields of this type are not known; give its \"payload\" as bytes");
   }
-  out.payload = payload_;
+  if (has_event && has_payload_) {
+    VARVE_TRY(check_agreement());
+  } else if (has_event && ambiguous_) {
+    return bad_line(
+        "the event's integers are strings, so a string of digits in \"args\" may be text or an "
+        "integer; write all integers as numbers, or keep the line's \"payload\"");
+  }
+  out.payload = has_payload_ ? payload_ : event_;
   return out;
 }
 

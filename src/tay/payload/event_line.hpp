@@ -28,10 +28,13 @@ class EventLineParser {
 
  private:
   Result<void> take(std::string_view key, simdjson::dom::element value, EventLine& out);
+  Result<void> check_agreement();
 
   simdjson::dom::parser parser_;
   Bytes payload_;
   bool has_payload_ = false;
+  Bytes event_;  // encoded; empty if the line has none
+  bool ambiguous_ = false;
 };
 
 }  // namespace varve::tay

@@ -11,16 +11,25 @@ namespace varve::tay {
 
 class JsonEncoder {
  public:
-  explicit JsonEncoder(Bytes& out) : out_(out), writer_(out) {}
+  // With `is_event`, the integer fields of an event may be strings (`--int64 string`).
+  explicit JsonEncoder(Bytes& out, bool is_event = false)
+      : out_(out), writer_(out), in_event_(is_event) {}
   // Appends one value. In an object with ids, a member `job_id` is 32 hex digits.
   Result<void> element(simdjson::dom::element element, bool with_id);
+  // Whether integer fields were strings, so that a string of digits in `args` may be one too.
+  bool ambiguous() const { return quoted_integers_ && digits_in_args_; }
 
  private:
+  Result<void> member(std::string_view key, simdjson::dom::element value);
   Result<void> object(simdjson::dom::object object, bool with_id);
   Result<void> id(simdjson::dom::element element);
 
   Bytes& out_;
   ValueWriter writer_;
+  bool in_event_;
+  bool in_args_ = false;
+  bool quoted_integers_ = false;
+  bool digits_in_args_ = false;
 };
 
 }  // namespace varve::tay

@@ -4,11 +4,13 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <vector>
 
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "engine/line_fields.hpp"
 #include "tay/payload/json_encoder.hpp"
 
 namespace varve::tay {
@@ -39,7 +41,48 @@ std::unexpected<Error> bad_json(std::string message) {
   return fail(ErrorCode::invalid_argument, "json", std::move(message));
 }
 
+// The keys of events, outside `args`, whose values are integers. Sorted.
+constexpr std::array<std::string_view, 22> k_integer_keys = {"at",
+                                                             "attempt",
+                                                             "base_ms",
+                                                             "cap_ms",
+                                                             "code",
+                                                             "cycle_token",
+                                                             "definition_version",
+                                                             "disposition",
+                                                             "due_at",
+                                                             "eligible_at",
+                                                             "execution_token",
+                                                             "expected_revision",
+                                                             "jitter_divisor",
+                                                             "max_attempts",
+                                                             "mode",
+                                                             "new_due_at",
+                                                             "next_attempt",
+                                                             "next_due_at",
+                                                             "outcome",
+                                                             "scheduled_at",
+                                                             "timeout_ms",
+                                                             "version"};
+
+bool spells_integer(std::string_view text) {
+  return base::whole_number<std::uint64_t>(text) || base::whole_number<std::int64_t>(text);
+}
+
 }  // namespace
+
+bool has_integer_or_digits(base::ByteSpan value) {
+  for (const std::byte* at = value.data(); at < value.data() + value.size();) {
+    const std::uint8_t tag = base::u8(*at++);
+    const std::size_t length = tag == k_tag_text || tag == k_tag_opaque ? base::u32be(at) : 0;
+    if (tag == k_tag_negative || tag == k_tag_unsigned ||
+        (tag == k_tag_text && spells_integer(base::as_text(base::ByteSpan(at + 4, length))))) {
+      return true;
+    }
+    at += tag == k_tag_float ? 8 : tag >= k_tag_text ? 4 + length : 0;
+  }
+  return false;
+}
 
 const std::byte* append_value_json(std::string& out, const std::byte* value, bool int64_as_string) {
   const std::uint8_t tag = base::u8(*value++);
@@ -104,6 +147,8 @@ Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) 
       writer_.real(element.get_double().value_unsafe());
       return {};
     case element_type::STRING:
+      digits_in_args_ =
+          digits_in_args_ || (in_args_ && spells_integer(element.get_string().value_unsafe()));
       writer_.text(element.get_string().value_unsafe());
       return {};
     case element_type::ARRAY: {
@@ -124,6 +169,22 @@ Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) 
   return bad_json("a value of an unknown kind");
 }
 
+Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element value) {
+  if (!in_event_ || in_args_) {
+    return element(value, false);
+  }
+  const auto number = value.is_string() ? model::line_integer<std::uint64_t>(value) : std::nullopt;
+  if (number && std::ranges::binary_search(k_integer_keys, key)) {
+    quoted_integers_ = true;
+    writer_.integer(*number);
+    return {};
+  }
+  in_args_ = key == "args";
+  auto encoded = element(value, false);
+  in_args_ = false;
+  return encoded;
+}
+
 // Members are written as they come, which mostly is the right order already; else they are sorted.
 Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
   struct Pair {
@@ -141,7 +202,7 @@ Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
     if (with_id && key == "job_id") {
       VARVE_TRY(id(value));
     } else {
-      VARVE_TRY(element(value, false));
+      VARVE_TRY(member(key, value));
     }
     sorted = sorted && (pairs.empty() || pairs.back().key < key);
     pairs.push_back({key, at, out_.size()});

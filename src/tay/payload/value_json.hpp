@@ -17,6 +17,10 @@ namespace varve::tay {
 // the position behind the value.
 const std::byte* append_value_json(std::string& out, const std::byte* value, bool int64_as_string);
 
+// Whether a checked value contains an integer or text that spells one. With `int64_as_string`, its
+// JSON does not distinguish the two.
+bool has_integer_or_digits(base::ByteSpan value);
+
 // The JSON of a checked value as a whole.
 inline std::string value_json(base::ByteSpan value, bool int64_as_string = false) {
   std::string out;

@@ -2,6 +2,7 @@
 #include "tay/read/rows.hpp"
 
 #include "engine/json_line.hpp"
+#include "tay/payload/event.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/payload/value_json.hpp"
 
@@ -26,6 +27,13 @@ void append_event(model::JsonLine& line, std::string_view type, base::ByteSpan p
     append_v2_json(out, type == "snapshot", payload, as_strings);
   } else {
     append_value_json(out, payload.data(), as_strings);
+    // Integers in `args` can no longer be distinguished from text, so `append` needs the bytes.
+    Event event;
+    if (as_strings && type == "inserted" &&
+        !decode_event(EventType::inserted, payload, {k_no_limit, k_no_limit, k_no_limit}, event) &&
+        has_integer_or_digits(event.definition.args)) {
+      line.payload("payload", payload);
+    }
   }
 }
 

@@ -27,6 +27,15 @@ bool selects_file(const std::string& requested, const std::string& path) {
   return requested.empty() || requested == path || path.ends_with("/" + requested);
 }
 
+Result<void> check_offset(const ExplainRequest& request, std::uint64_t file_bytes,
+                          const std::string& path) {
+  if (request.offset && *request.offset >= file_bytes) {
+    return fail(ErrorCode::invalid_argument, "offset", "the offset lies behind the end of the file",
+                path);
+  }
+  return {};
+}
+
 void ExplainRows::add(ExplainRow row, base::ByteSpan raw) {
   if (stopped_ || row.offset >= file_bytes_ || (row.length == 0 && !row.container)) {
     return;

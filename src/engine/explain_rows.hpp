@@ -23,6 +23,11 @@ inline constexpr std::size_t k_explain_raw_bytes = 32;
 // Whether ExplainRequest::file selects the member `path`: by its path or its last components.
 bool selects_file(const std::string& requested, const std::string& path);
 
+// ErrorCode::invalid_argument if the request's offset is not in a file of `file_bytes` bytes. For
+// several files, pass the size of the longest.
+Result<void> check_offset(const ExplainRequest& request, std::uint64_t file_bytes,
+                          const std::string& path);
+
 // Once the sink returns false, all further rows are discarded.
 class ExplainRows {
  public:

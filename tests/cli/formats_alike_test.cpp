@@ -106,5 +106,15 @@ TEST_P(TayIntegersAsStrings, EditedOrAmbiguousLinesAreRefused) {
   EXPECT_EQ(run_real({"cat", target}).out, "");
 }
 
+TEST_P(FormatsAlike, ExplainRefusesAnOffsetPastTheEndOfEveryFile) {
+  const std::string store = store_with("a", probe_lines());
+  const RunResult inside = run_real({"explain", store, "@1"});
+  EXPECT_EQ(inside.exit_code, 0) << inside.err;
+  EXPECT_NE(inside.out, "");
+  const RunResult past = run_real({"explain", store, "@99999999999"});
+  EXPECT_EQ(past.exit_code, 64);
+  EXPECT_THAT(past.err, testing::HasSubstr("end of the file"));
+}
+
 }  // namespace
 }  // namespace varve::test

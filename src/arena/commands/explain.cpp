@@ -215,10 +215,6 @@ Result<Verdict> explain_loose_segment(io::FileSystem& files, const std::string& 
   map.path = parent;
   VARVE_ASSIGN(map.live, files.open_directory(parent));
   VARVE_ASSIGN(const io::FileIdentity identity, map.live->identity_of(name));
-  if (request.offset && *request.offset >= identity.size_bytes) {
-    return fail(ErrorCode::invalid_argument, "offset", "the offset lies behind the end of the file",
-                shown);
-  }
   map.segments.push_back(
       {segment_number(name).value_or(0), name, identity.size_bytes, identity.allocated_bytes});
   const PayloadContext payloads;
@@ -256,6 +252,8 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
                                    const ExplainRequest& request, const OpenOptions& options,
                                    ExplainSink& sink, FindingSink& findings) {
   const io::SplitPath split = io::split_path(path);
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  VARVE_TRY(model::check_offset(request, identity.size_bytes, ""));
   ScanSummary summary;
   if (is_small_file(split.name)) {
     VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
@@ -275,9 +273,9 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
 }
 
 // Every generation there is, where none is known to be the live one.
-Result<void> ArenaView::explain_generations(const ExplainRequest& request, ExplainSink& sink,
-                                            FindingSink& findings, ScanSummary& summary,
-                                            const std::function<bool(const std::string&)>& wanted) {
+Result<void> ArenaView::explain_generations(
+    const ExplainRequest& request, ExplainSink& sink, FindingSink& findings, ScanSummary& summary,
+    const std::function<bool(const std::string&, std::uint64_t)>& wanted) {
   std::vector<std::string> prefixes;
   if (map_.arena_has_segments) {
     prefixes.emplace_back();
@@ -295,7 +293,7 @@ Result<void> ArenaView::explain_generations(const ExplainRequest& request, Expla
     for (const io::DirectoryEntry& entry : entries) {
       const std::string shown = map_.arena_prefix + prefix + entry.name;
       if (segment_number(entry.name) && entry.identity.type == io::FileType::regular &&
-          wanted(shown)) {
+          wanted(shown, entry.identity.size_bytes)) {
         VARVE_ASSIGN(const Verdict verdict,
                      explain_loose_segment(files_, directory_path, entry.name, shown, request,
                                            walk_options(Policy::report, 1), sink, findings));
@@ -310,11 +308,11 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
                                        FindingSink& findings) {
   ScanSummary summary;
   summary.verdict = report_structure(findings);
-  bool known = false;
+  std::optional<std::uint64_t> longest;  // of the selected files
   bool stopped = false;
-  const auto wanted = [&](const std::string& path) {
+  const auto wanted = [&](const std::string& path, std::uint64_t bytes) {
     const bool is = model::selects_file(request.file, path);
-    known = known || is;
+    longest = is ? std::max(longest.value_or(0), bytes) : longest;
     return is && !stopped;
   };
 
@@ -333,7 +331,7 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
   }
   for (const SmallFile& file : small) {
     VARVE_ASSIGN(const auto text, read_small_file(*file.directory, file.name));
-    if (!text || !wanted(file.path)) {
+    if (!text || !wanted(file.path, text->size())) {
       continue;
     }
     ExplainRows rows(file.path, request.offset, sink);
@@ -344,7 +342,7 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
   WalkOptions options = walk_options(Policy::report, 1);
   for (std::size_t i = 0; map_.live && i < map_.segments.size(); ++i) {
     const std::string path = map_.segment_path(map_.segments[i]);
-    if (!wanted(path)) {
+    if (!wanted(path, map_.segments[i].file_bytes)) {
       continue;
     }
     ExplainRows rows(path, request.offset, sink, map_.segments[i].file_bytes);
@@ -357,10 +355,11 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
   if (!map_.live) {
     VARVE_TRY(explain_generations(request, sink, findings, summary, wanted));
   }
-  if (!known) {
+  if (!longest) {
     return fail(ErrorCode::invalid_argument, "not_found", "the store has no file " + request.file,
                 map_.path);
   }
+  VARVE_TRY(model::check_offset(request, *longest, map_.path));
   return summary;
 }
 

@@ -273,16 +273,17 @@ class FileExplainer {
 Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& sink,
                                   FindingSink& findings) {
   ScanSummary summary;
-  bool found = false;
+  const Member* longest = nullptr;
   for (std::size_t i = 0; i < archive_->members().size(); ++i) {
     const Member& member = archive_->members()[i];
     if (!request.file.empty() && request.file != member.name && request.file != member.label) {
       continue;
     }
-    found = true;
+    if (longest == nullptr || member.identity.size_bytes > longest->identity.size_bytes) {
+      longest = &member;
+    }
     if (request.offset && *request.offset >= member.identity.size_bytes) {
-      return fail(ErrorCode::invalid_argument, "offset",
-                  "the offset lies behind the end of the file", member.label);
+      continue;
     }
     VARVE_ASSIGN(const auto segment,
                  archive_->open_segment(i, {.max_memory_bytes = options_.max_memory_bytes}));
@@ -294,10 +295,11 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
     VARVE_ASSIGN(const Verdict verdict, explainer.run());
     summary.verdict = worse(summary.verdict, verdict);
   }
-  if (!found) {
+  if (longest == nullptr) {
     return fail(ErrorCode::invalid_argument, "file", "the store has no member " + request.file,
                 archive_->path());
   }
+  VARVE_TRY(model::check_offset(request, longest->identity.size_bytes, longest->label));
   return summary;
 }
 

@@ -309,6 +309,7 @@ Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSin
   const Policy policy = Policy::report(findings);
   const LoadRequest load_options = load_request(false);
   VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
+  VARVE_TRY(model::check_offset(request, identity.size_bytes, path_));
   auto loaded = load(load_options, policy);
   if (!loaded && loaded.error().code != ErrorCode::damaged &&
       loaded.error().code != ErrorCode::unsupported && loaded.error().code != ErrorCode::limit) {

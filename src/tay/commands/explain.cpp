@@ -71,30 +71,29 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
   };
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   summary.verdict = found.verdict();
-  const auto asked = [&](const std::string& name) {
-    return model::selects_file(request.file, name);
+  std::optional<std::uint64_t> longest;  // of the selected files
+  const auto asked = [&](const std::string& name, std::uint64_t bytes) {
+    const bool selected = model::selects_file(request.file, name);
+    longest = selected ? std::max(longest.value_or(0), bytes) : longest;
+    return selected && (!request.offset || *request.offset < bytes);
   };
-  bool any = false;
   for (const Snapshot::Marker& marker : snapshot_.markers) {
-    if (asked(marker.name) && !request.offset.has_value()) {
-      any = true;
+    // An offset without a file refers to the segments.
+    if ((!request.offset || !request.file.empty()) &&
+        asked(marker.name, marker.identity.size_bytes)) {
       const auto& told = refusals[marker.name];
-      if (!explain_marker(marker, told.empty() ? nullptr : &told.front(), budgets_.budgets.event,
-                          RowWriter(marker.name, {}, sink))) {
+      if (!explain_marker(marker, told.empty() || request.offset ? nullptr : &told.front(),
+                          budgets_.budgets.event, RowWriter(marker.name, {}, sink))) {
         return summary;
       }
-    } else if (asked(marker.name) && !request.file.empty()) {
-      any = true;
-      explain_marker(marker, nullptr, budgets_.budgets.event, RowWriter(marker.name, {}, sink));
     }
   }
   const RecordMeaning meaning{snapshot_.version, budgets_.budgets.event};
   for (const Segment& segment : found.segments) {
     const std::string name = snapshot_.segments_prefix + segment.name;
-    if (!asked(name)) {
+    if (!asked(name, segment.bytes())) {
       continue;
     }
-    any = true;
     VARVE_ASSIGN(const auto file,
                  snapshot_.segments_directory->open_file(segment.name, io::OpenMode::read));
     SegmentExplainer explainer(segment, name, std::move(refusals[name]), meaning, request.offset,
@@ -104,10 +103,11 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
       return summary;
     }
   }
-  if (!any) {
+  if (!longest) {
     return fail(ErrorCode::invalid_argument, "file",
                 "the store has no file '" + request.file + "' to explain", snapshot_.path);
   }
+  VARVE_TRY(model::check_offset(request, *longest, snapshot_.path));
   return summary;
 }
 
@@ -191,10 +191,7 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
   VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
   VARVE_ASSIGN(const auto file, directory->open_file(split.name, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-  if (request.offset && *request.offset >= identity.size_bytes) {
-    return fail(ErrorCode::invalid_argument, "offset", "the offset lies behind the end of the file",
-                path);
-  }
+  VARVE_TRY(model::check_offset(request, identity.size_bytes, path));
   Bytes head(
       static_cast<std::size_t>(std::min<std::uint64_t>(identity.size_bytes, k_header_bytes)));
   VARVE_ASSIGN(const std::size_t got, file->read_at(head, 0));

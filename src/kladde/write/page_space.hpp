@@ -20,7 +20,6 @@ class PageSpace {
 
   std::uint64_t page_count() const { return page_count_; }
   const PageSet& ready() const { return ready_; }
-  std::uint64_t quarantined() const { return retiring_.size(); }
 
   // Reusable pages, and the reserved one, may lack blocks: an earlier run gave them back.
   void assume_holes();

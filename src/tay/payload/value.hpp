@@ -92,9 +92,6 @@ class ValueWriter {
   void opaque(ByteSpan bytes) { string(k_tag_opaque, bytes); }
   void list(std::uint32_t count) { container(k_tag_list, count); }
   void map(std::uint32_t pairs) { container(k_tag_map, pairs); }
-  void integer_or_nil(const std::optional<std::uint64_t>& value) {
-    value ? integer(*value) : nil();
-  }
 
  private:
   void tagged(std::uint8_t tag, std::uint64_t value) {

@@ -75,7 +75,6 @@ class LogWriter {
   // Of the active segment, without what waits.
   std::uint64_t segment_id() const { return header_.segment_id; }
   std::uint64_t segment_bytes() const { return size_; }
-  std::uint64_t segment_records() const { return count_; }
   // Of all segments, with what waits.
   std::uint64_t history_bytes() const;
   bool writable() const { return active_ != nullptr && !poison_; }

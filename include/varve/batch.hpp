@@ -24,6 +24,15 @@ enum class ColumnType : std::uint8_t {
   bytes,
 };
 
+// What a column says about its row. Two rows are the same record if their `value` and `sequence`
+// columns are equal.
+enum class ColumnRole : std::uint8_t {
+  value,     // part of the record
+  sequence,  // the record's own number (uint64), ascending in the log; at most one per schema
+  position,  // where the record is stored; a copy of the record may have another
+  derived,   // follows from other columns, or from how the record is stored
+};
+
 // One column of a schema. A dotted name ("at.segment") is a member of a struct in JSON and Arrow.
 struct Field {
   std::string name;
@@ -32,6 +41,7 @@ struct Field {
   bool repeated_text = false;  // few distinct values: worth a dictionary in Arrow and Parquet
   // Made from other columns at some cost: a scan fills it only if its request names it.
   bool computed = false;
+  ColumnRole role = ColumnRole::value;
 };
 
 struct Schema {

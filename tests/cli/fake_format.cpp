@@ -86,7 +86,9 @@ Finding finding_of(const Line& line) {
 }
 
 const Schema& line_schema() {
-  static const Schema schema{{{"seq", ColumnType::uint64}, {"text", ColumnType::text}}};
+  static const Schema schema{
+      {{.name = "seq", .type = ColumnType::uint64, .role = ColumnRole::sequence},
+       {"text", ColumnType::text}}};
   return schema;
 }
 

@@ -12,14 +12,14 @@ namespace varve::arena {
 
 const Schema& log_schema() {
   static const Schema schema{{
-      {"frame", ColumnType::uint64, false, false},
-      {"seq", ColumnType::uint32, false, false},
+      {.name = "frame", .type = ColumnType::uint64, .role = ColumnRole::position},
+      {.name = "seq", .type = ColumnType::uint32, .role = ColumnRole::position},
       {"raw_len", ColumnType::uint32, false, false},
-      {"comp_len", ColumnType::uint32, false, false},
+      {.name = "comp_len", .type = ColumnType::uint32, .role = ColumnRole::derived},
       {"payload", ColumnType::bytes, false, false},
-      {"at.segment", ColumnType::uint32, false, false},
-      {"at.offset", ColumnType::uint64, false, false},
-      {"at.global", ColumnType::uint64, false, false},
+      {.name = "at.segment", .type = ColumnType::uint32, .role = ColumnRole::position},
+      {.name = "at.offset", .type = ColumnType::uint64, .role = ColumnRole::position},
+      {.name = "at.global", .type = ColumnType::uint64, .role = ColumnRole::position},
   }};
   return schema;
 }

@@ -4,31 +4,23 @@
 namespace varve::jss {
 
 const Schema& log_schema() {
-  static const Schema schema = [] {
-    Schema s;
-    const auto add = [&](const char* name, ColumnType type) -> Field& {
-      s.fields.push_back(Field{.name = name, .type = type});
-      return s.fields.back();
-    };
-    add("seq", ColumnType::uint64);
-    add("witnessed_at", ColumnType::timestamp_us);
-    add("indexed_at", ColumnType::timestamp_us);
-    add("kind", ColumnType::text).repeated_text = true;
-    add("did", ColumnType::text).repeated_text = true;
-    add("collection", ColumnType::text).repeated_text = true;
-    add("rkey", ColumnType::text);
-    add("rev", ColumnType::text);
-    for (const char* name : {"cid", "record"}) {
-      Field& field = add(name, ColumnType::text);
-      field.nullable = true;
-      field.computed = true;
-    }
-    add("payload", ColumnType::bytes);
-    add("at.segment", ColumnType::text).repeated_text = true;
-    add("at.block", ColumnType::uint32);
-    add("at.row", ColumnType::uint32);
-    return s;
-  }();
+  using enum ColumnType;
+  static const Schema schema{{
+      {.name = "seq", .type = uint64, .role = ColumnRole::sequence},
+      {.name = "witnessed_at", .type = timestamp_us},
+      {.name = "indexed_at", .type = timestamp_us},
+      {.name = "kind", .type = text, .repeated_text = true},
+      {.name = "did", .type = text, .repeated_text = true},
+      {.name = "collection", .type = text, .repeated_text = true},
+      {.name = "rkey", .type = text},
+      {.name = "rev", .type = text},
+      {.name = "cid", .nullable = true, .computed = true, .role = ColumnRole::derived},
+      {.name = "record", .nullable = true, .computed = true, .role = ColumnRole::derived},
+      {.name = "payload", .type = bytes},
+      {.name = "at.segment", .type = text, .repeated_text = true, .role = ColumnRole::position},
+      {.name = "at.block", .type = uint32, .role = ColumnRole::position},
+      {.name = "at.row", .type = uint32, .role = ColumnRole::position},
+  }};
   return schema;
 }
 

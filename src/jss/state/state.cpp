@@ -180,8 +180,8 @@ const Schema& state_schema() {
       {.name = "collection", .type = ColumnType::text, .repeated_text = true},
       {.name = "rkey", .type = ColumnType::text},
       {.name = "rev", .type = ColumnType::text},
-      {.name = "cid", .type = ColumnType::text, .nullable = true, .computed = true},
-      {.name = "record", .type = ColumnType::text, .nullable = true, .computed = true},
+      {.name = "cid", .nullable = true, .computed = true, .role = ColumnRole::derived},
+      {.name = "record", .nullable = true, .computed = true, .role = ColumnRole::derived},
       {.name = "payload", .type = ColumnType::bytes},
       {.name = "seq", .type = ColumnType::uint64},
   }};

@@ -15,7 +15,7 @@ const Column& column_of(const Batch& batch, LogColumn column) { return batch.col
 
 const Schema& log_schema() {
   static const Schema schema{{
-      {"txn", ColumnType::int64},
+      {.name = "txn", .type = ColumnType::int64, .role = ColumnRole::position},
       {"index", ColumnType::uint64},
       {"op", ColumnType::text, false, true},
       {"id", ColumnType::uint32, true},
@@ -28,8 +28,8 @@ const Schema& log_schema() {
       {"src_offset", ColumnType::uint32, true},
       {"dst", ColumnType::uint32, true},
       {"dst_offset", ColumnType::uint32, true},
-      {"at.page", ColumnType::uint32},
-      {"at.offset", ColumnType::uint32},
+      {.name = "at.page", .type = ColumnType::uint32, .role = ColumnRole::position},
+      {.name = "at.offset", .type = ColumnType::uint32, .role = ColumnRole::position},
       {"header.root_allocation", ColumnType::uint32, true},
       {"header.schema_table", ColumnType::uint32, true},
       {"header.consolidator_state", ColumnType::uint32, true},

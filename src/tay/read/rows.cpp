@@ -37,24 +37,20 @@ void append_event(model::JsonLine& line, std::string_view type, base::ByteSpan p
   }
 }
 
-Field field(const char* name, ColumnType type, bool nullable = false, bool repeated = false) {
-  return {name, type, nullable, repeated};
-}
-
 }  // namespace
 
 const Schema& log_schema() {
   using enum ColumnType;
   static const Schema schema = {{
-      field("seq", uint64),
-      field("type", text, false, true),
-      field("schema", uint8),
-      field("job_id", text, true),
-      field("time", timestamp_us, true),
-      field("payload", bytes),
-      field("at.segment", uint64),
-      field("at.offset", uint64),
-      field("at.length", uint64),
+      {.name = "seq", .type = uint64, .role = ColumnRole::sequence},
+      {"type", text, false, true},
+      {"schema", uint8},
+      {.name = "job_id", .type = text, .nullable = true, .role = ColumnRole::derived},
+      {.name = "time", .type = timestamp_us, .nullable = true, .role = ColumnRole::derived},
+      {"payload", bytes},
+      {.name = "at.segment", .type = uint64, .role = ColumnRole::position},
+      {.name = "at.offset", .type = uint64, .role = ColumnRole::position},
+      {.name = "at.length", .type = uint64, .role = ColumnRole::position},
   }};
   return schema;
 }
@@ -62,28 +58,28 @@ const Schema& log_schema() {
 const Schema& state_schema() {
   using enum ColumnType;
   static const Schema schema = {{
-      field("job_id", text),
-      field("state", text, false, true),
-      field("revision", uint64),
-      field("attempt", uint32),
-      field("next_attempt", uint32, true),
-      field("cycle_token", uint64),
-      field("execution_token", uint64, true),
-      field("eligible_at", uint64, true),
-      field("available_sequence", uint64, true),
-      field("inserted_at", uint64),
-      field("attempted_at", uint64, true),
-      field("completed_at", uint64, true),
-      field("diagnostic_code", uint8, true),
-      field("worker_key", text, false, true),
-      field("queue_key", text, false, true),
-      field("max_attempts", uint32),
-      field("timeout_ms", uint32),
-      field("scheduled_at", uint64, true),
-      field("definition", bytes),
-      field("args", bytes),
-      field("charge_bytes", uint64),
-      field("charge_nodes", uint64),
+      {"job_id", text},
+      {"state", text, false, true},
+      {"revision", uint64},
+      {"attempt", uint32},
+      {"next_attempt", uint32, true},
+      {"cycle_token", uint64},
+      {"execution_token", uint64, true},
+      {"eligible_at", uint64, true},
+      {"available_sequence", uint64, true},
+      {"inserted_at", uint64},
+      {"attempted_at", uint64, true},
+      {"completed_at", uint64, true},
+      {"diagnostic_code", uint8, true},
+      {"worker_key", text, false, true},
+      {"queue_key", text, false, true},
+      {"max_attempts", uint32},
+      {"timeout_ms", uint32},
+      {"scheduled_at", uint64, true},
+      {"definition", bytes},
+      {"args", bytes},
+      {"charge_bytes", uint64},
+      {"charge_nodes", uint64},
   }};
   return schema;
 }

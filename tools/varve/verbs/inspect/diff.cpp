@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "cli/exit_codes.hpp"
+#include "store/diff.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/inspect/diff_side.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {
@@ -15,112 +15,39 @@ using terminal::counted;
 
 constexpr int k_different = 4;
 
-struct FaceCounts {
-  std::uint64_t same = 0;
-  std::uint64_t only_a = 0;
-  std::uint64_t only_b = 0;
-};
-
-class Comparison {
- public:
-  Comparison(Session& session, Face face) : session_(session), face_(face) {}
-
-  // False if nobody wants to see more.
-  Result<bool> run(DiffSide& a, DiffSide& b) {
-    for (;;) {
-      const bool has_a = a.fill_one();
-      const bool has_b = b.fill_one();
-      if (!has_a && !has_b) {
-        break;
-      }
-      if (has_a && has_b && a.rows().front().key == b.rows().front().key) {
-        a.take();
-        b.take();
-        ++counts_.same;
-        continue;
-      }
-      a.fill_window();
-      b.fill_window();
-      const auto [skip_a, skip_b] = nearest_common(a, b);
-      for (std::size_t i = 0; i < skip_a; ++i) {
-        ++counts_.only_a;
-        VARVE_ASSIGN(const bool more, print('-', a.take()));
-        if (!more) return false;
-      }
-      for (std::size_t j = 0; j < skip_b; ++j) {
-        ++counts_.only_b;
-        VARVE_ASSIGN(const bool more, print('+', b.take()));
-        if (!more) return false;
-      }
-    }
-    for (const DiffSide* side : {&a, &b}) {
-      if (!side->outcome()) {
-        return std::unexpected(side->outcome().error());
-      }
-      verdict_ = worse(verdict_, side->outcome()->verdict);
-    }
-    return true;
-  }
-  const FaceCounts& counts() const { return counts_; }
-  Verdict verdict() const { return verdict_; }
-
- private:
-  Result<bool> print(char sign, const DiffRow& row) {
-    if (session_.has("brief")) {
-      return true;
-    }
-    if (session_.json()) {
-      return session_.out().write(fmt::format(
-          "{{\"schema\":\"varve.diff/1\",\"face\":\"{}\",\"only_in\":\"{}\",\"row\":{}}}\n",
-          face_ == Face::log ? "log" : "state", sign == '-' ? "a" : "b", row.line));
-    }
-    const std::string text = fmt::format("{} {}", sign, row.line);
-    const terminal::Style& style = session_.style();
-    return session_.out().write((sign == '-' ? style.red(text) : style.green(text)) + '\n');
-  }
-
-  Session& session_;
-  Face face_;
-  FaceCounts counts_;
-  Verdict verdict_ = Verdict::clean;
-};
-
-Json counts_json(const FaceCounts& counts) {
+Json counts_json(const store::DiffSummary& counts) {
   return Json::object()
       .set("same", counts.same)
       .set("only_a", counts.only_a)
       .set("only_b", counts.only_b);
 }
 
-struct FaceOutcome {
-  FaceCounts counts;
-  Verdict verdict = Verdict::clean;
-  bool more = true;
-};
-
-Result<FaceOutcome> compare_face(Session& session, const Target& a, const Target& b, Face face,
-                                 FindingSink& findings_a, FindingSink& findings_b) {
-  VARVE_ASSIGN(const auto view_a, open_view(session, a));
-  VARVE_ASSIGN(const auto view_b, open_view(session, b));
-  VARVE_ASSIGN(ScanRequest request_a, scan_request(session, a, face));
-  VARVE_ASSIGN(ScanRequest request_b, scan_request(session, b, face));
-  request_a.partial = request_b.partial = true;
-  const RenderOptions render = render_options(session, a);
-  const bool has_seq = a.format->has_seq();
-  DiffSide side_a(*view_a, request_a, render, findings_a, has_seq);
-  DiffSide side_b(*view_b, request_b, render, findings_b, has_seq);
+Result<store::DiffSummary> compare_face(Session& session, const Target& a, const Target& b,
+                                        Face face, FindingSink& findings_a,
+                                        FindingSink& findings_b) {
+  VARVE_ASSIGN(auto view_a, open_view(session, a));
+  VARVE_ASSIGN(auto view_b, open_view(session, b));
+  VARVE_ASSIGN(ScanRequest request, scan_request(session, a, face));
+  request.partial = true;
+  const char* name = face == Face::log ? "log" : "state";
+  const terminal::Style& style = session.style();
+  const store::DiffHandler print = [&](bool in_a, std::string_view line) {
+    if (session.json()) {
+      return session.out().write(fmt::format(
+          "{{\"schema\":\"varve.diff/1\",\"face\":\"{}\",\"only_in\":\"{}\",\"row\":{}}}\n", name,
+          in_a ? "a" : "b", line));
+    }
+    const std::string text = fmt::format("{} {}", in_a ? '-' : '+', line);
+    return session.out().write((in_a ? style.red(text) : style.green(text)) + '\n');
+  };
   if (!session.json() && !session.has("brief")) {
-    session.out().print(session.style().bold(face == Face::log ? "log" : "state") + '\n');
+    session.out().print(style.bold(name) + '\n');
   }
-  Comparison comparison(session, face);
-  FaceOutcome out;
-  VARVE_ASSIGN(out.more, comparison.run(side_a, side_b));
-  out.counts = comparison.counts();
-  out.verdict = comparison.verdict();
-  return out;
+  return store::diff({std::move(view_a), findings_a}, {std::move(view_b), findings_b}, request,
+                     render_options(session, a), session.has("brief") ? nullptr : print);
 }
 
-std::string face_text(const char* face, const FaceCounts& counts) {
+std::string face_text(const char* face, const store::DiffSummary& counts) {
   return fmt::format("{}: {} the same, {} only in A, {} only in B\n", face,
                      counted(counts.same, "row"), terminal::grouped(counts.only_a),
                      terminal::grouped(counts.only_b));
@@ -160,15 +87,15 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
     if (session.has("only") && session.arguments().value("only") != name) {
       continue;
     }
-    VARVE_ASSIGN(const FaceOutcome outcome,
+    VARVE_ASSIGN(const store::DiffSummary outcome,
                  compare_face(session, a, b, face, findings_a, findings_b));
-    if (!outcome.more) {
+    if (outcome.stopped) {
       return k_different;
     }
-    differs = differs || outcome.counts.only_a + outcome.counts.only_b != 0;
+    differs = differs || outcome.only_a + outcome.only_b != 0;
     verdict = worse(verdict, outcome.verdict);
-    summary.set(name, counts_json(outcome.counts));
-    text += face_text(name, outcome.counts);
+    summary.set(name, counts_json(outcome));
+    text += face_text(name, outcome);
   }
   summary.set("equal", !differs);
   if (session.json()) {

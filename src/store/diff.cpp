@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/diff.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "model/batch_slice.hpp"
+#include "model/column_types.hpp"
+#include "store/row_stream.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// How far ahead a common row is looked for, on each side.
+constexpr std::size_t k_window_rows = 20'000;
+constexpr std::size_t k_window_bytes = std::size_t{32} << 20;
+
+// An unambiguous encoding of the columns that identify a row.
+std::string diff_key(const Batch& batch, std::size_t row) {
+  std::string key;
+  for (std::size_t i = 0; i < batch.columns.size(); ++i) {
+    const Field& field = batch.schema->fields[i];
+    const Column& column = batch.columns[i];
+    if (field.role == ColumnRole::position || field.role == ColumnRole::derived) {
+      continue;
+    }
+    const bool null = column.layout == Column::Layout::absent || column.is_null(row);
+    key += null ? '-' : '+';
+    if (const std::size_t width = model::width_of(field.type); !null && width != 0) {
+      key.append(static_cast<const char*>(column.values) + row * width, width);
+    } else if (!null) {
+      key += std::to_string(column.bytes(row).size()) + ':';
+      key += column.bytes(row);
+    }
+  }
+  return key;
+}
+
+struct DiffRow {
+  std::shared_ptr<const Batch> batch;
+  std::size_t row = 0;
+  std::string key;
+};
+
+// The rows of one store, with a searchable window of those ahead.
+class DiffSide {
+ public:
+  DiffSide(const DiffInput& input, const ScanRequest& request)
+      : findings_(input.findings), stream_(input.view, request) {}
+
+  // True if there is a row at the front.
+  bool fill_one() { return !rows_.empty() || read(); }
+  void fill_window() {
+    while (rows_.size() < k_window_rows && bytes_ < k_window_bytes && read()) {
+    }
+  }
+  const std::deque<DiffRow>& rows() const { return rows_; }
+
+  void pop() {
+    if (taken_ < indexed_) {
+      index_.erase({rows_.front().key, taken_});
+    }
+    bytes_ -= rows_.front().key.size();
+    rows_.pop_front();
+    ++taken_;
+  }
+
+  // How far from the front the first row with that key stands; the end of the window if none does.
+  std::size_t find(std::string_view key) {
+    const std::size_t end = taken_ + rows_.size();
+    for (indexed_ = std::max(indexed_, taken_); indexed_ < end; ++indexed_) {
+      index_.emplace(rows_[indexed_ - taken_].key, indexed_);
+    }
+    const auto found = index_.lower_bound({key, 0});
+    return (found != index_.end() && found->first == key ? found->second : end) - taken_;
+  }
+
+  // The result of the scan, once its last row has been read.
+  Result<Verdict> outcome() const {
+    return error_ ? Result<Verdict>(std::unexpect, *error_) : stream_.verdict();
+  }
+
+ private:
+  bool read() {
+    while (batch_ == nullptr || next_row_ == batch_->rows) {
+      auto next = stream_.next(findings_);
+      if (!next) {
+        error_ = std::move(next).error();
+        return false;
+      }
+      std::optional<Batch>& batch = *next;
+      if (!batch) {
+        return false;
+      }
+      batch_ = std::make_shared<const Batch>(*std::move(batch));
+      next_row_ = 0;
+    }
+    rows_.push_back({batch_, next_row_, diff_key(*batch_, next_row_)});
+    bytes_ += rows_.back().key.size();
+    ++next_row_;
+    return true;
+  }
+
+  FindingSink& findings_;
+  RowStream stream_;
+  std::optional<Error> error_;
+  std::shared_ptr<const Batch> batch_;
+  std::size_t next_row_ = 0;
+  std::deque<DiffRow> rows_;
+  std::size_t bytes_ = 0;
+  // Rows are numbered from the beginning of the scan.
+  std::size_t taken_ = 0;
+  std::size_t indexed_ = 0;  // up to this number the rows of the window are in the index
+  std::set<std::pair<std::string_view, std::size_t>> index_;
+};
+
+// How many rows to skip on each side to come to the nearest pair of equal rows; all of both windows
+// if there is none.
+std::pair<std::size_t, std::size_t> nearest_common(const DiffSide& a, DiffSide& b) {
+  std::pair best{a.rows().size(), b.rows().size()};
+  for (std::size_t i = 0; i < a.rows().size() && i < best.first + best.second; ++i) {
+    const std::size_t j = b.find(a.rows()[i].key);
+    if (j < b.rows().size() && i + j < best.first + best.second) {
+      best = {i, j};
+    }
+  }
+  return best;
+}
+
+}  // namespace
+
+Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
+                         const RenderOptions& render, const DiffHandler& handler) {
+  DiffSide side_a(a, request);
+  DiffSide side_b(b, request);
+  DiffSummary summary;
+  // Both sides must be filled, whatever the first one returns.
+  while (std::max(side_a.fill_one(), side_b.fill_one())) {
+    if (!side_a.rows().empty() && !side_b.rows().empty() &&
+        side_a.rows().front().key == side_b.rows().front().key) {
+      side_a.pop();
+      side_b.pop();
+      ++summary.same;
+      continue;
+    }
+    side_a.fill_window();
+    side_b.fill_window();
+    const auto [skip_a, skip_b] = nearest_common(side_a, side_b);
+    for (std::size_t i = 0; i < skip_a + skip_b; ++i) {
+      const bool in_a = i < skip_a;
+      DiffSide& side = in_a ? side_a : side_b;
+      ++(in_a ? summary.only_a : summary.only_b);
+      if (handler) {
+        const DiffRow& row = side.rows().front();
+        std::string line;
+        (in_a ? a : b)
+            .view->render(request.face, model::slice_batch(*row.batch, row.row, 1), render, line);
+        VARVE_ASSIGN(const bool more,
+                     handler(in_a, std::string_view(line).substr(0, line.find('\n'))));
+        if (!more) {
+          summary.stopped = true;
+          return summary;
+        }
+      }
+      side.pop();
+    }
+  }
+  VARVE_ASSIGN(const Verdict verdict_a, side_a.outcome());
+  VARVE_ASSIGN(const Verdict verdict_b, side_b.outcome());
+  summary.verdict = worse(verdict_a, verdict_b);
+  return summary;
+}
+
+}  // namespace varve::store

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Compares one face of two stores of the same format, in bounded memory.
+//
+// 1. Both scans run concurrently. A row is identified by its `value` and `sequence` columns.
+// 2. While the rows at the front are equal, both are consumed.
+// 3. At a difference, a window of rows is read on each side. The rows before the nearest pair of
+//    equal rows (or both whole windows, if there is none) are reported as missing from the other.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct DiffInput {
+  std::shared_ptr<StoreView> view;
+  FindingSink& findings;  // called on the caller's thread
+};
+
+struct DiffSummary {
+  std::uint64_t same = 0;
+  std::uint64_t only_a = 0;
+  std::uint64_t only_b = 0;
+  Verdict verdict = Verdict::clean;  // the worse of the two scans
+  bool stopped = false;              // by the handler; the counts are incomplete
+};
+
+// Receives a row that only one store has, as a JSON line without a line feed. False stops the diff.
+using DiffHandler = std::function<Result<bool>(bool in_a, std::string_view line)>;
+
+// `handler` may be empty; rows are then only counted. Fails if either scan fails.
+Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
+                         const RenderOptions& render, const DiffHandler& handler);
+
+}  // namespace varve::store

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Delivers the log of a store, and then each record that a writer appends.
+//
+// The store is polled and opened again whenever its files change. A log with sequence numbers is
+// resumed after the last one delivered. Any other log is read from its start, and a digest of the
+// rows already delivered shows whether it was rewritten.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct FollowRequest {
+  std::string path;
+  OpenOptions open;
+  ScanRequest scan;  // of the log; its limit applies to the whole run
+  RenderOptions render;
+  std::optional<std::chrono::seconds> idle_exit;  // return after so long without a new record
+};
+
+class FollowOutput {
+ public:
+  virtual ~FollowOutput() = default;
+  // A record as a JSON line with its line feed. False ends the current poll.
+  virtual Result<bool> write(std::string_view line) = 0;
+  // The end of a poll. False if the reader has gone.
+  virtual bool flush() = 0;
+  // The log is delivered again from its start; `why` is a sentence for the user.
+  virtual void restarted(std::string_view why) = 0;
+  // Waits until the next poll. False if the reader has gone.
+  virtual bool wait(std::chrono::milliseconds time) = 0;
+};
+
+// Returns the worst verdict seen, in which a torn tail does not count. Reports each finding once.
+Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
+                       FollowOutput& output, FindingSink& findings);
+
+}  // namespace varve::store

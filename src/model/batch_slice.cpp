@@ -19,7 +19,7 @@ struct SliceMemory {
   std::vector<std::vector<std::uint8_t>> validities;
 };
 
-std::size_t width_of(const Column& column, ColumnType type) {
+std::size_t stored_width(const Column& column, ColumnType type) {
   switch (column.layout) {
     case Column::Layout::fixed:
       return model::width_of(type);
@@ -48,7 +48,7 @@ Batch slice_batch(const Batch& batch, std::size_t first, std::size_t count) {
     Column& column = slice.columns[i];
     if (column.values != nullptr) {
       column.values = static_cast<const std::byte*>(column.values) +
-                      first * width_of(column, batch.schema->fields[i].type);
+                      first * stored_width(column, batch.schema->fields[i].type);
     }
     if (column.offsets != nullptr) {
       column.offsets += first;

@@ -4,12 +4,11 @@
 #include "jss/state/state.hpp"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <unordered_map>
 #include <utility>
 
-#include "base/json_writer.hpp"
+#include "engine/json_line.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -148,78 +147,30 @@ ScanRequest log_request(const ScanRequest& request) {
   return log;
 }
 
-// Gathers records into batches and hands them on.
-class Emitter {
- public:
-  Emitter(const ScanRequest& request, BatchSink& sink) : request_(request), sink_(sink) {
-    for (std::size_t i = 0; i < k_state_columns; ++i) {
-      const Field& field = state_schema().fields[i];
-      wanted_[i] = request.columns.empty()
-                       ? !field.computed
-                       : std::ranges::find(request.columns, field.name) != request.columns.end();
+Result<bool> add_state_row(model::RowBatcher& rows, const LiveRecord& record) {
+  const auto text = [&](StateColumn column, std::string_view value) {
+    if (rows.wants(column)) {
+      rows.builder().add_bytes(column, value);
     }
-  }
-
-  Result<bool> add(const LiveRecord& record) {
-    text(k_state_did, record.did);
-    text(k_state_collection, record.collection);
-    text(k_state_rkey, record.rkey);
-    text(k_state_rev, record.rev);
-    computed(record);
-    text(k_state_payload, record.payload);
-    if (wanted_[k_state_seq]) {
-      builder_.add_u64(k_state_seq, record.seq);
-    }
-    builder_.end_row();
-    ++rows_;
-    const bool last = rows_ == request_.limit;
-    if (builder_.rows() == k_batch_rows || builder_.data_bytes() >= k_batch_bytes || last) {
-      VARVE_ASSIGN(const bool more, flush());
-      return more && !last;
-    }
-    return true;
-  }
-
-  Result<bool> flush() {
-    if (builder_.rows() == 0) {
-      return true;
-    }
-    Batch batch = builder_.finish();
-    if (request_.mapper != nullptr) {
-      request_.mapper->map(batch);
-    }
-    return sink_.consume(std::move(batch));
-  }
-
-  std::uint64_t rows() const { return rows_; }
-
- private:
-  void text(StateColumn column, std::string_view value) {
-    if (wanted_[column]) {
-      builder_.add_bytes(column, value);
-    }
-  }
-  void computed(const LiveRecord& record) {
-    if (!wanted_[k_state_cid] && !wanted_[k_state_record]) {
-      return;
-    }
-    const base::ByteSpan payload = base::as_bytes(record.payload);
-    std::string json;
-    if (payload.empty() || append_dag_cbor_json(json, payload)) {
-      return;  // null
-    }
+  };
+  text(k_state_did, record.did);
+  text(k_state_collection, record.collection);
+  text(k_state_rkey, record.rkey);
+  text(k_state_rev, record.rev);
+  text(k_state_payload, record.payload);
+  const base::ByteSpan payload = base::as_bytes(record.payload);
+  std::string json;
+  if ((rows.wants(k_state_cid) || rows.wants(k_state_record)) && !payload.empty() &&
+      !append_dag_cbor_json(json, payload)) {
     text(k_state_record, json);
     std::string cid;
     append_record_cid(cid, payload);
     text(k_state_cid, cid);
   }
-
-  const ScanRequest& request_;
-  BatchSink& sink_;
-  BatchBuilder builder_{state_schema()};
-  std::array<bool, k_state_columns> wanted_{};
-  std::uint64_t rows_ = 0;
-};
+  rows.builder().add_u64(k_state_seq, record.seq);
+  rows.builder().end_row();
+  return rows.row_added();
+}
 
 }  // namespace
 
@@ -229,8 +180,8 @@ const Schema& state_schema() {
       {.name = "collection", .type = ColumnType::text, .repeated_text = true},
       {.name = "rkey", .type = ColumnType::text},
       {.name = "rev", .type = ColumnType::text},
-      {.name = "cid", .type = ColumnType::text, .nullable = true, .computed = true},
-      {.name = "record", .type = ColumnType::text, .nullable = true, .computed = true},
+      {.name = "cid", .nullable = true, .computed = true, .role = ColumnRole::derived},
+      {.name = "record", .nullable = true, .computed = true, .role = ColumnRole::derived},
       {.name = "payload", .type = ColumnType::bytes},
       {.name = "seq", .type = ColumnType::uint64},
   }};
@@ -238,18 +189,13 @@ const Schema& state_schema() {
 }
 
 void render_state(const Batch& batch, const RenderOptions& options, std::string& out) {
-  static constexpr std::string_view k_keys[] = {
-      "{\"did\":", ",\"collection\":", ",\"rkey\":", ",\"rev\":"};
+  model::JsonLine line(out, options);
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    for (std::size_t i = 0; i < std::size(k_keys); ++i) {
-      out += k_keys[i];
-      base::append_json_text_or_bytes(out, batch.columns[k_state_did + i].bytes(row));
-    }
+    line.columns(batch, k_state_did, k_state_rev, row);
     append_payload_members(out, true, base::as_bytes(batch.columns[k_state_payload].bytes(row)),
-                           options.payload);
-    out += options.int64_as_string ? ",\"seq\":\"" : ",\"seq\":";
-    base::append_integer(out, batch.columns[k_state_seq].value<std::uint64_t>(row));
-    out += options.int64_as_string ? "\"}\n" : "}\n";
+                           options);
+    line.column(batch, k_state_seq, row);
+    line.end_line();
   }
 }
 
@@ -277,11 +223,7 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
 Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink,
                                      FindingSink& findings) {
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
-  for (const std::string& name : request.columns) {
-    if (state_schema().find(name) < 0) {
-      return fail(ErrorCode::invalid_argument, "column", "the state has no column " + name);
-    }
-  }
+  VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {
     return std::unexpected(*std::move(overlap));
   }
@@ -303,16 +245,15 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   if (request.limit == 0) {
     return summary;
   }
-  Emitter emitter(request, sink);
+  model::RowBatcher rows(state_schema(), request, sink, k_batch_rows, k_batch_bytes);
   VARVE_TRY(records.visit([&](const LiveRecord& record) -> Result<bool> {
     return (!request.partial || partial.is_live(record)) &&
                    query.wants(record.seq, record.witnessed_at, record.kind, record.did,
                                record.collection)
-               ? emitter.add(record)
+               ? add_state_row(rows, record)
                : Result<bool>(true);
   }));
-  VARVE_TRY(emitter.flush());
-  summary.rows = emitter.rows();
+  VARVE_ASSIGN(summary.rows, rows.finish());
   return summary;
 }
 

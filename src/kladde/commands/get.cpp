@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `get`: an allocation, the root value by its descriptor, or whatever owns a byte.
 
+#include "engine/get.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
+#include "engine/json_line.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/payload/value.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/owners.hpp"
-#include "kladde/read/rows.hpp"
 
 namespace varve::kladde {
 
@@ -58,10 +59,6 @@ Json owner_json(const DataOwner& owner) {
       .set("offset_in_page", owner.offset);
 }
 
-std::unexpected<Error> nothing_under(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "the store has nothing under " + key, path);
-}
-
 }  // namespace
 
 Result<Json> View::get_allocation(const World& world, const State& state, Id id,
@@ -71,15 +68,13 @@ Result<Json> View::get_allocation(const World& world, const State& state, Id id,
                 "allocation " + std::to_string(id) + " is larger than the memory limit", path_);
   }
   VARVE_TRY(append_contents(*file_, state, id, 0, state.size(id), bytes));
-  std::string payload = "{\"id\":" + std::to_string(id);
-  append_payload(payload, bytes, options);
+  std::string payload;
+  model::JsonLine(payload, options).payload("bytes", base::as_bytes(bytes));
   Json out = Json::object();
   out.set("id", id).set("size", state.size(id));
-  // `append_payload` writes one member, which is taken over as it stands.
-  if (options.payload != PayloadForm::none) {
-    const std::size_t key = payload.find(",\"") + 2;
-    const std::size_t colon = payload.find("\":", key);
-    out.set(payload.substr(key, colon - key), Json::raw(payload.substr(colon + 2)));
+  // The text is `{"KEY":VALUE`, or empty if no payload is shown.
+  if (const std::size_t colon = payload.find("\":"); colon != std::string::npos) {
+    out.set(payload.substr(2, colon - 2), Json::raw(payload.substr(colon + 2)));
   }
   out.set("changed_since_flush", state.touched().contains(id));
   const auto committed = world.allocations.find(id);
@@ -150,7 +145,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
   GetResult out;
   if (!by_place) {
     if (*number > k_max_u32 || !state.exists(static_cast<Id>(*number))) {
-      return nothing_under(key, path_);
+      return model::nothing_under(key, path_);
     }
     out.raw.emplace();
     VARVE_ASSIGN(out.document,
@@ -159,7 +154,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
   }
   const std::uint64_t page = *number / k_page_bytes;
   if (page >= world->page_count) {
-    return nothing_under(key, path_);
+    return model::nothing_under(key, path_);
   }
   const PageOwners owners(*world, journal);
   const auto offset = static_cast<std::uint32_t>(*number % k_page_bytes);

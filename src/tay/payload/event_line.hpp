@@ -22,16 +22,19 @@ struct EventLine {
 
 class EventLineParser {
  public:
-  // `{"type", "event" or "payload", "seq"?, "schema"?, "at"?}`; `at` is ignored. The payload is
-  // encoded canonically, not judged. ErrorCode::invalid_argument for anything else.
+  // `{"type", "event" or "payload" or "hex", "seq"?, "schema"?, "at"?}`; `at` is ignored. The
+  // payload is encoded canonically, not judged. ErrorCode::invalid_argument for anything else.
   Result<EventLine> parse(std::string_view json);
 
  private:
   Result<void> take(std::string_view key, simdjson::dom::element value, EventLine& out);
+  Result<void> check_agreement();
 
   simdjson::dom::parser parser_;
   Bytes payload_;
   bool has_payload_ = false;
+  Bytes event_;  // encoded; empty if the line has none
+  bool ambiguous_ = false;
 };
 
 }  // namespace varve::tay

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Commands behave alike on the stores of all formats.
+#include <gmock/gmock.h>
+
+#include "tests/cli/fake_format.hpp"
+
+namespace varve::test {
+namespace {
+
+class FormatsAlike : public testing::TestWithParam<const char*> {
+ protected:
+  // A new store, filled with `lines`.
+  std::string store_with(const std::string& name, const std::string& lines) {
+    std::string store = (scratch_ / (name + "." + GetParam())).string();
+    EXPECT_EQ(run_real({"init", "--format", GetParam(), store}).exit_code, 0);
+    const RunResult appended = run_real({"append", store}, lines);
+    EXPECT_EQ(appended.exit_code, 0) << appended.err;
+    return store;
+  }
+
+  // Three records whose payloads contain `text`.
+  static std::string probe_lines(const std::string& text = "probe") {
+    std::string lines;
+    for (std::uint64_t i = 0; i < 3; ++i) {
+      const auto record = find_format(GetParam())->probe_record(i, std::to_string(i) + "-" + text);
+      lines += record.value_or(ProbeRecord{}).line + '\n';
+    }
+    return lines;
+  }
+
+  // Expects `cat OPTION VALUE | append` to copy a store made of `lines` exactly.
+  void expect_round_trip(const std::string& lines, const char* option, const char* value) {
+    const std::string source = store_with(std::string("source-") + value, lines);
+    const std::string copy =
+        store_with(std::string("copy-") + value, run_real({"cat", option, value, source}).out);
+    EXPECT_GE(lines_of(run_real({"cat", copy}).out).size(), 3U);
+    const RunResult compared = run_real({"diff", source, copy});
+    EXPECT_EQ(compared.exit_code, 0) << compared.out;
+  }
+
+  ScratchDirectory scratch_;
+};
+
+INSTANTIATE_TEST_SUITE_P(All, FormatsAlike, testing::Values("arena", "kladde", "tay", "jss"),
+                         [](const auto& chosen) { return std::string(chosen.param); });
+
+TEST_P(FormatsAlike, StatsCountsEveryValueUnderItsBitWidth) {
+  const auto view = open_store(store_with("a", probe_lines()));
+  ASSERT_TRUE(view);
+  FindingList findings;
+  const auto report = (*view)->stats(findings);
+  ASSERT_TRUE(report);
+  std::uint64_t values = 0;
+  for (const Distribution& distribution : report->distributions) {
+    if (distribution.categories.empty()) {
+      std::uint64_t counted = 0;
+      for (const std::uint64_t count : distribution.by_bit_width) {
+        counted += count;
+      }
+      EXPECT_EQ(counted, distribution.count) << distribution.name;
+      values += counted;
+    }
+  }
+  EXPECT_GE(values, 3U);
+}
+
+TEST_P(FormatsAlike, AppendAcceptsEveryLosslessPayloadForm) {
+  for (const char* form : {"json", "base64", "hex"}) {
+    expect_round_trip(probe_lines(), "--payload", form);
+  }
+}
+
+TEST_P(FormatsAlike, AppendAcceptsIntegersAsStrings) {
+  expect_round_trip(probe_lines(), "--int64", "string");
+}
+
+// The arguments of a tay job have no schema that says which strings are integers.
+class TayIntegersAsStrings : public FormatsAlike {
+ protected:
+  static std::string replaced(std::string text, const std::string& from, const std::string& to) {
+    return text.replace(text.find(from), from.size(), to);
+  }
+  static std::string mixed_lines() {
+    return replaced(replaced(probe_lines(), R"("0-probe")", R"([18446744073709551615,"7",-7,0.5])"),
+                    R"("1-probe")", R"({"at":"12"})");
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Tay, TayIntegersAsStrings, testing::Values("tay"));
+
+TEST_P(TayIntegersAsStrings, ArgumentsKeepTheirTypes) {
+  expect_round_trip(mixed_lines(), "--int64", "string");
+}
+
+TEST_P(TayIntegersAsStrings, EditedOrAmbiguousLinesAreRefused) {
+  const std::string line =
+      lines_of(run_real({"cat", "--int64", "string", store_with("a", mixed_lines())}).out).at(0);
+  const std::string target = store_with("b", "");
+  const RunResult edited = run_real({"append", target}, replaced(line, "\"7\"", "\"8\"") + '\n');
+  EXPECT_EQ(edited.exit_code, 64);
+  EXPECT_THAT(edited.err, testing::HasSubstr("disagree"));
+  const RunResult ambiguous =
+      run_real({"append", target}, line.substr(0, line.find(",\"payload\"")) + "}\n");
+  EXPECT_EQ(ambiguous.exit_code, 64);
+  EXPECT_THAT(ambiguous.err, testing::HasSubstr("text or an integer"));
+  EXPECT_EQ(run_real({"cat", target}).out, "");
+}
+
+TEST_P(FormatsAlike, ExplainRefusesAnOffsetPastTheEndOfEveryFile) {
+  const std::string store = store_with("a", probe_lines());
+  const RunResult inside = run_real({"explain", store, "@1"});
+  EXPECT_EQ(inside.exit_code, 0) << inside.err;
+  EXPECT_NE(inside.out, "");
+  const RunResult past = run_real({"explain", store, "@99999999999"});
+  EXPECT_EQ(past.exit_code, 64);
+  EXPECT_THAT(past.err, testing::HasSubstr("end of the file"));
+}
+
+}  // namespace
+}  // namespace varve::test

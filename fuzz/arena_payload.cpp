@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Transactions, their outline, and the three small files of an arena: what decodes encodes to
+// Transactions in both forms, and the three small files of an arena: what decodes encodes to
 // something that decodes to the same.
 #include <string>
 
@@ -26,9 +26,31 @@ void check_transaction(base::ByteSpan payload, const arena::PayloadRules& rules)
   std::string once_more;
   arena::encode_transaction(again, once_more);
   require(once_more == text);
+  std::string binary;
+  arena::encode_txn3(mutations, binary);
+  std::vector<arena::Mutation> from_binary;
+  arena::DecodedText decoded;
+  require(!arena::decode_txn3(base::as_bytes(binary), rules, from_binary, decoded));
+  once_more.clear();
+  arena::encode_transaction(from_binary, once_more);
+  require(once_more == text);
   std::string scratch;
   require(arena::is_canonical(base::as_bytes(text), again, scratch));
   require(arena::is_canonical(payload, mutations, scratch) == (base::as_text(payload) == text));
+}
+
+// The binary form of a transaction stands for exactly its JSON, under the same rules.
+void check_binary(base::ByteSpan payload, const arena::PayloadRules& rules) {
+  std::vector<arena::Mutation> mutations;
+  arena::DecodedText decoded;
+  if (const auto fault = arena::decode_txn3(payload, rules, mutations, decoded)) {
+    require(fault->offset <= payload.size());
+    return;
+  }
+  std::string json;
+  arena::encode_transaction(mutations, json);
+  require(!arena::decode_transaction(base::as_bytes(json), rules, mutations));
+  check_transaction(base::as_bytes(json), rules);
 }
 
 }  // namespace
@@ -47,11 +69,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string txn2 = std::string(arena::k_txn2_magic) + std::string(text);
   check_transaction(base::as_bytes(txn2), rules);
   const std::string txn3 = std::string(arena::k_txn3_magic) + std::string(text);
-  if (const auto outline = arena::outline_txn3(base::as_bytes(txn3), rules)) {
-    for (const arena::Txn3Element& element : outline->elements) {
-      require(element.offset <= txn3.size() && element.length <= txn3.size() - element.offset);
-    }
-  }
+  check_binary(base::as_bytes(txn3), rules);
   if (const auto manifest = arena::parse_manifest(text, std::nullopt)) {
     const auto again = arena::parse_manifest(arena::manifest_text(*manifest), std::nullopt);
     require(again.has_value() && *again == *manifest);
@@ -60,5 +78,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = arena::parse_schema(arena::schema_text(*schema));
     require(again.has_value() && again->dimensions == schema->dimensions);
   }
+  if (const auto end = arena::parse_committed_end(text)) {
+    require(arena::committed_end_bytes(*end) == text);
+  }
+  require(arena::parse_sidecar(arena::sidecar_text(text)).has_value());
+  (void)arena::parse_sidecar(text);
   return 0;
 }

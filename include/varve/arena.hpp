@@ -52,6 +52,9 @@ struct JournalOptions {
   bool discard_frames_behind_end = false;
   unsigned threads = 0;                    // for reading; 0: all cores
   io::Environment* environment = nullptr;  // null: the system's
+  // The master key of an encrypted store, if it is not the store's own master.key. With a master
+  // key, transactions are encrypted as they are appended.
+  std::string key_file = {};
 };
 
 // What opening found at the end of the log, and wrote back (section 7).
@@ -114,7 +117,7 @@ struct CompactionReport {
 };
 
 // Text of a document's chunk that the log lacks (`text` null), for inlining: what the engine keeps
-// in its text cache. nullopt: unknown, and the compaction is refused.
+// in its text cache. nullopt: the chunk stays without text.
 using ChunkText = std::function<std::optional<std::string>(
     std::string_view document_id, std::string_view chunk_id, std::uint64_t start_byte,
     std::uint64_t end_byte)>;
@@ -153,9 +156,9 @@ class Journal {
   // Replaces the log by one that holds the live state only (section 13), while other threads go on
   // appending; they wait for the last batch alone. One at a time.
   Result<CompactionReport> compact(LiveStateSource& source);
-  // The same with the state of HMS-TXN-2 transactions, which the journal folds itself. Refuses
-  // encrypted stores, other payload forms, schemas above 2, and chunks without text that
-  // `chunk_text` does not know.
+  // The same with the state of the store's transactions, which the journal folds itself and writes
+  // in the store's payload form. Refuses mutations that it cannot interpret, and encrypted stores
+  // without a master key. Both forms refuse a generation that contains files other than its log.
   Result<CompactionReport> compact(const ChunkText& chunk_text = {});
 
   class Impl;

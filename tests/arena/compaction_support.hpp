@@ -28,6 +28,34 @@ inline std::vector<std::string> state_lines(io::FileSystem& files, const std::st
   return std::move(seen.lines);
 }
 
+inline std::string with_replaced(std::string text, std::string_view from, std::string_view to) {
+  const std::size_t at = text.find(from);
+  EXPECT_NE(at, std::string::npos) << from;
+  return at == std::string::npos ? text : text.replace(at, from.size(), to);
+}
+
+inline std::string schema_of_version(int version) {
+  return with_replaced(k_schema_2, "\"version\":2", "\"version\":" + std::to_string(version));
+}
+
+// Opens "/store" after giving it this store.json, and appends each list of mutations.
+inline std::unique_ptr<Journal> store_with(io::SimulatedFileSystem& files,
+                                           const std::string& schema,
+                                           const std::vector<std::string>& mutations) {
+  put_store(files, k_compacted);
+  put(files, "/store/store.json", schema);
+  auto journal = must_open(files, "/store", k_compacted);
+  for (const std::string& list : mutations) {
+    const auto appended = append(*journal, txn(list));
+    EXPECT_TRUE(appended.has_value()) << list << ": " << appended.error().text();
+  }
+  return journal;
+}
+
+inline Verified verify_store(io::FileSystem& files, const OpenOptions& options = {}) {
+  return verify(*open_view(files, "/store", options, k_compacted));
+}
+
 inline std::uint64_t frames_in(io::FileSystem& files) {
   return read_log(files, "/store", k_compacted).size();
 }
@@ -38,7 +66,8 @@ class BusySource final : public LiveStateSource {
   BusySource(
       io::FileSystem& files, Journal& journal, std::vector<std::string> payloads,
       std::function<void(std::uint64_t appended)> told = [](std::uint64_t) {})
-      : inner_(files, "/store", k_compacted, parse_schema(k_schema_2).value(), {}, 1),
+      : inner_(files, "/store", k_compacted, PayloadContext::of(parse_schema(k_schema_2).value()),
+               {}, 1),
         journal_(journal),
         payloads_(std::move(payloads)),
         told_(std::move(told)) {}

@@ -20,6 +20,18 @@ inline std::string vector_json(std::uint32_t first, std::uint32_t second) {
   return fmt::format(R"({{"dim":4096,"indices":[{},{}]}})", first, second);
 }
 
+// A Document of one chunk with the text "cats cats". `chunk_keys` and `keys` are further members,
+// each with a leading comma.
+inline std::string cats_document(const std::string& id, const std::string& chunk_keys = "",
+                                 const std::string& keys = "") {
+  return fmt::format(
+      R"({{"Document":{{"id":"{0}","source_uri":null,"version":"1","metadata":{{}},"chunks":[)"
+      R"({{"id":"hms:chunk:{1}:{0}:0","text":"cats cats","start_byte":0,"end_byte":9,)"
+      R"("vector":{{"dim":4096,"indices":[]}},"embedding":null,"terms":{{"cat":2}},)"
+      R"("word_count":2{2}}}]{3}}}}})",
+      id, id.size(), chunk_keys, keys);
+}
+
 class Transactions {
  public:
   // With `shared_ids` the same few ids serve as vectors, atoms, composites and triplets in turn;
@@ -29,12 +41,14 @@ class Transactions {
   std::string next() {
     std::string mutations;
     for (std::uint32_t count = 1 + below(3); count > 0; --count) {
-      mutations += (mutations.empty() ? "" : ",") + mutation(below(k_mutation_kinds));
+      mutations += (mutations.empty() ? "" : ",") + mutation(below(k_schema_2_kinds));
     }
     return txn(mutations);
   }
 
  private:
+  static constexpr std::uint32_t k_schema_2_kinds = 13;
+
   std::uint32_t below(std::uint32_t limit) { return static_cast<std::uint32_t>(random_() % limit); }
   std::string id(const char* kind) {
     return fmt::format("\"{}{}\"", shared_ ? "x" : kind, below(6));
@@ -97,7 +111,7 @@ class Transactions {
       case MutationKind::relation_type:
         return fmt::format(R"({{"RelationType":{{"name":{},"transitive":{},"symmetric":{}}}}})",
                            id("r"), truth(), truth());
-      case MutationKind::rule:
+      default:
         break;
     }
     return fmt::format(R"({{"Rule":{{"name":{},"input_relations":[{}],"output_relation":{}}}}})",

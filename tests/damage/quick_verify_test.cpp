@@ -62,7 +62,8 @@ TEST_P(QuickVerify, ReadsLittleOfAWholeStore) {
   EXPECT_EQ(full.report.verdict, Verdict::clean);
   EXPECT_EQ(fast.report.verdict, Verdict::clean);
   EXPECT_GT(full.read, 1'500'000U);
-  EXPECT_LT(fast.read, full.read / 8);
+  // An arena's zeros past the end of the log are read too, since they could hide frames.
+  EXPECT_LT(fast.read, full.read / (std::string(GetParam()) == "arena" ? 4 : 8));
   EXPECT_EQ(fast.report.counts.segments, full.report.counts.segments);
   EXPECT_LE(fast.report.counts.bytes, fast.read + 4096);
 }

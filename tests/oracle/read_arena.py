@@ -89,7 +89,7 @@ class Reading:
                 walk.verdict, number, end.offset, end.reason, proof)))
         behind = walk.behind()
         if behind:
-            self.problems.append((0, "frames-behind-end at segment %d, %d"
+            self.problems.append((2, "frames-behind-end at segment %d, %d"
                                   % (number, behind.offset)))
 
     def frames(self, salvage=False):

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -42,12 +43,27 @@ struct Geometry {
     const std::uint64_t steps = (file_bytes + step_bytes - 1) / step_bytes;
     return std::min(std::max<std::uint64_t>(steps, 1) * step_bytes, segment_bytes);
   }
+  // Whether a file has a length that an engine gives it, as opposed to a trimmed copy. The last
+  // segment of version 4 may be any multiple of 1 MiB.
+  constexpr bool is_full_length(std::uint64_t file_bytes, bool is_final) const {
+    constexpr std::uint64_t k_min_step_bytes = std::uint64_t{1} << 20;
+    return file_bytes >= logical_bytes(file_bytes, is_final) ||
+           (is_final && version == 4 && file_bytes != 0 && file_bytes % k_min_step_bytes == 0);
+  }
+
   // The length that a new, empty segment gets (section 6 step 4).
   constexpr std::uint64_t new_segment_bytes() const { return std::min(step_bytes, segment_bytes); }
   constexpr std::uint64_t global_offset(std::uint64_t segment, std::uint64_t offset) const {
     return segment * segment_bytes + offset;
   }
   friend constexpr bool operator==(const Geometry&, const Geometry&) = default;
+};
+
+// A place in a log.
+struct LogPlace {
+  std::uint32_t segment = 0;
+  std::uint64_t offset = 0;
+  friend auto operator<=>(const LogPlace&, const LogPlace&) = default;
 };
 
 // Section 1.2. nullopt for versions that this text does not describe.
@@ -72,6 +88,9 @@ inline constexpr std::string_view k_schema_name = "store.json";
 inline constexpr std::string_view k_pointer_name = "CURRENT";
 inline constexpr std::string_view k_lock_name = ".hms.lock";
 inline constexpr std::string_view k_salt_name = "encryption.salt";
+inline constexpr std::string_view k_master_key_name = "master.key";
+inline constexpr std::string_view k_key_check_name = "key.check";
+inline constexpr std::string_view k_committed_end_name = "committed_end";
 inline constexpr std::string_view k_document_checkpoint_name = "documents.ckpt";
 inline constexpr std::string_view k_sidecar_suffix = ".crc32";
 inline constexpr std::string_view k_generation_prefix = "gen-";
@@ -80,7 +99,7 @@ inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
 
 // Section 1.1: what schema versions exist and which payload form they write.
 inline constexpr std::uint32_t k_oldest_schema = 2;
-inline constexpr std::uint32_t k_newest_schema = 5;
+inline constexpr std::uint32_t k_newest_schema = 7;
 inline constexpr std::uint64_t k_max_dimensions = 1'000'000;
 inline constexpr std::uint64_t k_salt_bytes = 16;
 

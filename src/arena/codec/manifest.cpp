@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "arena/payload/json_text.hpp"
+#include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 
@@ -123,7 +124,18 @@ Result<StoreSchema> parse_schema(std::string_view text) {
       }
       out.embedding_space.clear();
       append_compact(out.embedding_space, token);
+      (void)read_object(token, [&](std::string_view name, JsonReader& space) {
+        std::string_view ignored;
+        return name == "dimensions" ? read_integer(space, out.embedding_dimensions)
+                                    : space.value(ignored);
+      });
       return true;
+    }
+    if (key == "lexical_analyzer") {
+      out.has_lexical_analyzer = reader.peek() != 'n';
+    }
+    if (key == "key_scheme" && reader.peek() == '"') {
+      return read_text(reader, out.key_scheme);
     }
     return key == "version"           ? read_integer(reader, version)
            : key == "dimensions"      ? read_integer(reader, dimensions)
@@ -172,6 +184,39 @@ std::string schema_text(const StoreSchema& schema) {
       "  \"meaning_enabled\": {},\n  \"embedding_space\": {}\n}}",
       schema.version, schema.dimensions, quoted(schema.text_encoder), quoted(schema.vector_encoder),
       quoted(schema.metric), schema.encrypted, schema.meaning_enabled, schema.embedding_space);
+}
+
+std::string sidecar_text(std::string_view content) {
+  return fmt::format("{:08x}\n", base::crc32(base::as_bytes(content)));
+}
+
+std::optional<std::uint32_t> parse_sidecar(std::string_view text) {
+  constexpr std::string_view k_space = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(k_space), text.size()));
+  text = text.substr(0, text.find_last_not_of(k_space) + 1);
+  std::uint32_t crc = 0;
+  const auto result = std::from_chars(text.data(), text.data() + text.size(), crc, 16);
+  if (result.ec != std::errc() || result.ptr != text.data() + text.size()) {
+    return std::nullopt;
+  }
+  return crc;
+}
+
+std::string committed_end_bytes(LogPlace end) {
+  base::Bytes out;
+  base::ByteWriter writer(out);
+  writer.u64le(end.segment);
+  writer.u64le(end.offset);
+  writer.u32le(base::crc32(out));
+  return std::string(base::as_text(out));
+}
+
+std::optional<LogPlace> parse_committed_end(std::string_view bytes) {
+  if (bytes.size() < 2 * sizeof(std::uint64_t)) {
+    return std::nullopt;
+  }
+  const LogPlace end{base::u32le(bytes.data()), base::u64le(bytes.data() + sizeof(std::uint64_t))};
+  return committed_end_bytes(end) == bytes ? std::optional(end) : std::nullopt;
 }
 
 bool valid_generation_name(std::string_view name) {

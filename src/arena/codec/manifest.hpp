@@ -35,12 +35,23 @@ struct StoreSchema {
   std::string vector_encoder;
   std::string metric;
   std::string embedding_space = "null";  // JSON
+  std::optional<std::uint64_t> embedding_dimensions;
+  bool has_lexical_analyzer = false;
+  std::string key_scheme;  // empty: a passphrase
 };
 
 // Errors: schema-mismatch (damaged), unsupported-schema (unsupported).
 Result<StoreSchema> parse_schema(std::string_view text);
 // The text that schema 2 engines write: two spaces, no final newline.
 std::string schema_text(const StoreSchema& schema);
+
+// The content of the ".crc32" file beside a file with this content.
+std::string sidecar_text(std::string_view content);
+std::optional<std::uint32_t> parse_sidecar(std::string_view text);
+
+// committed_end: u64 segment, u64 offset, and the CRC-32 of both.
+std::string committed_end_bytes(LogPlace end);
+std::optional<LogPlace> parse_committed_end(std::string_view bytes);
 
 // Whether `name` may stand in CURRENT: starts with "gen-", then only letters, digits and '-'.
 bool valid_generation_name(std::string_view name);

@@ -25,10 +25,16 @@ Consent consent_of(const WriteRequest& request) {
   return request.options.contains("discard-frames-behind-end") ? Consent::yes : Consent::no;
 }
 
+MapOptions map_options(const WriteRequest& request) {
+  const auto key_file = request.options.find("key-file");
+  return {"", std::nullopt, key_file == request.options.end() ? "" : key_file->second};
+}
+
 JournalOptions journal_options(const WriteRequest& request) {
   JournalOptions options;
   options.environment = request.environment;
   options.threads = request.threads;
+  options.key_file = map_options(request).key_file;
   options.discard_frames_behind_end = consent_of(request) == Consent::yes;
   return options;
 }
@@ -36,12 +42,14 @@ JournalOptions journal_options(const WriteRequest& request) {
 // Lines of CONTRACT section 5 into a journal.
 class LineAppender final : public Appender {
  public:
-  explicit LineAppender(std::unique_ptr<Journal::Impl> journal) : journal_(std::move(journal)) {}
+  explicit LineAppender(std::unique_ptr<Journal::Impl> journal)
+      : journal_(std::move(journal)), parser_(journal_->payloads.binary) {}
 
   Result<void> append_line(std::string_view json) override {
     VARVE_ASSIGN(const base::ByteSpan payload, parser_.parse(json));
-    VARVE_TRY(journal_->check_payload(payload));
-    append_frame(payload, 0, waiting_.emplace_back());
+    base::Bytes frame;
+    VARVE_TRY(journal_->make_frame(payload, frame));
+    waiting_.push_back(std::move(frame));
     waiting_bytes_ += waiting_.back().size();
     ++taken_;
     return waiting_bytes_ > k_waiting_bytes ? commit(false) : Result<void>();
@@ -88,7 +96,7 @@ struct Rehearsal {
 Result<Rehearsal> rehearse(io::FileSystem& files, const std::string& path,
                            const WriteRequest& request) {
   Rehearsal out;
-  VARVE_ASSIGN(out.map, map_store(files, path));
+  VARVE_ASSIGN(out.map, map_store(files, path, map_options(request)));
   if (auto refusal = refusal_to_write(out.map)) {
     return std::unexpected(std::move(*refusal));
   }
@@ -132,6 +140,20 @@ Result<void> refuse_earlier_damage(const StoreMap& map, unsigned threads) {
   return {};
 }
 
+// The ranges of earlier segments that hide valid frames, which recovery saves and clears.
+Result<std::vector<EarlierRemains>> earlier_hidden_frames(const StoreMap& map, Consent consent) {
+  VARVE_ASSIGN(auto earlier, find_earlier_remains(map));
+  VARVE_TRY(refuse_hidden_frames(map, false, earlier, consent));
+  std::erase_if(earlier, [](const EarlierRemains& remains) { return !remains.needs_consent; });
+  return earlier;
+}
+
+void report_clearing(const StoreMap& map, const EarlierRemains& remains, WriteReport& report) {
+  report.actions.push_back(saving(map, remains.position, remains.range));
+  report.actions.push_back({map.segment_path(map.segments[remains.position]), "clear",
+                            remains.range.begin, remains.range.length()});
+}
+
 WriteReport recovery_rehearsed(const Rehearsal& found, Consent consent) {
   WriteReport report;
   report.dry_run = true;
@@ -142,6 +164,10 @@ WriteReport recovery_rehearsed(const Rehearsal& found, Consent consent) {
   }
   const WriteBackPlan& plan = found.plan;
   report.actions = write_back_actions(found.map, plan, consent);
+  if (auto update =
+          committed_end_update(found.map, {found.map.segments.back().number, plan.tail.end})) {
+    report.actions.push_back(*std::move(update));
+  }
   tell_tail(report.detail, to_text(plan.tail.kind), plan.torn ? plan.tail.bad.fault.word : "",
             plan.tail.torn_bytes, plan.needs_consent && consent == Consent::no);
   tell_end(report.detail, found.map, found.map.segments.back().number, plan.tail.end,
@@ -180,26 +206,29 @@ Result<WriteReport> compaction_rehearsed(io::FileSystem& files, const std::strin
     const Consent consent = consent_of(request);
     report.actions = write_back_actions(found.map, found.plan, consent);
     VARVE_ASSIGN(const auto earlier, find_earlier_remains(found.map));
-    VARVE_TRY(may_compact(found.map, found.plan.needs_consent, earlier, consent));
+    VARVE_TRY(refuse_hidden_frames(found.map, found.plan.needs_consent, earlier, consent));
     for (const EarlierRemains& remains : earlier) {
       report.actions.push_back(saving(found.map, remains.position, remains.range));
     }
     const std::uint32_t last = found.map.segments.back().number;
     const std::uint64_t end = found.plan.tail.end;
+    VARVE_TRY(refuse_foreign_files(*found.map.live, !found.map.live_sub.empty(), last));
     before = found.map.geometry.global_offset(last, end);
-    StateSource source(files, path, std::nullopt, found.map.schema, {}, request.threads);
+    StateSource source(files, path, std::nullopt,
+                       PayloadContext::of(found.map.schema, found.map.key), {}, request.threads,
+                       map_options(request).key_file);
     VARVE_TRY(source.freeze({last, end, before, found.plan.tail.next_seq, found.map.live_name}));
     VARVE_TRY(source.write(sink));
   }
   report.actions.push_back({found.map.arena_prefix + std::string(k_generation_prefix) + "...",
                             "write generation", 0, sink.bytes});
   report.actions.push_back({found.map.arena_prefix + std::string(k_pointer_name), "replace", 0, 0});
-  VARVE_ASSIGN(const auto old, superseded(*found.map.arena, ""));
-  for (const io::DirectoryEntry& entry : old) {
-    report.actions.push_back({found.map.arena_prefix + entry.name, "remove", 0, 0});
+  VARVE_ASSIGN(const Superseded old, superseded(found.map, ""));
+  for (const Superseded::Entry& entry : old.removable) {
+    report.actions.push_back({Superseded::path_of(found.map, entry), "remove", 0, 0});
   }
-  for (const std::string& name : found.map.abandoned) {
-    report.actions.push_back({name, "remove", 0, 0});
+  if (!old.warning.empty()) {
+    report.detail.set("warning", old.warning);
   }
   report.detail.set("old_generation", found.map.live_name)
       .set("frames_of_state", sink.frames)
@@ -230,6 +259,9 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
   auto journal =
       std::make_unique<Journal::Impl>(files, path, journal_options(request), std::nullopt);
   VARVE_TRY(journal->open());
+  if (journal->opening.frames_behind_end) {
+    return hidden_frames_error(journal->map, journal->map.segments.size() - 1);
+  }
   return std::make_unique<LineAppender>(std::move(journal));
 }
 
@@ -238,18 +270,36 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   if (request.dry_run) {
     VARVE_ASSIGN(const Rehearsal found, rehearse(files, path, request));
     VARVE_TRY(refuse_earlier_damage(found.map, request.threads));
-    return recovery_rehearsed(found, consent_of(request));
+    VARVE_ASSIGN(const auto earlier, earlier_hidden_frames(found.map, consent_of(request)));
+    VARVE_TRY(refuse_hidden_frames(found.map, found.plan.needs_consent, {}, consent_of(request)));
+    WriteReport report = recovery_rehearsed(found, consent_of(request));
+    for (const EarlierRemains& remains : earlier) {
+      report_clearing(found.map, remains, report);
+    }
+    return report;
   }
-  VARVE_ASSIGN(const StoreMap map, map_store(files, path));
+  VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
   if (auto refusal = refusal_to_write(map)) {
     return std::unexpected(std::move(*refusal));
   }
   VARVE_TRY(refuse_earlier_damage(map, request.threads));
+  VARVE_ASSIGN(auto earlier, earlier_hidden_frames(map, consent_of(request)));
   Journal::Impl journal(files, path, journal_options(request), std::nullopt);
+  journal.recover_only = true;
   VARVE_TRY(journal.open());
+  VARVE_TRY(refuse_hidden_frames(journal.map, journal.opening.frames_behind_end, {},
+                                 consent_of(request)));
   const JournalEnd end = journal.end_locked();
   const OpeningReport& opening = journal.opening;
   WriteReport report = opening.written;
+  if (!earlier.empty()) {  // search again, now under the lock
+    VARVE_ASSIGN(earlier, earlier_hidden_frames(journal.map, consent_of(request)));
+  }
+  for (const EarlierRemains& remains : earlier) {
+    VARVE_TRY(save_aside(journal.map, remains.position, remains.range, journal.environment));
+    VARVE_TRY(clear_range(journal.map, remains.position, remains.range));
+    report_clearing(journal.map, remains, report);
+  }
   tell_tail(report.detail, opening.tail, opening.torn_reason, opening.torn_bytes,
             opening.frames_behind_end);
   tell_end(report.detail, journal.map, end.segment, end.offset, end.next_seq);
@@ -263,10 +313,11 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return compaction_rehearsed(files, path, request);
   }
   // Refused before recovery writes anything.
-  VARVE_ASSIGN(const StoreMap map, map_store(files, path));
+  VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
   if (auto refusal = map.refusal ? refusal_to_write(map) : refusal_to_compact(map)) {
     return std::unexpected(std::move(*refusal));
   }
+  VARVE_TRY(refuse_foreign_files(*map.live, !map.live_sub.empty(), UINT32_MAX));
   VARVE_ASSIGN(const auto journal, Journal::open(files, path, journal_options(request)));
   VARVE_ASSIGN(CompactionReport done, journal->compact());
   WriteReport report = journal->opening().written;

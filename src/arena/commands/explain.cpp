@@ -8,7 +8,7 @@
 #include "arena/codec/fields.hpp"
 #include "arena/commands/explain_member.hpp"
 #include "arena/commands/view.hpp"
-#include "arena/payload/txn3.hpp"
+
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
 #include "engine/explain_rows.hpp"
@@ -27,25 +27,21 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
                           PayloadScratch& scratch) {
   const PayloadView view = look_at_payload(payloads, payload, scratch);
   switch (view.what) {
-    case PayloadClass::txn2: {
-      std::string out = fmt::format("HMS-TXN-2, {} mutation(s):", scratch.mutations.size());
+    case PayloadClass::txn2:
+    case PayloadClass::txn3: {
+      if (!view.decoded) {
+        return "HMS-TXN-3, malformed";
+      }
+      std::string out =
+          fmt::format("HMS-TXN-{}, {} mutation(s):", view.what == PayloadClass::txn2 ? 2 : 3,
+                      scratch.mutations.size());
       for (std::size_t i = 0; i < std::min<std::size_t>(scratch.mutations.size(), 4); ++i) {
         out += ' ';
         out += to_text(scratch.mutations[i].kind);
       }
       return scratch.mutations.size() > 4 ? out + " ..." : out;
     }
-    case PayloadClass::txn3: {
-      const auto outline = outline_txn3(view.text, payloads.rules);
-      if (!outline) {
-        return "HMS-TXN-3, opaque";
-      }
-      return fmt::format(
-          "HMS-TXN-3 (assumed coding): {} mutation(s), {} term(s), {} element(s) "
-          "as JSON",
-          outline->mutations, outline->terms,
-          std::ranges::count(outline->elements, Txn3Tag::json, &Txn3Element::tag));
-    }
+
     case PayloadClass::encrypted:
       return "encrypted: nonce of 12 bytes, ciphertext, tag of 16 bytes";
     case PayloadClass::refused:

@@ -9,6 +9,7 @@
 #include "arena/state/state_rows.hpp"
 #include "base/whole_number.hpp"
 #include "engine/get.hpp"
+#include "engine/verdict_sink.hpp"
 
 namespace varve::arena {
 
@@ -117,13 +118,22 @@ Result<GetResult> ArenaView::get_by_index(std::uint64_t index, const RenderOptio
   // The numbering of `cat`, which proves every frame on the way: one hurt length among the headers
   // would lead to another record.
   const auto wanted = [&](const FramePlace& place) { return place.index == index; };
-  VARVE_ASSIGN(const auto found, find_frame(wanted, findings));
+  model::VerdictSink checked(&findings);
+  if (map_.refusal) {  // after a missing segment, for example, every number is wrong
+    report_structure(checked);
+  }
+  VARVE_ASSIGN(const auto found, find_frame(wanted, checked));
   for (std::size_t i = 0; found && i < map_.segments.size(); ++i) {
     if (map_.segments[i].number == found->segment) {
       return get_frame(i, found->offset, index, options);
     }
   }
-  return model::nothing_under(std::to_string(index), map_.path);
+  auto missing = model::nothing_under(std::to_string(index), map_.path);
+  if (checked.verdict() > Verdict::torn) {
+    missing.error().code = error_code(checked.verdict());
+    missing.error().message += ", but part of the log is unreadable; run `varve verify`";
+  }
+  return missing;
 }
 
 Result<GetResult> ArenaView::get_by_id(const std::string& id, FindingSink& findings) {

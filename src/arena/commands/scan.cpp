@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Scanning the log face, forwards and backwards.
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_rows.hpp"
@@ -18,6 +22,24 @@ LogRequest log_request(const ScanRequest& request) {
           model::filter_values(request.predicate, "id")};
 }
 
+// The id filter leaves out payloads that it cannot decode, although they may name the id.
+void report_unfiltered(std::uint64_t payloads, const StoreMap& map, ScanSummary& summary,
+                       FindingSink& findings) {
+  if (payloads == 0) {
+    return;
+  }
+  Finding finding;
+  finding.verdict = Verdict::unknown;
+  finding.code = "filter-incomplete";
+  finding.file = map.live_prefix;
+  finding.message = fmt::format(
+      "the id filter left out {} payload(s) that are encrypted, malformed or of an unknown form; "
+      "supply the key, or read without the filter",
+      payloads);
+  summary.verdict = worse(summary.verdict, finding.verdict);
+  findings.add(std::move(finding));
+}
+
 // Makes rows of the frames of a chunk; any thread.
 class RowMaker {
  public:
@@ -33,17 +55,22 @@ class RowMaker {
     return direct() ? rows.room(frame.header.raw_len)
                     : scratch_[worker].room.reserve(frame.header.raw_len);
   }
-  void add(LogRows& rows, std::uint64_t number, const SegmentContext& segment,
+  // False if the filter could not inspect the payload.
+  bool add(LogRows& rows, std::uint64_t number, const SegmentContext& segment,
            const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
     PayloadScratch& scratch = scratch_[worker].payload;
-    if (!request_.ids.empty() && !names_an_id(payloads_, payload, request_.ids, scratch)) {
-      return;
+    if (!request_.ids.empty()) {
+      const std::optional<bool> named = names_an_id(payloads_, payload, request_.ids, scratch);
+      if (!named.value_or(false)) {
+        return named.has_value();
+      }
     }
     if (payloads_.key) {
       payload = look_at_payload(payloads_, payload, scratch).text;
     }
     rows.add(number, segment.file().number, segment.global(frame.offset), frame, payload,
              request_.wants_payload);
+    return true;
   }
 
  private:
@@ -87,7 +114,12 @@ class LogWalkBase {
     return !strict_;
   }
   Result<void> end(const SegmentContext&, const SegmentEnd&, TailScanner&) { return {}; }
-  void early_end(Finding finding) { findings_.add(std::move(finding)); }
+  void early_end(Finding finding) {
+    if (finding.severity == Severity::error) {
+      summary_.verdict = worse(summary_.verdict, finding.verdict);
+    }
+    findings_.add(std::move(finding));
+  }
 
  protected:
   void count(std::size_t frames) {
@@ -110,6 +142,7 @@ class ForwardScan final : public LogWalkBase {
     std::shared_ptr<LogRows> rows;
     std::uint64_t first_number = 0;
     std::uint64_t seen = 0;
+    std::uint64_t unfiltered = 0;
     Batch batch;
   };
 
@@ -128,13 +161,16 @@ class ForwardScan final : public LogWalkBase {
     output.rows->clear();
     output.first_number = run_first_ + chunk.first_frame;
     output.seen = 0;
+    output.unfiltered = 0;
   }
   std::byte* room(Output& output, const PlannedFrame& frame, unsigned worker) {
     return maker_.room(*output.rows, frame, worker);
   }
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
-    maker_.add(*output.rows, output.first_number + output.seen++, *context_, frame, payload,
-               worker);
+    if (!maker_.add(*output.rows, output.first_number + output.seen++, *context_, frame, payload,
+                    worker)) {
+      ++output.unfiltered;
+    }
   }
   void finish(Output& output, unsigned) {
     output.batch = output.rows->batch(output.rows);
@@ -144,13 +180,16 @@ class ForwardScan final : public LogWalkBase {
   }
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     count(frames.size());
+    unfiltered_ += output.unfiltered;
     return delivery_.deliver(std::move(output.batch));
   }
+  std::uint64_t unfiltered() const { return unfiltered_; }
 
  private:
   RowMaker& maker_;
   const BatchMapper* mapper_;
   model::ScanDelivery delivery_;
+  std::uint64_t unfiltered_ = 0;
 };
 
 // First pass of a backward scan: proves the frames and remembers where stretches of them begin.
@@ -195,6 +234,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
   VARVE_TRY(walk_log(map_, options, scan));
+  report_unfiltered(scan.unfiltered(), map_, summary, findings);
   return summary;
 }
 
@@ -208,6 +248,8 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
 
   struct Item {
     const Stretch* stretch = nullptr;
+    std::shared_ptr<const SegmentImage> image;
+    std::uint64_t unfiltered = 0;
     std::shared_ptr<LogRows> rows;
     Batch batch;
     std::optional<Error> error;
@@ -215,7 +257,8 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
   const LogRequest wanted = log_request(request);
   RowMaker maker(payloads_, wanted, options.threads);
   model::ScanDelivery delivery(request, sink, findings, summary);
-  std::vector<std::unique_ptr<SegmentImage>> images(map_.segments.size());
+  std::shared_ptr<const SegmentImage> image;  // a segment is open only while items need it
+  std::uint64_t unfiltered = 0;
   std::optional<Error> error;
   auto next = surveyor.stretches.rbegin();
 
@@ -225,8 +268,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
     }
     Item item;
     item.stretch = &*next++;
-    auto& image = images[item.stretch->position];
-    if (!image) {
+    if (!image || image->index() != map_.segments[item.stretch->position].number) {
       auto opened = map_.open_segment(item.stretch->position);
       if (!opened) {
         error = std::move(opened).error();
@@ -234,10 +276,11 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
       }
       image = *std::move(opened);
     }
+    item.image = image;
     return item;
   };
   const auto work = [&](Item& item, unsigned worker) {
-    const SegmentContext segment{map_, item.stretch->position, *images[item.stretch->position]};
+    const SegmentContext segment{map_, item.stretch->position, *item.image};
     ChunkReader reader(segment.image, {item.stretch->begin, false, item.stretch->end},
                        options.max_unit_bytes);
     RawChunk chunk;
@@ -263,8 +306,9 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
         const auto fault = check_planned(
             frame.header, chunk.data_of(frame),
             [&] { return maker.room(*item.rows, frame, worker); }, payload);
-        if (!fault) {
-          maker.add(*item.rows, item.stretch->first_number + done, segment, frame, payload, worker);
+        if (!fault && !maker.add(*item.rows, item.stretch->first_number + done, segment, frame,
+                                 payload, worker)) {
+          ++item.unfiltered;
         }
         ++done;
       }
@@ -280,6 +324,8 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
       error = std::move(item.error);
       return false;
     }
+    item.image.reset();
+    unfiltered += item.unfiltered;
     auto go_on = delivery.deliver(std::move(item.batch));
     if (!go_on) {
       error = std::move(go_on).error();
@@ -287,11 +333,16 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
     }
     return *go_on;
   };
-  base::run_ordered_pipeline<Item>(options.threads, base::thread_count(options.threads) + 2,
-                                   produce, work, consume);
+  constexpr unsigned k_max_open_segments = 16;
+  const unsigned threads =
+      map_.segments.size() > k_max_open_segments
+          ? std::min(base::thread_count(options.threads), k_max_open_segments - 2)
+          : base::thread_count(options.threads);
+  base::run_ordered_pipeline<Item>(threads, threads + 2, produce, work, consume);
   if (error) {
     return std::unexpected(std::move(*error));
   }
+  report_unfiltered(unfiltered, map_, summary, findings);
   return summary;
 }
 

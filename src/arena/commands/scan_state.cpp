@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The state face.
 #include "arena/commands/view.hpp"
-#include "arena/read/findings.hpp"
+
 #include "arena/read/log_rows.hpp"
 #include "arena/state/fold.hpp"
 #include "arena/state/state_rows.hpp"
@@ -18,11 +18,7 @@ Result<Verdict> ArenaView::fold(LiveState& state, bool partial, unsigned threads
   FoldRequest request;
   request.partial = partial;
   request.walk = walk_options(Policy::strict, threads);
-  if (payloads_.key) {
-    findings.add(note_finding("encryption-unconfirmed", map_.live_prefix,
-                              "decrypted with key derivation costs that no real store has "
-                              "confirmed"));
-  }
+
   return fold_log(map_, payloads_, request, state, findings);
 }
 

@@ -19,7 +19,7 @@ class Counter {
     std::array<std::uint64_t, k_payload_classes> form_bytes{};
     std::array<std::uint64_t, k_mutation_kinds> kinds{};
     std::array<std::uint64_t, k_mutation_kinds> kind_bytes{};
-    std::vector<std::uint32_t> mutations;  // of each HMS-TXN-2 frame
+    std::vector<std::uint32_t> mutations;  // of each transaction
   };
   Counter(const PayloadContext& payloads, unsigned threads, FindingSink& findings)
       : payloads_(payloads), scratch_(base::thread_count(threads)), findings_(findings) {}
@@ -34,7 +34,7 @@ class Counter {
     const auto form = static_cast<std::size_t>(view.what);
     ++output.forms[form];
     output.form_bytes[form] += payload.size();
-    if (view.what != PayloadClass::txn2) {
+    if (!view.decoded) {
       return;
     }
     output.mutations.push_back(static_cast<std::uint32_t>(scratch.mutations.size()));

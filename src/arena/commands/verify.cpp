@@ -30,10 +30,11 @@ class Verifier {
     std::uint64_t frames = 0;
   };
 
-  Verifier(const PayloadContext& payloads, unsigned threads, const VerifyRequest& request,
+  Verifier(const PayloadContext& payloads, const WalkOptions& options, const VerifyRequest& request,
            VerifyReport& report)
       : payloads_(payloads),
-        scratch_(base::thread_count(threads)),
+        settle_ms_(options.settle_ms),
+        scratch_(base::thread_count(options.threads)),
         request_(request),
         report_(report) {}
 
@@ -139,7 +140,7 @@ class Verifier {
     return true;
   }
 
-  Result<void> end(const SegmentContext& context, const SegmentEnd& end, TailScanner& scanner) {
+  Result<void> end(const SegmentContext& context, const SegmentEnd& end, TailScanner&) {
     using Kind = SegmentEnd::Kind;
     // What stands at the end and behind it is looked at again each time.
     const std::uint64_t complaints = complaints_;
@@ -148,12 +149,16 @@ class Verifier {
       ++report_.counts.units;
       report_.counts.bytes += k_header_bytes;
     }
-    if (end.kind == Kind::zero_header && end.offset > 0) {
+    // The engine leaves the marker out where it does not fit the file's present length.
+    const std::uint64_t file_bytes = context.file().file_bytes;
+    const bool no_room = end.offset + k_header_bytes > file_bytes &&
+                         context.map.geometry.is_full_length(file_bytes, context.is_final());
+    if (end.kind == Kind::zero_header && end.offset > 0 && !no_room) {
       add(note_finding("legacy-zero-terminator", context.path(),
                        "the segment ends with zeros instead of an end marker", end.offset));
     }
-    VARVE_ASSIGN(const auto behind, look_behind(context.image, end, scanner));
-    if (behind && !moved_on_meanwhile(context.image, end)) {
+    VARVE_ASSIGN(const auto behind, settled_remains(context.image, end, settle_ms_));
+    if (behind) {
       add(behind_finding(context, *behind));
     }
     complaints_ = complaints;
@@ -169,16 +174,6 @@ class Verifier {
       add(note_finding("encrypted", map.live_prefix,
                        fmt::format("{} payloads are encrypted: their frames are what is verified",
                                    count(PayloadClass::encrypted))));
-    }
-    if (count(PayloadClass::txn3) > 0) {
-      add(note_finding("unsupported-payload", map.live_prefix,
-                       fmt::format("{} payloads are HMS-TXN-3, which is not interpreted: their "
-                                   "frames are what is verified",
-                                   count(PayloadClass::txn3))));
-    }
-    if (payloads_.key) {
-      add(note_finding("encryption-unconfirmed", map.live_prefix,
-                       "decrypted with key derivation costs that no real store has confirmed"));
     }
   }
 
@@ -204,18 +199,8 @@ class Verifier {
     findings_->add(std::move(finding));
   }
 
-  // Whether a writer began a frame at the end while we looked behind it.
-  static bool moved_on_meanwhile(const SegmentImage& image, const SegmentEnd& end) {
-    std::byte bytes[k_header_bytes];
-    if (!image.read(bytes, end.offset)) {
-      return false;
-    }
-    const UnitKind now =
-        check_header(decode_header(bytes), image.logical_bytes() - end.offset).kind;
-    return now == UnitKind::frame;
-  }
-
   const PayloadContext& payloads_;
+  unsigned settle_ms_;
   std::vector<Scratch> scratch_;
   const VerifyRequest& request_;
   VerifyReport& report_;
@@ -269,8 +254,13 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
   report.counts.bytes += (summary.frames + 1) * k_header_bytes;
   report.intact_records += summary.frames;
   if (summary.end.kind != UnitKind::invalid) {
-    if (auto early = early_end_finding(context, summary.end.offset)) {
-      findings.add(*std::move(early));
+    VARVE_ASSIGN(std::vector<Finding> at_end,
+                 end_findings(context, end_of_run(summary.end), options));
+    for (Finding& finding : at_end) {
+      if (finding.severity == Severity::error) {
+        report.verdict = worse(report.verdict, finding.verdict);
+      }
+      findings.add(std::move(finding));
     }
     return {};
   }
@@ -322,7 +312,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   if (!map_.live || (map_.refusal && map_.refusal->reason == "unsupported-format")) {
     return report;
   }
-  const WalkOptions options = walk_options(Policy::report, request.threads);
+  WalkOptions options = walk_options(Policy::report, request.threads);
   if (request.quick) {
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       VARVE_TRY(quick_segment(map_, i, options, report, findings));
@@ -330,7 +320,8 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     return report;
   }
 
-  Verifier verifier(payloads_, options.threads, request, report);
+  options.search_past_end = false;  // the verifier does, and also reports remains without a frame
+  Verifier verifier(payloads_, options, request, report);
   std::uint64_t total = 0;
   for (const SegmentFile& segment : map_.segments) {
     total += std::min(segment.allocated_bytes, segment.file_bytes);

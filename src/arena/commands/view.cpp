@@ -40,10 +40,12 @@ std::string option(const OpenOptions& options, const std::string& name) {
 Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const std::string& path,
                                                    const OpenOptions& options,
                                                    const std::optional<Geometry>& geometry) {
-  VARVE_ASSIGN(StoreMap map, map_store(files, path, {option(options, "generation"), geometry}));
+  VARVE_ASSIGN(StoreMap map,
+               map_store(files, path,
+                         {option(options, "generation"), geometry, option(options, "key-file")}));
   std::unique_ptr<ArenaView> view(new ArenaView(files, std::move(map), options));
   const std::string passphrase_file = option(options, "passphrase-file");
-  if (!passphrase_file.empty()) {
+  if (!passphrase_file.empty() && !view->payloads_.key) {
     VARVE_ASSIGN(view->payloads_.key, key_from_file(files, *view->map_.store, passphrase_file));
   }
   return view;

@@ -53,7 +53,7 @@ class ArenaView final : public StoreView {
       : files_(files),
         map_(std::move(map)),
         options_(options),
-        payloads_(PayloadContext::of(map_.schema)) {}
+        payloads_(PayloadContext::of(map_.schema, map_.key)) {}
 
   WalkOptions walk_options(Policy policy, unsigned threads) const;
   // What makes the format refuse the log before a frame is read; also reported to `findings`.

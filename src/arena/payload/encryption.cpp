@@ -3,12 +3,58 @@
 
 #include <argon2.h>
 #include <openssl/evp.h>
+#include <openssl/rand.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "arena/codec/layout.hpp"
 
 namespace varve::arena {
+
+namespace {
+
+const unsigned char* openssl_bytes(base::ByteSpan span) {
+  return reinterpret_cast<const unsigned char*>(span.data());
+}
+
+// This thread's context, ready for the text; null on failure.
+EVP_CIPHER_CTX* begin_cipher(const Key& key, base::ByteSpan nonce, base::ByteSpan associated,
+                             bool encrypt) {
+  thread_local const std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> context(
+      EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free);
+  int written = 0;
+  const bool ready =
+      context != nullptr &&
+      EVP_CipherInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, openssl_bytes(key),
+                        openssl_bytes(nonce), encrypt ? 1 : 0) == 1 &&
+      (associated.empty() ||
+       EVP_CipherUpdate(context.get(), nullptr, &written, openssl_bytes(associated),
+                        static_cast<int>(associated.size())) == 1);
+  return ready ? context.get() : nullptr;
+}
+
+// Runs `text` through the cipher into `out`, which has its size.
+bool run_cipher(EVP_CIPHER_CTX* context, base::ByteSpan text, std::byte* out) {
+  constexpr std::size_t k_piece_bytes = std::size_t{1} << 30;  // the length is an int
+  for (std::size_t at = 0; at < text.size(); at += k_piece_bytes) {
+    int written = 0;
+    if (EVP_CipherUpdate(context, reinterpret_cast<unsigned char*>(out + at), &written,
+                         openssl_bytes(text.subspan(at)),
+                         static_cast<int>(std::min(k_piece_bytes, text.size() - at))) != 1) {
+      return false;
+    }
+  }
+  return true;
+}
+
+bool finish_cipher(EVP_CIPHER_CTX* context) {
+  unsigned char unused[EVP_MAX_BLOCK_LENGTH];  // GCM holds nothing back
+  int written = 0;
+  return EVP_CipherFinal_ex(context, unused, &written) == 1;
+}
+
+}  // namespace
 
 Result<Key> derive_key(std::string_view passphrase, base::ByteSpan salt) {
   if (salt.size() != k_salt_bytes) {
@@ -24,32 +70,42 @@ Result<Key> derive_key(std::string_view passphrase, base::ByteSpan salt) {
   return key;
 }
 
-bool open_envelope(const Key& key, base::ByteSpan envelope, base::Bytes& out) {
+bool open_envelope(const Key& key, base::ByteSpan envelope, base::Bytes& out,
+                   base::ByteSpan associated) {
   if (envelope.size() < k_nonce_bytes + k_tag_bytes) {
     return false;
   }
-  thread_local const std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> context(
-      EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free);
-  const auto bytes = [](base::ByteSpan span) {
-    return reinterpret_cast<const unsigned char*>(span.data());
-  };
-  const base::ByteSpan nonce = envelope.first(k_nonce_bytes);
-  const base::ByteSpan tag = envelope.last(k_tag_bytes);
-  const base::ByteSpan text =
-      envelope.subspan(k_nonce_bytes, envelope.size() - k_nonce_bytes - k_tag_bytes);
-  out.resize(text.size());
-  auto* plain = reinterpret_cast<unsigned char*>(out.data());
-  int written = 0;
-  // The tag argument lacks a const in OpenSSL's signature; it is only read.
-  void* tag_bytes = const_cast<unsigned char*>(bytes(tag));
+  out.resize(envelope.size() - k_nonce_bytes - k_tag_bytes);
+  std::array<std::byte, k_tag_bytes> tag;
+  std::ranges::copy(envelope.last(k_tag_bytes), tag.begin());
+  EVP_CIPHER_CTX* const context =
+      begin_cipher(key, envelope.first(k_nonce_bytes), associated, false);
   return context != nullptr &&
-         EVP_DecryptInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, bytes(key), bytes(nonce)) ==
-             1 &&
-         EVP_DecryptUpdate(context.get(), plain, &written, bytes(text),
-                           static_cast<int>(text.size())) == 1 &&
-         EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, static_cast<int>(k_tag_bytes),
-                             tag_bytes) == 1 &&
-         EVP_DecryptFinal_ex(context.get(), plain + written, &written) == 1;
+         run_cipher(context, envelope.subspan(k_nonce_bytes, out.size()), out.data()) &&
+         EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, static_cast<int>(k_tag_bytes),
+                             tag.data()) == 1 &&
+         finish_cipher(context);
+}
+
+Result<base::Bytes> seal_envelope(const Key& key, base::ByteSpan plain, base::ByteSpan associated) {
+  base::Bytes out(k_nonce_bytes + plain.size() + k_tag_bytes);
+  std::byte* const text = out.data() + k_nonce_bytes;
+  EVP_CIPHER_CTX* const context =
+      RAND_bytes(reinterpret_cast<unsigned char*>(out.data()), static_cast<int>(k_nonce_bytes)) == 1
+          ? begin_cipher(key, {out.data(), k_nonce_bytes}, associated, true)
+          : nullptr;
+  if (context == nullptr || !run_cipher(context, plain, text) || !finish_cipher(context) ||
+      EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, static_cast<int>(k_tag_bytes),
+                          text + plain.size()) != 1) {
+    return fail(ErrorCode::io, "encrypt-failed", "OpenSSL could not encrypt the payload");
+  }
+  return out;
+}
+
+bool opens_key_check(const Key& key, base::ByteSpan key_check) {
+  base::Bytes plain;
+  return open_envelope(key, key_check, plain, base::as_bytes(k_key_check_name)) &&
+         base::as_text(plain) == k_key_check_text;
 }
 
 }  // namespace varve::arena

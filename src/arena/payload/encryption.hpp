@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Opening encrypted payloads (section 11): AES-256-GCM under a key that Argon2id makes of a
-// passphrase. The cost parameters are inferred, not confirmed by a real store.
+// Encrypted payloads: AES-256-GCM under the 32 bytes of master.key, or under a key that Argon2id
+// derives from a passphrase.
 #pragma once
 
 #include <array>
@@ -28,6 +28,15 @@ Result<Key> derive_key(std::string_view passphrase, base::ByteSpan salt);
 
 // The transaction in an envelope of nonce, ciphertext and tag; false if the tag does not hold (a
 // wrong key, or not an envelope). `out` is resized. Thread-safe.
-bool open_envelope(const Key& key, base::ByteSpan envelope, base::Bytes& out);
+bool open_envelope(const Key& key, base::ByteSpan envelope, base::Bytes& out,
+                   base::ByteSpan associated = {});
+
+// The reverse, with a nonce from OpenSSL's random generator. Thread-safe.
+Result<base::Bytes> seal_envelope(const Key& key, base::ByteSpan plain,
+                                  base::ByteSpan associated = {});
+
+// key.check is the envelope of this text, with the file's name as associated data.
+inline constexpr std::string_view k_key_check_text = "warm master key check v1";
+bool opens_key_check(const Key& key, base::ByteSpan key_check);
 
 }  // namespace varve::arena

@@ -25,6 +25,7 @@ enum class ValueType : std::uint8_t {
 struct KeySpec {
   std::string_view key;
   ValueType type = ValueType::any;
+  bool may_be_absent = false;  // also true of every optional_text
 };
 
 struct MutationSpec {
@@ -32,12 +33,13 @@ struct MutationSpec {
   bool needs_meaning = false;
   std::array<KeySpec, k_max_mutation_fields> keys{};
   std::size_t key_count = 0;
+  std::uint32_t first_schema = 0;
 };
 
 template <std::size_t N>
 constexpr MutationSpec mutation_spec(std::string_view name, bool needs_meaning,
-                                     const KeySpec (&keys)[N]) {
-  MutationSpec spec{name, needs_meaning, {}, N};
+                                     const KeySpec (&keys)[N], std::uint32_t first_schema = 0) {
+  MutationSpec spec{name, needs_meaning, {}, N, first_schema};
   for (std::size_t i = 0; i < N; ++i) {
     spec.keys[i] = keys[i];
   }
@@ -87,10 +89,34 @@ inline constexpr std::array<MutationSpec, k_mutation_kinds> k_mutations = {
                   {{"name", ValueType::text},
                    {"input_relations", ValueType::ids},
                    {"output_relation", ValueType::text}}),
+    mutation_spec("EncodeDocument", false,
+                  {{"id", ValueType::id},
+                   {"version", ValueType::text},
+                   {"fingerprint", ValueType::any},
+                   {"vectors", ValueType::any}}),
+    mutation_spec("DeleteAtom", true, {{"id", ValueType::id}}, 5),
+    mutation_spec("DeleteComposite", true, {{"id", ValueType::id}}, 5),
+    MutationSpec{"RefreshMeaningIndices", true, {}, 0, 5},
+    // The value types of an audit entry are not confirmed by a real store, so any are accepted.
+    mutation_spec("AuditPending", false,
+                  {{"timestampMs", ValueType::any},
+                   {"op", ValueType::any},
+                   {"idHash", ValueType::any},
+                   {"signature", ValueType::any, true},
+                   {"effectId", ValueType::any}},
+                  6),
+    mutation_spec("AuditAcknowledged", false, {{"id", ValueType::any}}, 6),
+    MutationSpec{"unknown", false, {}, 0, 0},
 };
 
 inline constexpr std::array<std::string_view, k_chunk_fields> k_chunk_keys = {
-    "id", "text", "start_byte", "end_byte", "vector", "embedding", "terms", "word_count"};
+    "id",    "text",       "start_byte", "end_byte", "vector",      "embedding",
+    "terms", "word_count", "stemmed",    "analyzed", "vector_state"};
+
+inline constexpr std::string_view k_positions_key = "$hms_positions";  // in a chunk's `terms`
+// A Document's only optional key. It is carried like an unknown one, in Mutation::source.
+inline constexpr std::string_view k_vector_record_key = "vector_record";
+inline constexpr std::string_view k_vector_record_member = "\"vector_record\":true";
 
 constexpr const MutationSpec& spec_of(MutationKind kind) {
   return k_mutations[static_cast<std::size_t>(kind)];

@@ -5,7 +5,9 @@ namespace varve::arena {
 
 PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payload,
                             PayloadScratch& scratch) {
-  PayloadView view{PayloadClass::opaque, payload, std::nullopt};
+  PayloadView view{PayloadClass::opaque, payload, std::nullopt, false};
+  scratch.mutations.clear();
+  scratch.text.clear();
   const auto refuse = [&](const PayloadFault& fault) {
     view.what = PayloadClass::refused;
     view.fault = fault;
@@ -17,23 +19,29 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
       return view;
     }
     if (!open_envelope(*context.key, payload, scratch.decrypted)) {
-      return refuse({"decrypt-failed", 0, "the envelope does not open with this passphrase"});
+      return refuse(
+          context.key_verified
+              ? PayloadFault{"bad-payload", 0, "the envelope does not open with the store's key"}
+              : PayloadFault{"decrypt-failed", 0,
+                             "the envelope does not open with this passphrase"});
     }
     view.text = scratch.decrypted;
   }
-  switch (form_of(view.text)) {
-    case TransactionForm::txn2: {
-      const auto fault = decode_transaction(view.text, context.rules, scratch.mutations);
-      if (!fault) {
-        view.what = PayloadClass::txn2;
-      } else if (context.rules_apply) {
+  const TransactionForm form = form_of(view.text);
+  switch (form) {
+    case TransactionForm::txn2:
+    case TransactionForm::txn3: {
+      const bool binary = form == TransactionForm::txn3;
+      const auto fault =
+          binary ? decode_txn3(view.text, context.rules, scratch.mutations, scratch.text)
+                 : decode_transaction(view.text, context.rules, scratch.mutations);
+      view.decoded = !scratch.mutations.empty();
+      if (fault && context.rules_apply) {
         return refuse(*fault);
       }
+      view.what = binary ? PayloadClass::txn3 : fault ? PayloadClass::opaque : PayloadClass::txn2;
       return view;
     }
-    case TransactionForm::txn3:
-      view.what = PayloadClass::txn3;
-      return view;
     case TransactionForm::other_txn:
       if (context.rules_apply) {
         return refuse({"unsupported-payload", 0, "a transaction form that is not known here"});
@@ -46,6 +54,15 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
       return view;
   }
   return view;
+}
+
+void encode_for_store(const PayloadContext& context, std::span<const Mutation> mutations,
+                      std::string& out) {
+  if (context.binary) {
+    encode_txn3(mutations, out);
+  } else {
+    encode_transaction(mutations, out);
+  }
 }
 
 }  // namespace varve::arena

@@ -9,6 +9,7 @@
 #include "arena/codec/manifest.hpp"
 #include "arena/payload/encryption.hpp"
 #include "arena/payload/transaction.hpp"
+#include "arena/payload/txn3.hpp"
 
 namespace varve::arena {
 
@@ -17,13 +18,21 @@ struct PayloadContext {
   bool encrypted = false;
   PayloadRules rules;
   std::optional<Key> key;
+  bool key_verified = false;  // by key.check: an envelope that does not open is then corrupt
+  bool binary = false;        // the store writes HMS-TXN-3
 
-  static PayloadContext of(const std::optional<StoreSchema>& schema) {
+  // `master_key` must have opened the store's key.check.
+  static PayloadContext of(const std::optional<StoreSchema>& schema,
+                           const std::optional<Key>& master_key = std::nullopt) {
     PayloadContext out;
     if (schema) {
       out.rules_apply = true;
       out.encrypted = schema->encrypted;
-      out.rules = {schema->dimensions, schema->meaning_enabled};
+      out.rules = {schema->dimensions, schema->meaning_enabled, schema->version,
+                   schema->has_lexical_analyzer, schema->embedding_dimensions};
+      out.binary = schema->version > k_oldest_schema;
+      out.key = master_key;
+      out.key_verified = master_key.has_value();
     }
     return out;
   }
@@ -31,7 +40,7 @@ struct PayloadContext {
 
 enum class PayloadClass : std::uint8_t {
   txn2,
-  txn3,       // not interpreted
+  txn3,       // has the magic; PayloadView::decoded says whether the rest is valid
   encrypted,  // an envelope, and no key
   opaque,     // no known form, which an arena without store.json may hold
   refused,    // `fault` says why
@@ -42,15 +51,21 @@ struct PayloadView {
   PayloadClass what = PayloadClass::opaque;
   base::ByteSpan text;  // the payload, or the transaction in its envelope
   std::optional<PayloadFault> fault;
+  bool decoded = false;  // the mutations are in the scratch; also if refused for an unknown one
 };
 
 // Scratch memory of one thread.
 struct PayloadScratch {
   base::Bytes decrypted;
-  std::vector<Mutation> mutations;  // of the last payload that was txn2; point into its text
+  DecodedText text;
+  std::vector<Mutation> mutations;  // of the last payload; point into it and into `text`
 };
 
 PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payload,
                             PayloadScratch& scratch);
+
+// Appends mutations in the form that the store writes.
+void encode_for_store(const PayloadContext& context, std::span<const Mutation> mutations,
+                      std::string& out);
 
 }  // namespace varve::arena

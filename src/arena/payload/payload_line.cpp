@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "arena/payload/json_text.hpp"
+#include "arena/payload/payload.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 
@@ -54,15 +55,34 @@ Result<base::Bytes> bytes_of(std::string_view token,
 
 }  // namespace
 
-Result<void> PayloadLineParser::take_mutations(std::string_view array_token) {
+Result<void> PayloadLineParser::decode_mutations(std::string_view array_token) {
   text_ = k_txn2_magic;
   append_compact(text_, array_token);
   // Only what the format's own parser takes; the store's rules are checked where it is appended.
   if (const auto fault = decode_transaction(base::as_bytes(text_), {}, mutations_)) {
     return bad_line(std::string("mutations: ") + fault->what);
   }
+  return {};
+}
+
+// `cat` prints HMS-TXN-3 both ways. An edit of only one of them must not be ignored.
+Result<void> PayloadLineParser::compare_with_bytes(std::string_view array_token) {
+  VARVE_TRY(decode_mutations(array_token));
   encoded_.clear();
   encode_transaction(mutations_, encoded_);
+  PayloadScratch scratch;
+  const bool decoded = look_at_payload({}, payload_, scratch).decoded;
+  std::string other;
+  if (!decoded || !is_canonical(base::as_bytes(encoded_), scratch.mutations, other)) {
+    return bad_line("the payload's \"mutations\" and \"$bytes\" disagree; remove one of them");
+  }
+  return {};
+}
+
+Result<void> PayloadLineParser::take_mutations(std::string_view array_token, bool binary) {
+  VARVE_TRY(decode_mutations(array_token));
+  encoded_.clear();
+  (binary ? encode_txn3 : encode_transaction)(mutations_, encoded_);
   const base::ByteSpan bytes = base::as_bytes(encoded_);
   payload_.assign(bytes.begin(), bytes.end());
   return {};
@@ -85,16 +105,16 @@ Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
         }
         return {};
       }));
-  if (mutations.empty() == bytes.empty()) {
+  if (mutations.empty() && bytes.empty()) {
     return bad_line("a payload has \"mutations\" or \"$bytes\"");
   }
   if (bytes.empty()) {
-    return form.empty() || form == "2"
-               ? take_mutations(mutations)
-               : bad_line("only transactions of form 2 can be made of \"mutations\"");
+    return form.empty() || form == "2" || form == "3"
+               ? take_mutations(mutations, form.empty() ? binary_ : form == "3")
+               : bad_line("\"mutations\" need a \"txn\" of 2 or 3");
   }
   VARVE_ASSIGN(payload_, bytes_of(bytes, base::from_base64));
-  return {};
+  return mutations.empty() ? Result<void>() : compare_with_bytes(mutations);
 }
 
 Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {

@@ -15,6 +15,9 @@ namespace varve::arena {
 // Parses line after line into memory that is used again. One a thread.
 class PayloadLineParser {
  public:
+  // `binary`: mutations without a "txn" key become HMS-TXN-3.
+  explicit PayloadLineParser(bool binary = false) : binary_(binary) {}
+
   // The payload, good until the next call. Mutations become a transaction with its keys in the
   // format's order and without white space; bytes are taken as they are. `frame`, `seq`, `raw_len`,
   // `comp_len` and `at` are ignored, an unknown key is not: a misspelt "payload" would be lost.
@@ -23,8 +26,11 @@ class PayloadLineParser {
 
  private:
   Result<void> take_payload(std::string_view object_token);
-  Result<void> take_mutations(std::string_view array_token);
+  Result<void> take_mutations(std::string_view array_token, bool binary);
+  Result<void> decode_mutations(std::string_view array_token);
+  Result<void> compare_with_bytes(std::string_view array_token);
 
+  bool binary_;
   base::Bytes payload_;
   std::string text_;
   std::string encoded_;

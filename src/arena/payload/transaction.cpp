@@ -47,26 +47,57 @@ std::span<const std::string_view> keys_of(MutationKind kind) {
 
 namespace {
 
-// Keys whose value is a vector: its own keys have an order too.
+// Vectors and chunks have a key order of their own.
 void append_value(std::string& out, std::string_view key, std::string_view token) {
-  if (key == "vector" && !token.starts_with("{\"dim\":")) {
+  if (key == "chunks") {
+    out += chunks_text(chunks_of(token));
+  } else if (key == "vector" && !token.starts_with("{\"dim\":") &&
+             unknown_members(token, k_vector_keys).empty()) {
     append_vector(out, vector_of(token));
   } else {
     append_compact(out, token);
   }
 }
 
+// Appends an object. The members of `source`, if there is one, come first and keep their order.
 void append_members(std::string& out, std::span<const std::string_view> keys,
-                    std::span<const std::string_view> values) {
+                    std::span<const std::string_view> values, std::string_view source) {
   out += '{';
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (i > 0) {
+  std::uint32_t written = 0;  // one bit per key
+  const auto append_known = [&](std::size_t i) {
+    written |= 1U << i;
+    if (!values[i].empty()) {
+      out += '"';
+      out += keys[i];
+      out += "\":";
+      append_value(out, keys[i], values[i]);
       out += ',';
     }
-    out += '"';
-    out += keys[i];
-    out += "\":";
-    append_value(out, keys[i], values[i]);
+  };
+  if (!source.empty()) {
+    JsonReader reader(source);
+    std::string scratch;
+    reader.object([&](std::string_view key) {
+      std::string_view token;
+      const bool good = reader.value(token);
+      const auto known = std::ranges::find(keys, unescape(key, scratch));
+      if (known != keys.end()) {
+        append_known(static_cast<std::size_t>(known - keys.begin()));
+      } else {
+        out.append(key).append(":");
+        append_compact(out, token);
+        out += ',';
+      }
+      return good;
+    });
+  }
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if ((written & (1U << i)) == 0 && (source.empty() || values[i] != "null")) {
+      append_known(i);
+    }
+  }
+  if (out.back() == ',') {
+    out.pop_back();
   }
   out += '}';
 }
@@ -74,33 +105,30 @@ void append_members(std::string& out, std::span<const std::string_view> keys,
 }  // namespace
 
 void encode_mutation(const Mutation& mutation, std::string& out) {
-  out += "{\"";
-  out += to_text(mutation.kind);
-  out += "\":";
-  const auto keys = keys_of(mutation.kind);
-  const std::span<const std::string_view> values(mutation.values);
-  if (mutation.kind != MutationKind::document) {
-    append_members(out, keys, values.first(keys.size()));
-    out += '}';
-    return;
+  if (mutation.kind == MutationKind::unknown) {
+    out.append("{").append(mutation.values[0]).append(":");
+    append_compact(out, mutation.values[1]);
+  } else {
+    out.append("{\"").append(to_text(mutation.kind)).append("\":");
+    append_members(out, keys_of(mutation.kind), mutation.values, mutation.source);
   }
-  // The chunks have an order of keys of their own.
-  append_members(out, keys.first(keys.size() - 1), values.first(keys.size() - 1));
-  out.back() = ',';
-  out += "\"chunks\":[";
-  bool first = true;
-  for (const Chunk& chunk : chunks_of(values[keys.size() - 1])) {
-    if (!first) {
-      out += ',';
-    }
-    first = false;
-    encode_chunk(chunk, out);
-  }
-  out += "]}}";
+  out += '}';
 }
 
 void encode_chunk(const Chunk& chunk, std::string& out) {
-  append_members(out, k_chunk_keys, chunk.values);
+  append_members(out, k_chunk_keys, chunk.values, chunk.source);
+}
+
+std::string chunks_text(std::span<const Chunk> chunks) {
+  std::string out = "[";
+  for (const Chunk& chunk : chunks) {
+    if (out.size() > 1) {
+      out += ',';
+    }
+    encode_chunk(chunk, out);
+  }
+  out += ']';
+  return out;
 }
 
 void encode_transaction(std::span<const Mutation> mutations, std::string& out) {
@@ -127,7 +155,37 @@ std::string text_of(std::string_view string_token) {
   return std::string(unescape(string_token, scratch));
 }
 
+std::string unknown_members(std::string_view object_token,
+                            std::span<const std::string_view> known) {
+  std::string out;
+  std::string scratch;
+  JsonReader reader(object_token);
+  reader.object([&](std::string_view key) {
+    std::string_view token;
+    const bool good = reader.value(token);
+    if (std::ranges::find(known, unescape(key, scratch)) == known.end()) {
+      out.append(out.empty() ? "" : ",").append(key).append(":");
+      append_compact(out, token);
+    }
+    return good;
+  });
+  return out;
+}
+
+std::optional<VectorState> vector_state_of(std::string_view token) {
+  if (token.empty()) {
+    return VectorState::encoded;
+  }
+  std::string scratch;
+  const auto found = std::ranges::find(k_vector_states, unescape(token, scratch));
+  if (found == k_vector_states.end()) {
+    return std::nullopt;
+  }
+  return static_cast<VectorState>(found - k_vector_states.begin());
+}
+
 SparseVector vector_of(std::string_view vec_token) {
+  bool has_unknown = false;
   SparseVector out;
   JsonReader reader(vec_token);
   reader.object([&](std::string_view key) {
@@ -146,8 +204,12 @@ SparseVector vector_of(std::string_view vec_token) {
         return true;
       });
     }
+    has_unknown = true;
     return reader.value(token);
   });
+  if (has_unknown) {
+    out.extra = unknown_members(vec_token, k_vector_keys);
+  }
   return out;
 }
 
@@ -163,12 +225,22 @@ std::vector<std::string> ids_of(std::string_view array_token) {
   return out;
 }
 
+std::vector<std::string_view> elements_of(std::string_view array_token) {
+  std::vector<std::string_view> out;
+  JsonReader reader(array_token);
+  reader.array([&] { return reader.value(out.emplace_back()); });
+  return out;
+}
+
 std::vector<Chunk> chunks_of(std::string_view array_token) {
   std::vector<Chunk> out;
   JsonReader reader(array_token);
   reader.array([&] {
     Chunk chunk;
-    chunk.values.fill("null");
+    std::fill_n(chunk.values.begin(), k_required_chunk_fields, "null");
+    bool has_unknown = false;
+    reader.peek();
+    const std::size_t begin = reader.position();
     const bool good = reader.object([&](std::string_view key) {
       std::string scratch;
       std::string_view token;
@@ -178,9 +250,14 @@ std::vector<Chunk> chunks_of(std::string_view array_token) {
       }
       if (at != k_chunk_keys.end()) {
         chunk.values[static_cast<std::size_t>(at - k_chunk_keys.begin())] = token;
+      } else {
+        has_unknown = true;
       }
       return true;
     });
+    if (has_unknown) {
+      chunk.source = array_token.substr(begin, reader.position() - begin);
+    }
     out.push_back(chunk);
     return good;
   });
@@ -197,7 +274,9 @@ void append_vector(std::string& out, const SparseVector& vector) {
     }
     base::append_integer(out, vector.indices[i]);
   }
-  out += "]}";
+  out += vector.extra.empty() ? "]" : "],";
+  out += vector.extra;
+  out += '}';
 }
 
 }  // namespace varve::arena

@@ -35,7 +35,7 @@ inline constexpr std::size_t k_max_id_bytes = 65535;
 inline constexpr std::uint64_t k_max_document_bytes = 8'388'608;
 inline constexpr std::uint64_t k_max_chunk_bytes = 65'536;
 
-// In the order of the table of section 10.1.
+// In the order of k_mutations.
 enum class MutationKind : std::uint8_t {
   vector,
   atom,
@@ -50,8 +50,15 @@ enum class MutationKind : std::uint8_t {
   remove_relation,
   relation_type,
   rule,
+  encode_document,
+  delete_atom,
+  delete_composite,
+  refresh_meaning_indices,
+  audit_pending,
+  audit_acknowledged,
+  unknown,  // a variant from a newer engine; its values are the tokens of its name and its body
 };
-inline constexpr std::size_t k_mutation_kinds = 13;
+inline constexpr std::size_t k_mutation_kinds = 20;
 // "Vector", "StoredTriple"...: the variant name in JSON.
 std::string_view to_text(MutationKind kind);
 
@@ -62,12 +69,12 @@ inline constexpr std::size_t k_max_mutation_fields = 6;
 struct Mutation {
   MutationKind kind = MutationKind::vector;
   std::array<std::string_view, k_max_mutation_fields> values;
+  std::string_view source = {};  // the body as it was read, if it has keys outside the table
 };
 // The keys of a kind, in the order in which they are written.
 std::span<const std::string_view> keys_of(MutationKind kind);
 
-// The values of a chunk, in key order: id, text, start_byte, end_byte, vector, embedding, terms,
-// word_count.
+// The values of a chunk, in key order. Those from `stemmed` on are empty tokens when absent.
 enum class ChunkField : std::uint8_t {
   id,
   text,
@@ -77,17 +84,32 @@ enum class ChunkField : std::uint8_t {
   embedding,
   terms,
   word_count,
+  stemmed,
+  analyzed,
+  vector_state,
 };
-inline constexpr std::size_t k_chunk_fields = 8;
+inline constexpr std::size_t k_chunk_fields = 11;
+inline constexpr std::size_t k_required_chunk_fields = 8;
 struct Chunk {
   std::array<std::string_view, k_chunk_fields> values;
+  std::string_view source = {};  // the chunk as it was read, if it has unknown keys
+
   std::string_view value(ChunkField field) const { return values[static_cast<std::size_t>(field)]; }
+  void set(ChunkField field, std::string_view token) {
+    values[static_cast<std::size_t>(field)] = token;
+  }
 };
 
 // What a store demands of its payloads; absent for arenas without store.json.
 struct PayloadRules {
   std::optional<std::uint64_t> dimensions;
   bool meaning_enabled = true;
+  std::optional<std::uint32_t> schema = std::nullopt;
+  std::optional<bool> analyzed = std::nullopt;  // the value that every chunk must have
+  std::optional<std::uint64_t> embedding_dimensions = std::nullopt;
+
+  // Only a store rejects unknown mutations: its engine could not open it afterwards.
+  bool of_store() const { return dimensions.has_value(); }
 };
 
 // Why a payload was refused. `word` is unsupported-payload or bad-payload (section 9).
@@ -97,15 +119,21 @@ struct PayloadFault {
   const char* what = "";
 };
 
-// Decodes a payload of form txn2, checking all of section 10.1. The tokens in `out` point into
-// `payload`.
+// Decodes a payload of form txn2, checking every rule. The tokens in `out` point into `payload`.
+// After a fault `out` is empty, unless the only fault is that of unknown_mutation_fault().
 std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const PayloadRules& rules,
                                                std::vector<Mutation>& out);
+// The fault of a store's payload whose mutations include one of an unknown kind.
+std::optional<PayloadFault> unknown_mutation_fault(base::ByteSpan payload,
+                                                   const PayloadRules& rules,
+                                                   std::span<const Mutation> mutations);
+
 // Decodes one mutation object ({"Vector":{...}}), as it also stands in HMS-TXN-3 elements.
 std::optional<PayloadFault> decode_mutation(std::string_view json, const PayloadRules& rules,
                                             Mutation& out);
 
-// Appends magic and mutations: compact, keys in the table's order, tokens as they are.
+// Appends magic and mutations without white space, tokens unchanged. Keys follow the table's order,
+// except in an object with unknown keys, which keeps all its keys in their original order.
 void encode_transaction(std::span<const Mutation> mutations, std::string& out);
 void encode_mutation(const Mutation& mutation, std::string& out);
 // Appends a chunk as it stands in a document's `chunks`.
@@ -117,15 +145,30 @@ bool is_canonical(base::ByteSpan payload, std::span<const Mutation> mutations,
 
 // Reading tokens that decode_transaction accepted.
 std::string text_of(std::string_view string_token);
+
+// The members of an object whose keys are not in `known`, compact and separated by commas. Empty if
+// there are none, or if the token is empty.
+std::string unknown_members(std::string_view object_token, std::span<const std::string_view> known);
+inline constexpr std::array<std::string_view, 2> k_vector_keys = {"dim", "indices"};
+
+enum class VectorState : std::uint8_t { encoded, pending, lexical };
+inline constexpr std::array<std::string_view, 3> k_vector_states = {"encoded", "pending",
+                                                                    "lexical"};
+// An empty token means `encoded`; nullopt for a state from a newer engine.
+std::optional<VectorState> vector_state_of(std::string_view token);
 struct SparseVector {
   std::uint64_t dim = 0;
   std::vector<std::uint32_t> indices;
+  std::string extra = {};  // unknown_members() of the object
   friend bool operator==(const SparseVector&, const SparseVector&) = default;
 };
 SparseVector vector_of(std::string_view vec_token);
 std::vector<std::string> ids_of(std::string_view array_token);
+std::vector<std::string_view> elements_of(std::string_view array_token);
 std::vector<Chunk> chunks_of(std::string_view array_token);
-// Appends {"dim":..,"indices":[..]}.
+// The reverse: a compact array.
+std::string chunks_text(std::span<const Chunk> chunks);
+// Appends {"dim":..,"indices":[..]}, with any unknown members last.
 void append_vector(std::string& out, const SparseVector& vector);
 
 }  // namespace varve::arena

@@ -6,6 +6,7 @@
 #include "arena/payload/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/transaction.hpp"
+#include "arena/payload/value_rules.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::arena {
@@ -48,6 +49,9 @@ class Decoder {
     return false;
   }
 
+  // Takes the result of a check in value_rules.hpp.
+  bool require(const char* broken_rule) { return broken_rule == nullptr || refuse(broken_rule); }
+
   bool mutation(Mutation& out) {
     std::size_t variants = 0;
     const bool good = reader_.object([&](std::string_view key) {
@@ -56,12 +60,17 @@ class Decoder {
       }
       const std::string_view name = unescape(key, scratch_);
       const auto spec = std::ranges::find(k_mutations, name, &MutationSpec::name);
-      if (spec == k_mutations.end()) {
-        return refuse("a mutation of an unknown kind", "unsupported-payload");
+      if (spec == k_mutations.end() || spec == k_mutations.end() - 1) {
+        out.kind = MutationKind::unknown;
+        out.values[0] = key;
+        return reader_.value(out.values[1]);
       }
       out.kind = static_cast<MutationKind>(spec - k_mutations.begin());
       if (spec->needs_meaning && !rules_.meaning_enabled) {
         return refuse("a mutation that needs meaning_enabled");
+      }
+      if (rules_.schema && *rules_.schema < spec->first_schema) {
+        return refuse("a mutation that needs a newer schema than the store's");
       }
       return body(*spec, out);
     });
@@ -72,6 +81,10 @@ class Decoder {
   }
 
   bool body(const MutationSpec& spec, Mutation& out) {
+    bool has_unknown = false;
+    vector_record_ = false;
+    reader_.peek();
+    const std::size_t begin = reader_.position();
     const bool good = reader_.object([&](std::string_view key) {
       const std::string_view name = unescape(key, scratch_);
       for (std::size_t i = 0; i < spec.key_count; ++i) {
@@ -82,21 +95,30 @@ class Decoder {
           return value(spec.keys[i].type, out.values[i]);
         }
       }
-      std::string_view ignored;
-      return reader_.value(ignored);
+      has_unknown = true;
+      std::string_view token;
+      if (out.kind == MutationKind::document && name == k_vector_record_key) {
+        const bool is_boolean = value(ValueType::boolean, token);
+        vector_record_ = token == "true";
+        return is_boolean && (!vector_record_ || require(vector_record_fault(rules_)));
+      }
+      return reader_.value(token);
     });
     if (!good) {
       return refuse("not a mutation body");
     }
+    if (has_unknown) {
+      out.source = reader_.text().substr(begin, reader_.position() - begin);
+    }
     for (std::size_t i = 0; i < spec.key_count; ++i) {
-      if (out.values[i].empty()) {
+      if (out.values[i].empty() && !spec.keys[i].may_be_absent) {
         if (spec.keys[i].type != ValueType::optional_text) {
           return refuse("a key is missing");
         }
         out.values[i] = "null";
       }
     }
-    return derived_ids(spec, out) && times(out);
+    return derived_ids(spec, out) && times(out) && encodings(out);
   }
 
   bool value(ValueType type, std::string_view& token) {
@@ -110,7 +132,7 @@ class Decoder {
       case ValueType::boolean:
         return reader_.boolean(token) || refuse("neither true nor false");
       case ValueType::vector:
-        return spanned(token, [&] { return vector(); });
+        return spanned(token, [&] { return checked_vector(); });
       case ValueType::time:
         return time(token);
       case ValueType::any:
@@ -156,11 +178,7 @@ class Decoder {
     }
     return check_id(unescape(token, scratch_));
   }
-  bool check_id(std::string_view id) {
-    return (!id.empty() && id.size() <= k_max_id_bytes &&
-            id.find('\0') == std::string_view::npos) ||
-           refuse("an id of no, of too many or of NUL bytes");
-  }
+  bool check_id(std::string_view id) { return require(id_fault(id)); }
 
   bool integer(std::uint64_t& out) {
     std::string_view token;
@@ -180,46 +198,47 @@ class Decoder {
     return (value && *value >= 0) || refuse("a time that is negative or not finite");
   }
 
-  bool vector() {
-    std::uint64_t dim = 0;
-    std::uint64_t last = 0;
+  bool checked_vector() {
+    VectorFacts facts;
+    return vector(facts) && require(vector_fault(facts, rules_));
+  }
+
+  bool vector(VectorFacts& facts) {
     bool has_dim = false;
     bool has_indices = false;
     const bool good = reader_.object([&](std::string_view key) {
       const std::string_view name = unescape(key, scratch_);
       if (name == "dim" && !has_dim) {
         has_dim = true;
-        return integer(dim);
+        return integer(facts.dim);
       }
       if (name == "indices" && !has_indices) {
         has_indices = true;
-        return indices(last);
+        return reader_.array([&] {
+          std::uint64_t index = 0;
+          return integer(index) && require(facts.add(index));
+        });
       }
       std::string_view ignored;
       return name != "dim" && name != "indices" ? reader_.value(ignored) : refuse("a key twice");
     });
-    if (!good || !has_dim || !has_indices) {
-      return refuse("not a vector");
-    }
-    if (rules_.dimensions && dim != *rules_.dimensions) {
-      return refuse("a vector of other dimensions than the store's");
-    }
-    return last <= dim || refuse("an index outside the vector's dimensions");
+    return (good && has_dim && has_indices) || refuse("not a vector");
   }
 
-  // Leaves one more than the last index in `end`.
-  bool indices(std::uint64_t& end) {
-    return reader_.array([&] {
-      std::uint64_t index = 0;
-      if (!integer(index)) {
-        return false;
-      }
-      if (index < end || index > UINT32_MAX) {
-        return refuse("indices that do not ascend");
-      }
-      end = index + 1;
+  // The fingerprint and the vectors of an EncodeDocument.
+  bool encodings(const Mutation& out) {
+    if (out.kind != MutationKind::encode_document) {
       return true;
-    });
+    }
+    if (!unsigned_integer(out.values[2])) {
+      return refuse("a fingerprint that is not an unsigned integer");
+    }
+    Decoder inner(out.values[3], rules_);
+    std::size_t count = 0;
+    const bool good =
+        inner.reader_.array([&] { return ++count <= k_max_chunks && inner.checked_vector(); });
+    return (good && count > 0) ||
+           refuse(inner.refused_ ? inner.fault_.what : "not an array of 1 to 4096 vectors");
   }
 
   bool times(const Mutation& out) {
@@ -243,7 +262,7 @@ class Decoder {
       if (type == ValueType::children && !children(list, out.values[0])) {
         return false;
       }
-      if (type == ValueType::chunks && !chunks(list, out.values[0])) {
+      if (type == ValueType::chunks && !chunks(list)) {
         return false;
       }
     }
@@ -284,101 +303,138 @@ class Decoder {
     });
   }
 
-  bool chunks(JsonReader& list, std::string_view id_token) {
-    const std::string expected = prefix("chunk", id_token);
+  bool chunks(const JsonReader& list) {
+    Decoder inner(list.text(), rules_);
     std::size_t count = 0;
-    const bool good = list.array([&] {
-      if (++count > k_max_chunks) {
-        return refuse("more than 4096 chunks");
-      }
-      std::string_view token;
-      return list.value(token) && chunk(token, expected);
+    const bool good = inner.reader_.array([&] {
+      return ++count <= k_max_chunks ? inner.chunk(vector_record_)
+                                     : inner.refuse("more than 4096 chunks");
     });
+    if (inner.refused_) {
+      return refuse(inner.fault_.what, inner.fault_.word);
+    }
     return (good && count > 0) || refuse("a document without chunks");
   }
 
-  bool chunk(std::string_view text, const std::string& expected_prefix) {
-    Decoder inner(text, rules_);
-    if (inner.chunk_body(expected_prefix)) {
-      return true;
-    }
-    return refuse(inner.fault_.what);
-  }
-
-  bool chunk_body(const std::string& expected_prefix) {
-    Chunk chunk;
-    std::uint64_t begin = 0;
-    std::uint64_t end = 0;
-    std::uint64_t words = 0;
+  bool chunk(bool vector_record) {
+    Chunk tokens;
+    ChunkFacts facts;
     const bool good = reader_.object([&](std::string_view key) {
       const auto at = std::ranges::find(k_chunk_keys, unescape(key, scratch_));
       std::string_view ignored;
       if (at == k_chunk_keys.end()) {
         return reader_.value(ignored);
       }
-      const auto field = static_cast<ChunkField>(at - k_chunk_keys.begin());
-      std::string_view& token = chunk.values[static_cast<std::size_t>(field)];
-      if (!token.empty()) {
+      const auto index = static_cast<std::size_t>(at - k_chunk_keys.begin());
+      if (!tokens.values[index].empty()) {
         return refuse("a key twice");
       }
-      switch (field) {
-        case ChunkField::id:
-          return id(token) && (is_derived(unescape(token, scratch_), expected_prefix) ||
-                               refuse("a chunk whose id does not name its document"));
-        case ChunkField::text:
-          return optional(token, [&] { return reader_.string(token) || refuse("not a string"); });
-        case ChunkField::start_byte:
-          return spanned(token, [&] { return integer(begin); });
-        case ChunkField::end_byte:
-          return spanned(token, [&] { return integer(end); });
-        case ChunkField::vector:
-          return spanned(token, [&] { return vector(); });
-        case ChunkField::embedding:
-          return optional(token, [&] { return spanned(token, [&] { return numbers(); }); });
-        case ChunkField::terms:
-          return spanned(token, [&] { return counts(); });
-        case ChunkField::word_count:
-          return spanned(token, [&] { return integer(words); });
-      }
-      return false;
+      return spanned(tokens.values[index],
+                     [&] { return chunk_value(static_cast<ChunkField>(index), facts); });
     });
     if (!good) {
       return refuse("not a chunk");
     }
-    for (std::size_t i = 0; i < k_chunk_fields; ++i) {
+    for (std::size_t i = 0; i < k_required_chunk_fields; ++i) {
       const bool nullable = i == static_cast<std::size_t>(ChunkField::text) ||
                             i == static_cast<std::size_t>(ChunkField::embedding);
-      if (chunk.values[i].empty() && !nullable) {
+      if (tokens.values[i].empty() && !nullable) {
         return refuse("a key of a chunk is missing");
       }
     }
-    return chunk_bytes(chunk.value(ChunkField::text), begin, end);
+    return require(chunk_fault(facts, vector_record, rules_));
   }
 
-  bool chunk_bytes(std::string_view text_token, std::uint64_t begin, std::uint64_t end) {
-    if (begin >= end || end > k_max_document_bytes || end - begin > k_max_chunk_bytes) {
-      return refuse("a chunk with an impossible range");
+  bool chunk_value(ChunkField field, ChunkFacts& facts) {
+    std::string_view token;
+    std::uint64_t words = 0;
+    switch (field) {
+      case ChunkField::id:
+        return id(token);
+      case ChunkField::text:
+        if (!value(ValueType::optional_text, token)) {
+          return false;
+        }
+        if (token != "null") {
+          facts.text_bytes = unescape(token, scratch_).size();
+        }
+        return true;
+      case ChunkField::start_byte:
+        return integer(facts.begin);
+      case ChunkField::end_byte:
+        return integer(facts.end);
+      case ChunkField::vector:
+        return vector(facts.vector);
+      case ChunkField::embedding:
+        return optional(token, [&] { return embedding(facts); });
+      case ChunkField::terms:
+        return terms(facts);
+      case ChunkField::word_count:
+        return integer(words);
+      case ChunkField::stemmed:
+        return value(ValueType::boolean, token);
+      case ChunkField::analyzed:
+        facts.analyzed = reader_.peek() == 't';
+        return value(ValueType::boolean, token);
+      case ChunkField::vector_state:
+        break;
     }
-    if (text_token.empty() || text_token == "null") {
-      return true;
+    if (!value(ValueType::text, token)) {
+      return false;
     }
-    return unescape(text_token, scratch_).size() == end - begin ||
-           refuse("a chunk whose text is not as long as its range");
+    const auto state = vector_state_of(token);
+    facts.state = state.value_or(VectorState::encoded);
+    return state.has_value() || refuse("an unknown vector_state", "unsupported-payload");
   }
 
-  bool numbers() {
+  bool embedding(ChunkFacts& facts) {
+    std::uint64_t& size = facts.embedding_size.emplace(0);
     return reader_.array([&] {
       std::string_view token;
-      return reader_.number(token) ? real(token).has_value() || refuse("a number out of range")
-                                   : refuse("not a number");
+      if (!reader_.number(token)) {
+        return refuse("not a number");
+      }
+      const auto number = real(token);
+      ++size;
+      facts.embedding_is_zero = facts.embedding_is_zero && number == 0.0;
+      return number.has_value() || refuse("a number out of range");
     });
   }
 
-  bool counts() {
-    return reader_.object([&](std::string_view) {
+  bool terms(ChunkFacts& facts) {
+    return reader_.object([&](std::string_view key) {
+      if (reader_.peek() == '{' && !facts.positions && unescape(key, scratch_) == k_positions_key) {
+        return positions(facts.positions.emplace());
+      }
       std::uint64_t count = 0;
+      ++facts.terms;
       return integer(count);
     });
+  }
+
+  bool positions(PositionFacts& facts) {
+    std::uint64_t number = 0;
+    const bool good = reader_.object([&](std::string_view key) {
+      const std::string_view name = unescape(key, scratch_);
+      if (name == "version") {
+        return integer(facts.version);
+      }
+      if (name == "offsets") {
+        return reader_.array([&] { return integer(number) && require(facts.add(number)); });
+      }
+      if (name == "data") {
+        return reader_.array([&] {
+          ++facts.data_bytes;
+          return integer(number) && number <= UINT8_MAX;
+        });
+      }
+      std::string_view ignored;
+      return reader_.value(ignored);
+    });
+    if (facts.version > PositionFacts::k_whole_document) {
+      return refuse("word positions of an unknown version", "unsupported-payload");
+    }
+    return (good && facts.version != 0) || refuse("malformed word positions");
   }
 
   JsonReader reader_;
@@ -386,9 +442,22 @@ class Decoder {
   std::string scratch_;
   PayloadFault fault_;
   bool refused_ = false;
+  bool vector_record_ = false;  // of the body that was read last
 };
 
 }  // namespace
+
+std::optional<PayloadFault> unknown_mutation_fault(base::ByteSpan payload,
+                                                   const PayloadRules& rules,
+                                                   std::span<const Mutation> mutations) {
+  const auto found = std::ranges::find(mutations, MutationKind::unknown, &Mutation::kind);
+  if (found == mutations.end() || !rules.of_store()) {
+    return std::nullopt;
+  }
+  const auto offset = found->values[0].data() - base::as_text(payload).data();
+  return PayloadFault{"unsupported-payload", static_cast<std::uint64_t>(offset),
+                      "a mutation of an unknown kind"};
+}
 
 std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const PayloadRules& rules,
                                                std::vector<Mutation>& out) {
@@ -399,8 +468,9 @@ std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const Pay
   }
   Decoder decoder(json, rules);
   if (decoder.transaction(out)) {
-    return std::nullopt;
+    return unknown_mutation_fault(payload, rules, out);
   }
+  out.clear();
   PayloadFault fault = decoder.fault();
   fault.offset += k_txn2_magic.size();
   return fault;

@@ -1,36 +1,59 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The outline of an HMS-TXN-3 payload (section 10.3), as far as it is described. The integer and
-// dictionary codings are assumed (LEB128, length-prefixed terms), not confirmed: the outline is for
-// looking at, never for interpreting or writing.
+// HMS-TXN-3, the binary form of a transaction. V is an unsigned LEB128; B is a V and that many
+// bytes.
+//
+//   magic, V mutations
+//   V terms, then per term: V bytes shared with the previous term, B the rest
+//   per mutation a tag: 0 B JSON element | 1 document | 2 B id of a DeleteDocument
+//
+//   document  B id, flags, [B source], B version, B metadata, V chunks, the chunks
+//   chunk     flags, [B id], [B text], V start, V end, V words, V dim, V indices and their gaps,
+//             [V floats and that many f32], V terms, the gaps of their numbers, their counts,
+//             [version byte, V offsets and that many V, B position data]
+//
+// A binary payload stands for JSON mutations, so both directions work on Mutation tokens.
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "arena/payload/transaction.hpp"
 
 namespace varve::arena {
 
-enum class Txn3Tag : std::uint8_t { json = 0, document = 1, document_delete = 2 };
+namespace txn3 {
+inline constexpr std::uint8_t k_json_tag = 0;
+inline constexpr std::uint8_t k_document_tag = 1;
+inline constexpr std::uint8_t k_delete_tag = 2;
+// Flags of a document.
+inline constexpr unsigned k_has_source = 1;
+inline constexpr unsigned k_vector_record = 2;
+// Flags of a chunk.
+inline constexpr unsigned k_has_id = 1;
+inline constexpr unsigned k_has_text = 2;
+inline constexpr unsigned k_stemmed = 4;
+inline constexpr unsigned k_has_embedding = 8;
+inline constexpr unsigned k_state_shift = 4;  // two bits: a VectorState
+inline constexpr unsigned k_has_positions = 64;
+inline constexpr unsigned k_analyzed = 128;
+}  // namespace txn3
 
-struct Txn3Element {
-  Txn3Tag tag = Txn3Tag::json;
-  std::uint64_t offset = 0;          // in the payload, of the tag
-  std::uint64_t length = 0;          // with tag and length; of the last, opaque one: up to the end
-  std::optional<Mutation> mutation;  // tag 0
-};
+// The JSON text of decoded binary records. Splicing it leaves the strings in place.
+using DecodedText = std::list<std::string>;
 
-struct Txn3Outline {
-  std::uint64_t mutations = 0;
-  std::uint64_t terms = 0;
-  std::uint64_t elements_offset = 0;  // where the dictionary ends
-  // In order. Binary records have no known length, so the first of them is the last listed.
-  std::vector<Txn3Element> elements;
-  bool complete = false;  // every mutation was a JSON element, and nothing is left
-};
+// Decodes a payload of form txn3 under the same rules as decode_transaction(). The tokens in `out`
+// point into `payload` and into strings that are appended to `text`.
+std::optional<PayloadFault> decode_txn3(base::ByteSpan payload, const PayloadRules& rules,
+                                        std::vector<Mutation>& out, DecodedText& text);
 
-// nullopt if the payload does not look as assumed: then it is opaque.
-std::optional<Txn3Outline> outline_txn3(base::ByteSpan payload, const PayloadRules& rules);
+// Appends magic and mutations. A document that the binary record cannot reproduce exactly (unknown
+// keys, an embedding wider than f32) is written as a JSON element, so nothing is ever lost.
+void encode_txn3(std::span<const Mutation> mutations, std::string& out);
+
+// The id that a chunk has unless it stores one.
+std::string default_chunk_id(std::string_view document_id, std::uint64_t index);
 
 }  // namespace varve::arena

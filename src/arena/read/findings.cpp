@@ -58,6 +58,8 @@ Finding damage_finding(const SegmentContext& segment, const Damage& damage, std:
   return finding;
 }
 
+namespace {
+
 std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uint64_t end) {
   // Without a manifest the size of the segments is a guess.
   const std::uint64_t segment_bytes =
@@ -81,28 +83,75 @@ std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uin
   return finding;
 }
 
+std::optional<Finding> committed_end_finding(const SegmentContext& segment, std::uint64_t end) {
+  const std::optional<LogPlace>& committed = segment.map.committed_end;
+  if (!segment.is_final() || !committed || *committed <= LogPlace{segment.file().number, end}) {
+    return std::nullopt;
+  }
+  Finding finding;
+  finding.verdict = Verdict::torn;  // the engine opens such a store
+  finding.file = segment.path();
+  finding.offset = end;
+  finding.unit = "tail";
+  finding.code = "committed-end-ahead";
+  finding.expected =
+      Number::decimal(segment.map.geometry.global_offset(committed->segment, committed->offset));
+  finding.actual = Number::decimal(segment.global(end));
+  finding.message =
+      "the log ends before the offset in committed_end: durable records were lost, or the store "
+      "was "
+      "copied while it was written; restore it, or accept the shorter log with `varve recover`";
+  return finding;
+}
+
+}  // namespace
+
+Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const SegmentEnd& end,
+                                          const WalkOptions& options) {
+  std::vector<Finding> out;
+  if (end.kind == SegmentEnd::Kind::damaged) {
+    return out;
+  }
+  if (options.search_past_end && options.policy != Policy::salvage) {
+    VARVE_ASSIGN(const auto remains, settled_remains(segment.image, end, options.settle_ms));
+    if (remains && (remains->frame || remains->undecided)) {
+      out.push_back(behind_finding(segment, *remains));
+    }
+  }
+  for (const auto check : {committed_end_finding, early_end_finding}) {
+    if (auto finding = check(segment, end.offset)) {
+      out.push_back(*std::move(finding));
+    }
+  }
+  return out;
+}
+
 Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
   Finding finding;
   finding.file = segment.path();
   finding.offset = behind.frame ? behind.frame->offset : behind.first_nonzero;
   finding.length = behind.last_nonzero + 1 - finding.offset;
   if (behind.frame) {
-    finding.severity = Severity::warning;
     finding.code = "frames-behind-end";
     finding.unit = "frame";
     finding.message = fmt::format(
-        "a valid frame stands behind the end of the segment: remains of an older log, or frames "
-        "hidden by a damaged header; bytes {} to {} are not zero",
+        "a valid frame follows the end of the log (bytes {} to {} are not zero): a damaged header "
+        "hides records, or a crash left part of a batch; `varve recover "
+        "--discard-frames-behind-end` saves these bytes and clears them",
         behind.first_nonzero, behind.last_nonzero);
+    return finding;
+  }
+  finding.unit = "tail";
+  if (behind.undecided) {
+    finding.verdict = Verdict::unknown;
+    finding.code = reason::k_scan_limit;
+    finding.message = "the search for valid frames past the end of the log exceeded its work limit";
     return finding;
   }
   finding.severity = Severity::note;
   finding.code = "remains-behind-end";
-  finding.unit = "tail";
   finding.message =
-      behind.undecided
-          ? "bytes behind the end are not zero; whether they hold a frame was too expensive to tell"
-          : "bytes behind the end of the segment are not zero: remains of a torn or lost append";
+      "bytes behind the end of the segment are not zero: remains of a torn or lost append";
   return finding;
 }
 

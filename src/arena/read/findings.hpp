@@ -12,7 +12,7 @@ namespace varve::arena {
 // the kind says what sections 7 and 9 call it. A torn tail is `torn-tail`, its kind the reason.
 Finding damage_finding(const SegmentContext& segment, const Damage& damage, std::uint64_t index);
 
-// What stands behind the end: `frames-behind-end`, a warning, or `remains-behind-end`, a note.
+// What stands behind the end: `frames-behind-end`, an error, or `remains-behind-end`, a note.
 Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind);
 
 // A payload that breaks a rule (bad-payload, damaged) or is of a newer kind (a warning).

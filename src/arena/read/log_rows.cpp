@@ -146,13 +146,12 @@ bool value_names(ValueType type, std::string_view token, const std::vector<std::
 
 }  // namespace
 
-bool names_an_id(const PayloadContext& context, base::ByteSpan payload,
-                 const std::vector<std::string>& ids, PayloadScratch& scratch) {
+std::optional<bool> names_an_id(const PayloadContext& context, base::ByteSpan payload,
+                                const std::vector<std::string>& ids, PayloadScratch& scratch) {
   const PayloadView view = look_at_payload(context, payload, scratch);
-  if (view.what != PayloadClass::txn2) {
-    return false;
-  }
+  bool understood = view.decoded;
   for (const Mutation& mutation : scratch.mutations) {
+    understood = understood && mutation.kind != MutationKind::unknown;
     const MutationSpec& spec = spec_of(mutation.kind);
     for (std::size_t i = 0; i < spec.key_count; ++i) {
       // A document's version is text that names nothing.
@@ -162,7 +161,7 @@ bool names_an_id(const PayloadContext& context, base::ByteSpan payload,
       }
     }
   }
-  return false;
+  return understood ? std::optional(false) : std::nullopt;
 }
 
 namespace {
@@ -187,7 +186,16 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
              ? "{\"encrypted\":true,\"$bytes\":\""
              : "{\"$bytes\":\"";
   base::append_base64(out, payload);
-  out += "\"}";
+  out += '"';
+  if (view.what == PayloadClass::txn3 && view.decoded) {
+    out += ",\"mutations\":[";
+    for (const Mutation& mutation : scratch.mutations) {
+      encode_mutation(mutation, out);
+      out += ',';
+    }
+    out.back() = ']';
+  }
+  out += '}';
 }
 
 }  // namespace

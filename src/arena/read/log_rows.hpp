@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -66,9 +67,9 @@ class LogRows {
   base::Buffer payload_;
 };
 
-// Whether a transaction names one of the ids anywhere.
-bool names_an_id(const PayloadContext& context, base::ByteSpan payload,
-                 const std::vector<std::string>& ids, PayloadScratch& scratch);
+// Whether a transaction names one of the ids anywhere; nullopt if that cannot be determined.
+std::optional<bool> names_an_id(const PayloadContext& context, base::ByteSpan payload,
+                                const std::vector<std::string>& ids, PayloadScratch& scratch);
 
 // Appends one row as a line of CONTRACT section 5.
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
@@ -41,16 +42,18 @@ inline Result<std::unique_ptr<SegmentImage>> open_for_walk(const StoreMap& map,
   return image;
 }
 
-// `early-end`: a segment is left only when the next frame does not fit, so one before the last that
-// ends with room for any frame has lost its end.
-std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uint64_t end);
+// Evidence that a segment's log once continued past its end: `frames-behind-end`,
+// `committed-end-ahead`, and `early-end` for a segment that was left with room for any frame.
+Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const SegmentEnd& end,
+                                          const WalkOptions& options);
 
 // Walks one opened segment of the map from `start`, where a frame or the end is. Callbacks, besides
 // the handler of walk_run:
 //   handler.segment(const SegmentContext&)                        before its first frame
 //   handler.damage(const SegmentContext&, const Damage&) -> Result<bool>      false stops
 //   handler.end(const SegmentContext&, const SegmentEnd&, TailScanner&) -> Result<void>
-//   handler.early_end(Finding)
+//   handler.early_end(Finding)                                    each of end_findings(); may be an
+//   error
 // False if the walk was stopped.
 template <class Handler>
 Result<bool> walk_image(const StoreMap& map, std::size_t position, const SegmentImage& image,
@@ -66,12 +69,13 @@ Result<bool> walk_image(const StoreMap& map, std::size_t position, const Segment
     return false;
   }
   VARVE_TRY(handler.end(context, end, scanner));
-  if (end.kind != SegmentEnd::Kind::damaged) {
-    if (auto early = early_end_finding(context, end.offset)) {
-      handler.early_end(*std::move(early));
-    }
+  VARVE_ASSIGN(std::vector<Finding> findings, end_findings(context, end, options));
+  bool damaged = false;
+  for (Finding& finding : findings) {
+    damaged = damaged || finding.severity == Severity::error;
+    handler.early_end(std::move(finding));
   }
-  return true;
+  return !damaged || options.policy != Policy::strict;
 }
 
 // The same from its beginning.

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "base/bytes.hpp"
 
@@ -42,6 +43,13 @@ Result<std::optional<std::string>> read_small_file(const io::Directory& director
   }
 }
 
+void StoreMap::add(Finding finding) {
+  if (finding.severity == Severity::error && !refusal) {
+    refusal = to_error(finding);
+  }
+  findings.push_back(std::move(finding));
+}
+
 Result<std::unique_ptr<SegmentImage>> StoreMap::open_segment(std::size_t position) const {
   const SegmentFile& segment = segments[position];
   VARVE_ASSIGN(auto file, live->open_file(segment.name, io::OpenMode::read));
@@ -70,10 +78,13 @@ class Mapper {
     VARVE_TRY(find_live());
     if (map_.live) {
       VARVE_TRY(read_manifests());
+      VARVE_TRY(read_committed_end(map_));
       VARVE_TRY(list_segments());
       VARVE_TRY(refuse_other_directory());
       check_segments();
     }
+    VARVE_TRY(check_sidecars(map_));
+    VARVE_TRY(read_keys(files_, options_.key_file, map_));
     note_leftovers();
     return std::move(map_);
   }
@@ -89,10 +100,7 @@ class Mapper {
     finding.message = std::move(message);
     finding.expected = expected;
     finding.actual = actual;
-    if (severity == Severity::error && !map_.refusal) {
-      map_.refusal = to_error(finding);
-    }
-    map_.findings.push_back(std::move(finding));
+    map_.add(std::move(finding));
   }
   void damaged(std::string code, std::string file, std::string message, Number expected = {},
                Number actual = {}) {
@@ -145,17 +153,12 @@ class Mapper {
     return {};
   }
 
-  // From `path` to a file of the store directory; with a path to the arena it is outside.
-  std::string store_file(std::string_view name) const {
-    return (map_.arena_prefix.empty() && !map_.store_is_arena ? "../" : "") + std::string(name);
-  }
-
   Result<void> read_schema() {
     VARVE_ASSIGN(const auto text, read_small_file(*map_.store, k_schema_name));
     map_.schema_present = text.has_value();
     if (!text) {
       if (!map_.store_is_arena) {
-        note("no-schema", store_file(k_schema_name), "there is no store.json: frames only");
+        note("no-schema", map_.store_file(k_schema_name), "there is no store.json: frames only");
       }
       return {};
     }
@@ -164,7 +167,7 @@ class Mapper {
     if (schema) {
       map_.schema = *std::move(schema);
     } else {
-      from_error(std::move(schema).error(), store_file(k_schema_name));
+      from_error(std::move(schema).error(), map_.store_file(k_schema_name));
     }
     return {};
   }
@@ -315,6 +318,7 @@ class Mapper {
           {*number, entry.name, entry.identity.size_bytes, entry.identity.allocated_bytes});
     }
     std::ranges::sort(map_.segments, {}, &SegmentFile::number);
+    report_renamed_segments(entries, map_);
     return {};
   }
 
@@ -379,8 +383,7 @@ class Mapper {
       if (segment.file_bytes > map_.geometry.segment_bytes) {
         damaged("oversized-segment", map_.segment_path(segment), "a segment is too long",
                 Number::decimal(map_.geometry.segment_bytes), Number::decimal(segment.file_bytes));
-      } else if (segment.file_bytes <
-                 map_.geometry.logical_bytes(segment.file_bytes, map_.is_final(i))) {
+      } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i))) {
         note("trimmed-copy", map_.segment_path(segment),
              "shorter than it was written: read as if zeros followed");
       }
@@ -409,7 +412,7 @@ class Mapper {
            "segments from before the first compaction are still here");
     }
     for (const std::string& name : map_.abandoned) {
-      note("orphan-generation", store_file(name), "left behind by an interrupted compaction");
+      note("orphan-generation", map_.store_file(name), "left behind by an interrupted compaction");
     }
   }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "arena/codec/manifest.hpp"
+#include "arena/payload/encryption.hpp"
 #include "arena/read/segment_image.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -34,6 +35,7 @@ struct MapOptions {
   std::string generation;
   // Replaces the geometry of its version: for tests with small segments.
   std::optional<Geometry> geometry;
+  std::string key_file = {};  // empty: master.key in the store
 };
 
 struct StoreMap {
@@ -60,8 +62,11 @@ struct StoreMap {
   bool arena_has_segments = false;      // seg_*.bin in the arena directory itself
   std::vector<std::string> abandoned;   // ".compact-*" directories in the store
   bool document_checkpoint = false;
-  std::vector<SegmentFile> segments;  // sorted by number
-  std::uint64_t other_bytes = 0;      // of the manifests and the pointer
+  std::optional<Key> key;  // the master key, if it is readable and opens key.check
+  bool has_committed_end = false;
+  std::optional<LogPlace> committed_end;  // read before the segments were listed; unset if invalid
+  std::vector<SegmentFile> segments;      // sorted by number
+  std::uint64_t other_bytes = 0;          // of the manifests and the pointer
 
   // What is wrong or odd so far, in the order of the checks.
   std::vector<Finding> findings;
@@ -71,6 +76,12 @@ struct StoreMap {
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
   bool is_final(std::size_t position) const { return position + 1 == segments.size(); }
   std::string segment_path(const SegmentFile& segment) const { return live_prefix + segment.name; }
+  // From `path` to a file of the store directory, which is outside if `path` is the arena.
+  std::string store_file(std::string_view name) const {
+    return (arena_prefix.empty() && !store_is_arena ? "../" : "") + std::string(name);
+  }
+  // Records a finding; the first error becomes the refusal.
+  void add(Finding finding);
   Result<std::unique_ptr<SegmentImage>> open_segment(std::size_t position) const;
 };
 

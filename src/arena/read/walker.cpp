@@ -270,4 +270,38 @@ Result<std::optional<BehindEnd>> look_behind(const SegmentImage& image, const Se
   return out;
 }
 
+Result<std::optional<BehindEnd>> settled_remains(const SegmentImage& image, const SegmentEnd& end,
+                                                 unsigned settle_ms) {
+  const auto still_the_end = [&]() -> Result<bool> {
+    VARVE_ASSIGN(const HeaderCheck now, header_at(image, end.offset, image.logical_bytes()));
+    return now.kind == UnitKind::marker || now.kind == UnitKind::zero_header;
+  };
+  // An append overwrites the end before anything past it is valid. The first check spares a search
+  // through the frames of a busy writer; the last one decides.
+  VARVE_ASSIGN(const bool before, still_the_end());
+  if (!before) {
+    return std::optional<BehindEnd>();
+  }
+  TailScanner scanner(image);
+  VARVE_ASSIGN(const auto remains, look_behind(image, end, scanner));
+  if (!remains) {
+    return remains;
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, image.file().identity());
+  VARVE_ASSIGN(bool stays, still_the_end());
+  if (stays && remains->frame && settle_ms != 0 && modified_lately(identity)) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(settle_ms));
+    VARVE_ASSIGN(stays, still_the_end());
+  }
+  return stays ? remains : std::nullopt;
+}
+
+SegmentEnd end_of_run(const RunEnd& run) {
+  using Kind = SegmentEnd::Kind;
+  return {run.kind == UnitKind::marker        ? Kind::marker
+          : run.kind == UnitKind::zero_header ? Kind::zero_header
+                                              : Kind::short_end,
+          run.offset, false};
+}
+
 }  // namespace varve::arena

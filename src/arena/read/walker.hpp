@@ -31,6 +31,9 @@ struct WalkOptions {
   // How long to wait before the tail of a file that was modified a moment ago is read again
   // (section 7.4). 0 for callers that hold the lock.
   unsigned settle_ms = 20;
+  // Whether walk_image() searches for frames past the end of each segment. Policy::salvage never
+  // does.
+  bool search_past_end = true;
 };
 
 // A bad frame, judged.
@@ -88,6 +91,13 @@ Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
 // Looks behind an end. `end` is the offset of the marker, zero header or leftover.
 Result<std::optional<BehindEnd>> look_behind(const SegmentImage& image, const SegmentEnd& end,
                                              TailScanner& scanner);
+
+// look_behind() for a reader without the lock: what a concurrent append put there does not count.
+Result<std::optional<BehindEnd>> settled_remains(const SegmentImage& image, const SegmentEnd& end,
+                                                 unsigned settle_ms);
+
+// The end of a segment whose run of frames stopped at a marker, zeros or the last bytes.
+SegmentEnd end_of_run(const RunEnd& run);
 
 // Steps 7 and 8 for a frame of a chunk, with an early exit before large memory is asked for.
 // `room` is called only if the frame is compressed and must give raw_len bytes.

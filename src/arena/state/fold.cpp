@@ -13,10 +13,12 @@ Finding refusal_of(const SegmentContext& segment, std::uint64_t offset, std::uin
   PayloadFault fault;
   switch (view.what) {
     case PayloadClass::txn3:
-      fault = {"unsupported-payload", 0, "HMS-TXN-3 is not interpreted"};
+      fault = {"unsupported-payload", 0,
+               "the payload is not valid HMS-TXN-3: the log has no state"};
       break;
     case PayloadClass::encrypted:
-      fault = {"decrypt-failed", 0, "the payload is encrypted and no passphrase was given"};
+      fault = {"decrypt-failed", 0,
+               "the payload is encrypted; pass --key-file or --passphrase-file"};
       break;
     case PayloadClass::opaque:
       fault = {"unsupported-payload", 0, "the payload is no transaction: the log has no state"};
@@ -42,6 +44,7 @@ class Folder {
   struct Output {
     base::Buffer memory;  // decompressed payloads; reserved at once, so that they stay in place
     std::vector<base::Bytes> plain;  // decrypted ones
+    DecodedText texts;               // of binary records
     std::vector<Decoded> frames;
     std::vector<Mutation> mutations;
     PayloadScratch scratch;
@@ -59,6 +62,7 @@ class Folder {
     output.memory.reserve(std::min<std::size_t>(total, k_plenty_bytes));
     output.memory.set_size(0);
     output.plain.clear();
+    output.texts.clear();
     output.frames.clear();
     output.mutations.clear();
   }
@@ -77,7 +81,8 @@ class Folder {
     Decoded decoded;
     decoded.offset = frame.offset;
     decoded.view = look_at_payload(payloads_, payload, output.scratch);
-    if (decoded.view.what == PayloadClass::txn2) {
+    if (decoded.view.decoded) {
+      output.texts.splice(output.texts.end(), output.scratch.text);
       if (payloads_.key && decoded.view.text.data() != payload.data()) {
         output.plain.push_back(std::move(output.scratch.decrypted));  // its bytes stay in place
       }
@@ -96,11 +101,14 @@ class Folder {
           frame.offset >= request_.until->second) {
         return false;
       }
-      if (frame.view.what != PayloadClass::txn2) {
+      if (!frame.view.decoded || frame.view.fault) {
         VARVE_TRY(refuse(refusal_of(*context_, frame.offset, index_, frame.view)));
       }
       for (std::size_t i = 0; i < frame.mutations; ++i) {
-        state_.apply(output.mutations[frame.first_mutation + i]);
+        if (const char* rule = state_.apply(output.mutations[frame.first_mutation + i])) {
+          VARVE_TRY(
+              refuse(payload_finding(*context_, frame.offset, index_, {"bad-payload", 0, rule})));
+        }
       }
       ++index_;
     }
@@ -124,9 +132,19 @@ class Folder {
     return true;
   }
   Result<void> end(const SegmentContext&, const SegmentEnd&, TailScanner&) { return {}; }
-  void early_end(Finding finding) { findings_.add(std::move(finding)); }
+  void early_end(Finding finding) {
+    if (finding.severity == Severity::error) {
+      verdict = worse(verdict, finding.verdict);
+      if (finding.verdict != Verdict::torn && !request_.partial) {
+        refusal = to_error(finding);
+        return;
+      }
+    }
+    findings_.add(std::move(finding));
+  }
 
   Verdict verdict = Verdict::clean;
+  std::optional<Error> refusal;
 
  private:
   static constexpr std::size_t k_plenty_bytes = std::size_t{8} << 20;
@@ -156,6 +174,9 @@ Result<Verdict> fold_log(const StoreMap& map, const PayloadContext& payloads,
   WalkOptions options = request.walk;
   options.policy = request.partial ? Policy::report : Policy::strict;
   VARVE_TRY(walk_log(map, options, folder));
+  if (folder.refusal) {
+    return std::unexpected(*std::move(folder.refusal));
+  }
   return folder.verdict;
 }
 

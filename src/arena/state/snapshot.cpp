@@ -26,12 +26,18 @@ class PayloadText {
     text_ += "\":{";
   }
   PayloadText& token(std::string_view json) {
-    text_ += next_ == 0 ? "\"" : ",\"";
+    text_ += text_.back() == '{' ? "\"" : ",\"";
     text_ += keys_[next_++];
     text_ += "\":";
     text_ += json;
     return *this;
   }
+  PayloadText& members(std::string_view json) {
+    text_ += json.empty() || text_.back() == '{' ? "" : ",";
+    text_ += json;
+    return *this;
+  }
+
   PayloadText& text(std::string_view value) {
     std::string quoted;
     base::append_json_text(quoted, value);
@@ -69,8 +75,7 @@ bool same_value(const VectorPtr& a, const VectorPtr& b) {
 // Follows what the new log sets so far, as far as Triplets need it, and writes the rest.
 class Snapshot {
  public:
-  Snapshot(const LiveState& state, const ChunkText& chunk_text, const Write& write)
-      : state_(state), chunk_text_(chunk_text), write_(write) {}
+  Snapshot(const LiveState& state, const Write& write) : state_(state), write_(write) {}
 
   Result<void> run() {
     VARVE_TRY(compositions());
@@ -81,20 +86,25 @@ class Snapshot {
     VARVE_TRY(composites());
     VARVE_TRY(triples());
     VARVE_TRY(rules());
-    return derived();
+    VARVE_TRY(derived());
+    return audit_queue();
   }
 
  private:
   Result<void> put(PayloadText& text) { return write_(text.done()); }
   Result<void> put_vector(MutationKind kind, const std::string& id, const VectorPtr& value) {
     PayloadText text(kind);
-    return put(text.text(id).vector(value->vector));
+    return put(text.text(id).vector(value->vector).members(value->extra));
   }
+  Result<void> put_removal(MutationKind kind, const std::string& id) {
+    PayloadText text(kind);
+    return put(text.text(id));
+  }
+
   Result<void> put_delete(const std::string& id) {
-    PayloadText text(MutationKind::delete_id);
     atoms_.erase(id);
     composed_.erase(id);
-    return put(text.text(id));
+    return put_removal(MutationKind::delete_id, id);
   }
 
   // The compositions that something alive came from, directly or through an atom.
@@ -141,8 +151,11 @@ class Snapshot {
         VARVE_TRY(set_input(from->parts[i], from->inputs[i]));
       }
       PayloadText text(MutationKind::triplet);
-      VARVE_TRY(
-          put(text.text(from->id).text(from->parts[0]).text(from->parts[1]).text(from->parts[2])));
+      VARVE_TRY(put(text.text(from->id)
+                        .text(from->parts[0])
+                        .text(from->parts[1])
+                        .text(from->parts[2])
+                        .members(from->extra)));
       composed_[from->id] = from;
       for (const std::string& part : from->parts) {
         atoms_.try_emplace(part, nullptr);  // created by it: whatever the engine composes
@@ -156,12 +169,19 @@ class Snapshot {
     std::vector<std::string> dead;
     for (const auto& [id, from] : composed_) {
       const auto alive = state_.composites.find(id);
-      if (alive == state_.composites.end() || alive->second->composed.get() != from) {
+      if (alive != state_.composites.end() && alive->second->composed.get() == from) {
+        continue;
+      }
+      const auto vector = state_.vectors.find(id);
+      if (state_.has_partial_deletes() && vector != state_.vectors.end() &&
+          vector->second.value->composed.get() == from) {
+        VARVE_TRY(put_removal(MutationKind::delete_composite, id));
+      } else {
         dead.push_back(id);
       }
     }
     for (const auto& [id, value] : atoms_) {
-      if (!state_.atoms.contains(id)) {
+      if (!state_.atoms.contains(id) && !state_.has_partial_deletes()) {  // else see atoms()
         dead.push_back(id);
       }
     }
@@ -184,17 +204,13 @@ class Snapshot {
 
   Result<void> documents() {
     for (const auto& [id, document] : state_.documents) {
-      std::string chunks = document.chunks;
-      if (document.has_null_text) {
-        VARVE_ASSIGN(auto whole, document_inline(id, document.chunks, chunk_text_));
-        chunks = whole.value_or(document.chunks);
-      }
       PayloadText text(MutationKind::document);
-      VARVE_TRY(put(text.text(id)
+      VARVE_TRY(put(text.members(document.extra)
+                        .text(id)
                         .token(document.source_uri)
                         .token(document.version)
                         .token(document.metadata)
-                        .token(chunks)));
+                        .token(document.chunks)));
       // A chunk's vector that was replaced or deleted on its own afterwards.
       for (const std::string& chunk : document.chunk_ids) {
         const auto now = state_.vectors.find(chunk);
@@ -217,11 +233,13 @@ class Snapshot {
                         .text(std::get<2>(edge))
                         .token(relation.properties)
                         .token(relation.valid_from)
-                        .token(relation.valid_to)));
+                        .token(relation.valid_to)
+                        .members(relation.extra)));
     }
     for (const auto& [name, type] : state_.relation_types) {
       PayloadText text(MutationKind::relation_type);
-      VARVE_TRY(put(text.text(name).boolean(type.transitive).boolean(type.symmetric)));
+      VARVE_TRY(put(
+          text.text(name).boolean(type.transitive).boolean(type.symmetric).members(type.extra)));
     }
     return {};
   }
@@ -233,6 +251,12 @@ class Snapshot {
         continue;
       }
       VARVE_TRY(put_vector(MutationKind::atom, id, value));
+    }
+    // Vector and Triplet also set atoms, which may have been deleted since.
+    for (const auto& [id, value] : atoms_) {
+      if (state_.has_partial_deletes() && !state_.atoms.contains(id)) {
+        VARVE_TRY(put_removal(MutationKind::delete_atom, id));
+      }
     }
     return {};
   }
@@ -258,7 +282,8 @@ class Snapshot {
                           .text(triple.relation_id)
                           .text(triple.object_id)
                           .text(id)
-                          .boolean(false)));
+                          .boolean(false)
+                          .members(triple.extra)));
       }
     }
     return {};
@@ -267,40 +292,43 @@ class Snapshot {
   Result<void> rules() {
     for (const LiveRule& rule : state_.rules) {
       PayloadText text(MutationKind::rule);
-      VARVE_TRY(put(text.text(rule.name).texts(rule.input_relations).text(rule.output_relation)));
+      VARVE_TRY(put(text.text(rule.name)
+                        .texts(rule.input_relations)
+                        .text(rule.output_relation)
+                        .members(rule.extra)));
     }
     return {};
   }
 
   Result<void> derived() {
-    for (const auto& [id, children] : state_.derived) {
+    for (const auto& [id, entry] : state_.derived) {
       PayloadText text(MutationKind::derived);
-      VARVE_TRY(put(text.text(id).texts(children)));
+      VARVE_TRY(put(text.text(id).texts(entry.children).members(entry.extra)));
+    }
+    return {};
+  }
+
+  Result<void> audit_queue() {
+    for (const AuditEntry& entry : state_.audit_queue) {
+      PayloadText text(MutationKind::audit_pending);
+      VARVE_TRY(put(text.members(std::string_view(entry.body).substr(1, entry.body.size() - 2))));
     }
     return {};
   }
 
   const LiveState& state_;
-  const ChunkText& chunk_text_;
+
   const Write& write_;
   std::set<const Composition*> needed_;
   std::map<std::string, const Composition*> composed_;  // composites that stand in the new log
   std::map<std::string, VectorPtr> atoms_;              // the same; null: made by a Triplet
 };
 
-std::unexpected<Error> text_missing(std::string_view document_id, const std::string& chunk_id,
-                                    const char* why) {
-  return fail(ErrorCode::unsupported, "document-text-missing",
-              fmt::format("document {}: the text of chunk {} {}, so that a compacted log would not "
-                          "stand by itself",
-                          document_id, chunk_id, why));
-}
-
 }  // namespace
 
-Result<void> write_snapshot(const LiveState& state, const ChunkText& chunk_text,
+Result<void> write_snapshot(const LiveState& state,
                             const std::function<Result<void>(std::string_view payload)>& write) {
-  return Snapshot(state, chunk_text, write).run();
+  return Snapshot(state, write).run();
 }
 
 Result<std::optional<std::string>> document_inline(std::string_view document_id,
@@ -320,12 +348,16 @@ Result<std::optional<std::string>> document_inline(std::string_view document_id,
     };
     const std::uint64_t start = number(ChunkField::start_byte);
     const std::uint64_t end = number(ChunkField::end_byte);
-    const auto text = chunk_text ? chunk_text(document_id, id, start, end) : std::nullopt;
+    const auto text =
+        chunk_text && start < end ? chunk_text(document_id, id, start, end) : std::nullopt;
     if (!text) {
-      return text_missing(document_id, id, "is not in the log");
+      continue;  // the document is stored without text
     }
     if (text->size() != end - start) {
-      return text_missing(document_id, id, "has another length than the chunk");
+      return fail(
+          ErrorCode::unsupported, "document-text-missing",
+          fmt::format("document {}: the text supplied for chunk {} has {} bytes instead of {}",
+                      document_id, id, text->size(), end - start));
     }
     base::append_json_text(texts[i], *text);
     token = texts[i];
@@ -334,12 +366,7 @@ Result<std::optional<std::string>> document_inline(std::string_view document_id,
   if (!changed) {
     return std::optional<std::string>();
   }
-  std::string out = "[";
-  for (const Chunk& chunk : chunks) {
-    out += out.size() > 1 ? "," : "";
-    encode_chunk(chunk, out);
-  }
-  return std::optional(out + "]");
+  return std::optional(chunks_text(chunks));
 }
 
 }  // namespace varve::arena

@@ -12,13 +12,14 @@
 
 namespace varve::arena {
 
-// Documents whose chunks lack their text ask `chunk_text`; ErrorCode::unsupported, reason
-// document-text-missing, if that does not know it. States that no sequence of mutations in this
+// Mutations that the state could not interpret are not written: the caller refuses such a state.
+// States that no sequence of mutations in this
 // order leads to exist (an id used for several things in turn): comparing digests shows them.
-Result<void> write_snapshot(const LiveState& state, const ChunkText& chunk_text,
+Result<void> write_snapshot(const LiveState& state,
                             const std::function<Result<void>(std::string_view payload)>& write);
 
-// A Document mutation with every chunk's text inline; nullopt if it has them all already.
+// A document's chunks with the missing texts that `chunk_text` knows; nullopt if that adds none.
+// A text of the wrong length is ErrorCode::unsupported, reason document-text-missing.
 Result<std::optional<std::string>> document_inline(std::string_view document_id,
                                                    std::string_view chunks_token,
                                                    const ChunkText& chunk_text);

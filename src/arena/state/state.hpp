@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The live state of HMS-TXN-2 transactions (section 10.1, column "effect on live state"). Vectors
+// The live state of a log of transactions. Each `extra` holds the unknown_members() of the mutation
+// that made the entity. Vectors
 // that only the engine can compose are kept as where they came from: the Triplet mutation and the
 // atoms that it met.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -35,6 +37,7 @@ struct Composition {
   // The atoms it composed; null for those it created itself.
   std::array<VectorPtr, 3> inputs;
   std::uint64_t order = 0;  // of the mutation in the log
+  std::string extra;
 };
 
 // A sparse vector, or the composition that the engine made (`composed` set, no indices).
@@ -44,6 +47,7 @@ struct VectorValue {
   std::shared_ptr<const Composition> composed;
   bool created_atom = false;  // composed: an atom that the Triplet created, not its composite
   base::Hash128 digest;       // of what it is, wherever it stands
+  std::string extra;
 };
 
 struct LiveVector {
@@ -56,8 +60,26 @@ struct LiveDocument {
   std::string version;     // JSON string
   std::string metadata;    // JSON
   std::string chunks;      // JSON array, compact
-  std::vector<std::string> chunk_ids;
+  std::string extra;
+  std::vector<std::string> chunk_ids;  // of the chunks that are among the vectors
   bool has_null_text = false;
+};
+
+struct LiveDerived {
+  std::vector<std::string> children;
+  std::string extra;
+};
+
+struct AuditEntry {
+  std::string effect_id;  // JSON
+  std::string body;       // JSON, of the AuditPending
+};
+
+// A mutation whose effect is not fully known: an unknown kind, or unknown keys on a kind that
+// leaves no entity to carry them.
+struct UninterpretedMutation {
+  std::string name;
+  std::string body;  // JSON
 };
 
 struct LiveTriple {
@@ -65,23 +87,27 @@ struct LiveTriple {
   std::string relation_id;
   std::string object_id;
   std::shared_ptr<const Composition> from;  // set if a Triplet made it
+  std::string extra;
 };
 
 struct LiveRelation {
   std::string properties;  // JSON: a string or null
   std::string valid_from;  // JSON number
   std::string valid_to;
+  std::string extra;
 };
 
 struct LiveRelationType {
   bool transitive = false;
   bool symmetric = false;
+  std::string extra;
 };
 
 struct LiveRule {
   std::string name;
   std::vector<std::string> input_relations;
   std::string output_relation;
+  std::string extra;
 };
 
 class LiveState {
@@ -90,8 +116,9 @@ class LiveState {
   explicit LiveState(bool meaning_enabled = true, std::uint64_t dimensions = 0)
       : meaning_enabled_(meaning_enabled), dimensions_(dimensions) {}
 
-  // Applies a mutation that decode_transaction accepted.
-  void apply(const Mutation& mutation);
+  // Applies a decoded mutation. Returns null, or the rule that it breaks in this state; it then has
+  // no effect.
+  const char* apply(const Mutation& mutation);
 
   // Equal for equal states, whatever the order of mutations that led there (rules and the triples
   // of one composite keep theirs).
@@ -99,31 +126,43 @@ class LiveState {
 
   bool meaning_enabled() const { return meaning_enabled_; }
   std::uint64_t dimensions() const { return dimensions_; }
+  // Whether the log used DeleteAtom or DeleteComposite, so that a snapshot may use them too.
+  bool has_partial_deletes() const { return has_partial_deletes_; }
 
   std::map<std::string, LiveVector> vectors;
   std::map<std::string, VectorPtr> atoms;
   std::map<std::string, VectorPtr> composites;
   std::map<std::string, LiveDocument> documents;
-  std::map<std::string, std::vector<std::string>> derived;         // id -> children
+  std::map<std::string, LiveDerived> derived;
   std::map<std::string, std::vector<LiveTriple>> triples;          // by composite id
   using Edge = std::tuple<std::string, std::string, std::string>;  // source, relation, target
   std::map<Edge, LiveRelation> relations;
   std::map<std::string, LiveRelationType> relation_types;
   std::vector<LiveRule> rules;
+  std::deque<AuditEntry> audit_queue;
+  std::vector<UninterpretedMutation> uninterpreted;
 
  private:
   void drop_children(const std::string& id);
   void remove_everything(const std::string& id);
-  void set_document(const Mutation& mutation);
+  void set_document(const Mutation& mutation, std::string extra);
+  void add_chunk_vector(LiveDocument& document, const Chunk& chunk);
+  void encode_document(const Mutation& mutation);
+  const char* apply_audit(const Mutation& mutation);
+  void keep_uninterpreted(const Mutation& mutation);
   void remove_document(const std::string& id);
-  void compose(const Mutation& mutation);
+  void compose(const Mutation& mutation, std::string extra);
 
   bool meaning_enabled_;
   std::uint64_t dimensions_;
   std::uint64_t order_ = 0;
+  bool has_partial_deletes_ = false;
 };
 
 // A value for indices that are known.
-VectorPtr make_vector(SparseVector vector);
+VectorPtr make_vector(SparseVector vector, std::string extra = {});
+
+// What ties an EncodeDocument to one version of a document. Every chunk must have its text.
+std::uint64_t document_fingerprint(std::string_view version, std::span<const Chunk> chunks);
 
 }  // namespace varve::arena

@@ -37,6 +37,8 @@ enum StateColumn : std::size_t {
   k_symmetric,
   k_input_relations,
   k_output_relation,
+  k_body,
+  k_extra,
 };
 
 constexpr std::size_t k_batch_rows = 1024;
@@ -76,6 +78,10 @@ class RowWriter {
     }
     return *this;
   }
+  // The unknown keys of the mutation that made the row, if any.
+  RowWriter& extra(const std::string& members) {
+    return members.empty() ? *this : text(k_extra, "{" + members + "}");
+  }
   RowWriter& number(StateColumn column, std::uint64_t value) {
     builder_.add_u64(column, value);
     return *this;
@@ -98,7 +104,11 @@ Result<bool> write_vector(RowWriter& rows, std::string_view kind, const std::str
   if (!rows.wanted({id})) {
     return true;
   }
-  rows.begin(kind).text(k_id, id);
+  std::string extra = value.extra;
+  if (!value.vector.extra.empty()) {
+    extra += (extra.empty() ? "\"vector\":{" : ",\"vector\":{") + value.vector.extra + "}";
+  }
+  rows.begin(kind).text(k_id, id).extra(extra);
   if (value.composed) {
     rows.number(k_dim, dimensions);
   } else {
@@ -138,15 +148,19 @@ Result<bool> write_documents(RowWriter& rows, const LiveState& state) {
     }
     rows.begin("document").text(k_id, id).token(k_source_uri, document.source_uri);
     rows.token(k_version, document.version).text(k_metadata, document.metadata);
-    VARVE_ASSIGN(const bool go_on, rows.text(k_chunks, document.chunks).end());
+    VARVE_ASSIGN(const bool go_on,
+                 rows.text(k_chunks, document.chunks).extra(document.extra).end());
     if (!go_on) return false;
   }
-  for (const auto& [id, children] : state.derived) {
+  for (const auto& [id, entry] : state.derived) {
     if (!rows.wanted({id})) {
       continue;
     }
-    VARVE_ASSIGN(const bool go_on,
-                 rows.begin("derived").text(k_id, id).text(k_children, json_list(children)).end());
+    VARVE_ASSIGN(const bool go_on, rows.begin("derived")
+                                       .text(k_id, id)
+                                       .text(k_children, json_list(entry.children))
+                                       .extra(entry.extra)
+                                       .end());
     if (!go_on) return false;
   }
   return true;
@@ -158,7 +172,10 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
       if (!rows.wanted({composite, triple.subject_id, triple.relation_id, triple.object_id})) {
         continue;
       }
-      rows.begin("triple").text(k_composite_id, composite).text(k_subject_id, triple.subject_id);
+      rows.begin("triple")
+          .extra(triple.extra)
+          .text(k_composite_id, composite)
+          .text(k_subject_id, triple.subject_id);
       VARVE_ASSIGN(
           const bool go_on,
           rows.text(k_relation_id, triple.relation_id).text(k_object_id, triple.object_id).end());
@@ -170,7 +187,11 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
     if (!rows.wanted({source, name, target})) {
       continue;
     }
-    rows.begin("relation").text(k_source, source).text(k_relation, name).text(k_target, target);
+    rows.begin("relation")
+        .extra(relation.extra)
+        .text(k_source, source)
+        .text(k_relation, name)
+        .text(k_target, target);
     VARVE_ASSIGN(const bool go_on, rows.token(k_properties, relation.properties)
                                        .text(k_valid_from, relation.valid_from)
                                        .text(k_valid_to, relation.valid_to)
@@ -181,7 +202,10 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
     if (!rows.wanted({name})) {
       continue;
     }
-    rows.begin("relation_type").text(k_name, name).number(k_transitive, type.transitive ? 1 : 0);
+    rows.begin("relation_type")
+        .extra(type.extra)
+        .text(k_name, name)
+        .number(k_transitive, type.transitive ? 1 : 0);
     VARVE_ASSIGN(const bool go_on, rows.number(k_symmetric, type.symmetric ? 1 : 0).end());
     if (!go_on) return false;
   }
@@ -189,10 +213,28 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
     if (!rows.wanted({rule.name})) {
       continue;
     }
-    rows.begin("rule").text(k_name, rule.name);
+    rows.begin("rule").extra(rule.extra).text(k_name, rule.name);
     VARVE_ASSIGN(const bool go_on, rows.text(k_input_relations, json_list(rule.input_relations))
                                        .text(k_output_relation, rule.output_relation)
                                        .end());
+    if (!go_on) return false;
+  }
+  return true;
+}
+
+// The rows that have no id: an id filter leaves them out.
+Result<bool> write_queues(RowWriter& rows, const LiveState& state) {
+  if (!rows.wanted({})) {
+    return true;
+  }
+  for (const AuditEntry& entry : state.audit_queue) {
+    VARVE_ASSIGN(const bool go_on, rows.begin("audit").text(k_body, entry.body).end());
+    if (!go_on) return false;
+  }
+  for (const UninterpretedMutation& mutation : state.uninterpreted) {
+    VARVE_ASSIGN(
+        const bool go_on,
+        rows.begin("mutation").text(k_name, mutation.name).text(k_body, mutation.body).end());
     if (!go_on) return false;
   }
   return true;
@@ -223,6 +265,9 @@ std::span<const LineKey> keys_of_line(std::string_view kind) {
   static constexpr LineKey k_type[] = {{k_name}, {k_transitive}, {k_symmetric}};
   static constexpr LineKey k_rule[] = {
       {k_name}, {k_input_relations, Shape::json}, {k_output_relation}};
+  static constexpr LineKey k_mutation[] = {{k_name}, {k_body, Shape::json}};
+  if (kind == "mutation") return k_mutation;
+  if (kind == "audit") return std::span(k_mutation).last(1);
   if (kind == "document") return k_document;
   if (kind == "derived") return k_derived;
   if (kind == "triple") return k_triple;
@@ -260,6 +305,8 @@ const Schema& state_schema() {
       {"symmetric", ColumnType::boolean, true, false},
       {"input_relations", ColumnType::text, true, false},
       {"output_relation", ColumnType::text, true, false},
+      {"body", ColumnType::text, true, false},
+      {"extra", ColumnType::text, true, false},
   }};
   return schema;
 }
@@ -267,7 +314,7 @@ const Schema& state_schema() {
 Result<std::uint64_t> scan_live_state(const LiveState& state, const ScanRequest& request,
                                       BatchSink& sink) {
   RowWriter rows(request, sink);
-  for (const auto part : {write_vectors, write_documents, write_relations}) {
+  for (const auto part : {write_vectors, write_documents, write_relations, write_queues}) {
     VARVE_ASSIGN(const bool go_on, part(rows, state));
     if (!go_on) {
       break;
@@ -292,6 +339,9 @@ void append_state_line(std::string& out, const Batch& batch, std::size_t row) {
     if (key.shape == Shape::real && json.find_first_of(".eE") == std::string_view::npos) {
       out += ".0";
     }
+  }
+  if (!batch.columns[k_extra].is_null(row)) {
+    line.key("extra") += batch.columns[k_extra].bytes(row);
   }
   line.end_line();
 }

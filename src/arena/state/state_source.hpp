@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The live state of a journal of HMS-TXN-2 transactions, folded from its own log: the source of the
+// The live state of a journal of transactions, folded from its own log: the source of the
 // built-in compaction.
 #pragma once
 
@@ -14,14 +14,15 @@
 
 namespace varve::arena {
 
-// Why the built-in compaction does not take a store, whatever its log holds (section 13: encrypted,
-// schemas above 2, documents.ckpt).
+// Why the built-in compaction refuses a store whatever its log contains: no schema, or encryption
+// without a master key.
 std::optional<Error> refusal_to_compact(const StoreMap& map);
 
 class StateSource final : public LiveStateSource {
  public:
   StateSource(io::FileSystem& files, std::string path, const std::optional<Geometry>& geometry,
-              const std::optional<StoreSchema>& schema, ChunkText chunk_text, unsigned threads);
+              const PayloadContext& payloads, ChunkText chunk_text, unsigned threads,
+              std::string key_file = {});
 
   Result<void> freeze(const JournalEnd& end) override;
   Result<void> write(PayloadSink& sink) override;
@@ -32,6 +33,8 @@ class StateSource final : public LiveStateSource {
  private:
   Result<void> fold(LiveState& state) const;
   LiveState empty_state() const;
+  // The payload that the store gets for a transaction: sealed if the store is encrypted.
+  Result<std::string> stored_form(std::string transaction) const;
 
   io::FileSystem& files_;
   std::string path_;
@@ -39,6 +42,7 @@ class StateSource final : public LiveStateSource {
   PayloadContext payloads_;
   ChunkText chunk_text_;
   unsigned threads_;
+  std::string key_file_;
   JournalEnd end_;
   PayloadScratch scratch_;
   base::Hash128 digest_;                // of the frozen state, with every chunk's text

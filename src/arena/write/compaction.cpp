@@ -21,18 +21,6 @@ namespace {
 constexpr std::uint64_t k_last_batch_bytes = std::uint64_t{256} << 10;
 constexpr int k_max_rounds = 32;
 
-// Removes what a directory of the arena holds, and the directory.
-Result<void> remove_tree(io::Directory& parent, const std::string& name) {
-  {
-    VARVE_ASSIGN(const auto directory, parent.open_directory(name));
-    VARVE_ASSIGN(const auto entries, directory->list());
-    for (const io::DirectoryEntry& entry : entries) {
-      VARVE_TRY(directory->remove_file(entry.name));
-    }
-  }
-  return parent.remove_directory(name);
-}
-
 class Compactor {
  public:
   Compactor(Journal::Impl& journal, LiveStateSource& source) : journal_(journal), source_(source) {}
@@ -40,7 +28,7 @@ class Compactor {
     if (!name_.empty() && !published_) {
       writer_.reset();
       // Nothing names it: if this fails the next compaction removes it.
-      (void)remove_tree(arena(), name_);
+      (void)remove_log_directory(arena(), name_);
     }
   }
   Compactor(const Compactor&) = delete;
@@ -71,8 +59,8 @@ class Compactor {
     if (journal_.generation == journal_.map.live_name) {  // else this journal wrote them all
       VARVE_ASSIGN(remains_, find_earlier_remains(journal_.map));
     }
-    return may_compact(journal_.map, journal_.opening.frames_behind_end, remains_,
-                       journal_.consent());
+    return refuse_hidden_frames(journal_.map, journal_.opening.frames_behind_end, remains_,
+                                journal_.consent());
   }
 
   Result<void> save_remains() {
@@ -81,6 +69,30 @@ class Compactor {
       report_.written.actions.push_back(saving(journal_.map, remains.position, remains.range));
     }
     return {};
+  }
+
+  Result<void> check_old_directory() {
+    return refuse_foreign_files(*old_, report_.old_generation != k_arena_directory,
+                                journal_.writer->end().segment);
+  }
+
+  // The old manifest is copied, since it may have keys that are not known here.
+  Result<void> write_manifest() {
+    VARVE_ASSIGN(const auto old_text, read_small_file(*old_, k_manifest_name));
+    // Version 1 has the geometry of version 2, and no engine accepts it in a manifest.
+    const std::string text = old_text.value_or(
+        manifest_text({std::max(geometry().version, 2U), geometry().segment_bytes}));
+    const std::string sidecar = std::string(k_manifest_name) + std::string(k_sidecar_suffix);
+    for (const io::Directory* directory : {old_.get(), &arena()}) {
+      VARVE_ASSIGN(const auto old_sidecar, read_small_file(*directory, sidecar));
+      if (old_sidecar) {
+        // The old checksum still applies, and would expose a manifest that decayed since opening.
+        VARVE_TRY(
+            publish(*new_, sidecar, directory == old_.get() ? *old_sidecar : sidecar_text(text)));
+        break;
+      }
+    }
+    return publish(*new_, k_manifest_name, text);
   }
 
   // Step 1.
@@ -93,6 +105,7 @@ class Compactor {
                            ? journal_.files.open_directory(arena().path())
                            : arena().open_directory(report_.old_generation));
     carried_ = journal_.writer->end();
+    VARVE_TRY(check_old_directory());
     report_.bytes_before = global(carried_);
     return source_.freeze(journal_.end_locked());
   }
@@ -115,8 +128,7 @@ class Compactor {
     report_.new_generation = name_;
     VARVE_ASSIGN(new_, arena().open_directory(name_));
     VARVE_TRY(io::take_after(*new_, *old_));
-    const Manifest manifest{geometry().version, geometry().segment_bytes};
-    VARVE_TRY(publish(*new_, k_manifest_name, manifest_text(manifest)));
+    VARVE_TRY(write_manifest());
     VARVE_ASSIGN(auto directory, arena().open_directory(name_));
     VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry()));
     return {};
@@ -221,6 +233,7 @@ class Compactor {
     VARVE_TRY(journal_.writer->write());
     VARVE_ASSIGN(report_.frames_held_back, carry_to(journal_.writer->end()));
     VARVE_TRY(verify_new());
+    VARVE_TRY(check_old_directory());
     VARVE_TRY(new_->sync());
     VARVE_TRY(arena().sync());
     const auto published = publish(arena(), k_pointer_name, name_);
@@ -255,18 +268,17 @@ class Compactor {
 
   // Step 8, and leftovers of interrupted runs. A failure is a warning.
   void remove_old() {
-    const auto entries = superseded(arena(), name_);
-    if (!entries) {
-      report_.warning = entries.error().text();
+    const auto old = superseded(journal_.map, name_);
+    if (!old) {
+      report_.warning = old.error().text();
       return;
     }
-    for (const io::DirectoryEntry& entry : *entries) {
-      removed(in_store(entry.name), entry.identity.type == io::FileType::directory
-                                        ? remove_tree(arena(), entry.name)
-                                        : arena().remove_file(entry.name));
-    }
-    for (const std::string& name : journal_.map.abandoned) {
-      removed(name, remove_tree(*journal_.map.store, name));
+    report_.warning = old->warning;
+    for (const Superseded::Entry& entry : old->removable) {
+      io::Directory& parent = entry.in_store ? *journal_.map.store : arena();
+      removed(Superseded::path_of(journal_.map, entry),
+              entry.is_directory ? remove_log_directory(parent, entry.name)
+                                 : parent.remove_file(entry.name));
     }
     journal_.map.abandoned.clear();
     if (const auto synced = arena().sync(); !synced && report_.warning.empty()) {

@@ -9,14 +9,6 @@ namespace varve::arena {
 
 namespace {
 
-SegmentEnd end_of_run(const RunEnd& headers) {
-  using Kind = SegmentEnd::Kind;
-  return {headers.kind == UnitKind::marker        ? Kind::marker
-          : headers.kind == UnitKind::zero_header ? Kind::zero_header
-                                                  : Kind::short_end,
-          headers.offset, false};
-}
-
 Error hurt_header(const SegmentContext& segment, const HeaderSummary& headers) {
   Damage damage;
   damage.kind = Damage::Kind::earlier;
@@ -25,6 +17,14 @@ Error hurt_header(const SegmentContext& segment, const HeaderSummary& headers) {
 }
 
 }  // namespace
+
+std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position) {
+  return fail(ErrorCode::damaged, "frames-behind-end",
+              "a valid frame follows the end of the log in " + map.segments[position].name +
+                  "; inspect it with `varve verify`, then pass --discard-frames-behind-end to save "
+                  "it aside and clear it",
+              map.path);
+}
 
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map) {
   std::vector<EarlierRemains> out;
@@ -50,8 +50,8 @@ Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map) {
   return out;
 }
 
-Result<void> may_compact(const StoreMap& map, bool behind_last,
-                         std::span<const EarlierRemains> earlier, Consent consent) {
+Result<void> refuse_hidden_frames(const StoreMap& map, bool behind_last,
+                                  std::span<const EarlierRemains> earlier, Consent consent) {
   std::vector<std::size_t> hiding;
   for (const EarlierRemains& remains : earlier) {
     if (remains.needs_consent) {
@@ -64,10 +64,7 @@ Result<void> may_compact(const StoreMap& map, bool behind_last,
   if (hiding.empty() || consent == Consent::yes) {
     return {};
   }
-  return fail(ErrorCode::invalid_argument, "frames-behind-end",
-              "a valid frame stands behind the end of " + map.segments[hiding.front()].name +
-                  ": a compaction would drop it",
-              map.path);
+  return hidden_frames_error(map, hiding.front());
 }
 
 }  // namespace varve::arena

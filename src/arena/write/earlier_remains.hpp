@@ -22,9 +22,12 @@ struct EarlierRemains {
 // Errors: a frame before such an end does not hold (ErrorCode::damaged).
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map);
 
-// Refuses a compaction that would drop valid frames without consent. `behind_last`: such frames
-// were left behind the end of the last segment.
-Result<void> may_compact(const StoreMap& map, bool behind_last,
-                         std::span<const EarlierRemains> earlier, Consent consent);
+// ErrorCode::damaged, frames-behind-end, for the segment at `position`.
+std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position);
+
+// That error if a segment has valid frames past its end and there is no consent. `behind_last`:
+// such frames were left behind the end of the last segment.
+Result<void> refuse_hidden_frames(const StoreMap& map, bool behind_last,
+                                  std::span<const EarlierRemains> earlier, Consent consent);
 
 }  // namespace varve::arena

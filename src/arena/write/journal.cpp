@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "arena/write/earlier_remains.hpp"
+
 namespace varve::arena {
 
 std::optional<Error> refusal_to_write(const StoreMap& map) {
@@ -30,6 +32,14 @@ Result<void> may_begin(const StoreMap& map) {
                 "there is no segment, and no manifest of an arena that was just made", map.path);
   }
   return {};
+}
+
+std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end) {
+  if (!map.has_committed_end || map.committed_end == end) {
+    return std::nullopt;
+  }
+  return WriteReport::Action{map.live_prefix + std::string(k_committed_end_name), "update", 0,
+                             committed_end_bytes(end).size()};
 }
 
 namespace {
@@ -60,16 +70,30 @@ Journal::Impl::~Impl() {
 }
 
 Result<void> Journal::Impl::read_map() {
-  VARVE_ASSIGN(map, map_store(files, path, {"", geometry}));
+  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file}));
   if (auto refusal = refusal_to_write(map)) {
     return std::unexpected(std::move(*refusal));
   }
   return {};
 }
 
+Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
+  std::vector<WriteReport::Action> actions = write_back_actions(map, plan, consent());
+  auto applied = apply_write_back(map, plan, consent(), environment);
+  if (!applied) {
+    if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent ||
+        !(plan.torn || plan.behind)) {
+      return applied;
+    }
+    VARVE_ASSIGN(actions, write_back_in_place(map, plan));
+  }
+  opening.written.actions.insert(opening.written.actions.end(), actions.begin(), actions.end());
+  return {};
+}
+
 // Section 7.
 Result<void> Journal::Impl::open() {
-  VARVE_ASSIGN(map, map_store(files, path, {"", geometry}));
+  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file}));
   if (map.unlockable) {
     return std::unexpected(*map.unlockable);
   }
@@ -87,10 +111,7 @@ Result<void> Journal::Impl::open() {
   walk.threads = options.threads;
   walk.settle_ms = 0;  // nobody else writes
   VARVE_ASSIGN(const WriteBackPlan plan, plan_write_back(map, walk));
-  VARVE_TRY(apply_write_back(map, plan, consent(), environment));
-  for (WriteReport::Action& action : write_back_actions(map, plan, consent())) {
-    opening.written.actions.push_back(std::move(action));
-  }
+  VARVE_TRY(write_back(plan));
   opening.tail = to_text(plan.tail.kind);
   if (plan.torn) {
     opening.torn_reason = plan.tail.bad.fault.word;
@@ -99,15 +120,22 @@ Result<void> Journal::Impl::open() {
   opening.frames_behind_end = plan.needs_consent && consent() == Consent::no;
 
   const SegmentFile& last = map.segments.back();
+  const LogPlace end{last.number, plan.tail.end};
+  VARVE_ASSIGN(const io::FileIdentity extended, map.live->identity_of(last.name));
   VARVE_ASSIGN(auto directory, map.live_sub.empty() ? files.open_directory(map.arena->path())
                                                     : map.arena->open_directory(map.live_sub));
   VARVE_ASSIGN(writer, LogWriter::resume(std::move(directory), map.geometry,
-                                         {{last.number, plan.tail.end},
-                                          map.geometry.logical_bytes(last.file_bytes, true),
-                                          plan.tail.next_seq},
+                                         {end, extended.size_bytes, plan.tail.next_seq},
                                          zero_ahead_bytes()));
+  if (map.has_committed_end && !opening.frames_behind_end) {
+    const auto update = committed_end_update(map, end);
+    VARVE_TRY(writer->maintain_committed_end(!update));
+    if (update) {
+      opening.written.actions.push_back(*update);
+    }
+  }
   generation = map.live_name;
-  payloads = PayloadContext::of(map.schema);
+  payloads = PayloadContext::of(map.schema, map.key);
   return {};
 }
 
@@ -130,14 +158,12 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
     return error;
   }
   if (opening.frames_behind_end) {
-    return refuse("frames-behind-end",
-                  "a valid frame stands behind the end of the log, and the next append would "
-                  "overwrite it: look at it, then let it be saved and cleared");
+    return hidden_frames_error(map, map.segments.size() - 1);
   }
   if (!options.check_payloads || !payloads.rules_apply) {
     return {};
   }
-  if (payloads.encrypted) {
+  if (payloads.encrypted && !payloads.key) {
     return form_of(payload) == TransactionForm::unknown
                ? Result<void>()
                : refuse("unsupported-payload", "the store is encrypted, the payload is not");
@@ -149,6 +175,21 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
     error.error().offset = view.fault->offset;
     return error;
   }
+  return {};
+}
+
+Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& frame) const {
+  VARVE_TRY(check_payload(payload));
+  if (!payloads.key || form_of(payload) == TransactionForm::unknown) {
+    append_frame(payload, 0, frame);
+    return {};
+  }
+  VARVE_ASSIGN(const base::Bytes envelope, seal_envelope(*payloads.key, payload));
+  if (envelope.size() > k_max_payload_bytes) {
+    return fail(ErrorCode::invalid_argument, "payload-size",
+                "the encrypted payload exceeds 52428800 bytes");
+  }
+  append_frame(envelope, 0, frame);
   return {};
 }
 
@@ -177,11 +218,10 @@ Result<void> Journal::Impl::submit(std::span<Item> items) {
 }
 
 Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
-  VARVE_TRY(check_payload(payload));
   // Compressed by the caller's own thread, outside of the queue.
   thread_local base::Bytes frame;
   frame.clear();
-  append_frame(payload, 0, frame);
+  VARVE_TRY(make_frame(payload, frame));
   Item item{frame, options.sync_each, {}, 0};
   if (!item.durable && options.buffer_bytes != 0) {
     // A frame that waits in memory needs no company: the queue would take longer than the copying.
@@ -196,8 +236,7 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
 Result<void> Journal::Impl::append_all(std::span<const base::ByteSpan> payload_list, bool durable) {
   std::vector<base::Bytes> frames(payload_list.size());
   for (std::size_t i = 0; i < payload_list.size(); ++i) {
-    VARVE_TRY(check_payload(payload_list[i]));
-    append_frame(payload_list[i], 0, frames[i]);
+    VARVE_TRY(make_frame(payload_list[i], frames[i]));
   }
   return append_frames(frames, durable);
 }

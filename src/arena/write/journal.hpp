@@ -30,6 +30,9 @@ std::optional<Error> refusal_to_write(const StoreMap& map);
 // Whether a store without any segment is one that was just made, and may get its first.
 Result<void> may_begin(const StoreMap& map);
 
+// The update of committed_end that opening makes if the log ends at `end`, if any.
+std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end);
+
 class Journal::Impl {
  public:
   // What one caller brings to the queue.
@@ -52,9 +55,11 @@ class Journal::Impl {
 
   Result<void> open();
   Result<void> check_payload(base::ByteSpan payload) const;
+  // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
+  Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
   Result<Appended> append(base::ByteSpan payload);
   Result<void> append_all(std::span<const base::ByteSpan> payloads, bool durable);
-  // The same for frames that append_frame() made of payloads that were checked.
+  // The same for frames from make_frame().
   Result<void> append_frames(std::span<const base::Bytes> frames, bool durable);
   Result<void> flush();
   Result<void> sync();
@@ -75,6 +80,9 @@ class Journal::Impl {
   const std::optional<Geometry> geometry;
   io::Environment& environment;
 
+  // Set by `recover`, which appends nothing: open() leaves remains in place if the disk is full.
+  bool recover_only = false;
+
   std::optional<StoreLock> lock;
   StoreMap map;  // as it was when the store was opened
   PayloadContext payloads;
@@ -92,6 +100,7 @@ class Journal::Impl {
   Result<void> commit(std::span<Item* const> batch);
   Result<void> submit(std::span<Item> items);
   Result<void> read_map();
+  Result<void> write_back(const WriteBackPlan& plan);
 };
 
 }  // namespace varve::arena

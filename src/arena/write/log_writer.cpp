@@ -154,9 +154,33 @@ Result<void> LogWriter::sync() {
     if (dirty_) {
       VARVE_TRY(file_->data_sync());
       dirty_ = false;
+      return committed_end_ ? record_committed_end() : Result<void>();
     }
     return {};
   });
+}
+
+// Not synced, as in the engine: a stale value is too small, which only delays readers.
+Result<void> LogWriter::record_committed_end() {
+  if (committed_end_ && committed_end_->write_at(base::as_bytes(committed_end_bytes(end())), 0)) {
+    return {};
+  }
+  committed_end_.reset();
+  return directory_->remove_file(k_committed_end_name);
+}
+
+Result<void> LogWriter::maintain_committed_end(bool is_current) {
+  auto file = directory_->open_file(k_committed_end_name, io::OpenMode::read_write);
+  if (!file) {
+    return record_committed_end();
+  }
+  committed_end_ = *std::move(file);
+  if (is_current) {
+    return {};
+  }
+  VARVE_TRY(committed_end_->truncate(committed_end_bytes(end()).size()));
+  dirty_ = true;  // an earlier writer may have left unsynced frames
+  return sync();
 }
 
 }  // namespace varve::arena

@@ -13,13 +13,6 @@
 
 namespace varve::arena {
 
-// A place in a log.
-struct LogPlace {
-  std::uint32_t segment = 0;
-  std::uint64_t offset = 0;
-  friend auto operator<=>(const LogPlace&, const LogPlace&) = default;
-};
-
 // Not thread-safe. After a failure every call returns ErrorCode::poisoned: the state of the tail is
 // unknown (section 6 step 7).
 class LogWriter {
@@ -46,6 +39,11 @@ class LogWriter {
   // Makes durable what was written.
   Result<void> sync();
 
+  // Keeps the directory's committed_end file, which must exist, at the durable end of the log from
+  // now on. Removes it if it cannot be written: readers then go to the last complete frame.
+  // `is_current`: it already names the end.
+  Result<void> maintain_committed_end(bool is_current);
+
   // From the next write on; 0: none.
   void set_zero_ahead(std::uint64_t step_bytes) { zero_ahead_bytes_ = step_bytes; }
 
@@ -70,6 +68,7 @@ class LogWriter {
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
   Result<void> write_pending();
+  Result<void> record_committed_end();
   template <class Step>
   auto guarded(Step step) -> decltype(step());
 
@@ -77,6 +76,7 @@ class LogWriter {
   Geometry geometry_;
   std::uint64_t zero_ahead_bytes_;
   std::unique_ptr<io::File> file_;
+  std::unique_ptr<io::File> committed_end_;
   std::uint32_t segment_ = 0;
   std::uint64_t file_bytes_ = 0;
   std::uint64_t base_ = 0;  // where pending_ begins

@@ -1,32 +1,41 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What a compaction removes at its end (section 13 step 8). Its rehearsal tells the same.
+// What a compaction removes at its end, and what stops it beforehand. It removes only the files of
+// a log: anything else may be the only copy of something.
 #pragma once
 
-#include <algorithm>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "arena/codec/layout.hpp"
-#include "arena/codec/manifest.hpp"
-#include "varve/file_system.hpp"
+#include "arena/read/store_map.hpp"
 
 namespace varve::arena {
 
-// The generations besides `live`, segments from before the first one, and pointers that were never
-// published.
-inline Result<std::vector<io::DirectoryEntry>> superseded(const io::Directory& arena,
-                                                          std::string_view live) {
-  const std::string stray = "." + std::string(k_pointer_name) + ".";
-  VARVE_ASSIGN(auto entries, arena.list());
-  std::erase_if(entries, [&](const io::DirectoryEntry& entry) {
-    const bool goes = entry.identity.type == io::FileType::directory
-                          ? entry.name.starts_with(k_generation_prefix) && entry.name != live
-                          : segment_number(entry.name) || entry.name.starts_with(stray);
-    return !goes;
-  });
-  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
-  return entries;
-}
+// ErrorCode::unsupported if the live log shares its directory with something that a new generation
+// would leave behind: documents.ckpt, a segment after `last_segment`, or, in a generation (which
+// the engine deletes once it is superseded), any entry that is not part of the log.
+Result<void> refuse_foreign_files(const io::Directory& live, bool is_generation,
+                                  std::uint32_t last_segment);
+
+struct Superseded {
+  struct Entry {
+    bool in_store = false;  // in the store directory instead of the arena
+    std::string name;
+    bool is_directory = false;
+  };
+  std::vector<Entry> removable;
+  std::string warning;  // names the old directories that stay, and why; else empty
+
+  static std::string path_of(const StoreMap& map, const Entry& entry) {
+    return entry.in_store ? entry.name : map.arena_prefix + entry.name;
+  }
+};
+
+// The generations other than `live`, the log from before the first generation, and the leftovers of
+// interrupted compactions.
+Result<Superseded> superseded(const StoreMap& map, std::string_view live);
+
+// Removes a directory that contains only the files of a log. Fails if it contains anything else.
+Result<void> remove_log_directory(io::Directory& parent, const std::string& name);
 
 }  // namespace varve::arena

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/checksum.hpp"
+#include "base/text_coding.hpp"
 #include "engine/aside.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
@@ -54,6 +55,11 @@ std::string saved_name(const StoreMap& map, const SegmentFile& segment, const Ra
   return fmt::format("{}-{}-{}-{:016x}", map.live_name, segment.name, range.begin, hash);
 }
 
+std::string_view aside_directory(const StoreMap& map) {
+  const auto usual = map.store->open_directory(k_lost_and_found);
+  return !usual && usual.error().system_errno == EACCES ? k_own_lost_and_found : k_lost_and_found;
+}
+
 Result<void> extend(const StoreMap& map, const WriteBackPlan::Extension& extension) {
   VARVE_ASSIGN(const auto file, map.live->open_file(map.segments[extension.position].name,
                                                     io::OpenMode::read_write));
@@ -70,7 +76,7 @@ Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& 
       [&image](std::span<std::byte> out, std::uint64_t at) { return image->read(out, at); },
       range.begin, range.end};
   VARVE_ASSIGN(const std::uint64_t hash, bytes.hash());
-  VARVE_ASSIGN(const auto aside, model::open_aside(*map.store, k_lost_and_found));
+  VARVE_ASSIGN(const auto aside, model::open_aside(*map.store, aside_directory(map)));
   VARVE_ASSIGN(auto staged,
                io::StagedFile::create(*aside, io::staging_name(environment, ".saving-")));
   VARVE_TRY(
@@ -81,20 +87,58 @@ Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& 
 
 WriteReport::Action saving(const StoreMap& map, std::size_t position, const Range& range) {
   return {map.segment_path(map.segments[position]),
-          "save aside into " + std::string(k_lost_and_found), range.begin, range.length()};
+          "save aside into " + std::string(aside_directory(map)), range.begin, range.length()};
+}
+
+Result<void> clear_range(const StoreMap& map, std::size_t position, const Range& range) {
+  VARVE_ASSIGN(const auto file,
+               map.live->open_file(map.segments[position].name, io::OpenMode::read_write));
+  VARVE_TRY(io::write_zeros(*file, range.begin, range.length()));
+  return file->sync();
+}
+
+Result<std::vector<WriteReport::Action>> write_back_in_place(const StoreMap& map,
+                                                             const WriteBackPlan& plan) {
+  std::vector<WriteReport::Action> actions;
+  const std::string last = map.segment_path(final_segment(map));
+  if (plan.torn) {
+    // A header that was only partly written may reach into a hole. Zeros over its written part end
+    // the log as well as a marker does.
+    base::Bytes header(std::min(plan.torn->length(), k_header_bytes));
+    base::Bytes end;
+    append_marker(end);
+    end.resize(header.size());
+    if (end.size() < k_header_bytes) {
+      std::ranges::fill(end, std::byte{0});
+    }
+    VARVE_ASSIGN(const auto file,
+                 map.live->open_file(final_segment(map).name, io::OpenMode::read_write));
+    VARVE_TRY(file->read_at(header, plan.tail.end));
+    VARVE_TRY(file->write_at(end, plan.tail.end));
+    VARVE_TRY(file->sync());
+    actions.push_back({last, "end the log over the torn header " + base::to_hex(header),
+                       plan.tail.end, end.size()});
+  }
+  if (const auto left = range_to_clear(plan, Consent::no)) {
+    actions.push_back(
+        {last, "leave in place (no space to save aside)", left->begin, left->length()});
+  }
+  return actions;
 }
 
 Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& options) {
   WriteBackPlan plan;
+  VARVE_ASSIGN(const auto image, map.open_segment(map.segments.size() - 1));
+  VARVE_ASSIGN(plan.tail, examine_tail(*image, options));
+  const std::uint64_t needed =
+      plan.tail.end + (plan.tail.kind == TailState::Kind::torn ? k_header_bytes : 0);
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
     const std::uint64_t now = map.segments[i].file_bytes;
     const std::uint64_t wanted = map.geometry.logical_bytes(now, map.is_final(i));
-    if (now < wanted) {
+    if (now < wanted && (now < needed || !map.geometry.is_full_length(now, map.is_final(i)))) {
       plan.extensions.push_back({i, now, wanted});
     }
   }
-  VARVE_ASSIGN(const auto image, map.open_segment(map.segments.size() - 1));
-  VARVE_ASSIGN(plan.tail, examine_tail(*image, options));
   if (plan.tail.kind == TailState::Kind::torn) {
     plan.torn = Range{plan.tail.end, plan.tail.end + plan.tail.torn_bytes};
     return plan;

@@ -3,6 +3,7 @@
 // decided first, then written in the one order that is safe: aside, lengths, marker, zeros.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -60,6 +61,20 @@ Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& 
 // The same as an action for a report.
 WriteReport::Action saving(const StoreMap& map, std::size_t position, const Range& range);
 
+// Overwrites a range of a segment with zeros, durably.
+Result<void> clear_range(const StoreMap& map, std::size_t position, const Range& range);
+
+// For a disk too full for apply_write_back(): ends the log at a torn frame without allocating
+// space, and leaves the remains in place. Needs a plan whose remains contain no valid frame.
+Result<std::vector<WriteReport::Action>> write_back_in_place(const StoreMap& map,
+                                                             const WriteBackPlan& plan);
+
+inline bool is_disk_full(const Error& error) {
+  return error.system_errno == ENOSPC || error.system_errno == EDQUOT;
+}
+
 inline constexpr std::string_view k_lost_and_found = "lost+found";
+// Takes its place where the store is the root of a volume whose own lost+found is closed to us.
+inline constexpr std::string_view k_own_lost_and_found = "varve-lost+found";
 
 }  // namespace varve::arena

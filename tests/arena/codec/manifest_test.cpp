@@ -17,7 +17,7 @@ TEST(ArenaSchema, RefusesWhatItDoesNotKnowAndWhatCannotBe) {
   EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":4096)" + rest), "schema 2");
   EXPECT_EQ(schema_outcome(R"("version":5,"dimensions":1000000)" + rest), "schema 5");
   EXPECT_EQ(schema_outcome(R"("version":1,"dimensions":4096)" + rest), "unsupported-schema");
-  EXPECT_EQ(schema_outcome(R"("version":6,"dimensions":4096)" + rest), "unsupported-schema");
+  EXPECT_EQ(schema_outcome(R"("version":8,"dimensions":4096)" + rest), "unsupported-schema");
   EXPECT_EQ(schema_outcome(R"("version":2)" + rest), "schema-mismatch");
   EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":0)" + rest), "schema-mismatch");
   EXPECT_EQ(schema_outcome(R"("version":2,"dimensions":1000001)" + rest), "schema-mismatch");

@@ -120,7 +120,7 @@ TEST_F(ArenaVerbs, AppendRefusesLinesThatAreNoRecords) {
   for (const char* bad :
        {"", "[]", "{}", "x", R"({"payload":{}})", R"({"payload":{"txn":2}})",
         R"({"payload":{"txn":2,"mutations":[]}})", R"({"payload":{"mutations":[{"No":{}}]}})",
-        R"({"payload":{"txn":3,"mutations":[{"Delete":{"id":"v"}}]}})",
+        R"({"payload":{"txn":4,"mutations":[{"Delete":{"id":"v"}}]}})",
         R"({"payload":{"$bytes":"%"}})", R"({"payload":{"$bytes":"eA","mutations":[]}})",
         R"({"payload":{"$bytes":"eA"},"payload":{"$bytes":"eA"}})", R"({"hex":"0"})",
         R"({"payload":{"$bytes":"eA"},"extra":1})", R"({"payload":"eA"})", R"({"hex":"78"})",
@@ -176,7 +176,10 @@ TEST_F(ArenaVerbs, FramesBehindTheEndAreKeptUntilDiscarded) {
   EXPECT_EQ(whats(format().compact(files_, path("store"), with({}))), "refused: frames-behind-end");
   EXPECT_EQ(whats(format().compact(files_, path("store"), with({}, true))),
             "refused: frames-behind-end");
-  EXPECT_EQ(whats(format().recover(files_, path("store"), with({}))), "");
+  for (const bool dry_run : {true, false}) {
+    EXPECT_EQ(format().recover(files_, path("store"), with({}, dry_run)).error().code,
+              ErrorCode::damaged);
+  }
   const OptionMap discard{{"discard-frames-behind-end", "1"}};
   EXPECT_EQ(whats(format().recover(files_, path("store"), with(discard, true))),
             "save aside into lost+found, clear");
@@ -188,6 +191,21 @@ TEST_F(ArenaVerbs, FramesBehindTheEndAreKeptUntilDiscarded) {
     saved += read_file(entry.path());
   }
   EXPECT_NE(saved.find("valid and behind"), std::string::npos);
+}
+
+TEST_F(ArenaVerbs, ManySegmentsNeedFewDescriptors) {
+  ASSERT_TRUE(init("store", {{"format-version", "3"}}));
+  for (std::uint32_t i = 0; i < 48; ++i) {
+    write_file(segment("store").parent_path() / segment_name(i),
+               frame(txn(R"({"Delete":{"id":"v"}})"), i) + marker());
+  }
+  for (const char* verb : {"verify", "cat", "cat --reverse", "state", "stats", "info", "explain",
+                           "recover", "compact"}) {
+    const auto result = varve::test::run_command(
+        {"sh", "-c", fmt::format("ulimit -n 32; exec \"$0\" {} \"$1\"", verb), VARVE_TEST_TOOL,
+         path("store")});
+    EXPECT_EQ(result.exit_code, 0) << verb << ": " << result.err;
+  }
 }
 
 TEST_F(ArenaVerbs, CommittedDamageIsRefusedAndNothingChanges) {

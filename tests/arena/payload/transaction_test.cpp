@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// HMS-TXN-2: the vectors of section 9, every rule of section 10.1; the outline of HMS-TXN-3; the
+// HMS-TXN-2: the vectors of section 9, every rule of section 10.1;  the
 // envelope vector of section 10.
 #include "arena/payload/transaction.hpp"
 
@@ -7,7 +7,7 @@
 #include <openssl/evp.h>
 
 #include "arena/payload/encryption.hpp"
-#include "arena/payload/txn3.hpp"
+
 #include "tests/arena/arena_support.hpp"
 
 namespace varve::arena::test {
@@ -92,6 +92,13 @@ TEST(Transactions, EveryKindIsAcceptedAndCanonical) {
       R"([{"RemoveRelation":{"source":"a","relation":"b","target":"c"}}])",
       R"([{"RelationType":{"name":"n","transitive":true,"symmetric":false}}])",
       R"([{"Rule":{"name":"n","input_relations":["a","b"],"output_relation":"c"}}])",
+      R"([{"EncodeDocument":{"id":"d","version":"1","fingerprint":18446744073709551615,)"
+      R"("vectors":[{"dim":4096,"indices":[1]}]}}])",
+      R"([{"DeleteAtom":{"id":"a"}}])",
+      R"([{"DeleteComposite":{"id":"c"}}])",
+      R"([{"RefreshMeaningIndices":{}}])",
+      R"([{"AuditPending":{"timestampMs":1,"op":"Delete","idHash":[1],"effectId":[2]}}])",
+      R"([{"AuditAcknowledged":{"id":[2]}}])",
   };
   std::string all = "[";
   std::size_t kind = 0;
@@ -105,14 +112,14 @@ TEST(Transactions, EveryKindIsAcceptedAndCanonical) {
     EXPECT_TRUE(is_canonical(base::as_bytes(payload), mutations, scratch)) << scratch;
     all += row.substr(1, row.size() - 2) + ",";
   }
-  EXPECT_EQ(kind, k_mutation_kinds);
+  EXPECT_EQ(static_cast<MutationKind>(kind), MutationKind::unknown);
   all.back() = ']';
   EXPECT_EQ(outcome(all), "ok");
 }
 
 TEST(Transactions, OtherSpellingsAreReadAndWrittenCanonically) {
   const std::string payload = txn2(
-      " [ {\"Vector\" : {\"more\":[{}], \"vector\":{ \"indices\":[ 1 , 2 ],\"dim\":4096},"
+      " [ {\"Vector\" : { \"vector\":{ \"indices\":[ 1 , 2 ],\"dim\":4096},"
       "\"id\":\"\\u0061\\ud83d\\ude00\"} } ]\n");
   std::vector<Mutation> mutations;
   ASSERT_FALSE(decode_transaction(base::as_bytes(payload), {4096, true}, mutations));
@@ -161,8 +168,20 @@ TEST(Transactions, EveryRuleRefuses) {
       {R"([{"Derived":{"id":"v","children":["x"]}}])",
        "bad-payload: a derived child whose id does not name its parent"},
       {document(""), "bad-payload: a document without chunks"},
-      {doc("chunk:1:d:0", "chunk:1:e:0"),
-       "bad-payload: a chunk whose id does not name its document"},
+      {doc("hms:chunk:1:d:0", "any id"), "ok"},
+      {doc(":1}", R"(:1},"stemmed":1)"), "bad-payload: neither true nor false"},
+      {doc(":1}", R"(:1},"vector_state":"frozen")"),
+       "unsupported-payload: an unknown vector_state"},
+      {doc("[]}", R"([1]},"vector_state":"pending")"),
+       "bad-payload: a pending or lexical chunk with a vector"},
+      {doc("{\"abc\"", R"({"$hms_positions":{"version":1,"offsets":[0,1],"data":[0]},"abc")"),
+       "ok"},
+      {doc("{\"abc\"", R"({"$hms_positions":{"version":1,"offsets":[0,2],"data":[0]},"abc")"),
+       "bad-payload: word positions that do not match the chunk's terms"},
+      {doc("{\"abc\"", R"({"$hms_positions":{"version":3},"abc")"),
+       "unsupported-payload: word positions of an unknown version"},
+      {R"([{"EncodeDocument":{"id":"d","version":"1","fingerprint":1,"vectors":[]}}])",
+       "bad-payload: not an array of 1 to 4096 vectors"},
       {doc("abc\",\"start", "abcd\",\"start"),
        "bad-payload: a chunk whose text is not as long as its range"},
       {doc("\"end_byte\":3", "\"end_byte\":0"), "bad-payload: a chunk with an impossible range"},
@@ -194,38 +213,35 @@ TEST(Transactions, EveryRuleRefuses) {
   EXPECT_EQ(outcome(std::string(100'000, '[')), "bad-payload: not a mutation object");
 }
 
-TEST(Txn3, OutlineOfJsonElements) {
-  const std::string json = R"({"Delete":{"id":"v1"}})";
-  std::string payload(k_txn3_magic);
-  payload += "\x02";  // mutations
-  payload +=
-      "\x02\x01"
-      "a"
-      "\x02"
-      "bc";  // two terms
-  payload += std::string(1, '\0') + static_cast<char>(json.size()) + json;
-  const std::string_view binary = "\x01rest";
-  const auto outline = outline_txn3(base::as_bytes(payload + std::string(binary)), {});
-  ASSERT_TRUE(outline.has_value());
-  EXPECT_EQ(outline->mutations, 2U);
-  EXPECT_EQ(outline->terms, 2U);
-  EXPECT_FALSE(outline->complete);
-  ASSERT_EQ(outline->elements.size(), 2U);
-  EXPECT_EQ(outline->elements[0].mutation->kind, MutationKind::delete_id);
-  EXPECT_EQ(outline->elements[1].tag, Txn3Tag::document);
-  EXPECT_EQ(outline->elements[1].length, binary.size());
-
-  payload += std::string(1, '\0') + static_cast<char>(json.size()) + json;
-  const auto whole = outline_txn3(base::as_bytes(payload), {});
-  ASSERT_TRUE(whole.has_value());
-  EXPECT_TRUE(whole->complete);
-  for (std::size_t cut = 0; cut < payload.size(); ++cut) {
-    EXPECT_FALSE(outline_txn3(base::as_bytes(payload).first(cut), {}).has_value()) << cut;
-  }
-  EXPECT_FALSE(outline_txn3(base::as_bytes(payload + "x"), {}).has_value());
+TEST(Transactions, RulesDependOnTheStoreSchema) {
+  PayloadRules rules{4096, true, 4, false, 2};
+  EXPECT_EQ(outcome(R"([{"DeleteAtom":{"id":"a"}}])", rules),
+            "bad-payload: a mutation that needs a newer schema than the store's");
+  EXPECT_TRUE(outcome(document(k_chunk), rules).contains("embedding_space"));
+  rules.embedding_dimensions = 3;
+  EXPECT_EQ(outcome(document(k_chunk), rules), "ok");
+  rules.analyzed = true;
+  EXPECT_TRUE(outcome(document(k_chunk), rules).contains("lexical_analyzer"));
+  EXPECT_EQ(outcome(document(replaced(k_chunk, "{", R"({"analyzed":true,)")), rules), "ok");
 }
 
-// The reverse of open_envelope, for the vector; the library never writes encrypted payloads.
+TEST(Transactions, UnknownKeysAndMutationsAreEncodedWhereTheyWere) {
+  const std::string rows[] = {
+      R"([{"Delete":{"first":[1,{}],"id":"v","last":null}}])",
+      R"([{"Atom":{"id":"a","vector":{"norm":1.50,"dim":4096,"indices":[]}}}])",
+      R"([{"Delete":{"id":"v"}},{"Unheard":{"a":1}},{"unknown":7}])",
+      document(replaced(k_chunk, "\"terms\"", R"("lang":"en","stemmed":true,"terms")")),
+  };
+  for (const std::string& row : rows) {
+    std::vector<Mutation> mutations;
+    const std::string payload = txn2(row);
+    ASSERT_FALSE(decode_transaction(base::as_bytes(payload), {}, mutations)) << row;
+    std::string encoded;
+    EXPECT_TRUE(is_canonical(base::as_bytes(payload), mutations, encoded)) << encoded;
+  }
+}
+
+// Seals with a given nonce, for the vector.
 std::string sealed(const Key& key, std::string_view nonce, std::string_view text) {
   const auto bytes = [](const auto& of) {
     return reinterpret_cast<const unsigned char*>(of.data());

@@ -126,8 +126,12 @@ constexpr const char* k_document_without_text =
 TEST(ArenaCompaction, TextThatTheLogLacksIsAskedForAndWrittenInline) {
   io::SimulatedFileSystem files;
   const auto journal = store_of(files, {txn(k_document_without_text)});
+  ASSERT_TRUE(journal->compact().has_value());
+  EXPECT_EQ(payloads_in(read_log(files, "/store", k_compacted)),
+            std::vector{txn(k_document_without_text)});
   const std::uint64_t hash = files.hash();
-  const auto refused = journal->compact();
+  const auto refused =
+      journal->compact([](auto&&...) { return std::optional<std::string>("too long"); });
   ASSERT_FALSE(refused.has_value());
   EXPECT_EQ(refused.error().reason, "document-text-missing");
   EXPECT_EQ(files.hash(), hash);
@@ -153,6 +157,7 @@ std::string refusal(const std::string& schema, const std::string& payload,
   } else {
     put(files, "/store/store.json", schema);
   }
+  put(files, "/store/encryption.salt", zeros(k_salt_bytes));
   JournalOptions options = quiet_options();
   options.check_payloads = false;
   auto journal = open_journal(files, "/store", options, k_compacted);
@@ -182,8 +187,12 @@ TEST(ArenaCompaction, RefusesWhatItDoesNotUnderstand) {
   EXPECT_EQ(refusal("", good), "no-schema");
   EXPECT_EQ(refusal(with("\"encrypted\":false", "\"encrypted\":true"), good),
             "unsupported-payload");
-  EXPECT_EQ(refusal(with("\"version\":2", "\"version\":3"), good), "unsupported-schema");
-  EXPECT_EQ(refusal(k_schema_2, std::string(k_txn3_magic) + "\x01"), "unsupported-payload");
+  EXPECT_EQ(refusal(with("\"version\":2", "\"version\":8"), good),
+            "not opened: unsupported-schema");
+  EXPECT_EQ(refusal(k_schema_2, std::string(k_txn3_magic) + "\x01"), "bad-payload");
+  EXPECT_EQ(refusal(k_schema_2, txn(R"({"Unheard":{}})")), "unsupported-payload");
+  EXPECT_EQ(refusal(k_schema_2, txn(R"({"Delete":{"id":"v","soft":true}})")),
+            "unsupported-payload");
   EXPECT_EQ(refusal(k_schema_2, "no transaction"), "bad-payload");
   const std::string checkpoint = "/store/vectors_data.bin/documents.ckpt";
   EXPECT_EQ(refusal(k_schema_2, good, checkpoint), "checkpoint-unsupported");
@@ -277,7 +286,7 @@ TEST(ArenaCompaction, AChainOfTripletsAsLongAsTheLog) {
     state.apply(mutations[0]);
   }
   int written = 0;
-  ASSERT_TRUE(write_snapshot(state, {}, [&](std::string_view) -> Result<void> {
+  ASSERT_TRUE(write_snapshot(state, [&](std::string_view) -> Result<void> {
     ++written;
     return {};
   }));

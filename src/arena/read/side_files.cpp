@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/read/side_files.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "arena/read/findings.hpp"
+#include "base/checksum.hpp"
+#include "engine/renamed_segments.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+Finding damaged_file(std::string code, std::string file, std::string message) {
+  Finding finding = note_finding(std::move(code), std::move(file), std::move(message));
+  finding.severity = Severity::error;
+  return finding;
+}
+
+Result<void> check_sidecar(const io::Directory& directory, std::string_view name,
+                           const std::string& shown, StoreMap& map) {
+  const std::string suffix(k_sidecar_suffix);
+  VARVE_ASSIGN(const auto sidecar, read_small_file(directory, std::string(name) + suffix));
+  if (!sidecar) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto content, read_small_file(directory, name));
+  if (!content) {
+    // A sidecar is written before its file, and both before the first segment.
+    if (!map.segments.empty()) {
+      map.add(damaged_file(
+          "manifest-checksum", shown,
+          "the file is missing although its .crc32 sidecar exists; restore it from a backup"));
+    }
+    return {};
+  }
+  const auto expected = parse_sidecar(*sidecar);
+  const std::uint32_t actual = base::crc32(base::as_bytes(*content));
+  if (expected != actual) {
+    Finding finding = damaged_file(
+        "manifest-checksum", shown,
+        std::string(expected ? "the file does not match its .crc32 sidecar"
+                             : "the file's .crc32 sidecar does not contain a checksum") +
+            "; restore both from a backup, or delete the sidecar if the file is known to be right");
+    finding.expected = expected ? Number::hex32(*expected) : Number();
+    finding.actual = Number::hex32(actual);
+    map.add(std::move(finding));
+  }
+  return {};
+}
+
+// Reads a file of key material; nullopt if it is missing. Such files are often links into a secret
+// store, so links are followed. A file that is too long is cut, which every caller rejects.
+Result<std::optional<base::Bytes>> read_secret(io::FileSystem& files, const std::string& path) {
+  constexpr std::size_t k_max_secret_bytes = 256;
+  auto file = files.open_file(path, io::OpenMode::read);
+  if (!file) {
+    if (is_missing(file.error())) {
+      return std::optional<base::Bytes>();
+    }
+    return std::unexpected(std::move(file).error());
+  }
+  base::Bytes bytes(k_max_secret_bytes);
+  VARVE_ASSIGN(const std::size_t size, (*file)->read_at(bytes, 0));
+  bytes.resize(size);
+  return bytes;
+}
+
+std::string path_in_store(const StoreMap& map, std::string_view name) {
+  return map.store->path() + "/" + std::string(name);
+}
+
+Result<void> check_salt(io::FileSystem& files, StoreMap& map) {
+  auto salt = files.identity_of(path_in_store(map, k_salt_name));
+  if (!salt && !is_missing(salt.error())) {
+    return std::unexpected(std::move(salt).error());
+  }
+  if (!salt || salt->size_bytes != k_salt_bytes) {
+    map.add(damaged_file("key-missing", map.store_file(k_salt_name),
+                         "the salt is missing or not 16 bytes long, so no passphrase can open the "
+                         "store; restore it from a backup"));
+  }
+  return {};
+}
+
+Result<void> read_master_key(io::FileSystem& files, const std::string& key_file, StoreMap& map) {
+  const std::string key_path = key_file.empty() ? path_in_store(map, k_master_key_name) : key_file;
+  VARVE_ASSIGN(const auto check, read_secret(files, path_in_store(map, k_key_check_name)));
+  if (!check) {
+    map.add(damaged_file(
+        "key-missing", map.store_file(k_key_check_name),
+        "the engine does not open the store without this file; restore it from a backup"));
+  }
+  VARVE_ASSIGN(const auto bytes, read_secret(files, key_path));
+  if (!bytes && !key_file.empty()) {
+    return fail_errno(ENOENT, "open", key_file);
+  }
+  if (!bytes) {
+    map.add(damaged_file("key-missing", map.store_file(k_master_key_name),
+                         "the payloads cannot be decrypted without this key; restore it, or pass "
+                         "--key-file if it is kept elsewhere"));
+  }
+  if (!bytes || !check) {
+    return {};
+  }
+  Key key{};
+  std::copy_n(bytes->begin(), std::min(bytes->size(), key.size()), key.begin());
+  if (bytes->size() == key.size() && opens_key_check(key, *check)) {
+    map.key = key;
+  } else if (key_file.empty()) {
+    map.add(damaged_file("key-mismatch", map.store_file(k_master_key_name),
+                         "the key does not open key.check: one of them is corrupt or belongs to "
+                         "another store; restore both from a backup"));
+  } else {
+    return fail(ErrorCode::invalid_argument, "key-mismatch",
+                "this is not the store's 32-byte key: it does not open key.check", key_file);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> check_sidecars(StoreMap& map) {
+  const std::string manifest(k_manifest_name);
+  VARVE_TRY(check_sidecar(*map.store, k_schema_name, map.store_file(k_schema_name), map));
+  VARVE_TRY(check_sidecar(*map.arena, manifest, map.arena_prefix + manifest, map));
+  if (map.live && !map.live_sub.empty()) {
+    VARVE_TRY(check_sidecar(*map.live, manifest, map.live_prefix + manifest, map));
+  }
+  return {};
+}
+
+Result<void> read_keys(io::FileSystem& files, const std::string& key_file, StoreMap& map) {
+  const bool encrypted = map.schema && map.schema->encrypted;
+  if (encrypted && map.schema->key_scheme == "master-key") {
+    auto outcome = read_master_key(files, key_file, map);
+    // A user who may not read the key can still check and copy the frames.
+    const bool forbidden = !outcome && key_file.empty() && outcome.error().system_errno == EACCES;
+    return forbidden ? Result<void>() : outcome;
+  }
+  if (!key_file.empty() && map.schema) {
+    return fail(ErrorCode::invalid_argument, "key-file",
+                "the store is not encrypted with a master key; omit --key-file", map.path);
+  }
+  return encrypted && map.schema->key_scheme.empty() ? check_salt(files, map) : Result<void>();
+}
+
+Result<void> read_committed_end(StoreMap& map) {
+  const auto identity = map.live->identity_of(k_committed_end_name);
+  if (!identity) {
+    return is_missing(identity.error()) ? Result<void>() : std::unexpected(identity.error());
+  }
+  map.has_committed_end = true;
+  // The file is advisory and never synced: no state of it is damage.
+  if (const auto bytes = read_small_file(*map.live, k_committed_end_name); bytes && *bytes) {
+    map.committed_end = parse_committed_end(**bytes);
+  }
+  if (!map.committed_end) {
+    map.add(
+        note_finding("committed-end-invalid", map.live_prefix + std::string(k_committed_end_name),
+                     "the file is unreadable or fails its checksum; the next writer rewrites it"));
+  }
+  return {};
+}
+
+void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map) {
+  const auto is_segment = [](std::string_view name) { return segment_number(name).has_value(); };
+  for (Finding& finding : model::find_renamed_segments(
+           live_entries, {"seg_", "0123456789", ".bin", is_segment}, map.live_prefix)) {
+    map.add(std::move(finding));
+  }
+}
+
+}  // namespace varve::arena

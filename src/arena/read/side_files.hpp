@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The files beside the log that mapping a store checks: checksum sidecars, keys, committed_end and
+// segments under other names. Each function adds its findings to the map.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "arena/read/store_map.hpp"
+
+namespace varve::arena {
+
+// `manifest-checksum` for each store.json or format.json that its sidecar does not match.
+Result<void> check_sidecars(StoreMap& map);
+
+// For an encrypted store: `key-missing` and `key-mismatch`, or StoreMap::key. A `key_file` that
+// cannot be read or does not belong to the store is an error, not a finding.
+Result<void> read_keys(io::FileSystem& files, const std::string& key_file, StoreMap& map);
+
+// Must precede the listing of the segments, so that a concurrent writer cannot make the recorded
+// end appear to lie past the log.
+Result<void> read_committed_end(StoreMap& map);
+
+void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map);
+
+}  // namespace varve::arena

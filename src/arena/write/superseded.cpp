@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/write/superseded.hpp"
+
+#include <algorithm>
+
+namespace varve::arena {
+
+namespace {
+
+// Whether `name` is the temporary name under which `target` was being written.
+bool is_staging_name(std::string_view name, std::string_view target) {
+  return name.starts_with("." + std::string(target) + ".") && name.contains(".tmp");
+}
+
+bool is_log_file(const io::DirectoryEntry& entry) {
+  const std::string& name = entry.name;
+  return entry.identity.type == io::FileType::regular &&
+         (segment_number(name) || name == k_manifest_name || name == k_committed_end_name ||
+          name == std::string(k_manifest_name) + std::string(k_sidecar_suffix) ||
+          is_staging_name(name, k_manifest_name));
+}
+
+Result<std::vector<io::DirectoryEntry>> entries_by_name(const io::Directory& directory) {
+  VARVE_ASSIGN(auto entries, directory.list());
+  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+  return entries;
+}
+
+Result<void> add_old_directory(const StoreMap& map, const Superseded::Entry& entry,
+                               Superseded& out) {
+  VARVE_ASSIGN(const auto directory,
+               (entry.in_store ? map.store : map.arena)->open_directory(entry.name));
+  VARVE_ASSIGN(const auto entries, entries_by_name(*directory));
+  const auto foreign = std::ranges::find_if_not(entries, is_log_file);
+  if (foreign == entries.end()) {
+    out.removable.push_back(entry);
+  } else {
+    out.warning += (out.warning.empty() ? "" : "; ") + Superseded::path_of(map, entry) +
+                   " is not removed because it contains " + foreign->name;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> refuse_foreign_files(const io::Directory& live, bool is_generation,
+                                  std::uint32_t last_segment) {
+  VARVE_ASSIGN(const auto entries, entries_by_name(live));
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::string path = live.path() + "/" + entry.name;
+    if (entry.name == k_document_checkpoint_name) {
+      return fail(ErrorCode::unsupported, "checkpoint-unsupported",
+                  "only the engine can compact a generation that has a document checkpoint", path);
+    }
+    if ((is_generation && !is_log_file(entry)) || segment_number(entry.name) > last_segment) {
+      return fail(ErrorCode::unsupported, "foreign-file",
+                  "this is not part of the log, and would be lost with the old generation; move it "
+                  "out of the store and compact again",
+                  path);
+    }
+  }
+  return {};
+}
+
+Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
+  Superseded out;
+  VARVE_ASSIGN(const auto entries, entries_by_name(*map.arena));
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::string& name = entry.name;
+    if (entry.identity.type == io::FileType::directory && valid_generation_name(name) &&
+        name != live) {
+      VARVE_TRY(add_old_directory(map, {false, name, true}, out));
+    } else if (entry.identity.type == io::FileType::regular &&
+               (segment_number(name) || name == k_committed_end_name ||
+                is_staging_name(name, k_pointer_name))) {
+      out.removable.push_back({false, name, false});
+    }
+  }
+  for (const std::string& name : map.abandoned) {
+    VARVE_TRY(add_old_directory(map, {true, name, true}, out));
+  }
+  return out;
+}
+
+Result<void> remove_log_directory(io::Directory& parent, const std::string& name) {
+  {
+    VARVE_ASSIGN(const auto directory, parent.open_directory(name));
+    VARVE_ASSIGN(const auto entries, directory->list());
+    for (const io::DirectoryEntry& entry : entries) {
+      if (is_log_file(entry)) {
+        VARVE_TRY(directory->remove_file(entry.name));
+      }
+    }
+  }
+  return parent.remove_directory(name);
+}
+
+}  // namespace varve::arena

@@ -6,6 +6,7 @@
 #include <functional>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "store/change_watch.hpp"
 
@@ -187,12 +188,10 @@ class Follower {
     VARVE_ASSIGN(const auto view, format_.open(files_, request_.path, request_.open));
     ScanRequest request = request_.scan;
     request.limit = UINT64_MAX;  // the rows that are skipped must not count
+    note_epoch(*view, request);
     if (cursor_.next_seq) {
       request.predicate.seq_first =
           std::max(*cursor_.next_seq, request.predicate.seq_first.value_or(0));
-    }
-    if (!format_.has_seq()) {
-      note_epoch(*view, request);
     }
     FollowSink sink(output_, *view, request_.render, cursor_, left_);
     VARVE_ASSIGN(const ScanSummary summary, view->scan(request, sink, findings_));
@@ -209,7 +208,13 @@ class Follower {
 
   // A log that began anew between two looks may look like the one before, above all if both are
   // empty. What was appended to the old one behind the last look is in no log any more.
-  void note_epoch(StoreView& view, const ScanRequest& request) {
+  void note_epoch(StoreView& view, ScanRequest request) {
+    if (format_.has_seq()) {
+      if (std::exchange(asked_for_epoch_, true) && !cursor_.epoch) {
+        return;  // the sequences of this store never start again
+      }
+      request.predicate.seq_first = UINT64_MAX;  // the cheapest plan
+    }
     const auto plan = view.plan(request);
     const Json* const member = plan ? plan->find("epoch") : nullptr;
     const std::uint64_t* const epoch = member != nullptr ? member->as_uint64() : nullptr;
@@ -225,6 +230,7 @@ class Follower {
     cursor_.epoch = *epoch;
   }
 
+  bool asked_for_epoch_ = false;
   const Format& format_;
   io::FileSystem& files_;
   const FollowRequest& request_;

@@ -15,6 +15,7 @@ constexpr std::string_view k_replaying =
 
 constexpr std::array k_options = {
     OptionSpec{"full", "", "replay the jobs however large the store is", "info"},
+    OptionSpec{"schedules", "", "the schedules of a Store v2 instead of its jobs", "state export"},
     OptionSpec{"payload-budget", "BYTES", "largest payload of a record to decode (16777216)",
                "info verify cat state get stats export sql recover append seal salvage"},
     OptionSpec{"event-depth", "N", "deepest node of a payload (64)", k_replaying},

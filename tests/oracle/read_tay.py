@@ -152,7 +152,8 @@ def main():
             print(compact(log_line(record)))
     elif args.state:
         for job in found.sorted_jobs() if not found.refused else ():
-            print(compact(job))
+            arguments = decode(bytes.fromhex(job["args_hex"]), args.depth, args.nodes, args.bytes)
+            print(compact({**job, "args": json_form(arguments, False)}))
     else:
         out = {"expected": found.expected(), "segments": found.segments(),
                "records": list(found.records())}

@@ -87,4 +87,11 @@ inline constexpr FieldSpec k_manifest_fields[] = {
     {"length", 8, 4, FieldType::u32, "bytes of the map that follows"},
 };
 
+// The header of RECOVERY.
+inline constexpr FieldSpec k_index_header_fields[] = {
+    {"magic", 0, 4, FieldType::magic, "\"TAYI\""},
+    {"format", 4, 1, FieldType::u8, "2 or 3"},
+    {"reserved", 5, 59, FieldType::opaque, "zero"},
+};
+
 }  // namespace varve::tay

@@ -5,6 +5,7 @@
 
 #include "tay/codec/object_frame.hpp"
 #include "tay/payload/event_matcher.hpp"
+#include "tay/payload/map_fields.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace varve::tay {
@@ -12,6 +13,7 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_manifest_head_bytes = 12;
+constexpr std::uint32_t k_required_manifest_keys = 10;
 constexpr std::uint64_t k_most_hours = 2'562'047'788'015;
 constexpr std::uint64_t k_most_minutes = k_time_max / 60'000;
 
@@ -53,10 +55,17 @@ void retention(EventMatcher& in, Manifest& out) {
   }
 }
 
-// The map with exactly the keys of section 19.
+// The map with the keys of section 19, and optionally the frontier and the index.
 bool known_map(ByteSpan map, const EventBudget& budget, Manifest& out) {
   EventMatcher in(map, budget);
-  in.map(10);
+  std::uint32_t pairs = in.any_map();
+  if (in.next_is_key("availability_frontier")) {
+    in.key("availability_frontier");
+    --pairs;
+    if (!in.nil()) {
+      out.availability_frontier = in.integer(0, k_u64_max);
+    }
+  }
   in.key("base_segments");
   const std::uint32_t bases = in.list();
   for (std::uint32_t i = 0; i < bases && in.good(); ++i) {
@@ -66,6 +75,12 @@ bool known_map(ByteSpan map, const EventBudget& budget, Manifest& out) {
   out.captured_at = in.time();
   in.key("epoch_id");
   out.epoch_id = in.id();
+  if (in.next_is_key("recovery_index")) {
+    in.key("recovery_index");
+    --pairs;
+    const ByteSpan descriptor = in.plain_map(2, true);
+    out.recovery_index.assign(descriptor.begin(), descriptor.end());
+  }
   in.key("source_epoch_id");
   if (!in.nil()) {
     out.source_epoch_id = in.id();
@@ -88,11 +103,15 @@ bool known_map(ByteSpan map, const EventBudget& budget, Manifest& out) {
   in.key("tail_segment_id");
   out.tail_segment_id = in.sequence();
   retention(in, out);
-  return in.good() && in.at_end();
+  return in.good() && in.at_end() && pairs == k_required_manifest_keys;
 }
 
-// True if the bytes begin with a map that has all the keys of section 19, and more.
-bool has_unknown_keys(ByteSpan map) { return base::u32be(map.data() + 1) > 10; }
+// True if the checked value is a map with more keys than this build knows.
+bool has_unknown_keys(ByteSpan map) {
+  const MapFields in(map);
+  return in.size() > k_required_manifest_keys + (in.has("availability_frontier") ? 1U : 0U) +
+                         (in.has("recovery_index") ? 1U : 0U);
+}
 
 bool coordinates_fit(const Manifest& manifest) {
   std::uint64_t next = 1;
@@ -194,7 +213,7 @@ std::optional<ManifestFault> decode_manifest(ByteSpan bytes, Manifest& out) {
   if (const auto fault = check_value(map, budget)) {
     return ManifestFault{fault->word};
   }
-  if (base::u8(map[0]) == k_tag_map && has_unknown_keys(map)) {
+  if (has_unknown_keys(map)) {
     return ManifestFault{"manifest_not_understood", false};
   }
   return ManifestFault{"invalid_manifest"};
@@ -206,7 +225,11 @@ void encode_manifest(const Manifest& manifest, Bytes& bytes) {
   begin_object(writer, k_manifest_magic);
   writer.u32be(0);
   ValueWriter out(bytes);
-  out.map(10);
+  out.map(k_required_manifest_keys + (manifest.availability_frontier ? 1U : 0U) +
+          (manifest.recovery_index.empty() ? 0U : 1U));
+  if (manifest.availability_frontier) {
+    out.text("availability_frontier"), out.integer(*manifest.availability_frontier);
+  }
   out.text("base_segments");
   out.list(static_cast<std::uint32_t>(manifest.base_segments.size()));
   for (const BaseSegment& base : manifest.base_segments) {
@@ -219,6 +242,10 @@ void encode_manifest(const Manifest& manifest, Bytes& bytes) {
   }
   out.text("captured_at"), out.integer(manifest.captured_at);
   out.text("epoch_id"), out.opaque(manifest.epoch_id);
+  if (!manifest.recovery_index.empty()) {
+    out.text("recovery_index");
+    writer.bytes(manifest.recovery_index);
+  }
   out.text("source_epoch_id");
   manifest.source_epoch_id ? out.opaque(*manifest.source_epoch_id) : out.nil();
   out.text("source_frontier"), out.integer(manifest.source_frontier);

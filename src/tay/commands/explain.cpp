@@ -56,6 +56,54 @@ bool explain_marker(const Snapshot::Marker& marker, const Refusal* refusal,
   return !rows.stopped();
 }
 
+// RECOVERY: its header, the pages that the trees reach, and the unused bytes between them.
+Result<void> explain_index(const io::File& file, std::uint64_t size,
+                           const std::map<std::uint64_t, ReachedPage>& pages,
+                           const std::vector<Refusal>& refusals, RowWriter& rows) {
+  const auto refusal_at = [&refusals](std::uint64_t offset) {
+    const auto found = std::ranges::find(refusals, std::optional(offset), &Refusal::offset);
+    return found == refusals.end() ? nullptr : &*found;
+  };
+  Bytes bytes;
+  const auto read = [&](std::uint64_t offset, std::uint64_t length) {
+    bytes.resize(static_cast<std::size_t>(length));
+    return read_exactly(file, offset, bytes);
+  };
+  std::uint64_t at = std::min<std::uint64_t>(size, k_index_header_bytes);
+  const auto skip_to = [&](std::uint64_t end) -> Result<void> {
+    if (at < end && rows.wants(at, end)) {
+      VARVE_TRY(read(at, std::min<std::uint64_t>(end - at, model::k_explain_raw_bytes)));
+      rows.bytes(at, bytes, end - at, 0, "unreached", "", "pages that no reference leads to",
+                 Check::none, Class::stale);
+    }
+    return {};
+  };
+  if (rows.wants(0, at)) {
+    VARVE_TRY(read(0, at));
+    rows.unit(0, at, "header", refusal_at(0));
+    rows.checked_fields(k_index_header_fields, 0, bytes);
+  }
+  for (const auto& [offset, page] : pages) {
+    if (offset < at) {
+      continue;  // inside the page before it
+    }
+    VARVE_TRY(skip_to(offset));
+    at = offset + page.bytes;
+    if (!rows.wants(offset, at)) {
+      continue;
+    }
+    VARVE_TRY(read(offset, page.bytes));
+    const std::string tree(k_index_tree_names[static_cast<std::size_t>(page.tree)]);
+    rows.unit(offset, page.bytes, "page", refusal_at(offset));
+    if (check_value(bytes, {Budgets{}.event.depth * 2, k_no_limit, k_no_limit})) {
+      rows.bytes(offset, bytes, page.bytes, 1, tree, "", "not one canonical value", Check::fails);
+    } else {
+      rows.value(offset, bytes, 1, tree);
+    }
+  }
+  return skip_to(size);
+}
+
 }  // namespace
 
 Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& sink,
@@ -89,18 +137,29 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
     }
   }
   const RecordMeaning meaning{snapshot_.version, budgets_.budgets.event};
-  for (const Segment& segment : found.segments) {
-    const std::string name = snapshot_.segments_prefix + segment.name;
+  for (std::size_t i = 0; i < found.segments.size() + found.older.size(); ++i) {
+    const Segment& segment = segment_at(found, i);
+    const std::string name = segment_path_at(snapshot_, found, i);
     if (!asked(name, segment.bytes())) {
       continue;
     }
-    VARVE_ASSIGN(const auto file,
-                 snapshot_.segments_directory->open_file(segment.name, io::OpenMode::read));
+    VARVE_ASSIGN(const auto file, open_segment(snapshot_, found, i));
     SegmentExplainer explainer(segment, name, std::move(refusals[name]), meaning, request.offset,
                                sink);
     VARVE_TRY(explainer.run(*file));
     if (explainer.stopped()) {
       return summary;
+    }
+  }
+  for (const auto& [name, pages] : found.index_files) {
+    const std::uint64_t size = snapshot_.v2->index_files.at(name).size_bytes;
+    if ((!request.offset || !request.file.empty()) && asked(name, size)) {
+      VARVE_ASSIGN(const auto file, open_listed(*snapshot_.root, name));
+      RowWriter rows(name, request.offset, sink);
+      VARVE_TRY(explain_index(*file, size, pages, refusals[name], rows));
+      if (rows.stopped()) {
+        return summary;
+      }
     }
   }
   if (!longest) {
@@ -158,7 +217,10 @@ Result<ScanSummary> explain_segment_alone(const io::Directory& directory, const 
     refusals.push_back(std::move(refusal));
   };
   VARVE_TRY(run_log_pass(directory, segments, options));
-  const RecordMeaning meaning{1, Budgets{}.event};
+  // Nothing in a segment says which version its store has, but its path may.
+  const bool in_epoch =
+      directory.path().find(std::string(k_epochs_name) + "/e-") != std::string::npos;
+  const RecordMeaning meaning{in_epoch ? 2 : 1, Budgets{}.event};
   SegmentExplainer explainer(segments[0], "", std::move(refusals), meaning, request.offset, sink);
   VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read));
   VARVE_TRY(explainer.run(*file));
@@ -199,6 +261,11 @@ Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& pat
   if (!is_marker(split.name, head)) {
     return explain_segment_alone(*directory, split.name, identity, head, request, threads, sink,
                                  findings);
+  }
+  if (split.name == k_recovery_name) {  // it shares its magic with STORE
+    RowWriter rows("", request.offset, sink);
+    VARVE_TRY(explain_index(*file, identity.size_bytes, {}, {}, rows));
+    return ScanSummary{};
   }
   Snapshot scratch;
   const std::string name(marker_name(

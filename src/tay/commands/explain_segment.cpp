@@ -148,7 +148,7 @@ Result<void> SegmentExplainer::records(const io::File& file, const LogRun& run) 
 void SegmentExplainer::record(const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
   const Refusal* refusal = refusal_at(offset);
   std::string value = "seq " + std::to_string(header.sequence);
-  const std::string_view name = meaning_.name(header.type);
+  const std::string_view name = meaning_.name(header);
   value += name.empty() ? ", type " + std::to_string(header.type) : ", " + std::string(name);
   rows_.container(offset, header.frame_bytes(), 0, "record", std::move(value),
                   refusal != nullptr ? refusal->message : "",
@@ -172,8 +172,9 @@ void SegmentExplainer::explain_payload(const RecordHeader& header, std::uint64_t
   const bool decodes = meaning_.read(header, payload, event);
   rows_.container(offset, payload.size(), 1, "payload", decodes ? "decodes" : "does not decode", "",
                   decodes ? Check::holds : Check::none);
-  const std::size_t prefix =
-      meaning_.version == 2 && decodes ? v2_prefix_bytes(header.type, payload) : 0;
+  const std::size_t prefix = meaning_.version == 2 && decodes && header.schema == k_event_schema
+                                 ? v2_prefix_bytes(header.type, payload)
+                                 : 0;
   if (prefix != 0) {
     explain_v2_prefix(rows_, offset, header.type, payload.first(prefix), 2);
   }

@@ -97,8 +97,7 @@ Result<std::optional<std::uint64_t>> View::sequence_at(std::uint64_t segment_id,
       if (offset < run.begin || offset >= run.end) {
         continue;
       }
-      VARVE_ASSIGN(const auto file,
-                   snapshot_.segments_directory->open_file(segment.name, io::OpenMode::read));
+      VARVE_ASSIGN(const auto file, open_listed(*snapshot_.segments_directory, segment.name));
       Bytes bytes;
       VARVE_TRY(read_run(*file, run, bytes));
       std::optional<std::uint64_t> sequence;
@@ -115,6 +114,10 @@ Result<std::optional<std::uint64_t>> View::sequence_at(std::uint64_t segment_id,
 
 Result<GetResult> View::get_job(const std::string& key, const RenderOptions& options,
                                 FindingSink& findings) {
+  if (shows_schedules()) {
+    return fail(ErrorCode::invalid_argument, "schedules",
+                "a store that was opened with the option `schedules` does not show jobs");
+  }
   ScanRequest request;
   request.threads = options_.threads;
   request.predicate.terms.push_back({"job", key});

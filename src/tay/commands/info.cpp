@@ -137,8 +137,7 @@ Result<std::optional<std::int64_t>> time_at(const Snapshot& snapshot, const Exam
     if (segment.runs.empty()) {
       continue;
     }
-    VARVE_ASSIGN(const auto file,
-                 snapshot.segments_directory->open_file(segment.name, io::OpenMode::read));
+    VARVE_ASSIGN(const auto file, open_listed(*snapshot.segments_directory, segment.name));
     Bytes bytes;
     const LogRun& run = last ? segment.runs.back() : segment.runs.front();
     VARVE_TRY(read_run(*file, run, bytes));
@@ -155,7 +154,71 @@ Result<std::optional<std::int64_t>> time_at(const Snapshot& snapshot, const Exam
   return time;
 }
 
+Json index_json(const std::optional<IndexDescriptor>& index) {
+  if (!index) {
+    return {};
+  }
+  Json keys = Json::object();
+  for (std::size_t i = 0; i < index->roots.size(); ++i) {
+    if (const auto& root = index->roots[i]) {
+      keys.set(std::string(k_index_tree_names[i]), root->count);
+    }
+  }
+  return Json::object()
+      .set("bytes", index->bytes)
+      .set("format", index->format == 0 ? Json() : Json(std::uint64_t{index->format}))
+      .set("keys", std::move(keys));
+}
+
 }  // namespace
+
+void add_v2_detail(const Snapshot& snapshot, Json& detail) {
+  if (!snapshot.v2) {
+    return;
+  }
+  const Current& current = snapshot.v2->current;
+  detail.set("CURRENT", Json::object()
+                            .set("STORE_ID", base::to_hex(current.store_id))
+                            .set("epoch_id", base::to_hex(current.epoch_id))
+                            .set("manifest_sha256", base::to_hex(current.manifest_digest)));
+  if (!snapshot.v2->manifest) {
+    detail.set("MANIFEST", Json());
+    return;
+  }
+  const Manifest& manifest = *snapshot.v2->manifest;
+  Json bases = Json::array();
+  for (const BaseSegment& base : manifest.base_segments) {
+    bases.push(Json::object()
+                   .set("id", base.id)
+                   .set("bytes", base.bytes)
+                   .set("first_sequence", base.first_sequence)
+                   .set("last_sequence", base.last_sequence)
+                   .set("digest", base::to_hex(base.digest)));
+  }
+  Json retention("infinity");
+  if (manifest.retention_hours) {
+    retention = Json::object().set("hours", *manifest.retention_hours);
+  } else if (manifest.retention_minutes) {
+    retention = Json::object().set("minutes", *manifest.retention_minutes);
+  }
+  detail.set(
+      "MANIFEST",
+      Json::object()
+          .set("base_segments", std::move(bases))
+          .set("captured_at", manifest.captured_at)
+          .set("epoch_id", base::to_hex(manifest.epoch_id))
+          .set("source_epoch_id",
+               manifest.source_epoch_id ? Json(base::to_hex(*manifest.source_epoch_id)) : Json())
+          .set("source_frontier", manifest.source_frontier)
+          .set("source_segments", std::uint64_t{manifest.source_segments})
+          .set("store_id", base::to_hex(manifest.store_id))
+          .set("tail_first_sequence", manifest.tail_first_sequence)
+          .set("tail_segment_id", manifest.tail_segment_id)
+          .set("terminal_retention", std::move(retention))
+          .set("availability_frontier",
+               manifest.availability_frontier ? Json(*manifest.availability_frontier) : Json())
+          .set("recovery_index", index_json(snapshot.v2->index)));
+}
 
 Result<StoreInfo> View::info() {
   const bool replayed =
@@ -174,6 +237,12 @@ Result<StoreInfo> View::info() {
   }
   for (const Snapshot::Marker& marker : snapshot_.markers) {
     out.bytes_allocated += marker.identity.allocated_bytes;
+  }
+  if (snapshot_.v2) {
+    for (const auto& [path, identity] : snapshot_.v2->index_files) {
+      out.bytes += identity.size_bytes;
+      out.bytes_allocated += identity.allocated_bytes;
+    }
   }
   out.segments = snapshot_.segments.size();
   out.units = found.totals.units + snapshot_.marker_units();
@@ -194,7 +263,7 @@ Result<StoreInfo> View::info() {
   out.detail.set("lock", snapshot_.lock_missing ? "missing"
                          : snapshot_.lock_held  ? "held"
                                                 : "free");
-  if (snapshot_.store_id) {
+  if (snapshot_.store_id && snapshot_.listing.store) {
     Bytes bytes;
     encode_store(*snapshot_.store_id, bytes);
     Json store = fixed_object(k_store_magic);
@@ -202,6 +271,9 @@ Result<StoreInfo> View::info() {
     out.detail.set("STORE", std::move(store));
   }
   add_v2_detail(snapshot_, out.detail);
+  if (snapshot_.v2 && replayed) {
+    out.detail.set("schedules", std::uint64_t{found.epoch.schedules().size()});
+  }
   out.detail.set("segments", segments_json(snapshot_, found));
   return out;
 }

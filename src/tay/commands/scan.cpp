@@ -36,6 +36,7 @@ class LogScan {
     }
     VARVE_ASSIGN(const SegmentRange range, segments_for(snapshot_, filter_));
     VARVE_TRY(request_.reverse ? backwards(range) : forwards(range));
+    report_undecided();
     return summary_;
   }
 
@@ -67,7 +68,28 @@ class LogScan {
             snapshot_.segments.begin() + static_cast<std::ptrdiff_t>(range.last)};
   }
 
-  Result<bool> hand_over(Batch batch) {
+  void report_undecided() {
+    if (undecided_ == 0) {
+      return;
+    }
+    undecided_finding_.verdict = Verdict::unknown;
+    undecided_finding_.code = "filter-undecided";
+    undecided_finding_.unit = "record";
+    undecided_finding_.message =
+        "the filter left out " + std::to_string(undecided_) +
+        (undecided_ == 1 ? " record" : " records") +
+        " whose payload does not decode; filter by sequence or type to see them";
+    summary_.verdict = worse(summary_.verdict, Verdict::unknown);
+    findings_.add(std::move(undecided_finding_));
+  }
+
+  Result<bool> hand_over(const Segment& segment, LogCollector& collector) {
+    if (undecided_ == 0 && collector.undecided() != 0) {
+      undecided_finding_.file = snapshot_.segments_prefix + segment.name;
+      undecided_finding_.offset = collector.first_undecided_offset();
+    }
+    undecided_ += collector.undecided();
+    Batch batch = std::move(collector.batch());
     if (batch.rows == 0) {
       return true;
     }
@@ -86,14 +108,14 @@ class LogScan {
     // Behind a leap in the sequences, lower ones may still come.
     bool in_order = range.in_order;
     std::uint64_t next = 0;
-    options.deliver = [&](std::size_t, const LogRun& run,
+    options.deliver = [&](std::size_t segment, const LogRun& run,
                           RecordCollector* collector) -> Result<bool> {
       in_order = in_order && (next == 0 || run.first_sequence == next);
       next = run.first_sequence + run.count;
       if (in_order && run.first_sequence > filter_.seq_last) {
         return false;
       }
-      return hand_over(std::move(static_cast<LogCollector*>(collector)->batch()));
+      return hand_over(segments[segment], *static_cast<LogCollector*>(collector));
     };
     VARVE_TRY(run_log_pass(*snapshot_.segments_directory, segments, options));
     return {};
@@ -145,8 +167,7 @@ class LogScan {
   }
 
   Result<bool> backwards_in(const Segment& segment) {
-    VARVE_ASSIGN(const auto file,
-                 snapshot_.segments_directory->open_file(segment.name, io::OpenMode::read));
+    VARVE_ASSIGN(const auto file, open_listed(*snapshot_.segments_directory, segment.name));
     Bytes bytes;
     for (std::size_t i = segment.runs.size(); i-- > 0;) {
       const LogRun& run = segment.runs[i];
@@ -166,7 +187,7 @@ class LogScan {
         }
       }
       collector.finish();
-      VARVE_ASSIGN(const bool more, hand_over(std::move(collector.batch())));
+      VARVE_ASSIGN(const bool more, hand_over(segment, collector));
       if (!more) {
         return false;
       }
@@ -184,6 +205,8 @@ class LogScan {
   LogFilter filter_;
   ScanSummary summary_;
   bool refused_ = false;
+  std::uint64_t undecided_ = 0;
+  Finding undecided_finding_;
 };
 
 }  // namespace

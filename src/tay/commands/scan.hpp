@@ -12,17 +12,23 @@
 
 namespace varve::tay {
 
+// A record type that is asked for.
+struct TypeChoice {
+  std::uint8_t type = 0;
+  std::uint8_t schema = 0;  // 0: any
+};
+
 // A predicate on log rows, with its terms understood.
 struct LogFilter {
   std::uint64_t seq_first = 0;
   std::uint64_t seq_last = k_u64_max;
   std::optional<std::int64_t> since_us;
   std::optional<std::int64_t> until_us;
-  std::vector<std::uint8_t> types;
+  std::vector<TypeChoice> types;
   std::vector<Id> jobs;
 
   bool needs_event() const { return since_us || until_us || !jobs.empty(); }
-  bool takes_header(std::uint64_t sequence, std::uint8_t type) const;
+  bool takes_header(const RecordHeader& header) const;
   // False if the payload cannot be about a job that is asked for: no need to read it.
   bool takes_payload(ByteSpan payload) const;
   // `event` is null where the payload does not decode.

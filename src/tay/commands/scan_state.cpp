@@ -4,16 +4,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "engine/row_batcher.hpp"
 #include "tay/commands/scan.hpp"
+#include "tay/payload/map_fields.hpp"
+#include "tay/payload/value_json.hpp"
+#include "tay/read/job_values.hpp"
 #include "tay/read/rows.hpp"
 
 namespace varve::tay {
 
 namespace {
-
-constexpr std::size_t k_most_open_files = 64;
 
 // Which jobs a request asks for.
 struct StateFilter {
@@ -71,39 +73,20 @@ Error state_refused(const Refusal& refusal) {
   return error;
 }
 
-}  // namespace
-
-Result<const io::File*> DefinitionReader::open(std::uint32_t segment) {
-  for (const OpenFile& entry : files_) {
-    if (entry.segment == segment) {
-      return entry.file.get();
-    }
+Result<Examination> fold_log(const Snapshot& snapshot, const ScanRequest& request,
+                             ExamineRequest examine_with, FindingSink& findings) {
+  examine_with.refused = [&](const Refusal& refusal) { findings.add(to_finding(refusal)); };
+  VARVE_ASSIGN(Examination found, examine(snapshot, examine_with));
+  if (found.first && !request.partial) {
+    return std::unexpected(state_refused(*found.first));
   }
-  VARVE_ASSIGN(auto file, directory_.open_file(segments_[segment].name, io::OpenMode::read));
-  if (files_.size() < k_most_open_files) {
-    files_.push_back({segment, std::move(file)});
-    return files_.back().file.get();
-  }
-  OpenFile& entry = files_[next_to_close_++ % k_most_open_files];
-  entry = {segment, std::move(file)};
-  return entry.file.get();
+  return found;
 }
 
-Result<DefinitionView> DefinitionReader::read(const Job& job) {
-  VARVE_ASSIGN(const io::File* file, open(job.definition_segment));
-  buffer_.resize(job.definition_length);
-  VARVE_TRY(read_exactly(*file, job.definition_offset, buffer_));
-  const EventBudget unlimited{k_no_limit, k_no_limit, k_no_limit};
-  auto definition = decode_definition(buffer_, unlimited);
-  if (!definition) {
-    return fail(ErrorCode::locked, "changed", "a definition is no longer where it was",
-                file->path());
-  }
-  return *definition;
-}
-
-void add_job_row(const Job& job, const JobTable& jobs, const DefinitionView& definition,
-                 BatchBuilder& row) {
+void add_job_row(const Job& job, const JobTable& jobs, const JobValues& values,
+                 model::RowBatcher& out) {
+  BatchBuilder& row = out.builder();
+  const DefinitionView& definition = values.definition;
   const auto number = [&row](std::size_t column, std::uint64_t value) {
     row.add_u64(column, value);
   };
@@ -132,8 +115,45 @@ void add_job_row(const Job& job, const JobTable& jobs, const DefinitionView& def
   row.add_bytes(k_state_args, base::as_text(definition.args));
   number(k_state_charge_bytes, job.charge_bytes());
   number(k_state_charge_nodes, job.charge_nodes());
+  if (out.wants(k_state_args_json)) {
+    row.add_bytes(k_state_args_json, value_json(definition.args));
+  }
+  if (!values.result.empty()) {
+    row.add_bytes(k_state_result, base::as_text(values.result));
+    if (out.wants(k_state_result_json)) {
+      row.add_bytes(k_state_result_json, value_json(values.result));
+    }
+  }
   row.end_row();
 }
+
+void add_schedule_row(const std::string& id, const Schedule& schedule, BatchBuilder& row) {
+  const auto time = [&row](std::size_t column, std::uint64_t value) {
+    value == k_nil ? row.add_null(column) : row.add_u64(column, value);
+  };
+  row.add_bytes(k_schedule_id, id);
+  row.add_u64(k_schedule_revision, schedule.revision);
+  time(k_schedule_registered_at, schedule.registered_at);
+  time(k_schedule_next_at, schedule.next_at);
+  time(k_schedule_last_at, schedule.last_at);
+  time(k_schedule_cancelled_at, schedule.cancelled_at);
+  row.add_bytes(k_schedule_task, MapFields(schedule.definition).text("task"));
+  if (schedule.active_job_id) {
+    row.add_bytes(k_schedule_active_job_id, *schedule.active_job_id);
+  }
+  std::string members = "[";
+  for (const std::string& member : schedule.active_job_ids) {
+    members += members.size() > 1 ? "," : "";
+    base::append_json_text(members, member);
+  }
+  row.add_bytes(k_schedule_active_job_ids, members + ']');
+  row.add_u64(k_schedule_membership_complete, schedule.membership_complete ? 1 : 0);
+  row.add_bytes(k_schedule_definition, base::as_text(schedule.definition));
+  row.add_bytes(k_schedule_definition_json, value_json(schedule.definition));
+  row.end_row();
+}
+
+}  // namespace
 
 Result<void> check_state_filters(const Predicate& predicate) {
   VARVE_TRY(state_filter(predicate));
@@ -144,31 +164,52 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
                                const ExamineRequest& examine_request, BatchSink& sink,
                                FindingSink& findings) {
   VARVE_ASSIGN(const StateFilter filter, state_filter(request.predicate));
-  ExamineRequest examine_with = examine_request;
-  examine_with.refused = [&](const Refusal& refusal) { findings.add(to_finding(refusal)); };
-  VARVE_ASSIGN(const Examination found, examine(snapshot, examine_with));
-  if (found.first && !request.partial) {
-    return std::unexpected(state_refused(*found.first));
-  }
+  VARVE_ASSIGN(const Examination found, fold_log(snapshot, request, examine_request, findings));
   ScanSummary summary;
   summary.verdict = found.verdict();
-  if (request.limit == 0 || !snapshot.segments_directory) {
+  if (request.limit == 0) {
     return summary;
   }
-  DefinitionReader definitions(*snapshot.segments_directory, found.segments);
-  model::RowBatcher out(state_schema(), request, sink);
+  const JobList& jobs = found.jobs.jobs();
   std::vector<std::uint32_t> order = found.jobs.sorted();
+  std::erase_if(order, [&](std::uint32_t index) { return !filter.takes(jobs[index], found.jobs); });
   if (request.reverse) {
     std::ranges::reverse(order);
   }
+  order.resize(static_cast<std::size_t>(std::min<std::uint64_t>(order.size(), request.limit)));
+  model::RowBatcher out(state_schema(), request, sink);
+  VARVE_TRY(for_each_job(snapshot, found, order, [&](std::uint32_t index, const JobValues& values) {
+    add_job_row(jobs[index], found.jobs, values, out);
+    return out.row_added();
+  }));
+  VARVE_ASSIGN(summary.rows, out.finish());
+  return summary;
+}
+
+Result<ScanSummary> scan_schedules(const Snapshot& snapshot, const ScanRequest& request,
+                                   const ExamineRequest& examine_request, BatchSink& sink,
+                                   FindingSink& findings) {
+  if (!request.predicate.empty()) {
+    return fail(ErrorCode::invalid_argument, "filter",
+                "filters select jobs and records; they do not apply to schedules");
+  }
+  VARVE_ASSIGN(const Examination found, fold_log(snapshot, request, examine_request, findings));
+  ScanSummary summary;
+  summary.verdict = found.verdict();
+  if (request.limit == 0) {
+    return summary;
+  }
+  std::vector<const std::pair<const std::string, Schedule>*> order;
+  for (const auto& entry : found.epoch.schedules()) {
+    order.push_back(&entry);
+  }
+  if (request.reverse) {
+    std::ranges::reverse(order);
+  }
+  model::RowBatcher out(schedule_schema(), request, sink);
   bool more = true;
   for (std::size_t i = 0; more && i < order.size(); ++i) {
-    const Job& job = found.jobs.jobs()[order[i]];
-    if (!filter.takes(job, found.jobs)) {
-      continue;
-    }
-    VARVE_ASSIGN(const DefinitionView definition, definitions.read(job));
-    add_job_row(job, found.jobs, definition, out.builder());
+    add_schedule_row(order[i]->first, order[i]->second, out.builder());
     VARVE_ASSIGN(more, out.row_added());
   }
   VARVE_ASSIGN(summary.rows, out.finish());

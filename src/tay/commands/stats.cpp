@@ -33,7 +33,7 @@ class StatsCollector final : public RecordCollector {
   bool record(const RecordHeader& header, std::uint64_t, ByteSpan payload) override {
     tallies_.record_bytes.add(header.frame_bytes());
     tallies_.payload_bytes.add(payload.size());
-    const std::string_view name = meaning_.name(header.type);
+    const std::string_view name = meaning_.name(header);
     tallies_.types.add(name.empty() ? "type " + std::to_string(header.type) : std::string(name), 1,
                        header.frame_bytes());
     Event event;

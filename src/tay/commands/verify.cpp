@@ -54,8 +54,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   }
 
   report.verdict = found.verdict();
-  report.counts.files = snapshot_.files();
-  report.counts.segments = found.segments.size();
+  report.counts.files = snapshot_.files() + found.older.size() + found.index_files.size();
+  report.counts.segments = found.segments.size() + found.older.size();
   report.counts.units = found.totals.units + snapshot_.marker_units();
   report.counts.records = found.totals.records;
   report.counts.bytes = found.totals.bytes + snapshot_.marker_bytes();

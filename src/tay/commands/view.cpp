@@ -26,10 +26,17 @@ ExamineRequest View::examine_request(unsigned threads) const {
 }
 
 const Schema& View::schema(Face face) const {
-  return face == Face::log ? log_schema() : state_schema();
+  return face == Face::log ? log_schema() : shows_schedules() ? schedule_schema() : state_schema();
 }
 
 Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, FindingSink& findings) {
+  if (request.face == Face::state && shows_schedules()) {
+    return scan_schedules(snapshot_, request, examine_request(request.threads), sink, findings);
+  }
+  if (request.face == Face::state && request.options.contains("schedules")) {
+    return fail(ErrorCode::invalid_argument, "schedules",
+                "the option `schedules` changes the columns; give it when opening the store");
+  }
   if (request.face == Face::state) {
     return scan_state(snapshot_, request, examine_request(request.threads), sink, findings);
   }
@@ -41,7 +48,13 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
 
 void View::render(Face face, const Batch& batch, const RenderOptions& options,
                   std::string& out) const {
-  face == Face::log ? render_log(batch, options, out) : render_state(batch, options, out);
+  if (face == Face::log) {
+    render_log(batch, options, out);
+  } else if (shows_schedules()) {
+    render_schedules(batch, options, out);
+  } else {
+    render_state(batch, options, out);
+  }
 }
 
 Result<Json> View::plan(const ScanRequest& request) {
@@ -73,6 +86,11 @@ Result<Json> View::plan(const ScanRequest& request) {
   out.set("schema", "varve.plan/1");
   out.set("path", snapshot_.path);
   out.set("format", format().name());
+  if (snapshot_.v2) {
+    // Sequences start again in each epoch; whoever follows the log must notice a new one.
+    const Id& epoch = snapshot_.v2->current.epoch_id;
+    out.set("epoch", base::u64be(epoch.data()) ^ base::u64be(epoch.data() + 8));
+  }
   out.set("bytes", bytes);
   out.set("members", std::move(members));
   return out;

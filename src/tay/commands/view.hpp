@@ -37,6 +37,8 @@ class View final : public StoreView {
   Result<StatsReport> stats(FindingSink& findings) override;
 
  private:
+  // The state consists of the schedules instead of the jobs.
+  bool shows_schedules() const { return options_.options.contains("schedules"); }
   ExamineRequest examine_request(unsigned threads) const;
   Result<GetResult> get_job(const std::string& key, const RenderOptions& options,
                             FindingSink& findings);

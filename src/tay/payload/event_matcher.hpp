@@ -32,6 +32,13 @@ class EventMatcher {
       ++use_.nodes;
     }
   }
+  // The head of a map with optional keys; returns its number of pairs.
+  std::uint32_t any_map() {
+    const std::byte* p = take(5);
+    require(p != nullptr && base::u8(*p) == k_tag_map);
+    ++use_.nodes;
+    return p != nullptr ? base::u32be(p + 1) : 0;
+  }
   // A map key that is known beforehand.
   [[gnu::always_inline]] void key(std::string_view name) {
     if (const std::byte* p = take(5 + name.size())) {
@@ -118,14 +125,14 @@ class EventMatcher {
     return rest.size() >= 5 + name.size() && base::u32be(rest.data() + 1) == name.size() &&
            std::memcmp(rest.data() + 5, name.data(), name.size()) == 0;
   }
-  // Any map, of whatever content but opaque bytes; its root lies at `depth`.
-  ByteSpan plain_map(std::uint64_t depth) {
+  // Any map, without opaque bytes unless they are allowed; its root lies at `depth`.
+  ByteSpan plain_map(std::uint64_t depth, bool allow_opaque = false) {
     if (!good_ || position_ >= bytes_.size() || base::u8(bytes_[position_]) != k_tag_map) {
       good_ = false;
       return {};
     }
     ValueScanner scanner(bytes_, budget_, position_);
-    if (!scanner.scan(depth) || scanner.use().opaque) {
+    if (!scanner.scan(depth) || (scanner.use().opaque && !allow_opaque)) {
       good_ = false;
       return {};
     }

@@ -3,6 +3,7 @@
 
 #include "base/cursor.hpp"
 #include "tay/payload/event_matcher.hpp"
+#include "tay/payload/schema2.hpp"
 
 namespace varve::tay {
 
@@ -242,6 +243,13 @@ std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& b
 
 bool read_v2_facts(const RecordHeader& header, ByteSpan payload, const EventBudget& budget,
                    Event& out) {
+  if (header.schema == k_schema2 && !schema2_name(header.type).empty()) {
+    Schema2Record record;
+    const bool decodes = !decode_schema2(Schema2Type{header.type}, payload, budget, record);
+    out.job_id = record.job_id;
+    out.at = record.at;
+    return decodes;
+  }
   if (header.schema != k_event_schema) {
     return false;
   }

@@ -124,6 +124,8 @@ class Judge {
       out_.store = entry.identity;
     } else if (root_ && entry.name == k_lock_name) {
       out_.lock = entry.identity;
+    } else if (root_ && (entry.name == k_store_v2_name || entry.name == k_current_name)) {
+      out_.v2_root = true;
     } else if (const auto id = segment_id_of(entry.name); id && !root_) {
       out_.canonical.push_back({*id, entry.identity});
     }

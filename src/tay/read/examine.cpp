@@ -3,9 +3,11 @@
 
 #include <utility>
 
+#include "tay/read/checkpoint.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
 #include "tay/state/replay_along.hpp"
+#include "tay/state/v2_judge.hpp"
 
 namespace varve::tay {
 
@@ -34,6 +36,32 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
   }
 }
 
+// Loads the checkpoint, if the epoch has one.
+Result<EpochPlan> begin_epoch(const Snapshot& snapshot, const ExamineRequest& request,
+                              const std::function<void(Refusal)>& refuse, Examination& out) {
+  const V2State& state = *snapshot.v2;
+  EpochPlan plan;
+  plan.checkpoint = state.is_checkpoint();
+  plan.certain = state.manifest && !plan.checkpoint;
+  if (state.manifest) {
+    plan.store_id = state.manifest->store_id;
+    plan.base_segments = state.manifest->base_segments.size();
+    plan.availability_frontier = state.manifest->availability_frontier;
+  } else {
+    plan.store_id = snapshot.store_id;
+  }
+  if (plan.checkpoint && state.index) {
+    VARVE_ASSIGN(plan.certain, load_checkpoint(snapshot, *state.index, request, refuse, out));
+  } else if (state.index && request.warned) {
+    Finding finding = to_finding(epoch_refusal(
+        "index_not_checked", epoch_path(state.current.epoch_id) + "/RECOVERY",
+        "only the size of this early index is checked; the jobs are read from the segments"));
+    finding.severity = Severity::note;
+    request.warned(finding);
+  }
+  return plan;
+}
+
 Result<void> replay_by_itself(const Snapshot& snapshot, const ExamineRequest& request,
                               const std::function<void(Refusal)>& refuse, Examination& out) {
   ReplayOptions options;
@@ -42,14 +70,28 @@ Result<void> replay_by_itself(const Snapshot& snapshot, const ExamineRequest& re
   options.budgets = request.budgets;
   options.file_prefix = snapshot.segments_prefix;
   options.refused = refuse;
+  std::optional<V2Judge> judge;
   if (snapshot.v2) {
-    options.v2_base_segments = snapshot.v2->manifest.base_segments.size();
+    VARVE_ASSIGN(const EpochPlan plan, begin_epoch(snapshot, request, refuse, out));
+    options.v2 = &judge.emplace(out.jobs, out.epoch, request.budgets.event, plan);
+    options.applied = request.applied;
   }
   VARVE_TRY(replay(*snapshot.segments_directory, out.segments, options, out.jobs));
   return {};
 }
 
 }  // namespace
+
+std::string segment_path_at(const Snapshot& snapshot, const Examination& found, std::size_t index) {
+  const std::string& name = segment_at(found, index).name;
+  return index < found.segments.size() ? snapshot.segments_prefix + name : name;
+}
+
+Result<std::unique_ptr<io::File>> open_segment(const Snapshot& snapshot, const Examination& found,
+                                               std::size_t index) {
+  return open_listed(index < found.segments.size() ? *snapshot.segments_directory : *snapshot.root,
+                     segment_at(found, index).name);
+}
 
 LogPassOptions reading_options(const Snapshot& snapshot, const Budgets& budgets, unsigned threads) {
   LogPassOptions options;

@@ -5,7 +5,9 @@
 #include <functional>
 #include <optional>
 
+#include "tay/read/index_walk.hpp"
 #include "tay/read/snapshot.hpp"
+#include "tay/state/epoch_state.hpp"
 #include "tay/state/job_table.hpp"
 
 namespace varve::tay {
@@ -21,6 +23,8 @@ struct ExamineRequest {
   std::function<void(std::uint64_t done)> progress;
   // See LogPassOptions. Replay needs all records: it is off if this is not empty.
   std::vector<ProvenRun> proven;
+  // Store v2: called for each record that became part of the state. May be empty.
+  std::function<void(std::size_t segment, std::uint64_t offset)> applied;
 };
 
 struct Examination {
@@ -28,11 +32,27 @@ struct Examination {
   LogTotals totals;
   JobTable jobs;                 // of all events that could be applied
   std::optional<Refusal> first;  // what the format's own recovery would say
+  // Store v2, after a replay.
+  EpochState epoch;
+  IndexFiles index_files;
+  // The segments of older epochs that the index points into, named by their path below the root.
+  std::vector<Segment> older;
 
   Verdict verdict() const { return first ? first->verdict : Verdict::clean; }
 };
 
 Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& request);
+
+// Jobs and results name a segment by its index in `segments` followed by `older`.
+inline const Segment& segment_at(const Examination& found, std::size_t index) {
+  return index < found.segments.size() ? found.segments[index]
+                                       : found.older[index - found.segments.size()];
+}
+// Its path below the root.
+std::string segment_path_at(const Snapshot& snapshot, const Examination& found, std::size_t index);
+// Errors: as open_listed().
+Result<std::unique_ptr<io::File>> open_segment(const Snapshot& snapshot, const Examination& found,
+                                               std::size_t index);
 
 // The options of a pass over the snapshot's segments for a reader without the lock.
 LogPassOptions reading_options(const Snapshot& snapshot, const Budgets& budgets, unsigned threads);

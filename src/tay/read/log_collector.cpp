@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "base/text_coding.hpp"
+#include "tay/payload/schema2.hpp"
 #include "tay/payload/v2_records.hpp"
 
 namespace varve::tay {
@@ -34,10 +35,20 @@ bool RecordMeaning::read(const RecordHeader& header, ByteSpan payload, Event& ou
          !decode_event(EventType{header.type}, payload, budget, out);
 }
 
-std::string_view RecordMeaning::name(std::uint8_t type) const {
-  const bool known =
-      version == 2 ? type == k_type_snapshot || type == k_type_mutation : type <= k_event_types;
-  return known ? event_name(type) : std::string_view();
+std::string_view RecordMeaning::name(const RecordHeader& header) const {
+  if (version != 2) {
+    return header.type <= k_event_types ? event_name(header.type) : std::string_view();
+  }
+  if (header.schema == k_schema2) {
+    return schema2_name(header.type);
+  }
+  return header.schema == k_event_schema && header.type > k_event_types ? event_name(header.type)
+                                                                        : std::string_view();
+}
+
+bool RecordMeaning::knows(const RecordHeader& header) const {
+  return version == 2 ? !name(header).empty()
+                      : header.type <= k_event_types && header.schema == k_event_schema;
 }
 
 LogCollector::LogCollector(const LogFilter& filter, const RecordMeaning& meaning,
@@ -53,12 +64,16 @@ LogCollector::LogCollector(const LogFilter& filter, const RecordMeaning& meaning
       builder_(log_schema()) {}
 
 bool LogCollector::record(const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
-  if (!filter_.takes_header(header.sequence, header.type) || !filter_.takes_payload(payload)) {
+  if (!filter_.takes_header(header) ||
+      (!filter_.takes_payload(payload) && meaning_.knows(header))) {
     return true;
   }
   Event event;
   const bool decodes = event_wanted_ && meaning_.read(header, payload, event);
   if (!filter_.takes_event(decodes ? &event : nullptr)) {
+    if (!decodes && undecided_++ == 0) {
+      first_undecided_offset_ = offset;
+    }
     return true;
   }
   add_row(header, offset, payload, decodes ? &event : nullptr);
@@ -68,7 +83,7 @@ bool LogCollector::record(const RecordHeader& header, std::uint64_t offset, Byte
 void LogCollector::add_row(const RecordHeader& header, std::uint64_t offset, ByteSpan payload,
                            const Event* event) {
   builder_.add_u64(k_log_seq, header.sequence);
-  if (const std::string_view name = meaning_.name(header.type); !name.empty()) {
+  if (const std::string_view name = meaning_.name(header); !name.empty()) {
     builder_.add_bytes(k_log_type, name);
   } else {
     std::array<char, 4> digits{};
@@ -77,7 +92,9 @@ void LogCollector::add_row(const RecordHeader& header, std::uint64_t offset, Byt
   }
   builder_.add_u64(k_log_schema, header.schema);
   if (event != nullptr) {
-    builder_.add_bytes(k_log_job_id, HexId(event->job_id).text());
+    if (!is_zero(event->job_id)) {
+      builder_.add_bytes(k_log_job_id, HexId(event->job_id).text());
+    }
     if (const auto time = event->at == k_nil ? std::nullopt : time_us(event->at)) {
       builder_.add_i64(k_log_time, *time);
     }

@@ -17,8 +17,10 @@ struct RecordMeaning {
 
   // Fills in job and time of what decodes; false if it does not.
   bool read(const RecordHeader& header, ByteSpan payload, Event& out) const;
-  // The event's name, or nothing if the store's version has none for this type.
-  std::string_view name(std::uint8_t type) const;
+  // The record's name, or nothing if the store's version has none for its type and schema.
+  std::string_view name(const RecordHeader& header) const;
+  // Whether this build knows how the payload is laid out.
+  bool knows(const RecordHeader& header) const;
 };
 
 class LogCollector final : public RecordCollector {
@@ -31,6 +33,9 @@ class LogCollector final : public RecordCollector {
   void finish() override;
 
   Batch& batch() { return batch_; }
+  // The records that were left out because the filter needs a payload that does not decode.
+  std::uint64_t undecided() const { return undecided_; }
+  std::uint64_t first_undecided_offset() const { return first_undecided_offset_; }
 
  private:
   void add_row(const RecordHeader& header, std::uint64_t offset, ByteSpan payload,
@@ -45,6 +50,8 @@ class LogCollector final : public RecordCollector {
   const BatchMapper* mapper_;
   BatchBuilder builder_;
   Batch batch_;
+  std::uint64_t undecided_ = 0;
+  std::uint64_t first_undecided_offset_ = 0;
 };
 
 }  // namespace varve::tay

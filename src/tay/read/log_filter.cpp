@@ -5,6 +5,7 @@
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "tay/commands/scan.hpp"
+#include "tay/payload/schema2.hpp"
 
 namespace varve::tay {
 
@@ -15,12 +16,16 @@ bool is_one_of(const std::vector<T>& wanted, const T& value) {
   return wanted.empty() || std::ranges::find(wanted, value) != wanted.end();
 }
 
-std::optional<std::uint8_t> parse_type(const std::string& text) {
+std::optional<TypeChoice> parse_type(const std::string& text) {
   if (const std::uint8_t type = event_type_of(text); type != 0) {
-    return type;
+    // Above the events of version 1, each schema gives a type another name.
+    return TypeChoice{type, type > k_event_types ? k_event_schema : std::uint8_t{0}};
+  }
+  if (const std::uint8_t type = schema2_type_of(text); type != 0) {
+    return TypeChoice{type, k_schema2};
   }
   const auto type = base::whole_number<std::uint8_t>(text);
-  return type && *type != 0 ? type : std::nullopt;
+  return type && *type != 0 ? std::optional(TypeChoice{*type, 0}) : std::nullopt;
 }
 
 }  // namespace
@@ -41,8 +46,12 @@ std::optional<std::int64_t> time_us(std::uint64_t time_ms) {
   return static_cast<std::int64_t>(time_ms * 1000);
 }
 
-bool LogFilter::takes_header(std::uint64_t sequence, std::uint8_t type) const {
-  return sequence >= seq_first && sequence <= seq_last && is_one_of(types, type);
+bool LogFilter::takes_header(const RecordHeader& header) const {
+  const auto matches = [&header](const TypeChoice& choice) {
+    return choice.type == header.type && (choice.schema == 0 || choice.schema == header.schema);
+  };
+  return header.sequence >= seq_first && header.sequence <= seq_last &&
+         (types.empty() || std::ranges::any_of(types, matches));
 }
 
 bool LogFilter::takes_payload(ByteSpan payload) const {
@@ -56,7 +65,8 @@ bool LogFilter::takes_event(const Event* event) const {
   if (!needs_event()) {
     return true;
   }
-  if (event == nullptr || !is_one_of(jobs, event->job_id)) {
+  if (event == nullptr || !is_one_of(jobs, event->job_id) ||
+      (!jobs.empty() && is_zero(event->job_id))) {
     return false;
   }
   if (event->at == k_nil) {
@@ -105,8 +115,7 @@ Result<SegmentRange> segments_for(const Snapshot& snapshot, const LogFilter& fil
   std::optional<Id> store_id = snapshot.store_id;
   SegmentRange chosen = out;
   for (std::size_t i = 0; i < segments.size(); ++i) {
-    VARVE_ASSIGN(const auto file,
-                 snapshot.segments_directory->open_file(segments[i].name, io::OpenMode::read));
+    VARVE_ASSIGN(const auto file, open_listed(*snapshot.segments_directory, segments[i].name));
     std::byte bytes[k_header_bytes];
     VARVE_ASSIGN(const std::size_t got, file->read_at(bytes, 0));
     SegmentHeader header;

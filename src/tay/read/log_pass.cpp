@@ -110,7 +110,7 @@ class LogPass {
   }
 
   Result<std::shared_ptr<const io::File>> open(const Segment& segment) {
-    auto opened = directory_.open_file(segment.name, io::OpenMode::read);
+    auto opened = open_listed(directory_, segment.name);
     if (!opened) {
       return std::unexpected(std::move(opened).error());
     }

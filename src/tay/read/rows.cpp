@@ -37,6 +37,15 @@ void append_event(model::JsonLine& line, std::string_view type, base::ByteSpan p
   }
 }
 
+// An encoded value as JSON under `name`; for the other forms of payloads as hex under NAME_hex.
+void append_stored_value(model::JsonLine& line, std::string_view name, std::string_view value) {
+  if (line.options().payload == PayloadForm::json) {
+    append_value_json(line.key(name), as_bytes(value).data(), line.options().int64_as_string);
+  } else if (line.options().payload != PayloadForm::none) {
+    line.hex(std::string(name) + "_hex", as_bytes(value));
+  }
+}
+
 }  // namespace
 
 const Schema& log_schema() {
@@ -80,6 +89,32 @@ const Schema& state_schema() {
       {"args", bytes},
       {"charge_bytes", uint64},
       {"charge_nodes", uint64},
+      {"result", bytes, true},
+      {.name = "args_json", .type = text, .computed = true, .role = ColumnRole::derived},
+      {.name = "result_json",
+       .type = text,
+       .nullable = true,
+       .computed = true,
+       .role = ColumnRole::derived},
+  }};
+  return schema;
+}
+
+const Schema& schedule_schema() {
+  using enum ColumnType;
+  static const Schema schema = {{
+      {"schedule_id", text},
+      {"revision", uint64},
+      {"registered_at", uint64},
+      {"next_at", uint64},
+      {"last_at", uint64, true},
+      {"cancelled_at", uint64, true},
+      {"task", text, false, true},
+      {"active_job_id", text, true},
+      {"active_job_ids", text},
+      {"membership_complete", boolean},
+      {"definition", bytes},
+      {.name = "definition_json", .type = text, .role = ColumnRole::derived},
   }};
   return schema;
 }
@@ -95,8 +130,9 @@ void render_log(const Batch& batch, const RenderOptions& options, std::string& o
       line.text("type", type);
     }
     line.column(batch, k_log_schema, row);
-    append_event(line, type, as_bytes(batch.columns[k_log_payload].bytes(row)),
-                 !batch.columns[k_log_job_id].is_null(row));
+    append_event(
+        line, type, as_bytes(batch.columns[k_log_payload].bytes(row)),
+        !batch.columns[k_log_job_id].is_null(row) || !batch.columns[k_log_time].is_null(row));
     line.object("at", batch, k_log_segment, k_log_length, row);
     line.end_line();
   }
@@ -111,6 +147,24 @@ void render_state(const Batch& batch, const RenderOptions& options, std::string&
       line.hex("args_hex", as_bytes(batch.columns[k_state_args].bytes(row)));
     }
     line.columns(batch, k_state_charge_bytes, k_state_charge_nodes, row);
+    if (options.payload == PayloadForm::json) {
+      append_stored_value(line, "args", batch.columns[k_state_args].bytes(row));
+    }
+    const Column& result = batch.columns[k_state_result];
+    if (result.layout != Column::Layout::absent && !result.is_null(row)) {
+      append_stored_value(line, "result", result.bytes(row));
+    }
+    line.end_line();
+  }
+}
+
+void render_schedules(const Batch& batch, const RenderOptions& options, std::string& out) {
+  model::JsonLine line(out, options);
+  for (std::size_t row = 0; row < batch.rows; ++row) {
+    line.columns(batch, k_schedule_id, k_schedule_active_job_id, row);
+    line.key("active_job_ids") += batch.columns[k_schedule_active_job_ids].bytes(row);
+    line.column(batch, k_schedule_membership_complete, row);
+    append_stored_value(line, "definition", batch.columns[k_schedule_definition].bytes(row));
     line.end_line();
   }
 }

@@ -14,8 +14,8 @@ enum LogColumn : std::size_t {
   k_log_seq,
   k_log_type,     // the event's name, or the type as digits
   k_log_schema,   // of the payload
-  k_log_job_id,   // 32 hex digits; null if the payload does not decode
-  k_log_time,     // the event's `at`; null likewise (and where microseconds cannot hold it)
+  k_log_job_id,   // 32 hex digits; null for a schedule, or if the payload does not decode
+  k_log_time,     // the event's `at`; null for a snapshot, or if it does not decode or fit
   k_log_payload,  // the bytes as they stand
   k_log_segment,
   k_log_offset,
@@ -47,10 +47,31 @@ enum StateColumn : std::size_t {
   k_state_args,
   k_state_charge_bytes,
   k_state_charge_nodes,
+  k_state_result,       // one encoded value; null if the job has none
+  k_state_args_json,    // computed
+  k_state_result_json,  // computed
 };
 const Schema& state_schema();
 
+// Columns of the state under the option `schedules`: one row per schedule.
+enum ScheduleColumn : std::size_t {
+  k_schedule_id,
+  k_schedule_revision,
+  k_schedule_registered_at,
+  k_schedule_next_at,
+  k_schedule_last_at,
+  k_schedule_cancelled_at,
+  k_schedule_task,
+  k_schedule_active_job_id,
+  k_schedule_active_job_ids,  // a JSON array
+  k_schedule_membership_complete,
+  k_schedule_definition,
+  k_schedule_definition_json,
+};
+const Schema& schedule_schema();
+
 void render_log(const Batch& batch, const RenderOptions& options, std::string& out);
 void render_state(const Batch& batch, const RenderOptions& options, std::string& out);
+void render_schedules(const Batch& batch, const RenderOptions& options, std::string& out);
 
 }  // namespace varve::tay

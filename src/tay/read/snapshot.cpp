@@ -134,8 +134,10 @@ Result<void> refresh_earlier(const io::Directory& directory, std::vector<Segment
   return {};
 }
 
-Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
-                               std::uint64_t entry_limit) {
+namespace {
+
+Result<Snapshot> take_snapshot_once(io::FileSystem& files, const std::string& path,
+                                    std::uint64_t entry_limit) {
   Snapshot out;
   out.path = path;
   VARVE_ASSIGN(out.root, files.open_directory(path));
@@ -157,12 +159,28 @@ Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
     out.problems.push_back(discovery_refusal("missing_history", {}, std::string(k_segments_name),
                                              "the store has no segment"));
   }
-  if (out.listing.v2_root && std::ranges::any_of(out.listing.root, [](const auto& entry) {
-        return entry.name == k_current_name;
-      })) {
+  const auto has = [&out](std::string_view name) {
+    return std::ranges::find(out.listing.root, name, &io::DirectoryEntry::name) !=
+           out.listing.root.end();
+  };
+  if (out.listing.v2_root &&
+      (has(k_current_name) || (!out.listing.has_segments && !has(k_adoption_name)))) {
     VARVE_TRY(open_epoch(out));
   }
   return out;
+}
+
+}  // namespace
+
+Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
+                               std::uint64_t entry_limit) {
+  constexpr int k_max_tries = 3;
+  for (int tries = 1;; ++tries) {
+    auto snapshot = take_snapshot_once(files, path, entry_limit);
+    if (snapshot || snapshot.error().reason != "changed" || tries == k_max_tries) {
+      return snapshot;
+    }
+  }
 }
 
 void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink& findings) {

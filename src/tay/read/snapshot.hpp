@@ -50,7 +50,8 @@ struct Snapshot {
   std::uint64_t files() const { return segments.size() + markers.size() + (lock_missing ? 0 : 1); }
 };
 
-// Opens and lists. Errors: the path is no directory, or what the file system gives.
+// Opens and lists; starts again if a compaction gets in the way. Errors: the path is no directory,
+// the store keeps changing (ErrorCode::locked), or what the file system gives.
 Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
                                std::uint64_t entry_limit);
 

@@ -13,18 +13,8 @@ namespace varve::tay {
 
 namespace {
 
-Refusal epoch_refusal(const char* word, std::string file, std::string message,
-                      Verdict verdict = Verdict::damaged) {
-  Refusal out = make_refusal(verdict == Verdict::unknown ? RefusalKind::unsupported_physical
-                                                         : RefusalKind::physical_corruption,
-                             "store", word, std::move(message));
-  out.physical_kind = "corrupt_epoch";
-  out.verdict = verdict;
-  out.file = std::move(file);
-  out.offset = 0;
-  out.unit = "epoch";
-  return out;
-}
+constexpr std::string_view k_epoch_prefix = "e-";
+constexpr std::string_view k_candidate_prefix = ".tay-candidate-";
 
 void note_object(Snapshot& snapshot, const ObjectFault& fault, std::string_view name) {
   Refusal refusal = object_refusal(fault, std::string(k_store_name), std::string(name), 0,
@@ -39,16 +29,54 @@ bool has_entry(const Snapshot& snapshot, std::string_view name) {
                              [name](const io::DirectoryEntry& e) { return e.name == name; });
 }
 
-std::string epoch_name(const Id& id) { return "e-" + base::to_hex(id); }
+std::string epoch_name(const Id& id) { return std::string(k_epoch_prefix) + base::to_hex(id); }
 
-// Everything in the root that belongs to a v2 store is no longer "unrelated".
-void settle_root_names(Snapshot& snapshot, const std::string& epoch) {
+std::optional<Id> epoch_id_of(const io::DirectoryEntry& entry) {
+  if (entry.identity.type != io::FileType::directory || !entry.name.starts_with(k_epoch_prefix)) {
+    return std::nullopt;
+  }
+  const auto bytes = base::from_hex(std::string_view(entry.name).substr(k_epoch_prefix.size()));
+  if (!bytes || bytes->size() != k_id_bytes || epoch_name(load_id(bytes->data())) != entry.name) {
+    return std::nullopt;
+  }
+  return load_id(bytes->data());
+}
+
+// Null if there is no such directory.
+Result<std::unique_ptr<io::Directory>> open_if_present(const io::Directory& parent,
+                                                       std::string_view name) {
+  auto opened = parent.open_directory(name);
+  if (!opened &&
+      (opened.error().system_errno == ENOENT || opened.error().system_errno == ENOTDIR)) {
+    return nullptr;
+  }
+  return opened;
+}
+
+// The root of a Store v2 may hold any regular file besides its own.
+bool is_harmless_in_root(const Snapshot& snapshot, const Refusal& problem) {
+  const auto& root = snapshot.listing.root;
+  const auto entry = std::ranges::find(root, problem.file, &io::DirectoryEntry::name);
+  return entry != root.end() && entry->identity.type == io::FileType::regular &&
+         entry->name != k_lock_name && entry->name != k_store_v2_name &&
+         entry->name != k_current_name &&
+         (problem.word == "malformed_segment_name" || problem.word == "hard_link");
+}
+
+// Drops what only the rules of version 1 hold against the root.
+void settle_root_names(Snapshot& snapshot) {
+  const bool has_current = has_entry(snapshot, k_current_name);
+  std::erase_if(snapshot.problems, [&](const Refusal& refusal) {
+    if (is_harmless_in_root(snapshot, refusal)) {
+      snapshot.listing.ignored.push_back(refusal.file);
+      return true;
+    }
+    return (has_current && refusal.word == "store_v2_requires_v2_recovery") ||
+           refusal.word == "missing_history" || refusal.word == "missing_store_marker";
+  });
   std::erase_if(snapshot.listing.ignored, [](const std::string& name) {
     return name == k_store_v2_name || name == k_current_name || name == k_adoption_name ||
-           name == k_epochs_name;
-  });
-  std::erase_if(snapshot.problems, [](const Refusal& refusal) {
-    return refusal.word == "store_v2_requires_v2_recovery" || refusal.word == "missing_history";
+           name == k_epochs_name || name == k_store_name;
   });
   if (snapshot.listing.has_segments) {
     snapshot.problems.push_back(discovery_refusal(
@@ -57,7 +85,7 @@ void settle_root_names(Snapshot& snapshot, const std::string& epoch) {
   }
   snapshot.segments.clear();
   snapshot.segments_directory.reset();
-  snapshot.segments_prefix = std::string(k_epochs_name) + '/' + epoch + "/segments/";
+  snapshot.listing.segments.clear();
 }
 
 Result<void> read_objects(Snapshot& snapshot, V2State& state) {
@@ -69,14 +97,20 @@ Result<void> read_objects(Snapshot& snapshot, V2State& state) {
         decode_marker(snapshot.marker(k_store_v2_name)->bytes, k_store_v2_magic, marker_id);
     if (fault) {
       note_object(snapshot, *fault, k_store_v2_name);
+    } else if (!snapshot.store_id) {
+      snapshot.store_id = marker_id;
     }
   } else {
     snapshot.problems.push_back(epoch_refusal(
         "missing_store_v2_marker", std::string(k_store_v2_name), "the file STORE-V2 is missing"));
   }
+  if (!has_entry(snapshot, k_current_name)) {
+    return {};
+  }
   VARVE_TRY(read_marker(*snapshot.root, k_current_name, k_current_name, k_current_bytes, snapshot));
   if (const auto fault = decode_current(snapshot.marker(k_current_name)->bytes, state.current)) {
     note_object(snapshot, *fault, k_current_name);
+    state.current = {};
     return {};
   }
   const bool known = snapshot.store_id.has_value();
@@ -86,48 +120,128 @@ Result<void> read_objects(Snapshot& snapshot, V2State& state) {
     snapshot.problems.push_back(epoch_refusal("store_id", std::string(k_current_name),
                                               "STORE, STORE-V2 and CURRENT name different stores"));
   }
+  snapshot.store_id = snapshot.store_id.value_or(state.current.store_id);
   return {};
 }
 
+void note_manifest_fault(Snapshot& snapshot, const std::string& file, const ManifestFault& fault) {
+  snapshot.problems.push_back(
+      epoch_refusal(fault.word, file,
+                    fault.understood ? "the manifest breaks a rule of the format"
+                                     : "the manifest says more than this build understands",
+                    fault.understood ? Verdict::damaged : Verdict::unknown));
+}
+
 Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2State& state) {
-  const std::string shown =
-      std::string(k_epochs_name) + '/' + epoch_name(state.current.epoch_id) + "/MANIFEST";
-  VARVE_TRY(read_marker(epoch, k_manifest_name, shown, k_max_manifest_bytes, snapshot));
-  const Bytes& bytes = snapshot.marker(shown)->bytes;
-  if (const auto fault = decode_manifest(bytes, state.manifest)) {
+  const std::string shown = epoch_path(state.current.epoch_id) + "/MANIFEST";
+  const auto identity = epoch.identity_of(k_manifest_name);
+  if (!identity && identity.error().system_errno != ENOENT) {
+    return std::unexpected(identity.error());
+  }
+  if (!identity || identity->type != io::FileType::regular) {
     snapshot.problems.push_back(
-        epoch_refusal(fault->word, shown,
-                      fault->understood ? "the manifest breaks a rule of the format"
-                                        : "the manifest says more than this build understands",
-                      fault->understood ? Verdict::damaged : Verdict::unknown));
+        epoch_refusal("missing_manifest", shown, "the epoch's manifest is missing"));
     return {};
   }
-  if (base::sha256(bytes) != state.current.manifest_digest) {
+  VARVE_TRY(read_marker(epoch, k_manifest_name, shown, k_max_manifest_bytes, snapshot));
+  const Bytes& bytes = snapshot.marker(shown)->bytes;
+  Manifest manifest;
+  if (const auto fault = decode_manifest(bytes, manifest)) {
+    note_manifest_fault(snapshot, shown, *fault);
+    return {};
+  }
+  const bool named = !is_zero(state.current.store_id);  // by a valid CURRENT
+  if (named && base::sha256(bytes) != state.current.manifest_digest) {
     snapshot.problems.push_back(
         epoch_refusal("manifest_digest", shown, "the manifest is not the one that CURRENT names"));
   }
-  if (state.manifest.epoch_id != state.current.epoch_id ||
-      state.manifest.store_id != state.current.store_id) {
+  if (manifest.epoch_id != state.current.epoch_id ||
+      (named && manifest.store_id != state.current.store_id)) {
     snapshot.problems.push_back(epoch_refusal(
         "manifest_ids", shown, "the manifest belongs to another store or epoch than CURRENT"));
   }
+  if (!manifest.recovery_index.empty()) {
+    const IndexCheck check =
+        decode_index_descriptor(manifest.recovery_index, state.index.emplace());
+    if (check != IndexCheck::valid) {
+      const bool invalid = check == IndexCheck::invalid;
+      note_manifest_fault(snapshot, shown,
+                          {invalid ? "invalid_manifest" : "index_not_understood", invalid});
+      state.index.reset();
+    }
+  }
+  state.manifest = std::move(manifest);
   return {};
 }
 
 void check_epoch_entries(Snapshot& snapshot, const std::vector<io::DirectoryEntry>& entries,
-                         const std::string& place) {
+                         V2State& state) {
+  const std::string place = epoch_path(state.current.epoch_id) + '/';
+  const bool may_have_index = !state.manifest || !state.manifest->recovery_index.empty();
   for (const io::DirectoryEntry& entry : entries) {
-    if (entry.name != k_manifest_name && entry.name != k_segments_name) {
+    if (may_have_index && entry.name == k_recovery_name &&
+        entry.identity.type == io::FileType::regular) {
+      state.index_files[place + entry.name] = entry.identity;
+    } else if (entry.name != k_manifest_name && entry.name != k_segments_name) {
       snapshot.problems.push_back(
-          discovery_refusal("unrelated_epoch_entry", entry.name, place + '/' + entry.name,
-                            "an epoch holds its manifest and its segments, and nothing else"));
+          discovery_refusal("unrelated_epoch_entry", entry.name, place + entry.name,
+                            "an epoch holds only its manifest, its segments and the index that "
+                            "the manifest names"));
     }
+  }
+  const std::string file = place + std::string(k_recovery_name);
+  const auto found = state.index_files.find(file);
+  if (state.index &&
+      (found == state.index_files.end() || found->second.size_bytes != state.index->bytes)) {
+    Refusal refusal =
+        epoch_refusal("index_size", file, "the index is missing or not of the manifest's size");
+    refusal.expected = Number::decimal(state.index->bytes);
+    if (found != state.index_files.end()) {
+      refusal.actual = Number::decimal(found->second.size_bytes);
+    }
+    snapshot.problems.push_back(std::move(refusal));
   }
 }
 
+// The regular files of another epoch, which the engine may be deleting meanwhile.
+Result<void> list_other_epoch(const io::Directory& epochs, const std::string& name,
+                              V2State& state) {
+  std::string place = std::string(k_epochs_name) + '/' + name + '/';
+  VARVE_ASSIGN(auto directory, open_if_present(epochs, name));
+  for (int level = 0; level < 2 && directory; ++level) {
+    VARVE_ASSIGN(const auto entries, directory->list());
+    for (const io::DirectoryEntry& entry : entries) {
+      if (entry.identity.type == io::FileType::regular) {
+        state.index_files[place + entry.name] = entry.identity;
+      }
+    }
+    VARVE_ASSIGN(directory, open_if_present(*directory, k_segments_name));
+    place += "segments/";
+  }
+  return {};
+}
+
+Result<void> list_other_epochs(Snapshot& snapshot, const io::Directory& epochs,
+                               const std::vector<io::DirectoryEntry>& entries, V2State& state) {
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::optional<Id> id = epoch_id_of(entry);
+    if (id == state.current.epoch_id) {
+      continue;
+    }
+    if (id && (!state.manifest || state.is_checkpoint())) {
+      VARVE_TRY(list_other_epoch(epochs, entry.name, state));
+    } else {
+      auto& names = entry.name.starts_with(k_candidate_prefix) ? snapshot.listing.staging
+                                                               : snapshot.listing.ignored;
+      names.push_back(std::string(k_epochs_name) + '/' + entry.name);
+    }
+  }
+  return {};
+}
+
 // The sizes and ids that the manifest pins.
-void check_base_segments(Snapshot& snapshot, const Manifest& manifest) {
-  for (const BaseSegment& base : manifest.base_segments) {
+void check_base_segments(Snapshot& snapshot, const V2State& state) {
+  for (const BaseSegment& base : state.base_segments()) {
     const auto found = std::ranges::find(snapshot.segments, base.id, &Segment::id);
     if (found == snapshot.segments.end() || found->bytes() != base.bytes) {
       Refusal refusal =
@@ -138,24 +252,21 @@ void check_base_segments(Snapshot& snapshot, const Manifest& manifest) {
       snapshot.problems.push_back(std::move(refusal));
     }
   }
-  if (snapshot.segments.size() < manifest.tail_segment_id) {
+  if (snapshot.segments.empty() || snapshot.segments.back().id <= state.base_segments().size()) {
     snapshot.problems.push_back(discovery_refusal("missing_history", {}, snapshot.segments_prefix,
                                                   "the epoch's first tail segment is missing"));
   }
 }
 
-Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, const Manifest& manifest,
-                        const std::string& place) {
+Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, V2State& state) {
+  const std::string place = epoch_path(state.current.epoch_id);
   VARVE_ASSIGN(const auto entries, epoch.list());
-  check_epoch_entries(snapshot, entries, place);
-  auto opened = epoch.open_directory(k_segments_name);
-  if (!opened) {
-    if (opened.error().system_errno != ENOENT && opened.error().system_errno != ENOTDIR) {
-      return std::unexpected(std::move(opened).error());
-    }
+  check_epoch_entries(snapshot, entries, state);
+  VARVE_ASSIGN(snapshot.segments_directory, open_if_present(epoch, k_segments_name));
+  if (!snapshot.segments_directory) {
+    check_base_segments(snapshot, state);
     return {};
   }
-  snapshot.segments_directory = *std::move(opened);
   Listing inner;
   VARVE_ASSIGN(auto files, snapshot.segments_directory->list());
   judge_segments(std::move(files), k_no_limit, inner);
@@ -173,64 +284,131 @@ Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, const Ma
   snapshot.segments = segments_of(inner);
   snapshot.listing.segments = std::move(inner.segments);
   VARVE_TRY(refresh_earlier(*snapshot.segments_directory, snapshot.segments));
-  check_base_segments(snapshot, manifest);
+  check_base_segments(snapshot, state);
+  return {};
+}
+
+// Without a valid CURRENT: the epoch whose id or manifest digest is still legible in it, or else
+// the only epoch. All zeros if there is neither.
+Id identify_epoch(const Snapshot& snapshot, const io::Directory& epochs,
+                  const std::vector<io::DirectoryEntry>& entries) {
+  const Snapshot::Marker* const current = snapshot.marker(k_current_name);
+  const auto mentions = [current](ByteSpan part) {
+    return current != nullptr && !std::ranges::search(current->bytes, part).empty();
+  };
+  std::vector<Id> ids;
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::optional<Id> id = epoch_id_of(entry);
+    if (!id) {
+      continue;
+    }
+    Snapshot other;
+    const auto epoch = epochs.open_directory(entry.name);
+    if (epoch && read_marker(**epoch, k_manifest_name, {}, k_max_manifest_bytes, other) &&
+        mentions(base::sha256(other.markers.front().bytes))) {
+      return *id;
+    }
+    ids.push_back(*id);
+  }
+  const auto named = std::ranges::find_if(ids, mentions);
+  return named != ids.end() ? *named : ids.size() == 1 ? ids.front() : Id{};
+}
+
+Result<void> read_epochs(Snapshot& snapshot, V2State& state) {
+  VARVE_ASSIGN(const auto epochs, open_if_present(*snapshot.root, k_epochs_name));
+  std::vector<io::DirectoryEntry> entries;
+  if (epochs) {
+    VARVE_ASSIGN(entries, epochs->list());
+    std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+  }
+  Id& id = state.current.epoch_id;
+  if (is_zero(id) && epochs) {
+    id = identify_epoch(snapshot, *epochs, entries);
+  }
+  if (is_zero(id)) {
+    return {};
+  }
+  snapshot.segments_prefix = epoch_path(id) + "/segments/";
+  std::unique_ptr<io::Directory> epoch;
+  if (epochs) {
+    VARVE_ASSIGN(epoch, open_if_present(*epochs, epoch_name(id)));
+  }
+  if (!epoch) {
+    snapshot.problems.push_back(
+        epoch_refusal("missing_epoch", epoch_path(id), "the epoch that CURRENT names is missing"));
+    return {};
+  }
+  VARVE_TRY(read_manifest(snapshot, *epoch, state));
+  VARVE_TRY(list_epoch(snapshot, *epoch, state));
+  return list_other_epochs(snapshot, *epochs, entries, state);
+}
+
+// An epoch is deleted only after CURRENT has ceased to name it.
+Result<void> check_still_current(const Snapshot& snapshot) {
+  const Snapshot::Marker* before = snapshot.marker(k_current_name);
+  if (before == nullptr) {
+    return {};
+  }
+  Snapshot now;
+  VARVE_TRY(read_marker(*snapshot.root, k_current_name, k_current_name, k_current_bytes, now));
+  if (now.markers.front().bytes != before->bytes) {
+    return fail(ErrorCode::locked, "changed",
+                "the store was compacted while it was being opened; try again", snapshot.path);
+  }
   return {};
 }
 
 }  // namespace
 
+Refusal epoch_refusal(const char* word, std::string file, std::string message, Verdict verdict) {
+  Refusal out = make_refusal(verdict == Verdict::unknown ? RefusalKind::unsupported_physical
+                                                         : RefusalKind::physical_corruption,
+                             "store", word, std::move(message));
+  out.physical_kind = "corrupt_epoch";
+  out.verdict = verdict;
+  out.file = std::move(file);
+  out.offset = 0;
+  out.unit = "epoch";
+  return out;
+}
+
+std::string epoch_path(const Id& epoch_id) {
+  return std::string(k_epochs_name) + '/' + epoch_name(epoch_id);
+}
+
+Result<base::Sha256> sha256_of(const io::File& file, std::uint64_t bytes) {
+  Bytes buffer(static_cast<std::size_t>(std::min<std::uint64_t>(bytes, k_read_bytes)));
+  base::Sha256Stream hash;
+  for (std::uint64_t at = 0; at < bytes; at += buffer.size()) {
+    const auto piece = std::span(buffer).first(
+        static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), bytes - at)));
+    VARVE_TRY(read_exactly(file, at, piece));
+    hash.update(piece);
+  }
+  return hash.digest();
+}
+
 Result<void> open_epoch(Snapshot& snapshot) {
   snapshot.version = 2;
-  auto state = std::make_shared<V2State>();
-  settle_root_names(snapshot, "");
-  VARVE_TRY(read_objects(snapshot, *state));
-  const std::string name = epoch_name(state->current.epoch_id);
-  const std::string place = std::string(k_epochs_name) + '/' + name;
-  snapshot.segments_prefix = place + "/segments/";
+  const auto state = std::make_shared<V2State>();
   snapshot.v2 = state;
-  if (is_zero(state->current.epoch_id)) {
-    return {};
-  }
-  auto epochs = snapshot.root->open_directory(k_epochs_name);
-  auto epoch =
-      epochs ? (*epochs)->open_directory(name)
-             : Result<std::unique_ptr<io::Directory>>(std::unexpected(std::move(epochs).error()));
-  if (!epoch) {
-    if (epoch.error().system_errno != ENOENT && epoch.error().system_errno != ENOTDIR) {
-      return std::unexpected(std::move(epoch).error());
-    }
-    snapshot.problems.push_back(
-        epoch_refusal("missing_epoch", place, "the epoch that CURRENT names is missing"));
-    return {};
-  }
-  auto manifest = (*epoch)->identity_of(k_manifest_name);
-  if (!manifest || manifest->type != io::FileType::regular) {
-    snapshot.problems.push_back(
-        epoch_refusal("missing_manifest", place + "/MANIFEST", "the epoch's manifest is missing"));
-  } else {
-    VARVE_TRY(read_manifest(snapshot, **epoch, *state));
-  }
-  return list_epoch(snapshot, **epoch, state->manifest, place);
+  settle_root_names(snapshot);
+  VARVE_TRY(read_objects(snapshot, *state));
+  auto read = read_epochs(snapshot, *state);
+  VARVE_TRY(check_still_current(snapshot));
+  return read;
 }
 
 Result<void> check_base_digests(const Snapshot& snapshot,
                                 const std::function<void(Refusal)>& refuse) {
-  Bytes buffer(k_read_bytes);
-  for (const BaseSegment& base : snapshot.v2->manifest.base_segments) {
+  for (const BaseSegment& base : snapshot.v2->base_segments()) {
     const auto found = std::ranges::find(snapshot.segments, base.id, &Segment::id);
     if (found == snapshot.segments.end() || found->bytes() != base.bytes) {
       continue;  // said already
     }
-    VARVE_ASSIGN(const auto file,
-                 snapshot.segments_directory->open_file(found->name, io::OpenMode::read));
-    base::Sha256Stream hash;
-    for (std::uint64_t at = 0; at < base.bytes; at += buffer.size()) {
-      const auto piece = std::span(buffer).first(
-          static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), base.bytes - at)));
-      VARVE_TRY(read_exactly(*file, at, piece));
-      hash.update(piece);
-    }
-    if (hash.digest() != base.digest) {
+    VARVE_ASSIGN(const auto file, open_listed(*snapshot.segments_directory, found->name));
+    VARVE_ASSIGN(const base::Sha256 digest, sha256_of(*file, base.bytes));
+    if (digest != base.digest) {
       Refusal refusal = epoch_refusal("base_segment_digest", snapshot.segments_prefix + found->name,
                                       "a base segment does not fit the SHA-256 in the manifest");
       refusal.segment_id = base.id;
@@ -244,7 +422,7 @@ Result<void> check_base_digests(const Snapshot& snapshot,
 
 void check_base_coordinates(const Snapshot& snapshot, const std::vector<Segment>& walked,
                             const std::function<void(Refusal)>& refuse) {
-  for (const BaseSegment& base : snapshot.v2->manifest.base_segments) {
+  for (const BaseSegment& base : snapshot.v2->base_segments()) {
     const auto found = std::ranges::find(walked, base.id, &Segment::id);
     if (found == walked.end() || found->hurt || !found->header) {
       continue;  // said already
@@ -262,46 +440,6 @@ void check_base_coordinates(const Snapshot& snapshot, const std::vector<Segment>
         Number::decimal(same_first ? found->last_sequence : found->header->first_sequence);
     refuse(std::move(refusal));
   }
-}
-
-void add_v2_detail(const Snapshot& snapshot, Json& detail) {
-  if (!snapshot.v2) {
-    return;
-  }
-  const auto& [current, manifest] = *snapshot.v2;
-  detail.set("CURRENT", Json::object()
-                            .set("STORE_ID", base::to_hex(current.store_id))
-                            .set("epoch_id", base::to_hex(current.epoch_id))
-                            .set("manifest_sha256", base::to_hex(current.manifest_digest)));
-  Json bases = Json::array();
-  for (const BaseSegment& base : manifest.base_segments) {
-    bases.push(Json::object()
-                   .set("id", base.id)
-                   .set("bytes", base.bytes)
-                   .set("first_sequence", base.first_sequence)
-                   .set("last_sequence", base.last_sequence)
-                   .set("digest", base::to_hex(base.digest)));
-  }
-  Json retention("infinity");
-  if (manifest.retention_hours) {
-    retention = Json::object().set("hours", *manifest.retention_hours);
-  } else if (manifest.retention_minutes) {
-    retention = Json::object().set("minutes", *manifest.retention_minutes);
-  }
-  detail.set(
-      "MANIFEST",
-      Json::object()
-          .set("base_segments", std::move(bases))
-          .set("captured_at", manifest.captured_at)
-          .set("epoch_id", base::to_hex(manifest.epoch_id))
-          .set("source_epoch_id",
-               manifest.source_epoch_id ? Json(base::to_hex(*manifest.source_epoch_id)) : Json())
-          .set("source_frontier", manifest.source_frontier)
-          .set("source_segments", std::uint64_t{manifest.source_segments})
-          .set("store_id", base::to_hex(manifest.store_id))
-          .set("tail_first_sequence", manifest.tail_first_sequence)
-          .set("tail_segment_id", manifest.tail_segment_id)
-          .set("terminal_retention", std::move(retention)));
 }
 
 }  // namespace varve::tay

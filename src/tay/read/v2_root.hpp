@@ -3,10 +3,13 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/checksum.hpp"
+#include "tay/codec/index_pages.hpp"
 #include "tay/read/snapshot.hpp"
 
 namespace varve::tay {
@@ -43,6 +46,8 @@ struct Manifest {
   std::uint64_t tail_first_sequence = 0;
   std::optional<std::uint64_t> retention_hours;  // neither: `infinity`
   std::optional<std::uint64_t> retention_minutes;
+  std::optional<std::uint64_t> availability_frontier;  // the last order number given out
+  Bytes recovery_index;  // the encoded descriptor; empty if the epoch has no index
 };
 // What is wrong with a manifest. `understood` false: it is sound, but says more than this build
 // knows.
@@ -56,10 +61,33 @@ void encode_manifest(const Manifest& manifest, Bytes& out);
 // What a snapshot of a v2 root knows beside the segments.
 struct V2State {
   Current current;
-  Manifest manifest;
+  std::optional<Manifest> manifest;      // unset if it is missing or does not decode
+  std::optional<IndexDescriptor> index;  // likewise
+  // What an index may refer to, by path below the root: this epoch's RECOVERY and the files of the
+  // other epochs. Empty if the epoch's own segments are known to hold the whole state.
+  std::map<std::string, io::FileIdentity> index_files;
+
+  // The state is what the index reaches, and the base segments hold only part of it.
+  bool is_checkpoint() const {
+    return manifest && !manifest->recovery_index.empty() && (!index || index->format != 0);
+  }
+  std::span<const BaseSegment> base_segments() const {
+    return manifest ? manifest->base_segments : std::span<const BaseSegment>();
+  }
 };
 
-// Turns the snapshot of a root with CURRENT into that of its epoch.
+// "epochs/e-<id>"
+std::string epoch_path(const Id& epoch_id);
+
+// A fault in the structure of an epoch: damaged, or unknown if this build does not understand it.
+Refusal epoch_refusal(const char* word, std::string file, std::string message,
+                      Verdict verdict = Verdict::damaged);
+
+Result<base::Sha256> sha256_of(const io::File& file, std::uint64_t bytes);
+
+// Turns the snapshot of a v2 root into that of its current epoch. Without a valid CURRENT that is
+// the epoch that its remains identify, or the only one. ErrorCode::locked, reason "changed", if a
+// compaction replaced CURRENT meanwhile.
 Result<void> open_epoch(Snapshot& snapshot);
 
 // Compares the base segments' bytes with the digests in the manifest.

@@ -2,6 +2,7 @@
 #include "tay/read/window.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -16,7 +17,29 @@ constexpr std::uint64_t round_up(std::uint64_t value, std::uint64_t step) {
   return (value + step - 1) / step * step;
 }
 
+Result<std::unique_ptr<io::File>> open_below(const io::Directory& directory,
+                                             std::string_view path) {
+  const std::size_t slash = path.find('/');
+  if (slash == std::string_view::npos) {
+    return directory.open_file(path, io::OpenMode::read);
+  }
+  VARVE_ASSIGN(const auto below, directory.open_directory(path.substr(0, slash)));
+  return open_below(*below, path.substr(slash + 1));
+}
+
 }  // namespace
+
+Result<std::unique_ptr<io::File>> open_listed(const io::Directory& directory,
+                                              std::string_view path) {
+  auto file = open_below(directory, path);
+  if (!file && file.error().system_errno == ENOENT) {
+    return fail(ErrorCode::locked, "changed",
+                "the file was removed while the store was being read, as a compaction does; try "
+                "again",
+                file.error().path);
+  }
+  return file;
+}
 
 Result<void> read_exactly(const io::File& file, std::uint64_t offset, std::span<std::byte> out) {
   VARVE_ASSIGN(const std::size_t got, file.read_at(out, offset));

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string_view>
 
 #include "base/bytes.hpp"
 #include "varve/file_system.hpp"
@@ -54,6 +55,11 @@ class Window {
   std::unique_ptr<std::byte[]> buffer_;
   std::size_t capacity_ = 0;
 };
+
+// Opens for reading a file that a listing has shown; `path` may lead through directories.
+// ErrorCode::locked, reason "changed", if it is gone: a compaction deletes whole epochs.
+Result<std::unique_ptr<io::File>> open_listed(const io::Directory& directory,
+                                              std::string_view path);
 
 // Fills `out` from `offset` on; an error as for Window::view if the file is too short.
 Result<void> read_exactly(const io::File& file, std::uint64_t offset, std::span<std::byte> out);

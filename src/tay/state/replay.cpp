@@ -33,11 +33,8 @@ class Replay {
         segments_(segments),
         options_(options),
         judge_(jobs, options.budgets, options.strict),
-        alone_(base::thread_count(options.threads) == 1 || options.v2_base_segments) {
-    if (options.v2_base_segments) {
-      v2_judge_.emplace(jobs, options.budgets.event, *options.v2_base_segments);
-    }
-  }
+        v2_judge_(options.v2),
+        alone_(base::thread_count(options.threads) == 1 || options.v2 != nullptr) {}
 
   Result<std::vector<Refusal>> run() {
     std::vector<std::size_t> runs;
@@ -81,7 +78,7 @@ class Replay {
       spare_.pop_back();
     }
     if (!file_) {
-      auto opened = directory_.open_file(segments_[segment_].name, io::OpenMode::read);
+      auto opened = open_listed(directory_, segments_[segment_].name);
       if (!opened) {
         item.error = std::move(opened).error();
         return item;
@@ -173,12 +170,20 @@ class Replay {
   }
 
   bool take_v2(const RunItem& item) {
+    const Segment& segment = segments_[item.segment];
+    if (auto refusal = v2_judge_->enter(segment.id, segment.header)) {
+      hand_on(std::move(*refusal));
+    }
     bool more = true;
     for_each_record(item.bytes, item.run.begin,
                     [&](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
-                      more = tell(v2_judge_->judge(header, offset, payload,
-                                                   static_cast<std::uint32_t>(item.segment)),
-                                  item.segment, header.sequence, offset, header.frame_bytes());
+                      const SegmentPlace place{static_cast<std::uint32_t>(item.segment),
+                                               static_cast<std::uint32_t>(offset)};
+                      more = tell(v2_judge_->judge(header, place, payload), item.segment,
+                                  header.sequence, offset, header.frame_bytes());
+                      if (options_.applied && v2_judge_->applied()) {
+                        options_.applied(item.segment, offset);
+                      }
                       return more;
                     });
     return more;
@@ -206,7 +211,7 @@ class Replay {
   const std::vector<Segment>& segments_;
   const ReplayOptions& options_;
   EventJudge judge_;
-  std::optional<V2Judge> v2_judge_;
+  V2Judge* v2_judge_;
   bool alone_;
   std::vector<Refusal> refusals_;
   std::optional<Error> error_;

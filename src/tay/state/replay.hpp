@@ -94,9 +94,12 @@ void for_each_record(ByteSpan bytes, std::uint64_t begin, Take take) {
   }
 }
 
+class V2Judge;  // v2_judge.hpp
+
 struct ReplayOptions {
-  // Store v2: how many of the segments are base; unset for v1.
-  std::optional<std::size_t> v2_base_segments;
+  V2Judge* v2 = nullptr;  // judges the records of a Store v2; null for version 1
+  // Store v2: called for each record that was applied. May be empty.
+  std::function<void(std::size_t segment, std::uint64_t offset)> applied;
   bool strict = true;
   unsigned threads = 1;
   Budgets budgets;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/refusal.hpp"
@@ -22,95 +23,133 @@ bool makes_available(const Event& event) {
 
 }  // namespace
 
-std::optional<Refusal> V2Judge::judge(const RecordHeader& header, std::uint64_t offset,
-                                      ByteSpan payload, std::uint32_t segment) {
-  const bool base = segment < base_segments_;
-  const bool known = header.type == k_type_snapshot || header.type == k_type_mutation;
-  if (!known || header.schema != k_event_schema) {
+std::optional<Refusal> V2Judge::enter(std::uint64_t segment_id,
+                                      const std::optional<SegmentHeader>& header) {
+  foreign_ = header && plan_.store_id && header->store_id != *plan_.store_id;
+  return plan_.base_segments && segment_id > *plan_.base_segments ? finish() : std::nullopt;
+}
+
+std::optional<Refusal> V2Judge::judge(const RecordHeader& header, SegmentPlace place,
+                                      ByteSpan payload) {
+  applied_ = false;
+  if (foreign_) {
+    certain_ = false;
+    return std::nullopt;
+  }
+  const bool known_type = !schema2_name(header.type).empty();
+  if (known_type && header.schema == k_schema2) {
+    return schema2(header, place, payload);
+  }
+  const bool is_snapshot = header.type == k_type_snapshot;
+  if (header.schema != k_event_schema || (!is_snapshot && header.type != k_type_mutation)) {
     certain_ = false;
     return semantic_refusal(RefusalKind::unsupported_semantics,
-                            known ? "unsupported_payload_schema" : "unknown_event_type",
+                            known_type ? "unsupported_payload_schema" : "unknown_event_type",
                             "the record has a type or schema that this build does not know");
   }
-  if (!base) {
-    if (auto refusal = finish()) {
-      return refusal;
+  if (plan_.base_segments && is_snapshot == base_done_) {
+    certain_ = false;
+    return rejected(is_snapshot ? "snapshot_in_tail" : "mutation_in_base",
+                    "snapshots belong in base segments, and mutations in tail segments");
+  }
+  return is_snapshot ? snapshot(place, payload) : mutation(place, payload);
+}
+
+// Order numbers may have gaps. The tail continues after the frontier, or else after the highest.
+std::optional<Refusal> V2Judge::finish() {
+  if (std::exchange(base_done_, true)) {
+    return std::nullopt;
+  }
+  std::vector<std::uint64_t> orders;
+  for (std::size_t i = 0; i < jobs_.size(); ++i) {
+    if (const std::uint64_t order = jobs_.jobs()[i].available_sequence; order != 0) {
+      orders.push_back(order);
     }
   }
-  if (base != (header.type == k_type_snapshot)) {
-    certain_ = false;
-    return rejected(base ? "mutation_in_base" : "snapshot_in_tail",
-                    "base segments hold snapshots, tail segments mutations, and nothing else");
+  std::ranges::sort(orders);
+  const std::uint64_t highest = orders.empty() ? 0 : orders.back();
+  last_order_ = plan_.availability_frontier.value_or(highest);
+  if (std::ranges::adjacent_find(orders) != orders.end()) {
+    return not_allowed("availability_order", "two jobs of the base have the same order number");
   }
-  return base ? snapshot(offset, payload, segment) : mutation(offset, payload, segment);
+  if (last_order_ < highest) {
+    return not_allowed("availability_frontier",
+                       "a job of the base has an order number above the manifest's frontier");
+  }
+  return std::nullopt;
 }
 
-std::optional<Refusal> V2Judge::finish() {
-  return std::exchange(base_done_, true) ? std::nullopt : check_base();
+std::optional<Refusal> V2Judge::undecodable(const ValueFault& fault) {
+  certain_ = false;
+  return payload_refusal(fault);
 }
 
-std::optional<Refusal> V2Judge::snapshot(std::uint64_t offset, ByteSpan payload,
-                                         std::uint32_t segment) {
+std::optional<Refusal> V2Judge::not_allowed(const char* word, const char* message) {
+  return std::exchange(certain_, false) ? std::optional(rejected(word, message)) : std::nullopt;
+}
+
+std::optional<Refusal> V2Judge::snapshot(SegmentPlace place, ByteSpan payload) {
   V2Snapshot found;
   if (const auto fault = decode_snapshot(payload, budget_, found)) {
-    certain_ = false;
-    return payload_refusal(*fault);
+    return undecodable(*fault);
+  }
+  if (plan_.checkpoint && plan_.certain) {
+    return std::nullopt;
   }
   const bool ascending = previous_ < found.job.id;
   previous_ = found.job.id;
-  if (found.job.available_sequence != 0) {
-    base_orders_.push_back(found.job.available_sequence);
-  }
-  found.job.definition_segment = segment;
-  found.job.definition_offset =
-      static_cast<std::uint32_t>(offset + k_record_header_bytes + found.definition_at);
-  if (!jobs_.add(found.job, found.queue_key, found.worker_key) || !ascending) {
+  applied_ = add_snapshot(found, place, jobs_);
+  if (!plan_.checkpoint && plan_.base_segments && (!applied_ || !ascending)) {
     return rejected("snapshot_order", "snapshots stand in ascending order of their jobs' ids");
   }
   return std::nullopt;
 }
 
-// The available jobs of the base are numbered 1..n.
-std::optional<Refusal> V2Judge::check_base() {
-  std::ranges::sort(base_orders_);
-  bool numbered = true;
-  for (std::size_t i = 0; i < base_orders_.size(); ++i) {
-    numbered = numbered && base_orders_[i] == i + 1;
-  }
-  next_order_ = base_orders_.empty() ? 1 : base_orders_.back() + 1;
-  if (numbered || !certain_) {
-    return std::nullopt;
-  }
-  return rejected("availability_order", "the base does not number its available jobs from 1");
-}
-
-std::optional<Refusal> V2Judge::mutation(std::uint64_t offset, ByteSpan payload,
-                                         std::uint32_t segment) {
+std::optional<Refusal> V2Judge::mutation(SegmentPlace place, ByteSpan payload) {
   V2Mutation found;
   if (const auto fault = decode_mutation(payload, budget_, found)) {
-    certain_ = false;
-    return payload_refusal(*fault);
+    return undecodable(*fault);
   }
-  const std::uint64_t expected_order = makes_available(found.event) ? next_order_ : 0;
-  const bool order_fits =
-      found.availability_order == expected_order || (!certain_ && found.availability_order != 0);
-  EventPlace place;
-  place.revision = found.new_revision;
-  place.order = found.availability_order;
-  place.segment = segment;
-  place.definition_offset =
-      static_cast<std::uint32_t>(offset + k_record_header_bytes + found.definition_at);
-  if (!order_fits || !jobs_.apply(found.event, place)) {
-    if (!std::exchange(certain_, false)) {
-      return std::nullopt;
-    }
-    return rejected(order_fits ? "invalid_transition" : "availability_order",
-                    "the job's state does not allow the mutation");
+  const std::uint64_t order = found.availability_order;
+  const bool order_fits = makes_available(found.event)
+                              ? order != 0 && (!certain_ || order == last_order_ + 1)
+                              : order == 0;
+  EventPlace where;
+  where.revision = found.new_revision;
+  where.order = order;
+  where.segment = place.segment;
+  where.definition_offset =
+      static_cast<std::uint32_t>(place.offset + k_record_header_bytes + found.definition_at);
+  applied_ = order_fits && jobs_.apply(found.event, where);
+  if (!applied_) {
+    return not_allowed(order_fits ? "invalid_transition" : "availability_order",
+                       "the job's state does not allow the mutation");
   }
-  if (found.availability_order != 0) {
-    next_order_ = found.availability_order + 1;
-  }
+  last_order_ = std::max(last_order_, order);
   return std::nullopt;
+}
+
+std::optional<Refusal> V2Judge::schema2(const RecordHeader& header, SegmentPlace place,
+                                        ByteSpan payload) {
+  Schema2Record record;
+  if (const auto fault = decode_schema2(Schema2Type{header.type}, payload, budget_, record)) {
+    return undecodable(*fault);
+  }
+  if (plan_.checkpoint && plan_.certain && !base_done_) {
+    return std::nullopt;
+  }
+  applied_ = state_.apply(record, header.sequence, place, payload, jobs_);
+  return applied_ ? std::nullopt
+                  : not_allowed("invalid_transition",
+                                "the state of its job or schedule does not allow the record");
+}
+
+bool add_snapshot(const V2Snapshot& snapshot, SegmentPlace place, JobTable& jobs) {
+  Job job = snapshot.job;
+  job.definition_segment = place.segment;
+  job.definition_offset =
+      static_cast<std::uint32_t>(place.offset + k_record_header_bytes + snapshot.definition_at);
+  return jobs.add(job, snapshot.queue_key, snapshot.worker_key);
 }
 
 }  // namespace varve::tay

@@ -1,43 +1,68 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What the records of an epoch add up to (section 20).
+// What the records of an epoch add up to: snapshots in its base, mutations in its tail, and
+// schedules and results in both.
 #pragma once
 
 #include <cstdint>
 #include <optional>
-#include <vector>
 
 #include "tay/codec/record.hpp"
-#include "tay/state/job_table.hpp"
+#include "tay/state/epoch_state.hpp"
 #include "varve/tay_refusal.hpp"
 
 namespace varve::tay {
 
-// Applies the records of an epoch in log order (section 20's rules).
+// What the manifest and the index say about the replay of an epoch.
+struct EpochPlan {
+  std::optional<Id> store_id;                  // records of another store are never applied
+  std::optional<std::uint64_t> base_segments;  // their number; unset without a manifest
+  std::optional<std::uint64_t> availability_frontier;
+  // The state was loaded from the index. Base records are then only decoded, unless the index is
+  // damaged and they supply what it lacks.
+  bool checkpoint = false;
+  bool certain = true;  // nothing is known to be missing before the first record
+};
+
+// Applies the records of an epoch in log order. After a gap or a refused record it still applies
+// every record that fits the state of its own job or schedule, and is silent about the others.
 class V2Judge {
  public:
-  // `base_segments`: how many of the segments are base.
-  V2Judge(JobTable& jobs, const EventBudget& budget, std::size_t base_segments)
-      : jobs_(jobs), budget_(budget), base_segments_(base_segments) {}
+  V2Judge(JobTable& jobs, EpochState& state, const EventBudget& budget, const EpochPlan& plan)
+      : jobs_(jobs), state_(state), budget_(budget), plan_(plan), certain_(plan.certain) {}
 
-  std::optional<Refusal> judge(const RecordHeader& header, std::uint64_t offset, ByteSpan payload,
-                               std::uint32_t segment);
+  // Announces the segment of the next records. At the first tail segment, returns what is wrong
+  // with the base as a whole.
+  std::optional<Refusal> enter(std::uint64_t segment_id,
+                               const std::optional<SegmentHeader>& header);
+  std::optional<Refusal> judge(const RecordHeader& header, SegmentPlace place, ByteSpan payload);
+  // Whether the last record that was judged changed the state.
+  bool applied() const { return applied_; }
   void gap() { certain_ = false; }
-  // Behind the last record: what only the whole base can show, if no tail record called for it.
+  // After the last record: what is wrong with the base, if no tail segment was entered.
   std::optional<Refusal> finish();
 
  private:
-  std::optional<Refusal> snapshot(std::uint64_t offset, ByteSpan payload, std::uint32_t segment);
-  std::optional<Refusal> mutation(std::uint64_t offset, ByteSpan payload, std::uint32_t segment);
-  std::optional<Refusal> check_base();
+  std::optional<Refusal> snapshot(SegmentPlace place, ByteSpan payload);
+  std::optional<Refusal> mutation(SegmentPlace place, ByteSpan payload);
+  std::optional<Refusal> schema2(const RecordHeader& header, SegmentPlace place, ByteSpan payload);
+  std::optional<Refusal> undecodable(const ValueFault& fault);
+  std::optional<Refusal> not_allowed(const char* word, const char* message);
 
   JobTable& jobs_;
+  EpochState& state_;
   const EventBudget& budget_;
-  std::size_t base_segments_;
-  bool certain_ = true;
+  EpochPlan plan_;
+  bool certain_;
   bool base_done_ = false;
+  bool foreign_ = false;
+  bool applied_ = false;
   Id previous_{};
-  std::vector<std::uint64_t> base_orders_;
-  std::uint64_t next_order_ = 1;
+  std::uint64_t last_order_ = 0;
 };
+
+struct V2Snapshot;  // v2_records.hpp
+
+// Adds the job of the snapshot record at `place`. False if the table already has its id.
+bool add_snapshot(const V2Snapshot& snapshot, SegmentPlace place, JobTable& jobs);
 
 }  // namespace varve::tay

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What cat and state print.
+#include "tay/payload/value_json.hpp"
 #include "tests/tay/views.hpp"
 #include "varve/tay.hpp"
 
@@ -49,7 +50,11 @@ TEST(ViewScan, StateOfTheValidFixturesIsTheirManifestsToTheByte) {
     ASSERT_EQ(state.size(), jobs.size());
     std::size_t i = 0;
     for (const auto job : jobs) {
-      EXPECT_EQ(state[i++], json_text(job));
+      // The manifest's keys, then the arguments as JSON.
+      std::string keys = json_text(job);
+      keys.back() = ',';
+      EXPECT_EQ(state[i++],
+                keys + "\"args\":" + value_json(test::unhex(test::text_of(job["args_hex"]))) + '}');
     }
   }
 }

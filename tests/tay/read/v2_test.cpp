@@ -357,12 +357,12 @@ TEST_F(V2Root, WhatPartTwoLeavesOpenIsUnknown) {
   V2Store store = sample();
   const std::string path = write(store);
   const fs::path file = fs::path(path) / store.epoch() / "MANIFEST";
-  // A manifest with one more key, as release candidates write it.
+  // A manifest with a key of a later release.
   Bytes bytes = to_bytes(varve::test::read_file(file));
   bytes.resize(bytes.size() - 4);
   base::store_be(bytes.data() + 13, std::uint32_t{11});
   ValueWriter more(bytes);
-  more.text("zz_availability_frontier"), more.integer(3);
+  more.text("zz_newer"), more.integer(3);
   base::store_be(bytes.data() + 8, static_cast<std::uint32_t>(bytes.size() - 12));
   base::ByteWriter(bytes).u32be(base::crc32c(bytes));
   varve::test::write_file(file, as_string(bytes));
@@ -380,7 +380,8 @@ TEST_F(V2Root, RulesOfSnapshotsAndMutations) {
   };
   EXPECT_EQ(base_of({available(2, 1), available(1, 2)}), "damaged snapshot_order");
   EXPECT_EQ(base_of({available(1, 1), available(1, 2)}), "damaged snapshot_order");
-  EXPECT_EQ(base_of({available(1, 1), available(2, 3)}), "damaged availability_order");
+  EXPECT_EQ(base_of({available(1, 1), available(2, 3)}), "clean ");
+  EXPECT_EQ(base_of({available(1, 2), available(2, 2)}), "damaged availability_order");
 
   const auto tail_of = [&](std::vector<Bytes> payloads) {
     V2Store store = sample();

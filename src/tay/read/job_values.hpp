@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reads the definitions and results of jobs, which replay leaves on disk.
+#pragma once
+
+#include <functional>
+#include <span>
+
+#include "tay/read/examine.hpp"
+
+namespace varve::tay {
+
+// The views are valid during the call that receives them.
+struct JobValues {
+  DefinitionView definition;
+  ByteSpan result;  // one encoded value; empty if the job has none
+};
+
+// Calls `take(index, values)` for each index of JobTable::jobs() in `order`, until it returns
+// false. Reads a few thousand jobs at a time in file order, so one descriptor serves any number of
+// segments. ErrorCode::locked, reason "changed", if a value is no longer where it was.
+Result<void> for_each_job(const Snapshot& snapshot, const Examination& found,
+                          std::span<const std::uint32_t> order,
+                          const std::function<Result<bool>(std::uint32_t, const JobValues&)>& take);
+
+}  // namespace varve::tay

@@ -13,6 +13,7 @@ target_link_libraries(bench_serve PRIVATE varve_serve)
 # The peer that kladde is measured beside; SQLite comes with Varve.
 find_library(VARVE_LMDB lmdb REQUIRED)
 target_link_libraries(bench_kladde PRIVATE ${VARVE_LMDB} PkgConfig::VARVE_SQLITE)
+target_link_libraries(bench_kladde_map PRIVATE ${VARVE_LMDB} PkgConfig::VARVE_SQLITE)
 # The peers of the arena journal. Linked by name: both come without RTTI, which matters only to
 # those who derive from their classes.
 find_library(VARVE_ROCKSDB rocksdb REQUIRED)

@@ -110,6 +110,7 @@ inline constexpr const char* fingerprint = "root-fingerprint-differs";
 inline constexpr const char* value = "value-not-of-its-type";
 inline constexpr const char* leak = "unreachable-allocation";
 inline constexpr const char* dangling = "dangling-pointer";
+inline constexpr const char* cycle = "pointer-cycle";
 inline constexpr const char* dangling_root = "dangling-root";
 inline constexpr const char* corrupt_transaction = "corrupt-transaction";
 inline constexpr const char* revision = "unsupported-revision";

@@ -262,6 +262,13 @@ std::optional<std::string> find_breach(const TypeTable& table) {
   return PlaceCheck(table, sizes_in(table, *order)).run();
 }
 
+bool is_map_slot(const TypeTable& table, std::uint32_t element) {
+  const std::vector<TypeField>& fields = table[element].fields;
+  return fields.size() == 3 && fields[0].name == "live" && fields[1].name == "key" &&
+         fields[2].name == "value" && table[fields[0].type].kind == TypeKind::primitive &&
+         table[fields[0].type].primitive == Primitive::boolean;
+}
+
 std::vector<std::optional<std::uint64_t>> fixed_sizes(const TypeTable& table) {
   return sizes_in(table, inside_out(table).value_or(std::vector<std::uint32_t>{}));
 }

@@ -19,6 +19,10 @@ std::optional<std::string> find_breach(const TypeTable& table);
 // nullopt if it has none (or one beyond 2^32-1 bytes).
 std::vector<std::optional<std::uint64_t>> fixed_sizes(const TypeTable& table);
 
+// Whether a sequence of `element` is a hash map: its slots are struct {live: bool, key, value}. A
+// slot that is not live keeps its old bytes, stale pointers included.
+bool is_map_slot(const TypeTable& table, std::uint32_t element);
+
 // How a value is encoded where it stands.
 enum class Encoding : std::uint8_t { slotted, packed };
 

@@ -77,6 +77,14 @@ class Reading {
     return std::move(out_);
   }
 
+  // Reads the value that the bytes begin with; `length` is set to the bytes that it takes.
+  Json run_prefix(std::uint32_t type, Encoding encoding, std::size_t& length) {
+    Json json;
+    read(type, encoding, json);
+    length = cursor_.position();
+    return json;
+  }
+
  private:
   bool fault(const char* what) {
     fault_ = {cursor_.position(), what};
@@ -104,7 +112,14 @@ class Reading {
       return true;
     }
     json = want_json_ ? Json::array() : Json();
+    const bool map = encoding == Encoding::slotted && is_map_slot(table_, element);
     while (!cursor_.at_end()) {
+      if (map && cursor_.peek_u8() == 0) {
+        if (!cursor_.skip(sizes_[element].value_or(UINT64_MAX))) {
+          return cut();
+        }
+        continue;
+      }
       const std::size_t before = cursor_.position();
       Json value;
       if (!read(element, encoding, value)) {
@@ -421,6 +436,16 @@ std::expected<ValueRead, ValueFault> ValueReader::read_target(std::uint32_t type
                                                               bool want_json) const {
   std::uint64_t empty_parts = k_empty_parts + k_empty_parts_a_byte * bytes.size();
   return Reading(table_, sizes_, bytes, want_json, empty_parts).run(type, Encoding::slotted);
+}
+
+Json ValueReader::take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor,
+                       bool want_json) const {
+  std::uint64_t empty_parts = k_empty_parts;
+  std::size_t length = 0;
+  Json json = Reading(table_, sizes_, cursor.rest(), want_json, empty_parts)
+                  .run_prefix(type, encoding, length);
+  cursor.skip(length);
+  return json;
 }
 
 bool ValueReader::may_point(std::uint32_t type) const {

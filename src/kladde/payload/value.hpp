@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/cursor.hpp"
 #include "kladde/payload/type_rules.hpp"
 #include "varve/json.hpp"
 #include "varve/kladde.hpp"
@@ -41,6 +42,9 @@ class ValueReader {
   // What a pointer leads to: `bytes` are all of the target, `type` is PointerUse::type.
   std::expected<ValueRead, ValueFault> read_target(std::uint32_t type, base::ByteSpan bytes,
                                                    bool want_json) const;
+  // Takes one value from bytes that read_root() or read_target() accepted.
+  Json take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor, bool want_json) const;
+  std::optional<std::uint64_t> fixed_size(std::uint32_t type) const { return sizes_[type]; }
   // Whether a value of the type can hold pointers, or bytes that no descriptor explains.
   bool may_point(std::uint32_t type) const;
 

@@ -54,6 +54,7 @@ class ReachCheck {
     Id id;
     std::uint32_t type;
     bool root;
+    bool leaving = false;  // everything below it has been visited
   };
 
   // nullopt if it does not exist or is too large to be looked into.
@@ -74,10 +75,20 @@ class ReachCheck {
 
   Result<void> walk(const ValueReader& reader) {
     std::vector<Target> waiting{{header_.root_allocation, 0, true}};
-    reached_.insert(header_.root_allocation);
+    std::set<Id> ancestors;
     while (!waiting.empty()) {
       const Target target = waiting.back();
       waiting.pop_back();
+      if (target.leaving) {
+        ancestors.erase(target.id);
+        continue;
+      }
+      if (!reached_.insert(target.id).second) {
+        if (ancestors.contains(target.id)) {
+          cyclic_.insert(target.id);
+        }
+        continue;
+      }
       if (!state_.exists(target.id)) {
         dangling_.insert(target.id);
         continue;
@@ -99,10 +110,10 @@ class ReachCheck {
         continue;
       }
       opaque_ = opaque_ || read->opaque;
+      ancestors.insert(target.id);
+      waiting.push_back({target.id, 0, false, true});
       for (const PointerUse& pointer : read->pointers) {
-        if (reached_.insert(pointer.target).second) {
-          waiting.push_back({pointer.target, pointer.type, false});
-        }
+        waiting.push_back({pointer.target, pointer.type, false});
       }
     }
     return {};
@@ -120,6 +131,10 @@ class ReachCheck {
       note(word::dangling, std::to_string(dangling_.size()) +
                                " pointers lead to allocations that do not exist: " +
                                list(std::vector<Id>(dangling_.begin(), dangling_.end())));
+    }
+    if (!cyclic_.empty()) {
+      note(word::cycle, "pointers lead in a cycle back to these allocations: " +
+                            list(std::vector<Id>(cyclic_.begin(), cyclic_.end())));
     }
     if (!leaked.empty() && !opaque_ && unreadable_ == 0) {
       note(word::leak, std::to_string(leaked.size()) +
@@ -149,6 +164,7 @@ class ReachCheck {
   FindingSink& findings_;
   std::set<Id> reached_;
   std::set<Id> dangling_;
+  std::set<Id> cyclic_;
   std::map<std::uint32_t, bool> points_;
   std::uint64_t unreadable_ = 0;
   bool opaque_ = false;

@@ -180,6 +180,11 @@ TEST(LeakCheck, NamesWhatNothingReachesAndWhatIsNotThere) {
   transaction.write(tree.root(), k_pointer_offset, bytes);
   tree.commit(transaction);
   EXPECT_TRUE(tree.notes().contains(word::dangling));
+  // It exists again, and points to itself.
+  transaction.clear();
+  transaction.write(leaked, k_pointer_offset, bytes);
+  tree.commit(transaction);
+  EXPECT_TRUE(tree.notes().contains(word::cycle));
 }
 
 }  // namespace

@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Durable C++ values in a kladde file: integers, floats, bool, std::string, std::vector, std::map,
+// std::unordered_map and structs that use VARVE_KLADDE_STRUCT, nested freely.
+//
+//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_or_create(files, "note.kladde"));
+//   VARVE_TRY(note.root().field(&Note::lines).push_back("water the beans"));
+//
+// The whole value is kept in memory, so reads do no I/O. Each mutation is one transaction of the
+// store, or part of the enclosing Document::transact(); one that fails changes nothing.
+#pragma once
+
+#include <concepts>
+#include <memory>
+#include <optional>
+
+#include "varve/kladde_codec.hpp"
+#include "varve/kladde_store.hpp"
+
+namespace varve::kladde {
+
+namespace detail {
+
+// Where a value is stored. `fault` is set instead if the way there failed.
+struct Location {
+  Heap* heap = nullptr;
+  Id id = 0;
+  std::uint32_t offset = 0;
+  std::uint32_t type = 0;
+  std::uint64_t generation = 0;
+  const char* fault = nullptr;
+};
+
+// A borrowed value together with the function that encodes it.
+struct Encoder {
+  const void* value;
+  Result<void> (*encode)(Heap& heap, const void* value, std::byte* out);
+};
+template <class T>
+Encoder encoder_of(const T& value) {
+  return {&value, [](Heap& heap, const void* erased, std::byte* out) {
+            return Codec<T>::encode(heap, *static_cast<const T*>(erased), out);
+          }};
+}
+template <class K>
+std::span<const std::byte> key_bytes(const K& key) {
+  if constexpr (std::is_same_v<K, std::string>) {
+    return std::as_bytes(std::span(key));
+  } else {
+    return std::as_bytes(std::span(&key, 1));
+  }
+}
+
+Location field_of(const Location& record, std::size_t position);
+Location element_of(const Location& vector, std::size_t index);
+Location entry_of(const Location& map, std::span<const std::byte> key);
+Result<const std::byte*> bytes_at(const Location& location);
+// The bytes of the value of `key`; null if the map does not have it.
+Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key);
+Result<std::size_t> count_of(const Location& container, bool map = false);
+Result<void> assign(const Location& location, Encoder value);
+// Without an index or offset, these two append.
+Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
+                            Encoder value);
+Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
+                          std::size_t length, std::string_view replacement);
+Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count);
+Result<void> put_entry(const Location& map, std::span<const std::byte> key, Encoder value);
+Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
+std::unexpected<Error> nested_too_deeply();
+
+struct HeapDeleter {
+  void operator()(Heap* heap) const;
+};
+using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
+Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
+                         Encoder initial);
+Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
+                              const TypeTable& table, const StoreOptions& options);
+Location root_of(Heap& heap);
+// Fails inside a transaction.
+Result<Store*> idle_store(Heap& heap);
+
+// A transaction, or a savepoint within one. Rolls back unless commit() succeeds.
+class Scope {
+ public:
+  explicit Scope(Heap& heap);
+  ~Scope();
+  Scope(const Scope&) = delete;
+  Scope& operator=(const Scope&) = delete;
+  Result<void> commit();
+
+ private:
+  Heap& heap_;
+  std::size_t mark_;
+  bool committed_ = false;
+};
+
+// What a reference to any type offers.
+template <class T>
+class RefBase {
+ public:
+  explicit RefBase(const Location& location) : location_(location) {}
+
+  // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
+  Result<T> get() const {
+    VARVE_ASSIGN(const std::byte* bytes, bytes_at(location_));
+    return decode<T>(bytes);
+  }
+  // Replaces the value and frees all that the old one owned.
+  Result<void> set(const T& value) const { return assign(location_, encoder_of(value)); }
+
+ protected:
+  template <class U>
+  Result<U> decode(const std::byte* bytes) const {
+    U value{};
+    if (!Codec<U>::decode(*location_.heap, bytes, value, 0)) {
+      return nested_too_deeply();
+    }
+    return value;
+  }
+  const Location& location() const { return location_; }
+
+ private:
+  Location location_;
+};
+
+}  // namespace detail
+
+// A reference to a value in a document; it must not outlive the document. Navigation does not fail:
+// an index out of range or a missing key is reported (ErrorCode::invalid_argument) by the first
+// call that reads or writes. So is a reference that has become stale: one into a container that has
+// since been replaced, lost an element, had one inserted before its end, or had a change rolled
+// back.
+template <class T>
+class Ref : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+};
+
+template <detail::Struct T>
+class Ref<T> : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+  template <class M>
+  Ref<M> field(M T::* member) const {
+    return Ref<M>(detail::field_of(this->location(), detail::Codec<T>::position_of(member)));
+  }
+};
+
+// Text is UTF-8. Sizes and offsets count bytes, and a range may not split a character.
+template <>
+class Ref<std::string> : public detail::RefBase<std::string> {
+ public:
+  using RefBase::RefBase;
+  Result<std::size_t> size() const { return detail::count_of(location()); }
+  Result<void> append(std::string_view text) const {
+    return detail::replace_text(location(), std::nullopt, 0, text);
+  }
+  Result<void> replace(std::size_t offset, std::size_t length, std::string_view text) const {
+    return detail::replace_text(location(), offset, length, text);
+  }
+};
+
+template <class T>
+class Ref<std::vector<T>> : public detail::RefBase<std::vector<T>> {
+ public:
+  using detail::RefBase<std::vector<T>>::RefBase;
+  Result<std::size_t> size() const { return detail::count_of(this->location()); }
+  Ref<T> at(std::size_t index) const { return Ref<T>(detail::element_of(this->location(), index)); }
+  Result<void> push_back(const T& value) const {
+    return detail::insert_element(this->location(), std::nullopt, detail::encoder_of(value));
+  }
+  Result<void> insert(std::size_t index, const T& value) const {
+    return detail::insert_element(this->location(), index, detail::encoder_of(value));
+  }
+  Result<void> erase(std::size_t index, std::size_t count = 1) const {
+    return detail::erase_elements(this->location(), index, count);
+  }
+  Result<void> pop_back() const {
+    VARVE_ASSIGN(const std::size_t count, size());
+    return erase(count - 1);
+  }
+};
+
+// Keys are integers or strings. The first keyed access builds a hash index in memory.
+template <detail::Map M>
+class Ref<M> : public detail::RefBase<M> {
+  using K = typename M::key_type;
+  using V = typename M::mapped_type;
+
+ public:
+  using detail::RefBase<M>::RefBase;
+  Result<std::size_t> size() const { return detail::count_of(this->location(), true); }
+  Ref<V> at(const K& key) const {
+    return Ref<V>(detail::entry_of(this->location(), detail::key_bytes(key)));
+  }
+  Result<bool> contains(const K& key) const {
+    VARVE_ASSIGN(const std::byte* bytes,
+                 detail::find_entry(this->location(), detail::key_bytes(key)));
+    return bytes != nullptr;
+  }
+  Result<std::optional<V>> find(const K& key) const {
+    VARVE_ASSIGN(const std::byte* bytes,
+                 detail::find_entry(this->location(), detail::key_bytes(key)));
+    if (bytes == nullptr) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(V value, this->template decode<V>(bytes));
+    return std::optional<V>(std::move(value));
+  }
+  // Inserts the key or replaces its value.
+  Result<void> put(const K& key, const V& value) const {
+    return detail::put_entry(this->location(), detail::key_bytes(key), detail::encoder_of(value));
+  }
+  // Returns whether the map had the key.
+  Result<bool> erase(const K& key) const {
+    return detail::erase_entry(this->location(), detail::key_bytes(key));
+  }
+};
+
+// A file whose root is a T. Not thread-safe. Durability is that of Store: a completed mutation
+// survives the death of the process, and a power cut once sync() or close() has returned.
+template <class T>
+class Document {
+ public:
+  // The file appears with its type and root, or not at all. EEXIST if the path exists.
+  static Result<Document> create(io::FileSystem& files, const std::string& path,
+                                 const T& initial = {}, const StoreOptions& options = {}) {
+    VARVE_TRY(detail::create_heap(files, path, types(), detail::encoder_of(initial)));
+    return open(files, path, options);
+  }
+  // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
+  // another type; ErrorCode::damaged if its value is invalid; ErrorCode::limit if it is larger than
+  // `options.max_memory_bytes`. With `options.read_only` it is a snapshot, and mutations fail.
+  static Result<Document> open(io::FileSystem& files, const std::string& path,
+                               const StoreOptions& options = {}) {
+    VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
+    return Document(std::move(heap));
+  }
+  static Result<Document> open_or_create(io::FileSystem& files, const std::string& path,
+                                         const T& initial = {}, const StoreOptions& options = {}) {
+    return options.read_only || files.identity_of(path) ? open(files, path, options)
+                                                        : create(files, path, initial, options);
+  }
+  // The descriptor table that the file stores.
+  static TypeTable types() {
+    detail::Descriptors all;
+    all.index_of<T>();
+    return std::move(all.table);
+  }
+
+  Ref<T> root() { return Ref<T>(detail::root_of(*heap_)); }
+
+  // Runs `body`, which returns Result<void>, as one transaction that reads its own writes. If it
+  // fails or throws, all its mutations are undone. Calls may nest; the outermost one commits.
+  template <std::invocable Body>
+  Result<void> transact(Body body) {
+    detail::Scope scope(*heap_);
+    VARVE_TRY(body());
+    return scope.commit();
+  }
+
+  // As those of Store; not allowed inside transact().
+  Result<void> sync() { return with_store(&Store::sync); }
+  Result<void> flush() { return with_store(&Store::flush); }
+  Result<void> compact() { return with_store(&Store::compact); }
+  Result<void> close() { return with_store(&Store::close); }
+
+ private:
+  explicit Document(detail::HeapPointer heap) : heap_(std::move(heap)) {}
+  Result<void> with_store(Result<void> (Store::*call)()) {
+    VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
+    return (store->*call)();
+  }
+
+  detail::HeapPointer heap_;
+};
+
+}  // namespace varve::kladde

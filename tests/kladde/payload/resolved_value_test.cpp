@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Values followed through their pointers, parts selected by a path, and pointers that lead astray.
+#include "kladde/payload/resolved_value.hpp"
+
+#include "tests/kladde/helpers.hpp"
+
+namespace varve::kladde::test {
+namespace {
+
+// The JSON, then the code of each finding; the error's reason if it fails. The root is 1.
+std::string resolved(std::string_view types, const std::map<Id, std::string>& allocations,
+                     std::string_view path = "", std::uint64_t max_bytes = 1 << 20) {
+  const TypeTable table = must(decode_type_table(hex(types)));
+  const auto source = [&](Id id) -> Result<std::optional<std::string>> {
+    if (!allocations.contains(id)) {
+      return std::nullopt;
+    }
+    return std::string(base::as_text(hex(allocations.at(id))));
+  };
+  FindingList findings;
+  const auto json = resolve_value(table, 1, source, path, max_bytes, findings);
+  std::string out = json ? json->text() : json.error().reason;
+  for (const Finding& finding : findings.findings()) {
+    out += " " + finding.code;
+  }
+  return out;
+}
+
+// pointer(sequence(struct {live: bool, key: KEY, value: u32})); KEY is type 5.
+std::string map_types(const char* count, const char* key) {
+  return std::string(count) +
+         " 84 01 85 02 80 00 03 04 6c697665 03 03 6b6579 05 05 76616c7565 04 0a 02 " + key;
+}
+
+TEST(ResolvedValue, AMapSkipsDeadSlotsAndTheirStalePointers) {
+  const std::string types = map_types("09", "84 06 86 07 85 08 0b");
+  const std::map<Id, std::string> heap = {
+      {1, "03000000"}, {3, "00 04000000 01000000  01 05000000 02000000"}, {5, "622f"}};
+  EXPECT_EQ(resolved(types, heap), R"({"b/":2})");
+  EXPECT_EQ(resolved(types, heap, "/b~1"), "2");
+  EXPECT_EQ(resolved(types, heap, "/a"), "not_found");
+  EXPECT_EQ(resolved(types, {{1, "00000000"}}), "{}");
+}
+
+TEST(ResolvedValue, MapKeysOfOtherTypes) {
+  const std::map<Id, std::string> heap = {{1, "02000000"}, {2, "01 ff 09000000"}};
+  EXPECT_EQ(resolved(map_types("06", "04"), heap), R"({"-1":9})");
+  const std::string compound = map_types("07", "80 00 01 01 78 06 00");
+  EXPECT_EQ(resolved(compound, heap), R"([{"key":{"x":255},"value":9}])");
+  EXPECT_EQ(resolved(compound, heap, "0/key/x"), "255");
+}
+
+TEST(ResolvedValue, PackedVectorsSmallStringsAndEnums) {
+  // pointer(packed(sequence(enum {0 N, 1 S {t: small string, n: u16}})))
+  const char* types =
+      "0a 84 01 86 02 85 03 81 00 01 02 00 01 4e 00 01 01 53 02 01 74 04 01 6e 09"
+      "88 05 06 85 08 84 07 86 05 0b 01";
+  const std::map<Id, std::string> heap = {
+      {1, "02000000"}, {2, "00  01 02 6869 ac02  01 ff03 00"}, {3, "c3a9"}};
+  EXPECT_EQ(resolved(types, heap), R"(["N",{"S":{"t":"hi","n":300}},{"S":{"t":"é","n":0}}])");
+  EXPECT_EQ(resolved(types, heap, "/2/S/t"), R"("é")");
+  EXPECT_EQ(resolved(types, heap, "/3"), "not_found");
+  EXPECT_EQ(resolved(types, heap, "/1/S/n/0"), "not_found");
+}
+
+// A vector of itself.
+constexpr const char* k_nested_vectors = "02 84 01 85 00";
+
+TEST(ResolvedValue, BadPointersAreFindings) {
+  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "00000000 07000000"}}),
+            R"([[],{"$pointer":7}] dangling-pointer)");
+  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "02000000"}}),
+            R"([{"$pointer":2}] pointer-cycle)");
+  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "00"}}),
+            R"({"$pointer":2} value-not-of-its-type)");
+}
+
+TEST(ResolvedValue, DepthAndSizeAreLimited) {
+  std::map<Id, std::string> chain;
+  std::map<Id, std::string> doubling;  // 2^60 values in 60 allocations
+  for (Id id = 1; id < 400; ++id) {
+    const Id next = id + 1;
+    chain[id] = base::to_hex(std::as_bytes(std::span(&next, 1)));
+    doubling[id] = id == 1 ? chain[id] : id < 60 ? chain[id] + chain[id] : "";
+  }
+  EXPECT_TRUE(resolved(k_nested_vectors, chain).ends_with("]] limit"));
+  EXPECT_EQ(resolved(k_nested_vectors, doubling), "null limit");
+  std::string path;
+  for (int level = 0; level < 57; ++level) {
+    path += "/1";
+  }
+  EXPECT_EQ(resolved(k_nested_vectors, doubling, path), "[[],[]]");
+}
+
+}  // namespace
+}  // namespace varve::kladde::test

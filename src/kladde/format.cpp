@@ -54,7 +54,9 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   std::span<const OptionSpec> options() const override { return k_options; }
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
-  std::string_view key_help() const override { return "an allocation's ID, @OFFSET, or --root"; }
+  std::string_view key_help() const override {
+    return "an allocation's ID, @OFFSET, a /PATH in the root value, or --root";
+  }
   std::string_view advice(Verdict verdict) const override {
     return verdict == Verdict::damaged
                ? "The format refuses this file as a whole. `varve state --partial` prints the "

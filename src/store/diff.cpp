@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -131,7 +132,88 @@ std::pair<std::size_t, std::size_t> nearest_common(const DiffSide& a, DiffSide& 
   return best;
 }
 
+class ValueDiff {
+ public:
+  ValueDiff(const RenderOptions& render, const DiffHandler& handler)
+      : render_(render), handler_(handler) {}
+
+  Result<void> compare(const Json& a, const Json& b, const std::string& path) {
+    if (a.as_object() != nullptr && b.as_object() != nullptr) {
+      return objects(*a.as_object(), *b.as_object(), path);
+    }
+    if (a.as_array() != nullptr && b.as_array() != nullptr) {
+      return arrays(*a.as_array(), *b.as_array(), path);
+    }
+    if (a.text() == b.text()) {
+      return {};
+    }
+    VARVE_TRY(report(true, a, path));
+    return report(false, b, path);
+  }
+
+ private:
+  static std::string below(std::string path, std::string_view key) {
+    path += '/';
+    for (const char c : key) {
+      path += c == '~' ? "~0" : c == '/' ? "~1" : std::string(1, c);
+    }
+    return path;
+  }
+
+  Result<void> objects(const Json::Object& a, const Json::Object& b, const std::string& path) {
+    std::map<std::string_view, const Json*> unmatched;
+    for (const auto& [key, value] : b) {
+      unmatched.emplace(key, &value);
+    }
+    for (const auto& [key, value] : a) {
+      const auto other = unmatched.extract(key);
+      VARVE_TRY(other ? compare(value, *other.mapped(), below(path, key))
+                      : report(true, value, below(path, key)));
+    }
+    for (const auto& [key, value] : unmatched) {
+      VARVE_TRY(report(false, *value, below(path, key)));
+    }
+    return {};
+  }
+
+  Result<void> arrays(const Json::Array& a, const Json::Array& b, const std::string& path) {
+    std::size_t first = 0;
+    std::size_t end_a = a.size();
+    std::size_t end_b = b.size();
+    while (first < std::min(end_a, end_b) && a[first].text() == b[first].text()) {
+      ++first;
+    }
+    while (first < std::min(end_a, end_b) && a[end_a - 1].text() == b[end_b - 1].text()) {
+      --end_a;
+      --end_b;
+    }
+    for (std::size_t i = first; i < std::max(end_a, end_b); ++i) {
+      const std::string at = below(path, std::to_string(i));
+      VARVE_TRY(i < std::min(end_a, end_b) ? compare(a[i], b[i], at)
+                                           : report(i < end_a, i < end_a ? a[i] : b[i], at));
+    }
+    return {};
+  }
+
+  Result<void> report(bool in_a, const Json& value, const std::string& path) {
+    if (wanted_) {
+      const Json line = Json::object().set("path", path).set("value", value);
+      VARVE_ASSIGN(wanted_, handler_(in_a, line.text(render_.int64_as_string)));
+    }
+    return {};
+  }
+
+  const RenderOptions& render_;
+  const DiffHandler& handler_;
+  bool wanted_ = true;
+};
+
 }  // namespace
+
+Result<void> diff_values(const Json& a, const Json& b, const RenderOptions& render,
+                         const DiffHandler& handler) {
+  return ValueDiff(render, handler).compare(a, b, "");
+}
 
 Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
                          const RenderOptions& render, const DiffHandler& handler) {

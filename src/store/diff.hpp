@@ -36,4 +36,9 @@ using DiffHandler = std::function<Result<bool>(bool in_a, std::string_view line)
 Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
                          const RenderOptions& render, const DiffHandler& handler);
 
+// Reports the parts in which two values differ, as lines {"path": JSON Pointer, "value": ...}.
+// Objects are compared by key; arrays by position, after their common start and end.
+Result<void> diff_values(const Json& a, const Json& b, const RenderOptions& render,
+                         const DiffHandler& handler);
+
 }  // namespace varve::store

@@ -243,6 +243,21 @@ class Reading(Scratch):
         with varve.open(self.filled("kladde")) as store:
             self.assertEqual(store.get_bytes(3), b"hello")
 
+    def test_typed_value(self):
+        sample = pathlib.Path(SHARED) / "samples/kladde/derived-old-notes.kladde"
+        if not sample.exists():
+            self.skipTest("the samples are absent")
+        with varve.open(sample) as store:
+            self.assertEqual(store.value(), {"title": "today", "lines": ["wrote a doc"]})
+            self.assertEqual(store.value("lines/0"), "wrote a doc")
+        copy = self.scratch / "dangling.kladde"
+        copy.write_bytes(sample.read_bytes())
+        with varve.writer(copy) as writer:
+            writer.append({"op": "write", "id": 1, "offset": 0, "hex": "63000000"})
+        with varve.open(copy) as store, self.assertRaises(varve.Error) as raised:
+            store.value()
+        self.assertEqual(raised.exception.reason, "dangling-pointer")
+
     def test_scans_are_independent(self):
         with varve.open(self.filled("jss", 3)) as store:
             one, two = iter(store.log()), iter(store.log())

@@ -17,6 +17,7 @@ import datetime
 import json
 import os
 import threading
+import typing
 
 from . import _varve
 from ._varve import Error
@@ -192,6 +193,19 @@ class Store:
     def get_bytes(self, key=""):
         """The bytes of what has bytes of its own (an allocation, a payload), else None."""
         return self._get(key, "json")[1]
+
+    def value(self, path: str = "/") -> typing.Any:
+        """The root value of a typed kladde file as dicts, lists, strings and numbers, or the part
+        that `path` selects, such as "/lines/0". Raises varve.Error if a part cannot be read."""
+        document = self.get(path if path.startswith("/") else "/" + path, payload="none")
+        for finding in self.findings:
+            if finding["severity"] == "error":
+                error = Error(f"{self.path}: {finding['message']}")
+                limit = finding["code"] == "limit"
+                error.code, error.exit_code = ("limit", 3) if limit else ("damaged", 2)
+                error.path, error.reason = self.path, finding["code"]
+                raise error
+        return document["resolved"]
 
     def _get(self, key, payload):
         self._last.findings = _varve.Findings()

@@ -166,6 +166,14 @@ function statistics(context) {
   return el("section", { class: "card" }, el("h2", {}, "Distributions"), body);
 }
 
+// A store whose header names a schema has a typed root value; the key "/" selects all of it.
+function rootValue(context, info) {
+  if (!info || !Number(info.detail.schema_table)) return null;
+  return el("section", { class: "card" }, el("h2", {}, "Root value"),
+    el("p", {}, el("a", { class: "button", href: context.address("record", { key: "/" }) },
+      "Show as JSON")));
+}
+
 export async function overview(context) {
   const { panel, api, signal } = context;
   const told = await api.ask("overview", {}, { signal });
@@ -189,7 +197,8 @@ export async function overview(context) {
   }
   const side = el("div");
   panel.append(info ? tiles(info) : "", el("div", { class: "columns" },
-    el("div", {}, found, info ? facts(info) : null, info ? statistics(context) : null), side));
+    el("div", {}, found, info ? facts(info) : null, rootValue(context, info),
+      info ? statistics(context) : null), side));
   const fields = info && detail(info);
   if (fields) side.append(fields);
   else side.parentElement.classList.remove("columns");

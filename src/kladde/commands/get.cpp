@@ -6,9 +6,10 @@
 #include "base/whole_number.hpp"
 #include "engine/json_line.hpp"
 #include "kladde/commands/view.hpp"
-#include "kladde/payload/value.hpp"
+#include "kladde/payload/resolved_value.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/owners.hpp"
+#include "kladde/read/reach.hpp"
 
 namespace varve::kladde {
 
@@ -59,15 +60,30 @@ Json owner_json(const DataOwner& owner) {
       .set("offset_in_page", owner.offset);
 }
 
+std::unexpected<Error> no_root_type(const std::string& store) {
+  return fail(ErrorCode::invalid_argument, "not_found",
+              "a path needs a schema table that matches the root's fingerprint; see `get --root`",
+              store);
+}
+
 }  // namespace
 
-Result<Json> View::get_allocation(const World& world, const State& state, Id id,
-                                  const RenderOptions& options, std::string& bytes) const {
-  if (state.size(id) > options_.max_memory_bytes) {
+Result<std::string> View::bytes_of(const Snapshot& snapshot, Id id) const {
+  const std::uint32_t size = snapshot.state.size(id);
+  if (size > options_.max_memory_bytes) {
     return fail(ErrorCode::limit, word::limit,
                 "allocation " + std::to_string(id) + " is larger than the memory limit", path_);
   }
-  VARVE_TRY(append_contents(*file_, state, id, 0, state.size(id), bytes));
+  std::string bytes;
+  VARVE_TRY(append_contents(snapshot.pages, snapshot.state, id, 0, size, bytes));
+  return bytes;
+}
+
+Result<Json> View::get_allocation(const Snapshot& snapshot, Id id, const RenderOptions& options,
+                                  std::string& bytes) const {
+  const World& world = snapshot.world;
+  const State& state = snapshot.state;
+  VARVE_ASSIGN(bytes, bytes_of(snapshot, id));
   std::string payload;
   model::JsonLine(payload, options).payload("bytes", base::as_bytes(bytes));
   Json out = Json::object();
@@ -88,22 +104,28 @@ Result<Json> View::get_allocation(const World& world, const State& state, Id id,
   return out;
 }
 
-Result<GetResult> View::get_root(const World& world, const State& state,
-                                 const RenderOptions& options) const {
-  const Header& header = world.header;
+Result<GetResult> View::get_root(const Snapshot& snapshot, const std::string& path,
+                                 const RenderOptions& options, FindingSink& findings) const {
+  const Header& header = snapshot.world.header;
   if (header.root_allocation == 0) {
     return fail(ErrorCode::invalid_argument, "not_found", "the header names no root allocation",
                 path_);
   }
+  if (const auto dangling = dangling_roots(snapshot.world, snapshot.state); !dangling.empty()) {
+    Error error = to_error(dangling.front());
+    error.path = path_;
+    return std::unexpected(std::move(error));
+  }
   GetResult out;
   out.raw.emplace();
-  VARVE_ASSIGN(out.document,
-               get_allocation(world, state, header.root_allocation, options, *out.raw));
+  VARVE_ASSIGN(out.document, get_allocation(snapshot, header.root_allocation, options, *out.raw));
   out.document.set("root_fingerprint", base::to_hex(header.root_fingerprint));
-  std::string table_bytes;
-  VARVE_TRY(append_contents(*file_, state, header.schema_table, 0, state.size(header.schema_table),
-                            table_bytes));
+  VARVE_ASSIGN(const std::string table_bytes, bytes_of(snapshot, header.schema_table));
   const auto table = decode_type_table(base::as_bytes(table_bytes));
+  const bool known = table && type_fingerprint(*table) == header.root_fingerprint;
+  if (!known && !path.empty()) {
+    return no_root_type(path_);
+  }
   if (header.schema_table == 0 || !table) {
     out.document.set("type", Json())
         .set("type_missing", header.schema_table == 0 ? Json("the header names no "
@@ -111,7 +133,6 @@ Result<GetResult> View::get_root(const World& world, const State& state,
                                                       : Json(table.error().message));
     return out;
   }
-  const bool known = type_fingerprint(*table) == header.root_fingerprint;
   out.document.set("type", table->front().name).set("fingerprint_holds", known);
   if (!known) {
     return out;  // a value is never interpreted by another type
@@ -124,23 +145,50 @@ Result<GetResult> View::get_root(const World& world, const State& state,
         .set("value_fault",
              std::string(value.error().what) + ", at byte " + std::to_string(value.error().offset));
   }
+  const auto source = [&](Id id) -> Result<std::optional<std::string>> {
+    if (!snapshot.state.exists(id)) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(std::string bytes, bytes_of(snapshot, id));
+    return bytes;
+  };
+  VARVE_ASSIGN(Json resolved, resolve_value(*table, header.root_allocation, source, path,
+                                            options_.max_memory_bytes, findings));
+  if (!path.empty()) {
+    out.raw = resolved.text(options.int64_as_string) + '\n';
+    out.document.set("path", path);
+  }
+  out.document.set("resolved", std::move(resolved));
   return out;
 }
 
-Result<GetResult> View::get_once(const std::string& key, const RenderOptions& options) {
+Result<GetResult> View::get_once(const std::string& key, const RenderOptions& options,
+                                 FindingSink& findings) {
   const Policy policy = Policy::strict(path_);
-  const LoadRequest request = load_request(true);
+  if (key.starts_with('/')) {  // spares an untyped store the load
+    VARVE_ASSIGN(const Slots slots, read_slots(*file_));
+    const auto typed = [](const Slot& slot) { return slot.header.schema_table != 0; };
+    if (slots.governing && std::ranges::none_of(slots.slot, typed)) {
+      VARVE_TRY(refuse_span_revision(*file_, dialect_));
+      return no_root_type(path_);
+    }
+  }
+  LoadRequest request = load_request(true);
+  request.sum_journal_pages = true;
   VARVE_ASSIGN(const auto world, load(request, policy));
   State state(world->allocations, max_pieces());
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, request, policy, state));
-  if (options_.options.contains("root")) {
-    return get_root(*world, state, options);
+  CheckedPages pages(*file_, *world, journal.sums);
+  const Snapshot snapshot{*world, state, pages};
+  if (options_.options.contains("root") || key.starts_with('/')) {
+    return get_root(snapshot, key, options, findings);
   }
   const bool by_place = key.starts_with('@');
   const auto number =
       base::whole_number<std::uint64_t>(std::string_view(key).substr(by_place ? 1 : 0));
   if (!number) {
-    return fail(ErrorCode::invalid_argument, "key", "not an allocation id or @OFFSET: " + key);
+    return fail(ErrorCode::invalid_argument, "key",
+                "not an allocation id, @OFFSET or /PATH: " + key);
   }
   GetResult out;
   if (!by_place) {
@@ -149,7 +197,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
     }
     out.raw.emplace();
     VARVE_ASSIGN(out.document,
-                 get_allocation(*world, state, static_cast<Id>(*number), options, *out.raw));
+                 get_allocation(snapshot, static_cast<Id>(*number), options, *out.raw));
     return out;
   }
   const std::uint64_t page = *number / k_page_bytes;

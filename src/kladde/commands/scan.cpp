@@ -108,7 +108,7 @@ class LogRows {
 class FlushedRows {
  public:
   FlushedRows(const io::File& file, const World& world, LogRows& rows)
-      : file_(file), world_(world), state_(world.allocations), rows_(rows) {}
+      : pages_(file, world), world_(world), state_(world.allocations), rows_(rows) {}
 
   Result<bool> run() {
     for (const auto& [id, allocation] : world_.allocations) {
@@ -147,7 +147,7 @@ class FlushedRows {
     std::string bytes;
     for (const ByteRun& run : runs) {
       bytes.clear();
-      VARVE_TRY(append_contents(file_, state_, id, run.start, run.start + run.size, bytes));
+      VARVE_TRY(append_contents(pages_, state_, id, run.start, run.start + run.size, bytes));
       Record write;
       write.kind = RecordKind::write;
       write.id = id;
@@ -163,7 +163,7 @@ class FlushedRows {
     return true;
   }
 
-  const io::File& file_;
+  CheckedPages pages_;
   const World& world_;
   State state_;
   LogRows& rows_;
@@ -229,7 +229,8 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   ScanSummary summary;
   model::VerdictSink findings(&out);
   const Policy policy = request.partial ? Policy::report(findings) : Policy::strict(path_);
-  const LoadRequest load_options = load_request(true, request.threads);
+  LoadRequest load_options = load_request(true, request.threads);
+  load_options.sum_journal_pages = true;
   VARVE_ASSIGN(const auto ids, wanted_ids(request.predicate));
   VARVE_ASSIGN(const auto world, load(load_options, policy));
   if (!world || request.limit == 0) {
@@ -248,6 +249,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   if (request.reverse) {
     std::ranges::reverse(wanted);
   }
+  CheckedPages pages(*file_, *world, journal.sums);
   std::string bytes;
   for (const Id id : wanted) {
     if (!is_whole(*world, state, id)) {
@@ -264,7 +266,7 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
       continue;
     }
     bytes.clear();
-    VARVE_TRY(append_contents(*file_, state, id, 0, state.size(id), bytes));
+    VARVE_TRY(append_contents(pages, state, id, 0, state.size(id), bytes));
     delivery.builder().add_u64(0, id);
     delivery.builder().add_u64(1, bytes.size());
     delivery.builder().add_bytes(2, bytes);

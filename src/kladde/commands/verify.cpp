@@ -244,6 +244,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   }
   report.version = world->header.format_version;
   State state(world->allocations, max_pieces());
+  load.sum_journal_pages = !request.quick && world->header.schema_table != 0;
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, load, policy, state));
   report_tail(journal, findings);
   VARVE_ASSIGN(const bool told, note_hidden_state(*file_, *world, journal, findings));
@@ -263,7 +264,8 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   if (!request.quick) {
     VARVE_TRY(note_unreached(*file_, *world, journal, findings));
     if (findings.verdict() != Verdict::damaged) {
-      VARVE_TRY(check_reach(*file_, *world, state, options_.max_memory_bytes, findings));
+      CheckedPages pages(*file_, *world, journal.sums);
+      VARVE_TRY(check_reach(pages, *world, state, options_.max_memory_bytes, findings));
     }
   }
   report.counts.units = world->tree.pages.size() + journal.transactions +

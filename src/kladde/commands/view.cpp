@@ -133,7 +133,7 @@ Result<Json> View::plan(const ScanRequest& request) {
 Result<GetResult> View::get(const std::string& key, const RenderOptions& options,
                             FindingSink& findings) {
   return read_settled(*file_, findings,
-                      [&](Epoch, FindingSink&) { return get_once(key, options); });
+                      [&](Epoch, FindingSink& held) { return get_once(key, options, held); });
 }
 Result<StatsReport> View::stats(FindingSink& findings) {
   VARVE_TRY(refuse_span_revision(*file_, dialect_));

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
 #include "model/sql_names.hpp"
 #include "varve/store.hpp"
@@ -64,15 +65,23 @@ class View final : public StoreView {
   Result<std::optional<World>> load(const LoadRequest& request, const Policy& policy) const;
   // " (it parses as dialect b: --dialect b)", or nothing.
   std::string dialect_hint() const;
-  Result<Json> get_allocation(const World& world, const State& state, Id id,
-                              const RenderOptions& options, std::string& bytes) const;
-  Result<GetResult> get_root(const World& world, const State& state,
-                             const RenderOptions& options) const;
+  // A loaded world with its journal replayed.
+  struct Snapshot {
+    const World& world;
+    const State& state;
+    CheckedPages& pages;
+  };
+  Result<std::string> bytes_of(const Snapshot& snapshot, Id id) const;
+  Result<Json> get_allocation(const Snapshot& snapshot, Id id, const RenderOptions& options,
+                              std::string& bytes) const;
+  Result<GetResult> get_root(const Snapshot& snapshot, const std::string& path,
+                             const RenderOptions& options, FindingSink& findings) const;
   // One look each, whatever a writer does meanwhile (live.hpp).
   Result<StoreInfo> info_once();
   Result<VerifyReport> verify_once(const VerifyRequest& request, FindingSink& findings);
   Result<Json> plan_once(const ScanRequest& request);
-  Result<GetResult> get_once(const std::string& key, const RenderOptions& options);
+  Result<GetResult> get_once(const std::string& key, const RenderOptions& options,
+                             FindingSink& findings);
   Result<ScanSummary> explain_once(const ExplainRequest& request, ExplainSink& sink,
                                    FindingSink& findings);
   Result<StatsReport> stats_once(FindingSink& findings);

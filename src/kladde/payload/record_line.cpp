@@ -42,7 +42,24 @@ Result<base::Bytes> bytes_in(dom::element line) {
   return std::move(*bytes);
 }
 
+// Refuses a member that would be lost. The position that `cat` prints is ignored.
+Result<void> allow_keys(dom::element element, std::initializer_list<std::string_view> known) {
+  dom::object object;
+  if (element.get(object) != simdjson::SUCCESS) {
+    return bad_line("\"header\" is not a JSON object");
+  }
+  for (const auto& [key, value] : object) {
+    if (std::ranges::find(known, key) == known.end() && key != "txn" && key != "index" &&
+        key != "at" && !value.is_null()) {
+      return bad_line("the key " + model::quoted_key(key) + " cannot be stored in this record");
+    }
+  }
+  return {};
+}
+
 Result<Roots> roots_in(dom::element header) {
+  VARVE_TRY(allow_keys(
+      header, {"root_allocation", "schema_table", "consolidator_state", "root_fingerprint"}));
   Roots roots;
   VARVE_ASSIGN(roots.root_allocation, number_in(header, "root_allocation"));
   VARVE_ASSIGN(roots.schema_table, number_in(header, "schema_table"));
@@ -69,6 +86,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   }
   dom::element header;
   if (line_["header"].get(header) == simdjson::SUCCESS) {
+    VARVE_TRY(allow_keys(line_, {"header"}));
     VARVE_ASSIGN(out.header, roots_in(header));
     return out;
   }
@@ -89,6 +107,7 @@ Result<void> RecordLineParser::add_record(Transaction& transaction) const {
   }
   const auto number = [&](const char* key) { return number_in(line_, key); };
   if (op == "copy" || op == "move") {
+    VARVE_TRY(allow_keys(line_, {"op", "src", "src_offset", "len", "dst", "dst_offset"}));
     VARVE_ASSIGN(const Id source, number("src"));
     VARVE_ASSIGN(const std::uint32_t from, number("src_offset"));
     VARVE_ASSIGN(const std::uint32_t length, number("len"));
@@ -103,17 +122,21 @@ Result<void> RecordLineParser::add_record(Transaction& transaction) const {
   }
   VARVE_ASSIGN(const Id id, number("id"));
   if (op == "free") {
+    VARVE_TRY(allow_keys(line_, {"op", "id"}));
     transaction.free(id);
   } else if (op == "resize") {
+    VARVE_TRY(allow_keys(line_, {"op", "id", "size"}));
     VARVE_ASSIGN(const std::uint32_t size, number("size"));
     transaction.resize(id, size);
   } else if (op == "write" || op == "splice") {
     VARVE_ASSIGN(const std::uint32_t offset, number("offset"));
     VARVE_ASSIGN(const base::Bytes bytes, bytes_in(line_));
     if (op == "write") {
+      VARVE_TRY(allow_keys(line_, {"op", "id", "offset", "len", "bytes", "hex"}));
       transaction.write(id, offset, bytes);
       return {};
     }
+    VARVE_TRY(allow_keys(line_, {"op", "id", "offset", "old_len", "len", "bytes", "hex"}));
     VARVE_ASSIGN(const std::uint32_t old_length, number("old_len"));
     transaction.splice(id, offset, old_length, bytes);
   } else {

@@ -4,15 +4,14 @@
 
 #include <string>
 
+#include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
-#include "varve/file_system.hpp"
 
 namespace varve::kladde {
 
-// Appends bytes [from, to) of the id, as far as it reaches. Errors are those of reading; a file
-// that has become too short is ErrorCode::locked.
-Result<void> append_contents(const io::File& file, const State& state, Id id, std::uint32_t from,
+// Appends bytes [from, to) of the id, as far as it reaches. Fails as CheckedPages::read() does.
+Result<void> append_contents(CheckedPages& pages, const State& state, Id id, std::uint32_t from,
                              std::uint32_t to, std::string& out);
 
 // Whether the bytes are proven: those of the journal were when it was read, also where it ran over

@@ -16,9 +16,9 @@ constexpr std::size_t k_shown = 10;  // ids that a message lists
 
 class ReachCheck {
  public:
-  ReachCheck(const io::File& file, const World& world, const State& state, std::uint64_t max_bytes,
+  ReachCheck(CheckedPages& pages, const World& world, const State& state, std::uint64_t max_bytes,
              FindingSink& findings)
-      : file_(file), header_(world.header), state_(state), max_(max_bytes), findings_(findings) {}
+      : pages_(pages), header_(world.header), state_(state), max_(max_bytes), findings_(findings) {}
 
   Result<void> run() {
     if (header_.schema_table == 0) {
@@ -63,7 +63,7 @@ class ReachCheck {
       return std::nullopt;
     }
     std::string out;
-    VARVE_TRY(append_contents(file_, state_, id, 0, state_.size(id), out));
+    VARVE_TRY(append_contents(pages_, state_, id, 0, state_.size(id), out));
     return out;
   }
 
@@ -157,7 +157,7 @@ class ReachCheck {
     return ids.size() > k_shown ? out + " and more" : out;
   }
 
-  const io::File& file_;
+  CheckedPages& pages_;
   const Header& header_;
   const State& state_;
   std::uint64_t max_;
@@ -187,9 +187,9 @@ std::vector<Finding> dangling_roots(const World& world, const State& state) {
   return out;
 }
 
-Result<void> check_reach(const io::File& file, const World& world, const State& state,
+Result<void> check_reach(CheckedPages& pages, const World& world, const State& state,
                          std::uint64_t max_memory_bytes, FindingSink& findings) {
-  return ReachCheck(file, world, state, max_memory_bytes, findings).run();
+  return ReachCheck(pages, world, state, max_memory_bytes, findings).run();
 }
 
 }  // namespace varve::kladde

@@ -15,7 +15,7 @@ std::vector<Finding> dangling_roots(const World& world, const State& state);
 // Compares the live allocations with those that the root value reaches and the header names, and
 // reports notes: allocations nothing reaches, pointers that lead nowhere, a schema table that is
 // none, a fingerprint that is not the table's. Says nothing where the store names no types.
-Result<void> check_reach(const io::File& file, const World& world, const State& state,
+Result<void> check_reach(CheckedPages& pages, const World& world, const State& state,
                          std::uint64_t max_memory_bytes, FindingSink& findings);
 
 }  // namespace varve::kladde

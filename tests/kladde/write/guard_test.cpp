@@ -154,6 +154,31 @@ TEST(CorruptPages, AreNeitherReturnedNorCopied) {
   }
 }
 
+TEST(CorruptPages, AScanDoesNotReturnAPageThatGoesBadAfterItsCheck) {
+  class Corrupter final : public BatchSink {
+   public:
+    explicit Corrupter(io::SimulatedFileSystem& files) : files_(files) {}
+    Result<bool> consume(Batch) override {
+      corrupt_text(files_, "rot");
+      return true;
+    }
+
+   private:
+    io::SimulatedFileSystem& files_;
+  };
+  const auto files = memory_store();
+  const auto store = must(Store::open(*files, k_path));
+  commit_write(*store, 1, 0, std::string(2 << 20, 'x'));  // a batch of its own
+  commit_write(*store, 2, 100'000, std::string(100'000, 'y') + "rot");
+  must(store->close());
+  Corrupter sink(*files);
+  FindingList findings;
+  ScanRequest request;
+  request.face = Face::state;
+  const auto view = must(find_format("kladde")->open(*files, k_path, {}));
+  EXPECT_EQ(view->scan(request, sink, findings).error().reason, word::page_check);
+}
+
 TEST(CorruptPages, AHeaderOrJournalInMemoryIsWrittenFromMemory) {
   const auto files = memory_store();
   const auto store = must(Store::open(*files, k_path));

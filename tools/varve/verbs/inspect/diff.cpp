@@ -2,6 +2,8 @@
 // `varve diff`: what two stores of one format have that the other has not, in log and state.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "cli/exit_codes.hpp"
 #include "store/diff.hpp"
 #include "terminal/numbers.hpp"
@@ -22,6 +24,23 @@ Json counts_json(const store::DiffSummary& counts) {
       .set("only_b", counts.only_b);
 }
 
+// Prints the heading of a face, and returns the handler that prints its rows.
+store::DiffHandler begin_face(Session& session, const char* name) {
+  if (!session.json()) {
+    session.out().print(session.style().bold(name) + '\n');
+  }
+  return [&session, name](bool in_a, std::string_view line) {
+    if (session.json()) {
+      return session.out().write(fmt::format(
+          "{{\"schema\":\"varve.diff/1\",\"face\":\"{}\",\"only_in\":\"{}\",\"row\":{}}}\n", name,
+          in_a ? "a" : "b", line));
+    }
+    const terminal::Style& style = session.style();
+    const std::string text = fmt::format("{} {}", in_a ? '-' : '+', line);
+    return session.out().write((in_a ? style.red(text) : style.green(text)) + '\n');
+  };
+}
+
 Result<store::DiffSummary> compare_face(Session& session, const Target& a, const Target& b,
                                         Face face, FindingSink& findings_a,
                                         FindingSink& findings_b) {
@@ -30,21 +49,38 @@ Result<store::DiffSummary> compare_face(Session& session, const Target& a, const
   VARVE_ASSIGN(ScanRequest request, scan_request(session, a, face));
   request.partial = true;
   const char* name = face == Face::log ? "log" : "state";
-  const terminal::Style& style = session.style();
-  const store::DiffHandler print = [&](bool in_a, std::string_view line) {
-    if (session.json()) {
-      return session.out().write(fmt::format(
-          "{{\"schema\":\"varve.diff/1\",\"face\":\"{}\",\"only_in\":\"{}\",\"row\":{}}}\n", name,
-          in_a ? "a" : "b", line));
-    }
-    const std::string text = fmt::format("{} {}", in_a ? '-' : '+', line);
-    return session.out().write((in_a ? style.red(text) : style.green(text)) + '\n');
-  };
-  if (!session.json() && !session.has("brief")) {
-    session.out().print(style.bold(name) + '\n');
-  }
   return store::diff({std::move(view_a), findings_a}, {std::move(view_b), findings_b}, request,
-                     render_options(session, a), session.has("brief") ? nullptr : print);
+                     render_options(session, a),
+                     session.has("brief") ? nullptr : begin_face(session, name));
+}
+
+// What `get --root` prints; nullopt if the store has no typed root value, or none that can be read
+// within the limits. The rows have shown the differences then.
+std::optional<Json> root_document(Session& session, const Target& target) {
+  const auto options = target.format->options();
+  if (std::ranges::none_of(options, [](const OptionSpec& spec) { return spec.name == "root"; })) {
+    return std::nullopt;
+  }
+  const auto view = open_view(session, target);
+  if (!view) {
+    return std::nullopt;
+  }
+  FindingList findings(0);
+  auto root = (*view)->get("/", {}, findings);
+  if (!root || findings.verdict() != Verdict::clean || root->document.find("resolved") == nullptr) {
+    return std::nullopt;
+  }
+  return std::move(root->document);
+}
+
+Result<void> compare_values(Session& session, const Target& a, const Target& b) {
+  const auto root_a = root_document(session, a);
+  const auto root_b = root_a ? root_document(session, b) : std::nullopt;
+  if (!root_a || !root_b) {
+    return {};
+  }
+  return store::diff_values(*root_a->find("resolved"), *root_b->find("resolved"),
+                            render_options(session, a), begin_face(session, "value"));
 }
 
 std::string face_text(const char* face, const store::DiffSummary& counts) {
@@ -97,6 +133,10 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
     summary.set(name, counts_json(outcome));
     text += face_text(name, outcome);
   }
+  if (differs && !session.has("only") && !session.has("brief") &&
+      render_options(session, a).payload == RenderOptions().payload) {
+    VARVE_TRY(compare_values(session, a, b));
+  }
   summary.set("equal", !differs);
   if (session.json()) {
     std::string line;
@@ -125,7 +165,8 @@ const Registration k_diff({
     .description =
         "Compares the logs of two stores of one format record by record, then what they add up "
         "to. Where a record stands does not matter, only what it says and in which order. Rows "
-        "of A that B has not are printed with '-', those of B that A has not with '+'.\n\n"
+        "of A that B has not are printed with '-', those of B that A has not with '+'. If both "
+        "have a typed root value, the parts of it that differ follow, each with its path.\n\n"
         "Both stores are read once for each face, in bounded memory: a row that moved more than "
         "20,000 rows is told as missing on one side and new on the other. The exit code is 0 if "
         "they are equal, 4 if not; where no difference was found but one of them could not be read "

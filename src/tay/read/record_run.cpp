@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/read/record_run.hpp"
 
-#include "base/crc32c_wide.hpp"
+#include "base/crc32c_inline.hpp"
 
 namespace varve::tay {
 
@@ -53,20 +53,19 @@ VARVE_CRC32C_INLINE bool pass_record(const std::byte* at, std::uint32_t length,
   return true;
 }
 
-// `Proof` says how header and payload are hashed.
-template <class Proof, bool collect>
-VARVE_CRC32C_INLINE std::size_t prove_by(ByteSpan bytes, const WalkRequest& request,
-                                         RecordRunState& state) {
+template <bool collect>
+VARVE_CRC32C_LOOP std::size_t prove(ByteSpan bytes, const WalkRequest& request,
+                                    RecordRunState& state) {
   const std::byte* at = bytes.data();
   const std::byte* const end = at + bytes.size();
   std::uint32_t segment = ~state.crc;
   bool more = true;
   while (more && static_cast<std::size_t>(end - at) >= k_record_frame_bytes &&
          state.offset < request.limit && state.records_left != 0) {
-    const std::uint32_t header = Proof::header(at);
+    const std::uint32_t header = base::crc32c_extend(~0U, at, k_record_header_crc_at);
     const std::uint32_t length = base::u32be(at + k_record_length_at);
     if (!is_next_record(at, end, header, request, state) ||
-        !Proof::take(at, length, header, segment)) {
+        !take_record(at, length, header, segment)) {
       break;
     }
     more = pass_record<collect>(at, length, request, state);
@@ -76,85 +75,10 @@ VARVE_CRC32C_INLINE std::size_t prove_by(ByteSpan bytes, const WalkRequest& requ
   return static_cast<std::size_t>(at - bytes.data());
 }
 
-struct InOneLane {
-  VARVE_CRC32C_INLINE static std::uint32_t header(const std::byte* at) {
-    return base::crc32c_extend(~0U, at, k_record_header_crc_at);
-  }
-  VARVE_CRC32C_INLINE static bool take(const std::byte* at, std::uint32_t length,
-                                       std::uint32_t header, std::uint32_t& segment) {
-    return take_record(at, length, header, segment);
-  }
-};
-
-template <bool collect>
-VARVE_CRC32C_LOOP std::size_t prove(ByteSpan bytes, const WalkRequest& request,
-                                    RecordRunState& state) {
-  return prove_by<InOneLane, collect>(bytes, request, state);
-}
-
-constexpr std::size_t k_short_payload_bytes = 2048;
-
-// Entry [n]: what moves a remainder over n bytes.
-using ShortShifts = std::array<std::uint32_t, k_short_payload_bytes + k_record_frame_bytes>;
-constexpr ShortShifts make_short_shifts() {
-  ShortShifts out{};
-  std::uint32_t power = base::crc32c_math::divided_by_excess(base::crc32c_math::k_one);
-  for (std::uint32_t& entry : out) {
-    entry = power;
-    power = base::crc32c_math::multiply(base::crc32c_math::k_one >> 8, power);
-  }
-  return out;
-}
-constexpr ShortShifts k_short_shifts = make_short_shifts();
-
-// The same as take_record for a payload below k_short_payload_bytes. Header and payload are hashed
-// in one go from the state 0; what that leaves out is the state before them, moved over them. The
-// record's own checksum skips that of the header, which is the other difference to be moved.
-VARVE_CRC32C_WIDE_INLINE bool take_short_record(const std::byte* at, std::uint32_t length,
-                                                std::uint32_t header, std::uint32_t& segment) {
-  constexpr std::uint32_t k_start =
-      base::crc32c_math::multiply(~0U, base::crc32c_math::power_of_x(8 * k_record_header_bytes));
-  const std::byte* const trailer = at + k_record_header_bytes + length;
-  const std::uint32_t both = base::crc32c_from_zero(at, k_record_header_bytes + length);
-  const std::uint32_t with_header_crc =
-      _mm_crc32_u32(header, base::u32le(at + k_record_header_crc_at));
-  const std::uint32_t record =
-      both ^ base::crc32c_math::multiply_quickly(with_header_crc ^ header ^ k_start,
-                                                 k_short_shifts[length]);
-  if (~record != base::u32be(trailer)) {
-    return false;
-  }
-  segment =
-      base::crc32c_math::multiply_quickly(segment, k_short_shifts[length + k_record_frame_bytes]) ^
-      _mm_crc32_u32(both, base::u32le(trailer));
-  return true;
-}
-
-struct InWideLanes {
-  VARVE_CRC32C_INLINE static std::uint32_t header(const std::byte* at) {
-    return base::crc32c_math::by_words(~0U, at, k_record_header_crc_at);
-  }
-  VARVE_CRC32C_WIDE static bool take(const std::byte* at, std::uint32_t length,
-                                     std::uint32_t header, std::uint32_t& segment) {
-    return length < k_short_payload_bytes ? take_short_record(at, length, header, segment)
-                                          : take_record(at, length, header, segment);
-  }
-};
-
-template <bool collect>
-VARVE_CRC32C_WIDE std::size_t prove_wide(ByteSpan bytes, const WalkRequest& request,
-                                         RecordRunState& state) {
-  return prove_by<InWideLanes, collect>(bytes, request, state);
-}
-
 }  // namespace
 
 std::size_t prove_records(ByteSpan bytes, const WalkRequest& request, RecordRunState& state) {
   const bool collect = request.collector != nullptr;
-  if (base::crc32c_has_wide_lanes()) {
-    return collect ? prove_wide<true>(bytes, request, state)
-                   : prove_wide<false>(bytes, request, state);
-  }
   if (!base::crc32c_inlines()) {
     return 0;
   }

@@ -120,12 +120,6 @@ Result<int> stats(Session& session, const std::string& path) {
   return exit_code(report.verdict.value_or(findings.verdict()));
 }
 
-int run_stats(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = stats(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_stats({
     .name = "stats",
     .group = Group::look,
@@ -137,7 +131,7 @@ const Registration k_stats({
     .examples = {{"stats events.jss", "what is in there, in bars"},
                  {"stats --json events.jss", "the same for a program"}},
     .shared = k_json_option | k_findings_option | k_open_options,
-    .run = run_stats,
+    .run = run_on_store<stats>,
 });
 
 }  // namespace

@@ -19,12 +19,6 @@ Result<int> cat(Session& session, const std::string& path) {
   return print_rows(session, target, *view, request);
 }
 
-int run_cat(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = cat(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_cat({
     .name = "cat",
     .group = Group::read,
@@ -44,7 +38,7 @@ const Registration k_cat({
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print what would be read, and why, instead"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option | k_open_options,
-    .run = run_cat,
+    .run = run_on_store<cat>,
 });
 
 }  // namespace

@@ -70,12 +70,6 @@ Result<int> follow(Session& session, const std::string& path) {
   return exit_code(verdict);
 }
 
-int run_follow(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = follow(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_follow({
     .name = "follow",
     .group = Group::read,
@@ -96,7 +90,7 @@ const Registration k_follow({
                 {"limit", "N", "end after so many records"},
                 {"idle-exit", "SECONDS", "end when nothing came for so long"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
-    .run = run_follow,
+    .run = run_on_store<follow>,
 });
 
 }  // namespace

@@ -31,12 +31,6 @@ Result<int> plan(Session& session, const std::string& path) {
   return k_done;
 }
 
-int run_plan(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = plan(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_plan({
     .name = "plan",
     .group = Group::read,
@@ -52,7 +46,7 @@ const Registration k_plan({
     .options = {{"stdin", "", "read the request as JSON from stdin"},
                 {"seq", "A..B", "only sequence numbers A to B, both included; A.. and ..B too"}},
     .shared = k_json_option | k_open_options,
-    .run = run_plan,
+    .run = run_on_store<plan>,
 });
 
 }  // namespace

@@ -60,12 +60,6 @@ Result<int> sql(Session& session, const std::string& path) {
   return run_statement(session, target, *tables, statement);
 }
 
-int run_sql(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = sql(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_sql({
     .name = "sql",
     .group = Group::read,
@@ -95,7 +89,7 @@ const Registration k_sql({
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print what would be read, and why, instead"}},
     .shared = k_json_option | k_findings_option | k_open_options,
-    .run = run_sql,
+    .run = run_on_store<sql>,
 });
 
 }  // namespace

@@ -13,12 +13,6 @@ Result<int> print_state(Session& session, const std::string& path) {
   return print_rows(session, target, *view, request);
 }
 
-int run_state(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = print_state(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_state({
     .name = "state",
     .group = Group::read,
@@ -37,7 +31,7 @@ const Registration k_state({
                 {"partial", "", "fold what can be read although the format refuses the log"},
                 {"limit", "N", "at most N lines"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
-    .run = run_state,
+    .run = run_on_store<print_state>,
 });
 
 }  // namespace

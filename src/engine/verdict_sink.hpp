@@ -8,6 +8,11 @@
 
 namespace varve::model {
 
+// The verdict once `finding` is known. Warnings and notes do not change it.
+inline Verdict verdict_after(Verdict verdict, const Finding& finding) {
+  return finding.severity == Severity::error ? worse(verdict, finding.verdict) : verdict;
+}
+
 // Passes findings on and keeps the worst verdict of the errors among them.
 class VerdictSink final : public FindingSink {
  public:
@@ -17,9 +22,7 @@ class VerdictSink final : public FindingSink {
   VerdictSink& operator=(const VerdictSink&) = delete;
   void add(Finding finding) override {
     ++count_;
-    if (finding.severity == Severity::error) {
-      worsen(finding.verdict);
-    }
+    verdict_ = verdict_after(verdict_, finding);
     next_.add(std::move(finding));
   }
   // Where it is not a finding that says so.

@@ -12,6 +12,8 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
 #include "engine/receipt_work.hpp"
+#include "engine/verdict_sink.hpp"
+#include "engine/verify_progress.hpp"
 
 namespace varve::arena {
 
@@ -30,15 +32,14 @@ class Verifier {
     std::uint64_t frames = 0;
   };
 
-  Verifier(const PayloadContext& payloads, unsigned threads, const VerifyRequest& request,
+  Verifier(const PayloadContext& payloads, unsigned threads, model::VerifyProgress progress,
            VerifyReport& report)
       : payloads_(payloads),
         scratch_(base::thread_count(threads)),
-        request_(request),
+        progress_(progress),
         report_(report) {}
 
   void use(FindingSink& findings) { findings_ = &findings; }
-  void expect(std::uint64_t total_bytes) { total_bytes_ = total_bytes; }
   // Proves what it can of the next segment where frames are all there is to check, and counts them.
   // Gives where the walk goes on.
   std::uint64_t prove(const SegmentImage& image, const WalkOptions& options) {
@@ -47,7 +48,7 @@ class Verifier {
     }
     const ProvenRun run =
         prove_run(image, options.threads, options.max_unit_bytes,
-                  [&](std::uint64_t end) { tell_progress(report_.counts.bytes + end); });
+                  [&](std::uint64_t end) { progress_.reach(report_.counts.bytes + end); });
     report_.counts.bytes += run.end;
     count_proven(run.frames);
     return run.end;
@@ -99,7 +100,7 @@ class Verifier {
     for (const PlannedFrame& frame : frames) {
       report_.counts.bytes += frame.header.frame_bytes();
     }
-    tell_progress(report_.counts.bytes);
+    progress_.reach(report_.counts.bytes);
     return true;
   }
 
@@ -190,16 +191,8 @@ class Verifier {
     PayloadScratch payload;
   };
 
-  void tell_progress(std::uint64_t bytes) const {
-    if (request_.progress) {
-      request_.progress(bytes, std::max(total_bytes_, bytes));
-    }
-  }
-
   void add(Finding finding) {
-    if (finding.severity == Severity::error) {
-      report_.verdict = worse(report_.verdict, finding.verdict);
-    }
+    report_.verdict = model::verdict_after(report_.verdict, finding);
     ++complaints_;
     findings_->add(std::move(finding));
   }
@@ -217,13 +210,12 @@ class Verifier {
 
   const PayloadContext& payloads_;
   std::vector<Scratch> scratch_;
-  const VerifyRequest& request_;
+  model::VerifyProgress progress_;
   VerifyReport& report_;
   FindingSink* findings_ = nullptr;
   const SegmentContext* context_ = nullptr;
   std::array<std::uint64_t, k_payload_classes> classes_{};
   std::uint64_t index_ = 0;
-  std::uint64_t total_bytes_ = 0;
   bool committed_ = false;
   std::uint64_t frames_before_ = 0;
   std::uint64_t complaints_ = 0;  // about the segment at hand
@@ -330,12 +322,11 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     return report;
   }
 
-  Verifier verifier(payloads_, options.threads, request, report);
   std::uint64_t total = 0;
   for (const SegmentFile& segment : map_.segments) {
     total += std::min(segment.allocated_bytes, segment.file_bytes);
   }
-  verifier.expect(total);
+  Verifier verifier(payloads_, options.threads, {request, total}, report);
   model::ReceiptWork receipt(request, map_.live_name, options_.options, report, findings);
   // The format looks at the last segment first, when it opens; a finding there is its first word.
   FindingList last_segment;

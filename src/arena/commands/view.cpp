@@ -6,6 +6,7 @@
 
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
+#include "engine/verdict_sink.hpp"
 
 namespace varve::arena {
 
@@ -61,9 +62,7 @@ WalkOptions ArenaView::walk_options(Policy policy, unsigned threads) const {
 Verdict ArenaView::report_structure(FindingSink& findings) const {
   Verdict verdict = Verdict::clean;
   for (const Finding& finding : map_.findings) {
-    if (finding.severity == Severity::error) {
-      verdict = worse(verdict, finding.verdict);
-    }
+    verdict = model::verdict_after(verdict, finding);
     findings.add(finding);
   }
   return verdict;

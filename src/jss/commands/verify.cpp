@@ -9,6 +9,7 @@
 #include "base/pipeline.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
+#include "engine/verify_progress.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
@@ -26,24 +27,12 @@ struct MemberSummary {
   bool active = false;
 };
 
-struct Progress {
-  const VerifyRequest& request;
-  std::uint64_t total_bytes;
-  std::uint64_t done_bytes = 0;
-  void add(std::uint64_t bytes) {
-    done_bytes += bytes;
-    if (request.progress) {
-      request.progress(done_bytes, total_bytes);
-    }
-  }
-};
-
 // Checks one member.
 class MemberVerifier {
  public:
   MemberVerifier(const OpenSegment& segment, const VerifyRequest& request,
                  const OpenOptions& options, VerifyReport& report, FindingSink& findings,
-                 Progress& progress)
+                 model::VerifyProgress& progress)
       : segment_(segment),
         request_(request),
         max_memory_(options.max_memory_bytes),
@@ -243,7 +232,7 @@ class MemberVerifier {
   std::uint64_t max_memory_;
   VerifyReport& report_;
   FindingSink& findings_;
-  Progress& progress_;
+  model::VerifyProgress& progress_;
   DeepVerifier deep_;
   SegmentWalk walk_;
 };
@@ -344,7 +333,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   for (const Member& member : archive_->members()) {
     total += member.identity.size_bytes;
   }
-  Progress progress{request, total};
+  model::VerifyProgress progress(request, total);
   for (const Finding& note : archive_->notes()) {
     all.add(note);
   }

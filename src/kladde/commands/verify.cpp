@@ -7,6 +7,7 @@
 #include "base/text_coding.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
+#include "engine/verify_progress.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/data_pages.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -209,11 +210,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   model::ReceiptWork receipt(request, "", options_.options, report, findings);
   VARVE_ASSIGN(const VerifyReceipt::Part* proven, proven_pages(*file_, identity, receipt));
   LoadRequest load = load_request(!request.quick && proven == nullptr, request.threads);
-  if (request.progress) {
-    load.progress = [&](std::uint64_t done) {
-      request.progress(done, std::max(done, identity.size_bytes));
-    };
-  }
+  load.progress = model::VerifyProgress(request, identity.size_bytes);
   report.counts.files = 1;
   report.counts.segments = 1;
   kept_world_.reset();

@@ -2,6 +2,7 @@
 // `verify`: every segment, and the replay of their records.
 #include <utility>
 
+#include "engine/verify_progress.hpp"
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/read/examine.hpp"
@@ -35,10 +36,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     findings.add(finding_of(refusal, memory_limited));
   };
   examine_with.warned = [&](const Finding& finding) { findings.add(finding); };
-  const std::uint64_t total = snapshot_.segment_bytes();
-  if (request.progress) {
-    examine_with.progress = [&](std::uint64_t done) { request.progress(done, total); };
-  }
+  examine_with.progress = model::VerifyProgress(request, snapshot_.segment_bytes());
   model::ReceiptWork receipt(request, store_text(snapshot_), options_.options, report, findings);
   VARVE_ASSIGN(Since since, take_from_receipt(snapshot_, receipt));
   const bool all_replayed = since.proven.empty();

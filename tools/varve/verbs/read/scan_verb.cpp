@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/verdict_sink.hpp"
 #include "output/text/json_lines.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -13,9 +14,7 @@ void FindingPrinter::add(Finding finding) {
   if (finding.severity == Severity::note) {
     return;
   }
-  if (finding.severity == Severity::error) {
-    verdict_ = worse(verdict_, finding.verdict);
-  }
+  verdict_ = model::verdict_after(verdict_, finding);
   if (++seen_ > limit_) {
     return;
   }

@@ -142,12 +142,6 @@ std::string ExploredStore::generation() {
   return generation_;
 }
 
-std::uint64_t ExploredStore::bytes() {
-  const std::scoped_lock lock(mutex_);
-  look();
-  return bytes_;
-}
-
 ExploredStore::CheckState ExploredStore::check() {
   const std::scoped_lock lock(mutex_);
   look();

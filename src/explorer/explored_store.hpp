@@ -31,8 +31,6 @@ class ExploredStore {
   // when the last look is older than a third of a second. Of a remote archive what was last heard,
   // at first nothing: nobody waits for the network. It is asked every five seconds at most.
   std::string generation();
-  // Bytes of all files, as of the last look.
-  std::uint64_t bytes();
 
   // For an answer, not for a check: what an earlier answer learned of unchanged files is not read
   // again.

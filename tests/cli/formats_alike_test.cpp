@@ -74,6 +74,31 @@ TEST_P(FormatsAlike, AppendAcceptsIntegersAsStrings) {
   expect_round_trip(probe_lines(), "--int64", "string");
 }
 
+TEST_P(FormatsAlike, AppendRefusesALineWhosePayloadWasLeftOut) {
+  const std::string source = store_with("source", probe_lines());
+  for (const char* form : {"none", "sha256"}) {
+    const std::string target = store_with(form, "");
+    const RunResult appended =
+        run_real({"append", target}, run_real({"cat", "--payload", form, source}).out);
+    EXPECT_EQ(appended.exit_code, 64) << form << ' ' << appended.err;
+    EXPECT_EQ(run_real({"cat", target}).out, "") << form;
+  }
+}
+
+// Without its payload, a row that is not a record has no `cid` that would show the loss.
+TEST(JssAppend, RefusesAMarkerRowWhosePayloadWasLeftOut) {
+  const ScratchDirectory scratch;
+  const std::string store = (scratch / "a.jss").string();
+  ASSERT_EQ(run_real({"init", "--format", "jss", store}).exit_code, 0);
+  const std::string row = R"({"kind":"identity","did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa")";
+  for (const char* rest : {R"(,"cid":null})", R"(,"at":{}})", R"(,"cid":"b","record":null})"}) {
+    const RunResult appended = run_real({"append", store}, row + rest + '\n');
+    EXPECT_EQ(appended.exit_code, 64) << rest;
+    EXPECT_THAT(appended.err, testing::HasSubstr("left out")) << rest;
+  }
+  EXPECT_EQ(run_real({"append", store}, row + R"(,"cid":null,"record":null})" + '\n').exit_code, 0);
+}
+
 // The arguments of a tay job have no schema that says which strings are integers.
 class TayIntegersAsStrings : public FormatsAlike {
  protected:

@@ -99,6 +99,7 @@ const char* EventLineParser::take_kind(Value value) {
 }
 
 const char* EventLineParser::take_payload(Value value, Decode decode) {
+  names_payload_ = true;
   if (is_null(value)) {
     return nullptr;
   }
@@ -133,12 +134,17 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "record") return take_payload(value, encode_dag_cbor);
   if (key == "payload") return take_payload(value, take_bytes);
   if (key == "hex") return take_payload(value, take_hex);
-  return key == "cid" || key == "at" ? nullptr : "no such key";
+  if (key != "cid" && key != "at") {
+    return "no such key";
+  }
+  from_cat_ = true;
+  has_cid_ = has_cid_ || (key == "cid" && !is_null(value));
+  return nullptr;
 }
 
 Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default_time) {
   event_ = Event{};
-  has_kind_ = has_did_ = has_payload_ = false;
+  has_kind_ = has_did_ = has_payload_ = names_payload_ = from_cat_ = has_cid_ = false;
   witnessed_at_.reset();
   padded_.assign(line);
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
@@ -165,6 +171,10 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   }
   if (!has_kind_ || !has_did_) {
     return model::bad_line(has_kind_ ? "no \"did\"" : "no \"kind\"");
+  }
+  if ((from_cat_ && !names_payload_) || (has_cid_ && !has_payload_)) {
+    return model::bad_line(
+        "the line's payload was left out; print it with `cat --payload json`, `base64` or `hex`");
   }
   event_.witnessed_at = witnessed_at_.value_or(default_time);
   return event_;

@@ -20,7 +20,8 @@ class EventLineParser {
  public:
   // The row, whose views are good until the next call. An absent seq is 0. `cid` and `at` are
   // ignored, an unknown key is not: a misspelt "record" would be lost. `witnessed_at` is
-  // `default_time` where it is absent. ErrorCode::invalid_argument says what is wrong.
+  // `default_time` where it is absent. A line that `cat` printed without its payload is refused.
+  // ErrorCode::invalid_argument says what is wrong.
   Result<Event> parse(std::string_view line, std::int64_t default_time);
 
  private:
@@ -38,6 +39,9 @@ class EventLineParser {
   bool has_kind_ = false;
   bool has_did_ = false;
   bool has_payload_ = false;
+  bool names_payload_ = false;  // has a key for it, be it null
+  bool from_cat_ = false;       // has a key that only `cat` writes
+  bool has_cid_ = false;        // not null
   std::optional<std::int64_t> witnessed_at_;
   std::string did_, collection_, rkey_, rev_;
   base::Bytes payload_;

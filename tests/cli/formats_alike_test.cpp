@@ -28,12 +28,20 @@ class FormatsAlike : public testing::TestWithParam<const char*> {
     return lines;
   }
 
+  // The lines that reproduce a store. Those of a closed kladde file are in its flushed state.
+  static std::string cat(const std::string& store, const char* option, const char* value) {
+    std::vector<std::string> arguments{"cat", option, value, store};
+    if (GetParam() == std::string("kladde")) {
+      arguments.emplace_back("--full");
+    }
+    return run_real(arguments).out;
+  }
+
   // Expects `cat OPTION VALUE | append` to copy a store made of `lines` exactly.
   void expect_round_trip(const std::string& lines, const char* option, const char* value) {
     const std::string source = store_with(std::string("source-") + value, lines);
-    const std::string copy =
-        store_with(std::string("copy-") + value, run_real({"cat", option, value, source}).out);
-    EXPECT_GE(lines_of(run_real({"cat", copy}).out).size(), 3U);
+    const std::string copy = store_with(std::string("copy-") + value, cat(source, option, value));
+    EXPECT_GE(lines_of(run_real({"state", copy}).out).size(), 3U);
     const RunResult compared = run_real({"diff", source, copy});
     EXPECT_EQ(compared.exit_code, 0) << compared.out;
   }

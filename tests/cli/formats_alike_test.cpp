@@ -2,6 +2,7 @@
 // Commands behave alike on the stores of all formats.
 #include <gmock/gmock.h>
 
+#include "base/text_coding.hpp"
 #include "tests/cli/fake_format.hpp"
 
 namespace varve::test {
@@ -86,10 +87,39 @@ TEST_P(FormatsAlike, AppendRefusesALineWhosePayloadWasLeftOut) {
   const std::string source = store_with("source", probe_lines());
   for (const char* form : {"none", "sha256"}) {
     const std::string target = store_with(form, "");
-    const RunResult appended =
-        run_real({"append", target}, run_real({"cat", "--payload", form, source}).out);
+    const RunResult appended = run_real({"append", target}, cat(source, "--payload", form));
     EXPECT_EQ(appended.exit_code, 64) << form << ' ' << appended.err;
-    EXPECT_EQ(run_real({"cat", target}).out, "") << form;
+    EXPECT_EQ(run_real({"state", target}).out, "") << form;
+  }
+}
+
+TEST_P(FormatsAlike, DiffSeesALostKeyInLogAndState) {
+  const std::string format = GetParam();
+  const auto line_with = [&](const std::string& key) {
+    const auto bytes = [](const std::string& text) {
+      return R"({"$bytes":")" + base::to_base64(base::as_bytes(text)) + "\"}";
+    };
+    if (format == "kladde") {
+      return R"({"op":"write","id":1,"offset":0,"bytes":)" + bytes("{" + key + R"("a":1})") + "}\n";
+    }
+    if (format == "arena") {
+      return R"({"payload":)" +
+             bytes(std::string("HMS-TXN-2\0", 10) + R"([{"Atom":{)" + key +
+                   R"("id":"a","vector":{"dim":4096,"indices":[1]}}}])") +
+             "}\n";
+    }
+    std::string line = lines_of(probe_lines()).at(0);
+    return line.insert(line.find(R"("text":)"), key) + '\n';
+  };
+  const std::string with = store_with("with", line_with(R"("stemmed":true,)"));
+  const std::string without = store_with("without", line_with(""));
+  for (const char* form : {"json", "none"}) {
+    EXPECT_EQ(run_real({"diff", "--payload", form, with, with}).exit_code, 0) << form;
+    const std::string counts = run_real({"diff", "--payload", form, with, without}).out;
+    EXPECT_THAT(counts, testing::HasSubstr("state: 0 rows the same, 1 only in A, 1 only in B"));
+    if (format != "kladde") {
+      EXPECT_THAT(counts, testing::HasSubstr("log: 0 rows the same, 1 only in A, 1 only in B"));
+    }
   }
 }
 

@@ -2,6 +2,7 @@
 // Commands behave alike on the stores of all formats.
 #include <gmock/gmock.h>
 
+#include "base/text_coding.hpp"
 #include "tests/cli/fake_format.hpp"
 
 namespace varve::test {
@@ -28,12 +29,20 @@ class FormatsAlike : public testing::TestWithParam<const char*> {
     return lines;
   }
 
+  // The lines that reproduce a store. Those of a closed kladde file are in its flushed state.
+  static std::string cat(const std::string& store, const char* option, const char* value) {
+    std::vector<std::string> arguments{"cat", option, value, store};
+    if (GetParam() == std::string("kladde")) {
+      arguments.emplace_back("--full");
+    }
+    return run_real(arguments).out;
+  }
+
   // Expects `cat OPTION VALUE | append` to copy a store made of `lines` exactly.
   void expect_round_trip(const std::string& lines, const char* option, const char* value) {
     const std::string source = store_with(std::string("source-") + value, lines);
-    const std::string copy =
-        store_with(std::string("copy-") + value, run_real({"cat", option, value, source}).out);
-    EXPECT_GE(lines_of(run_real({"cat", copy}).out).size(), 3U);
+    const std::string copy = store_with(std::string("copy-") + value, cat(source, option, value));
+    EXPECT_GE(lines_of(run_real({"state", copy}).out).size(), 3U);
     const RunResult compared = run_real({"diff", source, copy});
     EXPECT_EQ(compared.exit_code, 0) << compared.out;
   }
@@ -72,6 +81,60 @@ TEST_P(FormatsAlike, AppendAcceptsEveryLosslessPayloadForm) {
 
 TEST_P(FormatsAlike, AppendAcceptsIntegersAsStrings) {
   expect_round_trip(probe_lines(), "--int64", "string");
+}
+
+TEST_P(FormatsAlike, AppendRefusesALineWhosePayloadWasLeftOut) {
+  const std::string source = store_with("source", probe_lines());
+  for (const char* form : {"none", "sha256"}) {
+    const std::string target = store_with(form, "");
+    const RunResult appended = run_real({"append", target}, cat(source, "--payload", form));
+    EXPECT_EQ(appended.exit_code, 64) << form << ' ' << appended.err;
+    EXPECT_EQ(run_real({"state", target}).out, "") << form;
+  }
+}
+
+TEST_P(FormatsAlike, DiffSeesALostKeyInLogAndState) {
+  const std::string format = GetParam();
+  const auto line_with = [&](const std::string& key) {
+    const auto bytes = [](const std::string& text) {
+      return R"({"$bytes":")" + base::to_base64(base::as_bytes(text)) + "\"}";
+    };
+    if (format == "kladde") {
+      return R"({"op":"write","id":1,"offset":0,"bytes":)" + bytes("{" + key + R"("a":1})") + "}\n";
+    }
+    if (format == "arena") {
+      return R"({"payload":)" +
+             bytes(std::string("HMS-TXN-2\0", 10) + R"([{"Atom":{)" + key +
+                   R"("id":"a","vector":{"dim":4096,"indices":[1]}}}])") +
+             "}\n";
+    }
+    std::string line = lines_of(probe_lines()).at(0);
+    return line.insert(line.find(R"("text":)"), key) + '\n';
+  };
+  const std::string with = store_with("with", line_with(R"("stemmed":true,)"));
+  const std::string without = store_with("without", line_with(""));
+  for (const char* form : {"json", "none"}) {
+    EXPECT_EQ(run_real({"diff", "--payload", form, with, with}).exit_code, 0) << form;
+    const std::string counts = run_real({"diff", "--payload", form, with, without}).out;
+    EXPECT_THAT(counts, testing::HasSubstr("state: 0 rows the same, 1 only in A, 1 only in B"));
+    if (format != "kladde") {
+      EXPECT_THAT(counts, testing::HasSubstr("log: 0 rows the same, 1 only in A, 1 only in B"));
+    }
+  }
+}
+
+// Without its payload, a row that is not a record has no `cid` that would show the loss.
+TEST(JssAppend, RefusesAMarkerRowWhosePayloadWasLeftOut) {
+  const ScratchDirectory scratch;
+  const std::string store = (scratch / "a.jss").string();
+  ASSERT_EQ(run_real({"init", "--format", "jss", store}).exit_code, 0);
+  const std::string row = R"({"kind":"identity","did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa")";
+  for (const char* rest : {R"(,"cid":null})", R"(,"at":{}})", R"(,"cid":"b","record":null})"}) {
+    const RunResult appended = run_real({"append", store}, row + rest + '\n');
+    EXPECT_EQ(appended.exit_code, 64) << rest;
+    EXPECT_THAT(appended.err, testing::HasSubstr("left out")) << rest;
+  }
+  EXPECT_EQ(run_real({"append", store}, row + R"(,"cid":null,"record":null})" + '\n').exit_code, 0);
 }
 
 // The arguments of a tay job have no schema that says which strings are integers.

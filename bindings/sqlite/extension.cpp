@@ -102,9 +102,9 @@ struct Owned {
 };
 class OpenedTable final : private Owned, public Table {
  public:
-  OpenedTable(std::unique_ptr<StoreTables> opened, const Arguments& arguments)
+  OpenedTable(sqlite3* connection, std::unique_ptr<StoreTables> opened, const Arguments& arguments)
       : Owned{std::move(opened), Observer(arguments.skip_damage)},
-        Table(*Owned::tables, Owned::observer, arguments.table) {}
+        Table(connection, *Owned::tables, Owned::observer, arguments.table) {}
 };
 
 Result<std::unique_ptr<StoreTables>> open_tables(const Arguments& arguments) {
@@ -140,7 +140,7 @@ int connect(sqlite3* connection, void*, int count, const char* const* texts, sql
     if (rc != SQLITE_OK) {
       return rc;
     }
-    *out = new OpenedTable(*std::move(tables), *arguments);
+    *out = new OpenedTable(connection, *std::move(tables), *arguments);
     return SQLITE_OK;
   } catch (const std::exception& e) {
     *error = sqlite3_mprintf("varve: %s", e.what());

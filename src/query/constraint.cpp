@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/constraint.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <limits>
 #include <utility>
+
+#include "base/in_quotes.hpp"
+#include "query/time_comparison.hpp"
 
 namespace varve::query {
 
@@ -119,6 +123,59 @@ bool is_plain_prefix(const std::string& pattern) {
   return pattern.ends_with(".*") && pattern.find_first_of("*?[") == pattern.size() - 1;
 }
 
+// Calls `visit` with the value of a comparison, or each value of an IN, until it returns false.
+template <class Visit>
+bool all_values(Operator op, sqlite3_value* value, Visit visit) {
+  if (op != Operator::one_of && op != Operator::checked_list) {
+    return visit(value);
+  }
+#if SQLITE_VERSION_NUMBER >= 3038000
+  sqlite3_value* one = nullptr;
+  for (int rc = sqlite3_vtab_in_first(value, &one); rc == SQLITE_OK && one != nullptr;
+       rc = sqlite3_vtab_in_next(value, &one)) {
+    if (!visit(one)) {
+      return false;
+    }
+  }
+#endif
+  return true;
+}
+
+// The names of the connection's databases; nullopt if SQLite is too old to list them.
+std::optional<std::vector<std::string>> database_names(sqlite3* connection) {
+#if SQLITE_VERSION_NUMBER >= 3039000
+  if (sqlite3_libversion_number() >= 3039000) {
+    std::vector<std::string> names;
+    for (int i = 0; sqlite3_db_name(connection, i) != nullptr; ++i) {
+      names.emplace_back(sqlite3_db_name(connection, i));
+    }
+    return names;
+  }
+#endif
+  (void)connection;
+  return std::nullopt;
+}
+
+// SQLite reports BINARY as the collation of an IN that it derived from an OR, or whose collation
+// is named in its subquery. Any other collation is named in a running statement or in a schema.
+bool may_use_collation(sqlite3* connection) {
+  for (sqlite3_stmt* statement = sqlite3_next_stmt(connection, nullptr); statement != nullptr;
+       statement = sqlite3_next_stmt(connection, statement)) {
+    const char* const text = sqlite3_sql(statement);
+    if (sqlite3_stmt_busy(statement) != 0 &&
+        (text == nullptr || sqlite3_strlike("%collate%", text, 0) == 0)) {
+      return true;
+    }
+  }
+  const auto databases = database_names(connection);
+  return !databases || std::ranges::any_of(*databases, [&](const std::string& name) {
+    const std::string query = "select 1 from " + base::in_quotes(name) +
+                              ".sqlite_master where lower(sql) glob '*collate*'";
+    const auto stop = [](void*, int, char**, char**) { return 1; };
+    return sqlite3_exec(connection, query.c_str(), stop, nullptr, nullptr) != SQLITE_OK;
+  });
+}
+
 // Collects what the conditions say, column by column.
 class Compiler {
  public:
@@ -148,37 +205,24 @@ class Compiler {
   }
 
  private:
-  // The values of an IN, or the one of a comparison. False where one of them is a blob, with which
-  // text that is no UTF-8 may be equal; of an argument a blob is taken for its text.
-  static bool values_of(Operator op, sqlite3_value* value, std::vector<std::string>& out,
-                        bool blobs = false) {
-    const auto add = [&](sqlite3_value* one) {
-      if (sqlite3_value_type(one) == SQLITE_BLOB && !blobs) {
-        return false;
-      }
-      if (sqlite3_value_type(one) != SQLITE_NULL) {
+  // The values of an IN, or the one of a comparison, as text. False if one of them is neither NULL
+  // nor of the column's type: a blob can equal text that is not UTF-8, and the number 7 can equal
+  // '07'. An argument takes any value as text.
+  static bool values_of(const TableColumn& column, Operator op, sqlite3_value* value,
+                        std::vector<std::string>& out) {
+    return all_values(op, value, [&](sqlite3_value* one) {
+      const int type = sqlite3_value_type(one);
+      if (type != SQLITE_NULL) {
         out.push_back(text_of(one));
       }
-      return true;
-    };
-    if (op != Operator::one_of) {
-      return add(value);
-    }
-#if SQLITE_VERSION_NUMBER >= 3038000
-    sqlite3_value* one = nullptr;
-    for (int rc = sqlite3_vtab_in_first(value, &one); rc == SQLITE_OK && one != nullptr;
-         rc = sqlite3_vtab_in_next(value, &one)) {
-      if (!add(one)) {
-        return false;
-      }
-    }
-#endif
-    return true;
+      return type == SQLITE_NULL || column.is_argument ||
+             type == (is_integer(column.type) ? SQLITE_INTEGER : SQLITE_TEXT);
+    });
   }
 
   bool take_text(const TableColumn& column, Operator op, sqlite3_value* value) {
     std::vector<std::string> values;
-    if (!values_of(op, value, values, column.is_argument)) {
+    if (!values_of(column, op, value, values)) {
       return true;
     }
     if (values.empty()) {
@@ -193,7 +237,7 @@ class Compiler {
 
   bool take_numbers(const TableColumn& column, sqlite3_value* value) {
     std::vector<std::string> values;
-    if (!values_of(Operator::one_of, value, values)) {
+    if (!values_of(column, Operator::one_of, value, values)) {
       return true;
     }
     add_terms(column, std::move(values));
@@ -302,8 +346,19 @@ ScanPlan ScanPlan::parse(std::string_view text) {
   return plan;
 }
 
-std::optional<TableRequest> table_request(const TableShape& shape, const ScanPlan& plan,
-                                          sqlite3_value** values) {
+Result<std::optional<TableRequest>> table_request(sqlite3* connection, const TableShape& shape,
+                                                  const ScanPlan& plan, sqlite3_value** values) {
+  for (std::size_t i = 0; i < plan.constraints.size(); ++i) {
+    const TableColumn& column = shape.columns[plan.constraints[i].column];
+    Result<void> checked;
+    if (is_time_column(column)) {
+      all_values(plan.constraints[i].op, values[i], [&](sqlite3_value* one) {
+        checked = check_time_operand(column, one);
+        return checked.has_value();
+      });
+    }
+    VARVE_TRY(checked);
+  }
   TableRequest request;
   for (std::size_t i = 0; i < shape.columns.size(); ++i) {
     const unsigned bit = i < 63 ? static_cast<unsigned>(i) : 63;
@@ -313,8 +368,14 @@ std::optional<TableRequest> table_request(const TableShape& shape, const ScanPla
   request.terms_checked = true;
   request.keyed = true;  // SQLite counts the key among no columns that are used, and asks for it
   for (std::size_t i = 0; i < plan.constraints.size(); ++i) {
-    if (shape.columns[plan.constraints[i].column].is_argument) {
+    const TableColumn& column = shape.columns[plan.constraints[i].column];
+    const Operator op = plan.constraints[i].op;
+    if (column.is_argument) {
       request.terms_checked = false;
+    } else if (op == Operator::checked || op == Operator::checked_list ||
+               (op == Operator::one_of && column.type == ColumnType::text &&
+                may_use_collation(connection))) {
+      continue;
     }
     if (!compiler.take(plan.constraints[i], values[i])) {
       return std::nullopt;

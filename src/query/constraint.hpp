@@ -21,6 +21,9 @@ enum class Operator : char {
   below = '<',
   at_most = 'L',
   glob = 'P',
+  // On a time column: the value, or each value of an IN, is checked and not pushed down.
+  checked = 'C',
+  checked_list = 'D',
 };
 
 struct Constraint {
@@ -42,8 +45,9 @@ struct ScanPlan {
 std::string text_of(sqlite3_value* value);
 
 // The request of a plan with its values; nullopt if no row can fulfil the conditions (NULL, or a
-// range that is empty).
-std::optional<TableRequest> table_request(const TableShape& shape, const ScanPlan& plan,
-                                          sqlite3_value** values);
+// range that is empty). ErrorCode::invalid_argument if a time is compared with a date in quotes.
+// `connection` is running the statement.
+Result<std::optional<TableRequest>> table_request(sqlite3* connection, const TableShape& shape,
+                                                  const ScanPlan& plan, sqlite3_value** values);
 
 }  // namespace varve::query

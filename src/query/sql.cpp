@@ -113,12 +113,15 @@ struct Counting {
   Statement statement;  // of the connection
 };
 
-// nullopt if the statement does more.
+// nullopt if the statement does more. Fails if it compares a time with a date in quotes.
 Result<std::optional<Counting>> prepare_counting(StoreTables& tables, SqlObserver& observer,
                                                  std::string_view statement) {
   observer.count_rows();
   VARVE_ASSIGN(auto connection, SqlConnection::open(tables, observer));
   auto prepared = connection->prepare(statement);
+  if (prepared) {
+    VARVE_TRY(connection->check_times(statement));
+  }
   if (!prepared || !connection->only_counts(statement)) {
     return std::nullopt;
   }

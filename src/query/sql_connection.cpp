@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "query/row_counts.hpp"
+#include "query/time_comparison.hpp"
 #include "store/sql_names.hpp"
 
 namespace varve::query {
@@ -65,6 +66,9 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   if (rc == SQLITE_OK) {
     rc = add_tables(out->connection_, tables, observer);
   }
+  if (rc == SQLITE_OK && observer.marks_times()) {
+    rc = add_time_collation(out->connection_);
+  }
   if (rc == SQLITE_OK && observer.counting()) {
     rc = add_weighted_count(out->connection_, observer.row_weight());
   }
@@ -103,7 +107,7 @@ std::unexpected<Error> SqlConnection::error(int code) const {
     case SQLITE_CANTOPEN:
       return fail(ErrorCode::io, "sqlite", text);
     default:
-      return refuse(text);
+      return refuse(text.starts_with("sql: ") ? text.substr(5) : text);
   }
 }
 
@@ -116,6 +120,7 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   if (text.find('\0') != std::string_view::npos) {
     return refuse("the statement has a zero byte");
   }
+  observer_.set_names_collation(sqlite3_strlike("%collate%", std::string(text).c_str(), 0) == 0);
   const int rc =
       sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
   Statement statement(raw);
@@ -143,6 +148,10 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
 
 bool SqlConnection::only_counts(std::string_view statement) const {
   return query::only_counts(connection_, statement);
+}
+
+Result<void> SqlConnection::check_times(std::string_view statement) const {
+  return check_time_comparisons(connection_, statement);
 }
 
 Result<bool> SqlConnection::step(sqlite3_stmt* statement) {

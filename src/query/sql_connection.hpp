@@ -24,6 +24,10 @@ class SqlObserver final : public TableObserver {
   std::vector<PlannedScan>* planning() override { return planned_; }
   std::int64_t* row_weight() override { return counting_ ? &weight_ : nullptr; }
   void too_many_values() override { too_many_values_ = true; }
+  // A collation slows sorting, but a connection that counts never sorts times.
+  bool marks_times() const override { return counting_; }
+  bool names_collation() const override { return names_collation_; }
+  void set_names_collation(bool names) { names_collation_ = names; }
 
   // From now on tables count (row_counts.hpp).
   void count_rows() { counting_ = true; }
@@ -40,6 +44,7 @@ class SqlObserver final : public TableObserver {
   Verdict verdict_ = Verdict::clean;
   std::optional<Error> error_;
   bool counting_ = false;
+  bool names_collation_ = false;
   bool too_many_values_ = false;
   std::int64_t weight_ = 1;
 };
@@ -62,6 +67,8 @@ class SqlConnection {
   Result<Statement> prepare(std::string_view text);
   // Whether the statement, here, does nothing but count.
   bool only_counts(std::string_view statement) const;
+  // Fails if the statement compares a time with a date in quotes. The observer must mark times.
+  Result<void> check_times(std::string_view statement) const;
   // True if there is a row; false at the end.
   Result<bool> step(sqlite3_stmt* statement);
 

@@ -2,12 +2,14 @@
 #include "query/sqlite_module.hpp"
 
 #include <algorithm>
+#include <array>
 #include <new>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "model/column_types.hpp"
 #include "query/table_cursor.hpp"
+#include "query/time_comparison.hpp"
 
 namespace varve::query {
 
@@ -25,12 +27,15 @@ struct Host {
   TableKind kind;
 };
 
-std::string declaration(const TableShape& shape) {
+std::string declaration(const TableShape& shape, bool mark_times) {
   std::string out = "CREATE TABLE x(";
   for (const TableColumn& column : shape.columns) {
     out += out.ends_with('(') ? "" : ",";
     out += base::in_quotes(column.name) + " " + model::sqlite_type(column.type) +
            (column.hidden ? " HIDDEN" : "");
+    if (mark_times && is_time_column(column)) {
+      out += std::string(" COLLATE ") + k_time_collation;
+    }
   }
   // The number of a row in a scan is no row id: it depends on what the scan leaves out.
   std::string key;
@@ -43,11 +48,12 @@ std::string declaration(const TableShape& shape) {
 int connect(sqlite3* connection, void* host, int, const char* const*, sqlite3_vtab** out,
             char** error) {
   const auto& given = *static_cast<const Host*>(host);
-  const int rc = declare_table(connection, given.tables.shape(given.kind), error);
+  const int rc = declare_table(connection, given.tables.shape(given.kind), error,
+                               given.observer.marks_times());
   if (rc != SQLITE_OK) {
     return rc;
   }
-  *out = new (std::nothrow) Table(given.tables, given.observer, given.kind);
+  *out = new (std::nothrow) Table(connection, given.tables, given.observer, given.kind);
   return *out == nullptr ? SQLITE_NOMEM : SQLITE_OK;
 }
 
@@ -80,6 +86,26 @@ std::optional<Operator> operator_of(const TableColumn& column, int op) {
   }
 }
 
+bool is_comparison(int op) {
+  constexpr std::array k_comparisons{SQLITE_INDEX_CONSTRAINT_EQ, SQLITE_INDEX_CONSTRAINT_NE,
+                                     SQLITE_INDEX_CONSTRAINT_GT, SQLITE_INDEX_CONSTRAINT_GE,
+                                     SQLITE_INDEX_CONSTRAINT_LT, SQLITE_INDEX_CONSTRAINT_LE,
+                                     SQLITE_INDEX_CONSTRAINT_IS, SQLITE_INDEX_CONSTRAINT_ISNOT};
+  return std::ranges::find(k_comparisons, op) != k_comparisons.end();
+}
+
+// The value of a condition if it is a literal, else nullptr.
+sqlite3_value* literal_of(sqlite3_index_info* info, int at) {
+  sqlite3_value* value = nullptr;
+#if SQLITE_VERSION_NUMBER >= 3038000
+  if (sqlite3_libversion_number() >= 3038000) {
+    sqlite3_vtab_rhs_value(info, at, &value);
+  }
+#endif
+  (void)info, (void)at;
+  return value;
+}
+
 bool asks_for(const ScanPlan& plan, std::size_t column) {
   return std::ranges::find(plan.constraints, column, &Constraint::column) != plan.constraints.end();
 }
@@ -101,6 +127,9 @@ bool takes_list(sqlite3_index_info* info, int at) {
 }
 
 double share_of(Operator op, const TableColumn& column) {
+  if (op == Operator::checked || op == Operator::checked_list) {
+    return 1;
+  }
   if (op == Operator::equal || op == Operator::one_of) {
     return column.pushdown == Pushdown::seq ? 1e-5 : 0.02;
   }
@@ -144,6 +173,15 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     const auto at = static_cast<std::size_t>(constraint.iColumn);
     const TableColumn& column = shape.columns[at];
     auto op = operator_of(column, constraint.op);
+    if (is_time_column(column) && is_comparison(constraint.op)) {
+      // A literal is checked now, which also covers the sides of an OR that are not pushed down.
+      sqlite3_value* const literal = literal_of(info, i);
+      if (const auto checked = literal ? check_time_operand(column, literal) : Result<void>();
+          !checked) {
+        return static_cast<Table*>(vtab)->fail(checked.error());
+      }
+      op = op.value_or(Operator::checked);
+    }
     if (constraint.usable == 0) {
       if (column.is_argument && op == Operator::equal) {
         return SQLITE_CONSTRAINT;  // an argument must be there before the scan begins
@@ -154,8 +192,15 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
         (shape.key.empty() && !column.is_argument) || (column.is_argument && asks_for(plan, at))) {
       continue;
     }
+    // SQLite drops the collation of one column of `(a, b) IN (SELECT ...)` if a table takes it.
+    if (column.type == ColumnType::text && !column.is_argument &&
+        static_cast<Table*>(vtab)->observer().names_collation() && literal_of(info, i) == nullptr) {
+      continue;
+    }
     if (op == Operator::equal && column.pushdown == Pushdown::filter && takes_list(info, i)) {
       op = Operator::one_of;
+    } else if (op == Operator::checked && takes_list(info, i)) {
+      op = Operator::checked_list;
     }
     plan.constraints.push_back({at, *op});
     info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.constraints.size());
@@ -209,8 +254,8 @@ sqlite3_module table_callbacks() {
   return module;
 }
 
-int declare_table(sqlite3* connection, const TableShape& shape, char** error) {
-  const int rc = sqlite3_declare_vtab(connection, declaration(shape).c_str());
+int declare_table(sqlite3* connection, const TableShape& shape, char** error, bool mark_times) {
+  const int rc = sqlite3_declare_vtab(connection, declaration(shape, mark_times).c_str());
   if (rc != SQLITE_OK) {
     *error = sqlite3_mprintf("%s", sqlite3_errmsg(connection));
   }

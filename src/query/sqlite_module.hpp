@@ -39,6 +39,10 @@ class TableObserver {
   virtual std::int64_t* row_weight() { return nullptr; }
   // There are more values than a counting table holds: the query fails and must be run without.
   virtual void too_many_values() {}
+  // Whether time columns are declared with the collation of time_comparison.hpp.
+  virtual bool marks_times() const { return false; }
+  // Whether the statement being compiled is known to name a collation.
+  virtual bool names_collation() const { return false; }
 };
 
 // Adds the tables of a store to a connection, each under its name: log, state, units, segments,

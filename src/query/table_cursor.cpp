@@ -102,7 +102,11 @@ int Cursor::filter(const char* plan_text, sqlite3_value** values) {
   row_id_ = 0;
   at_end_ = true;
   const ScanPlan plan = ScanPlan::parse(plan_text);
-  auto request = table_request(table_.shape(), plan, values);
+  auto compiled = table_request(table_.connection(), table_.shape(), plan, values);
+  if (!compiled) {
+    return fail(compiled.error());
+  }
+  std::optional<TableRequest>& request = *compiled;
   if (table_.observer().planning() != nullptr) {
     return note(plan, request);
   }

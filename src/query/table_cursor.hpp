@@ -15,14 +15,21 @@ namespace varve::query {
 // The module's callbacks but those that make a table: xCreate, xConnect.
 sqlite3_module table_callbacks();
 // Tells SQLite the columns. Gives its result code; *error gets a text of its own allocator.
-int declare_table(sqlite3* connection, const TableShape& shape, char** error);
+// `mark_times`: see time_comparison.hpp.
+int declare_table(sqlite3* connection, const TableShape& shape, char** error,
+                  bool mark_times = false);
 
 class Table : public sqlite3_vtab {
  public:
-  Table(StoreTables& tables, TableObserver& observer, TableKind kind)
-      : sqlite3_vtab{}, tables_(tables), observer_(observer), kind_(kind) {}
+  Table(sqlite3* connection, StoreTables& tables, TableObserver& observer, TableKind kind)
+      : sqlite3_vtab{},
+        connection_(connection),
+        tables_(tables),
+        observer_(observer),
+        kind_(kind) {}
   virtual ~Table() = default;
 
+  sqlite3* connection() const { return connection_; }
   StoreTables& tables() { return tables_; }
   TableObserver& observer() { return observer_; }
   TableKind kind() const { return kind_; }
@@ -31,6 +38,7 @@ class Table : public sqlite3_vtab {
   int fail(const Error& error);
 
  private:
+  sqlite3* connection_;
   StoreTables& tables_;
   TableObserver& observer_;
   TableKind kind_;

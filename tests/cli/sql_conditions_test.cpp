@@ -97,5 +97,141 @@ TEST(SqlConditions, AnyNameOfAColumnIsAKey) {
   EXPECT_EQ(run_real({"sql", store, "select 1 as \"a\xFF\"", "--json"}).out, "{\"a\\\\xFF\":1}\n");
 }
 
+std::string replaced_everywhere(std::string text, std::string_view from, std::string_view to) {
+  for (std::size_t at = text.find(from); at != text.npos; at = text.find(from, at + to.size())) {
+    text.replace(at, from.size(), to);
+  }
+  return text;
+}
+
+// A materialized copy of a table keeps the affinities of its columns and takes no conditions.
+TEST(SqlConditions, PushdownNeverChangesTheRows) {
+  VARVE_REQUIRE_SHARED();
+  // @ is the column; # is one of its values, and $ another.
+  constexpr const char* k_conditions[] = {
+      "@ = #",
+      "@ in (#, $, null)",
+      "@ in ($, 1.0, x'00')",
+      "@ = upper(#) collate nocase",
+      "@ = upper(#) collate nocase or @ = upper($) collate nocase",
+      "@ = (# || ' ') collate rtrim or @ = $",
+      "upper(#) collate nocase = @ or upper($) collate nocase = @",
+      "@ in (select upper(#) collate nocase)",
+      "@ collate nocase in (upper(#), upper($))",
+      "(@, 1) in (select upper(#) collate nocase, 1)",
+      "(@, 1) in (values (#, 1), ($, 1))",
+      "(@, 1) > (#, 0)",
+      "@ = cast(# as real)",
+      "@ = cast(# as text)",
+      "@ = cast(# as blob)",
+      "@ in (select cast(# as integer) union select cast($ as integer))",
+      "@ in (select cast(# as text))",
+      "@ in (#, $) and @ in ($, 0)",
+      "@ > # or @ = $",
+      "@ between # - 0.5 and $ + 0.5",
+      "@ is # or @ is null",
+      "@ not in (#)",
+      "@ glob substr(#, 1, 8) || '.*'",
+  };
+  const struct {
+    const char* store;
+    const char* table;
+    std::vector<std::string> columns;
+  } k_tables[] = {
+      {"jss/all_kinds.jss",
+       "log",
+       {"seq", "witnessed_at", "indexed_at", "did", "collection", "kind"}},
+      {"jss/all_kinds.jss", "state", {"did", "collection"}},
+      {"tay/stores/valid/boundaries", "log", {"seq", "time", "type", "job_id"}},
+      {"tay/stores/valid/boundaries", "state", {"job_id", "state", "queue_key"}},
+      {"arena/b-txn2-format2", "state", {"id"}},
+      {"kladde/04-journal-all-records.kladde", "log", {"id"}},
+      {"kladde/04-journal-all-records.kladde", "state", {"id"}},
+  };
+  for (const auto& c : k_tables) {
+    const std::string store = (shared_path("fixtures") / c.store).string();
+    const auto ask = [&](const std::string& statement) {
+      const RunResult run = run_real({"sql", store, "--csv", "--threads", "1", statement});
+      EXPECT_EQ(run.exit_code, 0) << statement << "\n" << run.err;
+      return run.out;
+    };
+    const std::string table = c.table;
+    for (const std::string& column : c.columns) {
+      const auto literal = [&](const char* extreme) {
+        std::string statement = "select quote(^(@)) from " + table + " where length(@) > 0";
+        statement = replaced_everywhere(replaced_everywhere(statement, "^", extreme), "@", column);
+        return replaced_everywhere(replaced_everywhere(lines_of(ask(statement)).at(1), "\r", ""),
+                                   "\"", "");
+      };
+      const std::string least = literal("min");
+      const std::string greatest = literal("max");
+      for (std::string condition : k_conditions) {
+        condition = replaced_everywhere(replaced_everywhere(condition, "@", column), "$", greatest);
+        const std::string rest =
+            " where " + replaced_everywhere(condition, "#", least) + " order by 1";
+        EXPECT_EQ(ask("select line from " + table + rest),
+                  ask("with copy as materialized (select *, line from " + table +
+                      " limit 1e9) select line from copy" + rest))
+            << c.store << " " << table << rest;
+      }
+    }
+  }
+}
+
+TEST(SqlConditions, ANumberIsNotPushedDownAsText) {
+  VARVE_REQUIRE_SHARED();
+  const RunResult run =
+      run_real({"sql", shared_path("fixtures/tay/stores/valid/boundaries").string(), "--plan",
+                "select job_id from state where queue_key = cast(7 as integer)"});
+  EXPECT_THAT(run.out, testing::ContainsRegex("\"pushed_down\": ?\\{\\}"));
+}
+
+TEST(SqlConditions, ATimeComparedWithADateInQuotesIsRefused) {
+  VARVE_REQUIRE_SHARED();
+  const struct {
+    const char* store;
+    const char* table;
+    const char* column;
+  } k_times[] = {{"jss/all_kinds.jss", "log", "witnessed_at"},
+                 {"jss/all_kinds.jss", "log", "indexed_at"},
+                 {"jss/all_kinds.jss", "records", "witnessed_at"},
+                 {"tay/stores/valid/boundaries", "log", "time"},
+                 {"tay/stores/valid/boundaries", "state", "inserted_at"}};
+  for (const auto& c : k_times) {
+    const auto ask = [&](const std::string& statement) {
+      return run_real(
+          {"sql", (shared_path("fixtures") / c.store).string(),
+           replaced_everywhere(replaced_everywhere(statement, "@", c.column), "#", c.table)});
+    };
+    for (const char* statement :
+         {"select 1 from # where @ >= '2026-07-01'", "select 1 from # where '2026' > @",
+          "select 1 from # where @ <> '2026-07-01T00:00:00Z'",
+          "select 1 from # where @ between '2026-07-01' and '2026-08-01'",
+          "select 1 from # where @ > date('now', '-1 day')",
+          "select 1 from # where @ < strftime('%Y-%m', 'now')",
+          "select 1 from # where not (+@ < '2026-07-01') or random() = 0",
+          "select 1 from # where @ not in (1, 2, '2026-07-01')",
+          "select sum(case when @ < '2026-07-01' then 1 end) from #",
+          "select count(*) from # having max(@) > '2026-07-01'",
+          "with c as materialized (select @ as t from #) select 1 from c where t > '2026-07-01'",
+          "with d(day) as (values ('2026-07-01'), ('2026-07-02')) select 1 from d cross join # "
+          "on @ > day"}) {
+      const RunResult run = ask(statement);
+      EXPECT_EQ(run.exit_code, 64) << c.column << ": " << statement;
+      EXPECT_THAT(run.err, HasSubstr("unixepoch(")) << c.column << ": " << statement;
+    }
+    for (const char* statement :
+         {"select 1 from # where @ >= unixepoch('2026-07-01') * 1000000",
+          "select 1 from # where @ >= strftime('%s', '2026-07-01') * 1000000",
+          "select 1 from # where date(@ / 1000000, 'unixepoch') >= '2026-07-01'",
+          "select 1 from # where @ > '1783000000000000' or cast(@ as text) = 'x'",
+          "select case when @ > 5 then 'late' else 'early' end, @ > 7 from # order by @",
+          "select @ from # union select 'total'"}) {
+      const RunResult run = ask(statement);
+      EXPECT_EQ(run.exit_code, 0) << c.column << ": " << statement << "\n" << run.err;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace varve::test

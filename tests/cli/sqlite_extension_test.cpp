@@ -183,5 +183,30 @@ TEST_F(SqliteExtension, AnUnfinishedStatementHoldsNoOtherBack) {
   EXPECT_EQ(sqlite3_close(host), SQLITE_OK);
 }
 
+TEST_F(SqliteExtension, RefusesATimeComparedWithADateInQuotes) {
+  for (const char* where :
+       {"witnessed_at >= '2026-07-01'", "indexed_at < date('now')",
+        "indexed_at in (1, 2, '2026-07-01')", "rkey = 'x' or witnessed_at < '2026-07-01'"}) {
+    const RunResult run =
+        shell("create virtual table e using varve('" + fixture("jss/all_kinds.jss") +
+              "');\nselect count(*) from e where " + where + ";\n");
+    EXPECT_THAT(run.err, HasSubstr("unixepoch(")) << where << "\n" << run.out;
+  }
+}
+
+TEST_F(SqliteExtension, HonoursTheCollationOfAHostColumn) {
+  const RunResult run =
+      shell("create virtual table e using varve('" + fixture("jss/all_kinds.jss") +
+            "');\n"
+            "create table t (a text collate nocase, b text collate nocase);\n"
+            "insert into t values ('DELETE', 'SYNC');\n"
+            "select count(*) from t cross join e on t.a = e.kind or t.b = e.kind;\n"
+            "select count(*) from e where +kind in ('delete', 'sync');\n");
+  const auto counts = lines_of(run.out);
+  ASSERT_EQ(counts.size(), 2U) << run.err;
+  EXPECT_EQ(counts[0], counts[1]);
+  EXPECT_NE(counts[0], "0");
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -132,11 +132,18 @@ def check_damaged(varve, server, store):
     expect(server.ask(SUMS.format("hurt")), sums_of_cat(varve, hurt), "what is left of it")
 
 
+def check_types(varve, server, store):
+    server.ask("CREATE TABLE narrow (seq UInt32, witnessed_at DateTime) ENGINE = Log")
+    run = load(varve, server, store, "--table", "narrow", "--columns", "seq,witnessed_at")
+    expect((run.returncode, server.ask("SELECT count() FROM narrow")), (64, "0"),
+           "a load into columns of other types")
+
+
 def check_cluster(varve, servers, store, wanted):
     """docs/clickhouse.md: node K loads the segments whose number is K modulo the nodes."""
     for node, server in enumerate(servers):
         for segment in sorted(store.glob("seg_*.jss")):
-            if int(re.search(r"\d+", segment.name)[0]) % len(servers) == node:
+            if int(segment.stem.removeprefix("seg_"), 36) % len(servers) == node:
                 run = load(varve, server, segment, "--table", "shard", "--create")
                 expect(run.returncode, 0, f"node {node}, {segment.name}")
     for server in servers:
@@ -201,6 +208,7 @@ def main():
         wanted = sums_of_cat(varve, store)
         check_killed(varve, servers[0], store, wanted)
         check_damaged(varve, servers[0], store)
+        check_types(varve, servers[0], store)
         check_cluster(varve, servers, store, wanted)
         check_pulling(varve, servers, store, wanted)
     finally:

@@ -7,7 +7,10 @@ tried again, what is not, where requests are cut, and that the bytes are the row
 import base64
 import http.server
 import json
+import os
 import pathlib
+import shutil
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -19,10 +22,12 @@ EVENTS, PER_BLOCK = 3000, 256
 
 
 class Server:
-    """Takes statements; `plan` has an answer for each of the next requests: (status, text), or None
-    to close the connection without one. Afterwards all is well."""
+    """Accepts statements. `plan` has the replies to the next requests other than DESCRIBE:
+    (status, text), optionally with headers, or None to close the connection. Later ones succeed."""
 
-    def __init__(self):
+    def __init__(self, tls=None):
+        self.columns = ""  # the reply to DESCRIBE
+        self.login = None
         self.taken = []  # (statement, body) of the requests that were answered with 200
         self.seen = 0
         self.plan = []
@@ -34,16 +39,23 @@ class Server:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 query = urllib.parse.parse_qs(urllib.parse.urlsplit(self.path).query)["query"][0]
-                outer.seen += 1
-                answer = outer.plan.pop(0) if outer.plan else (200, "")
+                outer.login = self.headers["X-ClickHouse-User"], self.headers["X-ClickHouse-Key"]
+                describes = query.startswith("DESCRIBE")
+                outer.seen += not describes
+                if describes:
+                    answer = (200, outer.columns)
+                else:
+                    answer = outer.plan.pop(0) if outer.plan else (200, "")
                 if answer is None:
                     self.close_connection = True
                     return
-                if answer[0] == 200:
+                if answer == (200, "") and not describes:
                     outer.taken.append((query, body))
                 text = answer[1].encode()
                 self.send_response(answer[0])
                 self.send_header("Content-Length", str(len(text)))
+                for name, value in answer[2:]:
+                    self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(text)
 
@@ -51,14 +63,16 @@ class Server:
                 pass
 
         self.http = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.http.server_address[1]}"
+        if tls:
+            self.http.socket = tls.wrap_socket(self.http.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.http.server_address[1]}"
         threading.Thread(target=self.http.serve_forever, daemon=True).start()
 
-    def load(self, varve, store, *options, plan=()):
+    def load(self, varve, store, *options, plan=(), env=None):
         self.taken, self.seen, self.plan = [], 0, list(plan)
         return subprocess.run([varve, "export", "--to", "clickhouse", "--url", self.url, "--table",
                                "db.events", *options, store], capture_output=True, text=True,
-                              check=False)
+                              env=env, check=False)
 
 
 class RowBinary:
@@ -81,9 +95,17 @@ class RowBinary:
         return self.data[self.at - size:self.at]
 
 
+def header_of(reader):
+    """The names and types that precede the rows."""
+    count = reader.integer(1)
+    texts = [reader.string().decode() for _ in range(2 * count)]
+    return dict(zip(texts[:count], texts[count:]))
+
+
 def rows_of(body):
     """The rows of a jss log in one request."""
     reader, rows = RowBinary(body), []
+    expect(header_of(reader)["seq"] == "UInt64", "the header lacks the type of seq")
     while reader.at < len(body):
         row = [reader.integer(8), reader.integer(8, True), reader.integer(8, True)]
         row += [reader.string().decode() for _ in range(5)]
@@ -154,13 +176,69 @@ def check(varve, store):
     print(f"{EVENTS} rows in {len(inserts)} requests, faults and repeats as they should be")
 
 
+def check_exceptions_with_status_200(varve, store):
+    server = Server()
+    for busy in ((200, "", ("X-ClickHouse-Exception-Code", "745")),
+                 (200, "Code: 241. DB::Exception: out of memory"),
+                 (200, '{"exception": "Code: 203. DB::Exception: no free connection"}')):
+        run = server.load(varve, store, plan=[busy])
+        expect(run.returncode == 0 and server.seen == 2 and len(server.taken) == 1, busy, run)
+    run = server.load(varve, store, plan=[(200, "\nCode: 53. DB::Exception: type mismatch\n")])
+    expect(run.returncode == 74 and server.seen == 1 and "type mismatch" in run.stderr, run)
+
+
+def check_types(varve, store):
+    server = Server()
+    columns = ("--columns", "seq,witnessed_at,did")
+    server.columns = "seq\tUInt64\t\nwitnessed_at\tDateTime\t\ndid\tString\t\n"
+    run = server.load(varve, store, *columns)
+    expect(run.returncode == 64 and server.seen == 0 and "is DateTime" in run.stderr, run)
+
+    server.columns = ("seq\tUInt64\nwitnessed_at\tDateTime64(6, \\'UTC\\')\n"
+                      "did\tLowCardinality(String)\n")
+    run = server.load(varve, store, *columns)
+    reader = RowBinary(server.taken[0][1])
+    expect(header_of(reader) == {"seq": "UInt64", "witnessed_at": "DateTime64(6, 'UTC')",
+                                 "did": "LowCardinality(String)"}, run)
+
+    # An old server gets the bare rows, but only if it has described every column.
+    old = (500, "Code: 73, e.displayText() = DB::Exception: Unknown format")
+    run = server.load(varve, store, *columns, plan=[old])
+    expect(server.taken[0][0].endswith("FORMAT RowBinary"), run)
+    expect(server.taken[0][1] == reader.data[reader.at:], "the rows differ without a header")
+    run = server.load(varve, store, plan=[old])
+    expect(run.returncode == 74 and not server.taken, run)
+
+
+def check_login(varve, store):
+    server = Server()
+    env = {name: value for name, value in os.environ.items() if name != "CLICKHOUSE_USER"}
+    server.load(varve, store, env=env | {"CLICKHOUSE_PASSWORD": "word"})
+    expect(server.login == ("default", "word"), server.login)
+    if shutil.which("openssl") is None:
+        print("skipped: --ca-file needs openssl to be tested")
+        return
+    key, certificate = store + ".key", store + ".pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", key,
+                    "-out", certificate, "-subj", "/CN=127.0.0.1", "-addext",
+                    "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate, key)
+    server = Server(tls)
+    run = server.load(varve, store)
+    expect(run.returncode == 74 and "--ca-file" in run.stderr and server.seen == 0, run)
+    run = server.load(varve, store, "--ca-file", certificate)
+    expect(run.returncode == 0 and len(server.taken) == 1, run)
+
+
 def main():
     with tempfile.TemporaryDirectory() as scratch:
         store = str(pathlib.Path(scratch) / "jss")
         subprocess.run([sys.executable, str(ORACLE / "make_jss.py"), "--out", store, "--segments",
                         "1", "--events", str(EVENTS), "--events-per-block", str(PER_BLOCK),
                         "--seed", "7"], check=True, stdout=subprocess.DEVNULL)
-        check(sys.argv[1], store)
+        for part in (check, check_exceptions_with_status_200, check_types, check_login):
+            part(sys.argv[1], store)
 
 
 if __name__ == "__main__":

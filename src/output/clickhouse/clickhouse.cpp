@@ -2,8 +2,12 @@
 #include "output/clickhouse/clickhouse.hpp"
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <sstream>
 #include <utility>
+
+#include "output/varint.hpp"
 
 namespace varve::output {
 
@@ -26,6 +30,27 @@ std::string list(const Schema& schema, const std::vector<std::size_t>& columns, 
     out += typed ? " " + clickhouse_type(field) : "";
   }
   return out;
+}
+
+// The type of each column in the reply to DESCRIBE, which is tab-separated with escaped quotes.
+std::map<std::string, std::string> described_types(const std::string& reply) {
+  std::map<std::string, std::string> types;
+  std::istringstream lines(reply);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream fields(line);
+    std::string name;
+    std::string type;
+    if (std::getline(fields, name, '\t') && std::getline(fields, type, '\t')) {
+      std::erase(type, '\\');
+      types[name] = std::move(type);
+    }
+  }
+  return types;
+}
+
+void append_header_text(std::string& out, const std::string& text) {
+  append_varint(out, text.size());
+  out += text;
 }
 
 }  // namespace
@@ -60,8 +85,8 @@ Result<std::unique_ptr<ClickHouseSink>> ClickHouseSink::create(const ClickHouseT
                                                                ClickHousePost post) {
   VARVE_ASSIGN(const std::string name, quoted_clickhouse_name(table.name));
   std::unique_ptr<ClickHouseSink> sink(new ClickHouseSink);
-  sink->statement_ = "INSERT INTO " + name + " (" + list(*table.schema, table.columns, false) +
-                     ") FORMAT RowBinary";
+  sink->table_ = table;
+  sink->quoted_name_ = name;
   sink->seq_ = seq;
   sink->rows_per_request_ = rows_per_request;
   sink->post_ = std::move(post);
@@ -72,6 +97,49 @@ ClickHouseSink::~ClickHouseSink() {
   if (sending_.valid()) {
     sending_.wait();
   }
+}
+
+// Servers before 21.11 ignore the types in the header, and newer ones demand the table's own
+// spelling of them. So the types are compared here, and the header repeats the table's.
+Result<void> ClickHouseSink::check_table() {
+  VARVE_ASSIGN(const std::string reply, post_("DESCRIBE TABLE " + quoted_name_, ""));
+  const auto described = described_types(reply);
+  std::string types;
+  types_checked_ = true;
+  append_varint(header_, table_.columns.size());
+  for (const std::size_t at : table_.columns) {
+    const Field& field = table_.schema->fields[at];
+    const auto found = described.find(clickhouse_name(field));
+    if (found == described.end()) {
+      types_checked_ = false;  // the server rejects the INSERT if the column is missing
+    } else if (!clickhouse_type_fits(field, found->second)) {
+      return fail(ErrorCode::invalid_argument, "clickhouse-type",
+                  "column " + found->first + " of " + table_.name + " is " + found->second +
+                      ", but its values are " + clickhouse_type(field) +
+                      "; change the column, leave it out with --columns, or load a new table "
+                      "with --create");
+    }
+    append_header_text(header_, clickhouse_name(field));
+    append_header_text(types, found == described.end() ? clickhouse_type(field) : found->second);
+  }
+  header_ += types;
+  return {};
+}
+
+Result<void> ClickHouseSink::insert(std::string body) {
+  const std::string statement = "INSERT INTO " + quoted_name_ + " (" +
+                                list(*table_.schema, table_.columns, false) + ") FORMAT RowBinary";
+  if (!header_.empty()) {
+    body.insert(0, header_);
+    const auto typed = post_(statement + "WithNamesAndTypes", body);
+    if (typed || typed.error().reason != k_clickhouse_unknown_format || !types_checked_) {
+      VARVE_TRY(typed);
+      return {};
+    }
+    body.erase(0, std::exchange(header_, {}).size());
+  }
+  VARVE_TRY(post_(statement, body));
+  return {};
 }
 
 std::uint64_t ClickHouseSink::range_of(const Batch& batch) const {
@@ -105,8 +173,8 @@ Result<void> ClickHouseSink::send() {
   VARVE_TRY(wait());
   rows_ += body_rows_;
   ++requests_;
-  sending_ = std::async(std::launch::async, [this, body = std::exchange(body_, {})] {
-    return post_(statement_, body);
+  sending_ = std::async(std::launch::async, [this, body = std::exchange(body_, {})]() mutable {
+    return insert(std::move(body));
   });
   body_rows_ = 0;
   return {};

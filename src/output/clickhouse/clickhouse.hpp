@@ -6,6 +6,7 @@
 #include <functional>
 #include <future>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "output/clickhouse/row_binary.hpp"
@@ -26,9 +27,13 @@ Result<std::string> quoted_clickhouse_name(const std::string& name);
 // CREATE TABLE IF NOT EXISTS ... ReplacingMergeTree: of rows with the same key one stays.
 Result<std::string> create_statement(const ClickHouseTable& table);
 
-// Runs a statement with a body on the server, as often as it takes. Called from one thread at a
-// time.
-using ClickHousePost = std::function<Result<void>(const std::string& sql, const std::string& body)>;
+// The reason of the error of a server that does not know a statement's FORMAT.
+inline constexpr std::string_view k_clickhouse_unknown_format = "clickhouse-format";
+
+// Runs a statement with a body on the server, with retries, and returns the reply. Called from one
+// thread at a time.
+using ClickHousePost =
+    std::function<Result<std::string>(const std::string& sql, const std::string& body)>;
 
 // Sends batches that a RowBinaryMapper has mapped. A scan's batches are put together while their
 // first rows fall into the same range of `rows_per_request` sequence numbers, so that a later run
@@ -44,6 +49,9 @@ class ClickHouseSink final : public BatchSink {
   ClickHouseSink(const ClickHouseSink&) = delete;
   ClickHouseSink& operator=(const ClickHouseSink&) = delete;
 
+  // Compares the table's columns with those to be sent; call it before the first batch. Fails with
+  // ErrorCode::invalid_argument if a type does not fit.
+  Result<void> check_table();
   Result<bool> consume(Batch batch) override;
   // Sends the rest and waits for the server.
   Result<void> finish();
@@ -54,9 +62,13 @@ class ClickHouseSink final : public BatchSink {
   ClickHouseSink() = default;
   std::uint64_t range_of(const Batch& batch) const;
   Result<void> send();
+  Result<void> insert(std::string body);
   Result<void> wait();
 
-  std::string statement_;
+  ClickHouseTable table_;
+  std::string quoted_name_;
+  std::string header_;          // names and types; empty if the server only takes plain RowBinary
+  bool types_checked_ = false;  // of every column, against the table
   int seq_ = -1;
   std::uint64_t rows_per_request_ = 0;
   ClickHousePost post_;

@@ -63,6 +63,15 @@ const char* plain_type(ColumnType type) {
   return "String";
 }
 
+// Removes "wrapper(" and the closing parenthesis, if the type has them.
+bool unwrap_type(std::string_view& type, std::string_view opening) {
+  if (!type.starts_with(opening) || !type.ends_with(')')) {
+    return false;
+  }
+  type = type.substr(opening.size(), type.size() - opening.size() - 1);
+  return true;
+}
+
 }  // namespace
 
 std::string clickhouse_name(const Field& field) {
@@ -74,6 +83,15 @@ std::string clickhouse_name(const Field& field) {
 std::string clickhouse_type(const Field& field) {
   const std::string type = plain_type(field.type);
   return field.nullable ? "Nullable(" + type + ")" : type;
+}
+
+bool clickhouse_type_fits(const Field& field, std::string_view type) {
+  unwrap_type(type, "LowCardinality(");
+  if (unwrap_type(type, "Nullable(") != field.nullable) {
+    return false;
+  }
+  return type == plain_type(field.type) || (field.type == ColumnType::boolean && type == "Bool") ||
+         (field.type == ColumnType::timestamp_us && type.starts_with("DateTime64(6"));
 }
 
 void RowBinaryMapper::map(Batch& batch) const {

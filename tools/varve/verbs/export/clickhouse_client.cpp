@@ -11,7 +11,9 @@
 #include <optional>
 #include <thread>
 
+#include "output/clickhouse/clickhouse.hpp"
 #include "remote/remote_http.hpp"
+#include "varve/file_system.hpp"
 
 namespace varve::cli {
 
@@ -23,31 +25,43 @@ constexpr std::chrono::seconds k_connect_time{5};
 constexpr std::chrono::seconds k_answer_time{300};
 // ClickHouse's own codes of what may be better a moment later: time-outs, sockets and network, too
 // many queries or parts, memory, read-only replicas, a lost session with the keeper.
-constexpr std::array k_passing_codes{159, 202, 209, 210, 241, 242, 252, 319, 394, 425, 999};
+constexpr std::array k_passing_codes{159, 202, 203, 209, 210, 225, 241, 242, 244, 252, 279,
+                                     285, 286, 319, 394, 425, 439, 473, 574, 745, 999};
+constexpr int k_unknown_format_code = 73;
 
-// "Code: 60, ..." begins the answer to a statement that failed.
-std::optional<int> exception_code(const std::string& answer) {
-  constexpr std::string_view k_begin = "Code: ";
+struct ServerException {
   int code = 0;
-  if (!answer.starts_with(k_begin) ||
-      std::from_chars(answer.data() + k_begin.size(), answer.data() + answer.size(), code).ec !=
-          std::errc()) {
+  std::string text;  // its first line, without the stack trace
+};
+
+// A server that has already sent status 200 reports a failure in a header or at the end of the
+// body, as "Code: 60. DB::Exception: ...".
+std::optional<ServerException> exception_in(const httplib::Response& reply) {
+  constexpr std::string_view k_begin = "Code: ";
+  const auto number = [](std::string_view text) {
+    int code = 0;
+    std::from_chars(text.data(), text.data() + text.size(), code);
+    return code;
+  };
+  const std::string_view body = reply.body;
+  const std::size_t at = body.find(k_begin);
+  const bool in_body = at != body.npos && (at == 0 || body.find("Exception", at) != body.npos);
+  int code = number(reply.get_header_value("X-ClickHouse-Exception-Code"));
+  if (code == 0 && in_body) {
+    code = number(body.substr(at + k_begin.size()));
+  }
+  if (code == 0 && !in_body && reply.status == 200) {
     return std::nullopt;
   }
-  return code;
+  const std::string_view text = body.substr(in_body ? at : 0, 500);
+  return ServerException{code, text.empty() && code != 0
+                                   ? "Code: " + std::to_string(code)
+                                   : std::string(text.substr(0, text.find('\n')))};
 }
 
-bool may_pass(int status, const std::string& answer) {
-  if (const auto code = exception_code(answer)) {
-    return std::ranges::find(k_passing_codes, *code) != k_passing_codes.end();
-  }
-  return status >= 500 || status == 429;
-}
-
-// The first line of what the server said, without the stack trace that some add.
-std::string said(int status, const std::string& answer) {
-  std::string line = answer.substr(0, std::min(answer.find('\n'), std::size_t{500}));
-  return "HTTP " + std::to_string(status) + (line.empty() ? "" : ": " + line);
+bool may_pass(int status, int code) {
+  return code != 0 ? std::ranges::find(k_passing_codes, code) != k_passing_codes.end()
+                   : status >= 500 || status == 429;
 }
 
 }  // namespace
@@ -65,6 +79,7 @@ ClickHouseClient::ClickHouseClient(std::unique_ptr<Impl> impl) : impl_(std::move
 ClickHouseClient::~ClickHouseClient() = default;
 
 Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::string& url,
+                                                                   const std::string& ca_file,
                                                                    unsigned attempts) {
   std::string address = url;
   if (address.ends_with('/')) {
@@ -80,35 +95,57 @@ Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::st
   if (!impl->client.is_valid()) {
     return fail(ErrorCode::invalid_argument, "usage", "--url: \"" + url + "\" is no address");
   }
+  if (!ca_file.empty()) {
+    VARVE_TRY(io::posix_file_system().open_file(ca_file, io::OpenMode::read));
+    impl->client.set_ca_cert_path(ca_file);
+  }
   impl->client.set_keep_alive(true);
   impl->client.set_connection_timeout(k_connect_time);
   impl->client.set_read_timeout(k_answer_time);
   impl->client.set_write_timeout(k_answer_time);
   httplib::Headers headers;
-  if (const char* user = std::getenv("CLICKHOUSE_USER"); user != nullptr) {
-    headers.emplace("X-ClickHouse-User", user);
+  const char* const user = std::getenv("CLICKHOUSE_USER");
+  const char* const password = std::getenv("CLICKHOUSE_PASSWORD");
+  if (user != nullptr || password != nullptr) {
+    // The server rejects a password without a name.
+    headers.emplace("X-ClickHouse-User", user != nullptr && *user != '\0' ? user : "default");
   }
-  if (const char* password = std::getenv("CLICKHOUSE_PASSWORD"); password != nullptr) {
+  if (password != nullptr) {
     headers.emplace("X-ClickHouse-Key", password);
   }
   impl->client.set_default_headers(headers);
   return std::unique_ptr<ClickHouseClient>(new ClickHouseClient(std::move(impl)));
 }
 
-Result<void> ClickHouseClient::post(const std::string& sql, const std::string& body) {
+Result<std::string> ClickHouseClient::post(const std::string& sql, const std::string& body) {
   const std::string path = "/?query=" + serve::encode_in_query(sql);
   auto pause = k_first_pause;
   for (unsigned attempt = 1;; ++attempt) {
-    const httplib::Result answer = impl_->client.Post(path, body, "application/octet-stream");
-    if (answer && answer->status == 200) {
-      return {};
+    httplib::Result answer = impl_->client.Post(path, body, "application/octet-stream");
+    std::string why = httplib::to_string(answer.error());
+    std::string_view reason = "clickhouse";
+    bool transient = true;
+    if (answer) {
+      const auto exception = exception_in(*answer);
+      if (!exception) {
+        return std::move(answer->body);
+      }
+      why = "HTTP " + std::to_string(answer->status) + (exception->text.empty() ? "" : ": ") +
+            exception->text;
+      transient = may_pass(answer->status, exception->code);
+      if (exception->code == k_unknown_format_code) {
+        reason = output::k_clickhouse_unknown_format;
+      }
+    } else if (answer.error() == httplib::Error::SSLServerVerification ||
+               answer.error() == httplib::Error::SSLLoadingCerts) {
+      why = "the server's certificate could not be verified; name its authority with --ca-file";
+      transient = false;
     }
-    const std::string why =
-        answer ? said(answer->status, answer->body) : httplib::to_string(answer.error());
-    if (attempt == impl_->attempts || (answer && !may_pass(answer->status, answer->body))) {
-      return fail(ErrorCode::io, "clickhouse",
-                  "ClickHouse did not take it (attempt " + std::to_string(attempt) + "): " + why,
-                  impl_->url);
+    if (attempt == impl_->attempts || !transient) {
+      return fail(
+          ErrorCode::io, std::string(reason),
+          "the request to ClickHouse failed (attempt " + std::to_string(attempt) + "): " + why,
+          impl_->url);
     }
     std::this_thread::sleep_for(pause);
     pause = std::min(pause * 2, k_longest_pause);

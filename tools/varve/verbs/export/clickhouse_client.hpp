@@ -13,8 +13,10 @@ namespace varve::cli {
 // CLICKHOUSE_USER and CLICKHOUSE_PASSWORD, which, unlike an argument, other users do not see.
 class ClickHouseClient {
  public:
-  // `url`: http://HOST:PORT or https://HOST:PORT. Errors: invalid_argument if it is neither.
+  // `url`: http://HOST:PORT or https://HOST:PORT; invalid_argument if it is neither. `ca_file`: the
+  // authorities that may have signed the server's certificate; empty for the system's.
   static Result<std::unique_ptr<ClickHouseClient>> create(const std::string& url,
+                                                          const std::string& ca_file,
                                                           unsigned attempts);
   ~ClickHouseClient();
   ClickHouseClient(const ClickHouseClient&) = delete;
@@ -22,8 +24,9 @@ class ClickHouseClient {
 
   // Runs the statement. What may pass (no connection, a busy server) is tried again, after a
   // tenth of a second and then twice as long each time, at most ten seconds; the body may arrive
-  // more than once. Errors: io, with what the server said.
-  Result<void> post(const std::string& sql, const std::string& body);
+  // more than once. Returns the reply. Errors: io, with the server's message, also if an exception
+  // arrives with status 200.
+  Result<std::string> post(const std::string& sql, const std::string& body);
 
  private:
   struct Impl;

@@ -31,9 +31,9 @@ class ClickHouseExport final : public Exporter {
     request.mapper = &mapper_;
     if (session_.has("create")) {
       VARVE_ASSIGN(const std::string sql, output::create_statement(table_));
-      return client_->post(sql, "");
+      VARVE_TRY(client_->post(sql, ""));
     }
-    return {};
+    return sink_->check_table();
   }
   BatchSink& sink() override { return *sink_; }
   Result<void> finish() override {
@@ -101,7 +101,8 @@ Result<std::unique_ptr<Exporter>> make_clickhouse(const ExportJob& job) {
   if (job.session.has("batch")) {
     VARVE_ASSIGN(rows, parse_count("batch", arguments.value("batch")));
   }
-  VARVE_ASSIGN(auto client, ClickHouseClient::create(arguments.value("url"), k_attempts));
+  VARVE_ASSIGN(auto client, ClickHouseClient::create(arguments.value("url"),
+                                                     arguments.value("ca-file"), k_attempts));
   const bool by_seq = job.face == Face::log && job.target.format->has_seq() &&
                       std::ranges::find(names, "seq") != names.end();
   const auto post = [server = client.get()](const std::string& sql, const std::string& body) {

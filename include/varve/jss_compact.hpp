@@ -36,6 +36,13 @@ struct RewrittenSegment {
   std::uint64_t rows_dropped = 0;
   std::uint64_t bytes_before = 0;
   std::uint64_t bytes_after = 0;  // 0 in a rehearsal
+  // Bytes of the old file that have no known meaning: reserved header bytes that are not zero, and
+  // bytes between units. The new file lacks them; they are saved in "<segment>.lost+found".
+  struct Range {
+    std::uint64_t offset = 0;
+    std::uint64_t length = 0;
+  };
+  std::vector<Range> saved_aside = {};
 };
 
 struct CompactionReport {
@@ -44,6 +51,7 @@ struct CompactionReport {
   std::uint64_t tombstones = 0;
   std::uint64_t segments_examined = 0;
   std::vector<RewrittenSegment> rewritten;  // in order; a segment may appear once a chunk
+  std::vector<std::string> removed = {};    // leftover temporary files, relative to the store
 };
 
 // One pass over the sealed segments of an archive (or over a store of one sealed file). The active
@@ -52,7 +60,7 @@ struct CompactionReport {
 //
 // Errors: damaged if a segment does not open with full checks, a block does not decode, or the
 // segments do not ascend (nothing is rewritten from there on); locked if another rewriter is at
-// work.
+// work, or a Jetstream server is running on the archive.
 Result<CompactionReport> compact(io::FileSystem& files, const std::string& path,
                                  const CompactionOptions& options = {});
 

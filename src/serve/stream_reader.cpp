@@ -5,6 +5,8 @@
 #include <numeric>
 #include <utility>
 
+#include "jss/read/segment_gap.hpp"
+
 namespace varve::serve {
 
 void StreamReader::begin(StreamTail::View view, jss::RowQuery query) {
@@ -52,6 +54,7 @@ Result<const jss::BlockColumns*> StreamReader::next() {
 Result<bool> StreamReader::open_next() {
   segment_.reset();
   while (position_ < view_.segments->size()) {
+    VARVE_TRY(check_no_gap_before(position_));
     const StreamSegment& segment = (*view_.segments)[position_++];
     if (segment.believed && jss::skip_by_header(segment.header, query_) != jss::SkipReason::none) {
       continue;
@@ -60,6 +63,29 @@ Result<bool> StreamReader::open_next() {
     return true;
   }
   return false;
+}
+
+Result<void> StreamReader::check_no_gap_before(std::size_t position) const {
+  const std::vector<StreamSegment>& segments = *view_.segments;
+  const StreamSegment& after = segments[position];
+  const auto starts_past = [&](std::uint64_t seq, std::int64_t time) {
+    return query_.seq_first.value_or(0) >= seq || (query_.since_us && *query_.since_us > time);
+  };
+  if (position == 0 || after.number == segments[position - 1].number + 1 ||
+      (after.believed && after.header.min_seq != 0 &&
+       starts_past(after.header.min_seq, after.header.min_witnessed_at))) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto gap, jss::find_row_gap(position, segments.size(), [&](std::size_t at) {
+                 return archive_.open(segments[at]);
+               }));
+  // While no row follows the gap, a client waits before it.
+  if (!gap || gap->first_seq_after == 0 ||
+      starts_past(gap->first_seq_after, gap->first_time_after)) {
+    return {};
+  }
+  return fail(ErrorCode::damaged, "segment-gap", "a segment before this one is missing",
+              after.name);
 }
 
 Result<void> StreamReader::select(const StreamSegment& segment) {

@@ -35,6 +35,8 @@ class StreamReader {
  private:
   // Opens the next segment that may hold such rows; false if there is none.
   Result<bool> open_next();
+  // ErrorCode::damaged if wanted rows may be in a segment that is missing before this position.
+  Result<void> check_no_gap_before(std::size_t position) const;
   Result<void> select(const StreamSegment& segment);
 
   const StreamArchive& archive_;

@@ -307,6 +307,7 @@ Result<void> StreamTail::read_on(const std::vector<StreamSegment>& segments) {
       if (following == segments.end()) {
         return {};
       }
+      passed_gap_ = passed_gap_ || (last_ && following->number != last_->number + 1);
       VARVE_TRY(open_segment(*following));
     }
     VARVE_ASSIGN(const bool done, read_segment(segments));
@@ -378,15 +379,20 @@ Result<void> StreamTail::read_frames(const jss::SegmentWalk& walk) {
       last_block_ = {last_->number, walk.by_index ? current_->entry(at) : rows};
     }
     if (block->last_seq >= next_seq_) {
-      publish(std::move(block));
+      publish(std::move(block), rows.min_seq);
     }
   }
   return {};
 }
 
-void StreamTail::publish(std::shared_ptr<LiveBlock> block) {
+void StreamTail::publish(std::shared_ptr<LiveBlock> block, std::uint64_t first_seq) {
   {
     const std::lock_guard lock(mutex_);
+    if (std::exchange(passed_gap_, false) && first_seq > next_seq_) {
+      // Sends the clients that are before the gap to the archive's reader, which stops there.
+      kept_.clear();
+      kept_from_ = first_seq;
+    }
     next_seq_ = block->last_seq + 1;
     kept_.push_back(std::move(block));
     std::uint64_t bytes = 0;

@@ -88,7 +88,7 @@ class StreamTail {
   Result<void> read_frames(const jss::SegmentWalk& walk);
   Result<void> open_segment(const StreamSegment& segment);
   void take_up(const StreamSegment& segment, std::shared_ptr<jss::OpenSegment> opened);
-  void publish(std::shared_ptr<LiveBlock> block);
+  void publish(std::shared_ptr<LiveBlock> block, std::uint64_t first_seq);
   void note(const Result<void>& looked);
 
   StreamArchive archive_;
@@ -106,6 +106,7 @@ class StreamTail {
     jss::IndexEntry entry;
   };
   std::optional<LastBlock> last_block_;
+  bool passed_gap_ = false;              // a segment is missing before the next block
   bool end_known_ = false;               // the members above hold
   io::FileIdentity directory_;           // at the last look
   std::int64_t current_changed_ns_ = 0;  // of the current segment's file

@@ -316,5 +316,54 @@ TEST(StreamSession, CountersTell) {
   EXPECT_EQ(service->tail().next_seq(), 21U);
 }
 
+TEST(StreamSession, AMissingSegmentEndsTheStreamWithAnError) {
+  for (const bool last_is_sealed : {false, true}) {
+    TestArchive archive;
+    for (int i = 0; i < 3; ++i) {
+      ASSERT_TRUE(archive.writer->seal());
+      archive.append(10);
+    }
+    ASSERT_TRUE(!last_is_sealed || archive.writer->seal());
+    std::filesystem::remove(archive.path / "seg_0000000001.jss");
+    const auto service = open_service(archive.path);
+    FakeClient before(*service, v2, "cursor=9");
+    before.join();
+    EXPECT_EQ(seqs_of(before.socket), (std::vector<std::uint64_t>{9, 10, 0}));
+    EXPECT_NE(before.socket.sent().back().data.find("segment-gap"), std::string::npos);
+    for (const std::string& query :
+         {std::string("cursor=15"), "cursor=" + std::to_string(k_time + 15)}) {
+      FakeClient inside(*service, v1, query);
+      inside.join();
+      EXPECT_TRUE(inside.socket.sent().empty()) << query;
+      EXPECT_EQ(inside.socket.close_code, 1011) << query;
+    }
+    FakeClient after(*service, v2, "cursor=21", 10);
+    after.join();
+    EXPECT_EQ(seqs_of(after.socket), range(21, 30));
+  }
+}
+
+TEST(StreamSession, ALiveClientStopsAtAGapOnlyIfRowsAreMissing) {
+  TestArchive source;
+  for (int i = 0; i < 4; ++i) {
+    source.append(10);
+    ASSERT_TRUE(source.writer->seal());
+  }
+  const ScratchDirectory copy;
+  const auto deliver = [&](const char* from, const char* to) {
+    std::filesystem::rename(source.path / from, copy / to);
+  };
+  deliver("seg_0000000000.jss", "seg_0000000000.jss");
+  const auto service = open_service(copy.path());
+  FakeClient client(*service, v2, "cursor=1");
+  deliver("seg_0000000001.jss", "seg_0000000005.jss");
+  ASSERT_TRUE(client.socket.wait_for(20));
+  deliver("seg_0000000003.jss", "seg_0000000007.jss");
+  ASSERT_TRUE(client.socket.wait_for(21));
+  ASSERT_NE(client.socket.sent().at(20).data.find("segment-gap"), std::string::npos);
+  client.join();
+  EXPECT_EQ(client.socket.close_code, 1011);
+}
+
 }  // namespace
 }  // namespace varve::serve

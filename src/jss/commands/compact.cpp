@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "jss/commands/append.hpp"
+#include "jss/write/cut_tail.hpp"
 #include "jss/write/segment_directory.hpp"
 #include "model/options.hpp"
 
@@ -48,7 +49,15 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   std::uint64_t blocks = 0;
   std::uint64_t before = 0;
   std::uint64_t after = 0;
+  for (const std::string& name : done.removed) {
+    report.actions.push_back({name, "remove", 0, 0});
+  }
   for (const RewrittenSegment& segment : done.rewritten) {
+    const std::string aside = saved_tails(place.single_file.value_or(segment.name));
+    for (const RewrittenSegment::Range& range : segment.saved_aside) {
+      report.actions.push_back(
+          {segment.name, "save aside into " + aside, range.offset, range.length});
+    }
     report.actions.push_back(
         {segment.name, "rewrite", 0, request.dry_run ? segment.bytes_before : segment.bytes_after});
     rows += segment.rows_dropped;

@@ -22,18 +22,24 @@ std::vector<WriteReport::Action> actions_of(const std::string& segment, const st
   WriteReport::Action action;
   action.file = shown;
   action.what = to_text(decision.step);
+  // A dry run makes no files, and cannot tell whether they may be made.
+  const auto saved = [&](std::uint64_t offset, std::uint64_t length) {
+    const std::string aside =
+        "save aside into " + saved_tails(segment) + (decision.applied ? "" : ", if it may be made");
+    actions.push_back(
+        {shown,
+         decision.not_saved.empty() ? aside : "could not " + aside + ": " + decision.not_saved,
+         offset, length});
+  };
+  if (decision.saves_header) {
+    saved(0, k_header_bytes);
+  }
   switch (decision.step) {
     case RecoveryStep::truncate:
       action.offset = decision.frames_end;
       action.length = decision.size_bytes - decision.frames_end;
       if (cuts_content(decision)) {
-        // A rehearsal makes no files, and cannot tell whether they may be made.
-        const std::string aside = "save aside into " + saved_tails(segment) +
-                                  (decision.applied ? "" : ", if it may be made");
-        actions.push_back(
-            {shown,
-             decision.not_saved.empty() ? aside : "could not " + aside + ": " + decision.not_saved,
-             action.offset, action.length});
+        saved(action.offset, action.length);
       }
       break;
     case RecoveryStep::write_header:
@@ -163,7 +169,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
                                   const WriteRequest& request) {
   WriteReport report;
   report.dry_run = request.dry_run;
-  VARVE_ASSIGN(const StorePlace place, open_place(files, path));
+  VARVE_ASSIGN(const StorePlace place, open_place_to_write(files, path));
   VARVE_ASSIGN(const auto names, active_names(place));
   if (!request.dry_run) {
     VARVE_TRY(refuse_writer(place, names));

@@ -47,7 +47,8 @@ class View final : public StoreView {
                                  FindingSink& findings);
 
   // Where a rewrite dropped rows because of newer ones that the scan did not look at: folds those,
-  // until nothing is rewritten meanwhile. ErrorCode::locked if that does not end.
+  // until nothing is rewritten meanwhile. ErrorCode::locked if that does not end. Then checks
+  // for missing segments: ErrorCode::damaged, or findings if the request is partial.
   Result<void> fold_what_came(ScanRequest log, Fold& fold, FindingSink& findings,
                               ScanSummary& summary) const;
 

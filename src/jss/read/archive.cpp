@@ -60,7 +60,7 @@ Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std:
 
 Result<void> Archive::add_directory() {
   VARVE_ASSIGN(directory_, files_.open_directory(path_));
-  VARVE_ASSIGN(auto entries, directory_->list());
+  VARVE_ASSIGN(auto entries, list_entries(*directory_));
   const auto is_segment = [](const io::DirectoryEntry& e) { return segment_number(e.name); };
   // A data directory of the reference keeps its segments one level down.
   if (std::none_of(entries.begin(), entries.end(), is_segment) &&
@@ -68,12 +68,9 @@ Result<void> Archive::add_directory() {
         return e.name == "segments" && e.identity.type == io::FileType::directory;
       })) {
     VARVE_ASSIGN(directory_, directory_->open_directory("segments"));
-    VARVE_ASSIGN(entries, directory_->list());
+    VARVE_ASSIGN(entries, list_entries(*directory_));
     prefix_ = "segments/";
   }
-  // The order of names is the order of numbers and of time.
-  std::sort(entries.begin(), entries.end(),
-            [](const auto& a, const auto& b) { return a.name < b.name; });
   notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {

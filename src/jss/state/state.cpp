@@ -14,6 +14,7 @@
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/render_payload.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/live_records.hpp"
@@ -111,6 +112,9 @@ class Watch final : public FindingSink {
  public:
   explicit Watch(FindingSink& next) : next_(next) {}
   void add(Finding finding) override {
+    if (finding.code == "segment-gap" && finding.severity == Severity::warning) {
+      return;  // check_complete() decides about gaps
+    }
     if (!refusal_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
       Error error;
       error.code = error_code(finding.verdict);
@@ -131,6 +135,22 @@ class Watch final : public FindingSink {
   std::optional<Error> refusal_;
 };
 
+// A missing segment may hold the delete or update of any record. Fails unless the fold is partial,
+// in which case the gaps become findings.
+Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& findings) {
+  VARVE_ASSIGN(auto gaps, missing_segments(archive));
+  if (!gaps.empty() && !partial) {
+    Error error = to_error(gaps.front());
+    error.message = "rows are missing, so the state is not known: " + error.message +
+                    "; restore the segment, or use `state --partial`";
+    return std::unexpected(std::move(error));
+  }
+  for (Finding& gap : gaps) {
+    findings.add(std::move(gap));
+  }
+  return gaps.empty() ? Verdict::clean : Verdict::damaged;
+}
+
 // The log that must be folded for a request: filters on accounts and collections leave whole paths
 // out and every marker in; all others are asked of what is left.
 ScanRequest log_request(const ScanRequest& request) {
@@ -142,6 +162,7 @@ ScanRequest log_request(const ScanRequest& request) {
   }
   log.columns = {"seq",  "witnessed_at", "kind",    "did",        "collection",
                  "rkey", "rev",          "payload", "at.segment", "at.block"};
+  log.partial = request.partial;
   log.threads = request.threads;
   log.max_memory_bytes = request.max_memory_bytes;
   return log;
@@ -217,6 +238,9 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
     VARVE_ASSIGN(const ScanSummary more, now->scan_log(log, fold, findings, false));
     summary.verdict = worse(summary.verdict, more.verdict);
   }
+  VARVE_ASSIGN(const Verdict gaps,
+               check_complete(now ? *now->archive_ : *archive_, log.partial, findings));
+  summary.verdict = worse(summary.verdict, gaps);
   return {};
 }
 
@@ -226,6 +250,9 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {
     return std::unexpected(*std::move(overlap));
+  }
+  if (!request.partial) {
+    VARVE_TRY(check_complete(*archive_, false, findings));  // before the long scan
   }
   // Half of the budget is for the scan's blocks.
   LiveRecords records(request.max_memory_bytes / 2);

@@ -10,6 +10,7 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/pipeline.hpp"
+#include "io/descriptor_limit.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/compaction_note.hpp"
@@ -24,6 +25,8 @@ namespace {
 // Beyond so many accounts asking blooms for each costs more than it saves.
 constexpr std::size_t k_max_narrowing_accounts = 100'000;
 constexpr unsigned k_max_segments_at_a_time = 8;
+// The directory, the old file twice, the new file, and a folder and file for saving bytes aside.
+constexpr unsigned k_files_per_rewrite = 6;
 
 std::uint64_t dropped_rows(const BlockWork& work) {
   return work.entry.event_count - work.pressed.entry.event_count;
@@ -36,7 +39,7 @@ class Pass {
       : files_(files), path_(path), options_(options), seal_(seal) {}
 
   Result<CompactionReport> run() {
-    VARVE_ASSIGN(place_, open_place(files_, path_));
+    VARVE_ASSIGN(place_, open_place_to_write(files_, path_));
     VARVE_TRY(open_archive());
     VARVE_TRY(find_window());
     // What is hurt is met before anything is changed, as far as the first chunk goes.
@@ -94,8 +97,11 @@ class Pass {
   }
 
   Result<void> begin_changes() {
-    if (place_.is_archive() && !options_.dry_run) {
-      VARVE_TRY(remove_temporaries(*place_.directory, false));
+    if (place_.is_archive()) {
+      VARVE_ASSIGN(const auto removed, remove_temporaries(*place_.directory, options_.dry_run));
+      for (const std::string& name : removed) {
+        report_.removed.push_back(place_.prefix + name);
+      }
     }
     VARVE_ASSIGN(const bool sealed, seal_ ? seal_() : Result<bool>(false));
     if (sealed) {
@@ -196,8 +202,9 @@ class Pass {
   Result<void> rewrite_before(std::size_t count) {
     const std::vector<BloomKey> accounts = tombstones_.accounts(k_max_narrowing_accounts);
     const unsigned threads = base::thread_count(options_.threads);
-    const auto at_a_time = static_cast<unsigned>(std::min<std::size_t>(
-        {threads, k_max_segments_at_a_time, std::max<std::size_t>(count, 1)}));
+    const auto at_a_time = static_cast<unsigned>(
+        std::min<std::size_t>({io::threads_within_descriptor_limit(threads, k_files_per_rewrite),
+                               k_max_segments_at_a_time, std::max<std::size_t>(count, 1)}));
     threads_a_segment_ = std::max(1U, threads / at_a_time);
     struct Job {
       std::size_t member = 0;
@@ -302,6 +309,7 @@ class Pass {
     if (report.blocks_changed == 0) {
       return std::optional<RewrittenSegment>();
     }
+    VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *home.directory, options_.dry_run));
     if (!options_.dry_run) {
       report.blocks_changed = report.blocks_emptied = report.rows_dropped = 0;
       VARVE_ASSIGN(report.bytes_after,

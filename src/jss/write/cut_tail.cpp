@@ -24,22 +24,6 @@ std::string name_of(std::uint64_t begin, std::uint64_t hash) {
   return name;
 }
 
-Result<void> write_aside(io::Directory& directory, const SegmentFile& segment,
-                         std::uint64_t begin) {
-  const model::EndangeredBytes bytes{
-      [&segment](std::span<std::byte> out, std::uint64_t at) { return segment.read(out, at); },
-      begin, segment.size()};
-  VARVE_ASSIGN(const std::uint64_t hash, bytes.hash());
-  VARVE_ASSIGN(const auto saved, model::open_aside(directory, saved_tails(segment.name())));
-  const std::string name = name_of(begin, hash);
-  const std::string staging = name + std::string(k_temporary_suffix);
-  VARVE_TRY(remove_leftover(*saved, staging, false));
-  VARVE_ASSIGN(auto staged, io::StagedFile::create(*saved, staging));
-  VARVE_TRY(io::take_after(staged.file(), directory, segment.name(), io::MadeFor::reading));
-  VARVE_TRY(bytes.copy(staged.file()));
-  return staged.publish(name, io::Replace::yes);
-}
-
 bool is_forbidden(const Error& error) {
   return error.system_errno == EACCES || error.system_errno == EPERM || error.system_errno == EROFS;
 }
@@ -50,9 +34,26 @@ std::string saved_tails(const std::string& segment) { return segment + ".lost+fo
 
 bool cuts_content(const RecoveryDecision& decision) { return decision.tail != TailState::zero; }
 
-Result<std::string> save_tail(io::Directory& directory, const SegmentFile& segment,
-                              const RecoveryDecision& decision) {
-  auto saved = write_aside(directory, segment, decision.frames_end);
+Result<void> save_aside(io::Directory& directory, const SegmentFile& segment, std::uint64_t begin,
+                        std::uint64_t end) {
+  const model::EndangeredBytes bytes{
+      [&segment](std::span<std::byte> out, std::uint64_t at) { return segment.read(out, at); },
+      begin, end};
+  VARVE_ASSIGN(const std::uint64_t hash, bytes.hash());
+  const std::string label = io::split_path(segment.path()).name;
+  VARVE_ASSIGN(const auto saved, model::open_aside(directory, saved_tails(label)));
+  const std::string name = name_of(begin, hash);
+  const std::string staging = name + std::string(k_temporary_suffix);
+  VARVE_TRY(remove_leftover(*saved, staging, false));
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(*saved, staging));
+  VARVE_TRY(io::take_after(staged.file(), directory, label, io::MadeFor::reading));
+  VARVE_TRY(bytes.copy(staged.file()));
+  return staged.publish(name, io::Replace::yes);
+}
+
+Result<std::string> try_save_aside(io::Directory& directory, const SegmentFile& segment,
+                                   std::uint64_t begin, std::uint64_t end) {
+  auto saved = save_aside(directory, segment, begin, end);
   if (!saved && is_forbidden(saved.error())) {
     return saved.error().message;
   }

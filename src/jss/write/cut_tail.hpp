@@ -15,10 +15,14 @@ std::string saved_tails(const std::string& segment);
 // Whether there is anything to save of what a decision to truncate cuts off: zeros are not.
 bool cuts_content(const RecoveryDecision& decision);
 
-// Saves the bytes that the decision cuts off, durably, under the offset at which they stood and a
-// hash of them. The caller holds the segment's lock. Where the user may not make files beside the
-// segment the bytes are given up, since recovery needs no more than the segment: then says why.
-Result<std::string> save_tail(io::Directory& directory, const SegmentFile& segment,
-                              const RecoveryDecision& decision);
+// Durably saves bytes [begin, end) of a segment, named after their offset and a hash of them.
+// `directory` contains the segment, and the caller holds the segment's lock.
+Result<void> save_aside(io::Directory& directory, const SegmentFile& segment, std::uint64_t begin,
+                        std::uint64_t end);
+
+// The same for recovery, which must work with access to the segment alone: if the user may not
+// create files next to it, returns the reason instead of failing.
+Result<std::string> try_save_aside(io::Directory& directory, const SegmentFile& segment,
+                                   std::uint64_t begin, std::uint64_t end);
 
 }  // namespace varve::jss

@@ -68,7 +68,7 @@ class Patcher {
     if (std::ranges::adjacent_find(patches_, descends) != patches_.end()) {
       return fail(ErrorCode::invalid_argument, "seq", "the patches do not ascend in seq");
     }
-    VARVE_ASSIGN(place_, open_place(files_, path_));
+    VARVE_ASSIGN(place_, open_place_to_write(files_, path_));
     if (place_.is_archive()) {
       VARVE_TRY(remove_temporaries(*place_.directory, false));
     }
@@ -130,6 +130,7 @@ class Patcher {
     report.name = archive_->members()[member].name;
     report.bytes_before = held.segment->file->size();
     report.blocks_changed = changed.size();
+    VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *place_.directory, false));
     VARVE_ASSIGN(report.bytes_after, write_anew(held, archive_->members()[member].label, changed));
     report_.rows_changed += rows;
     report_.rewritten.push_back(std::move(report));

@@ -203,6 +203,8 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
     return std::unexpected(*std::move(refusal));
   }
   VARVE_TRY(FrameReplay(file, walk.frames, options.threads).run(decision.summary));
+  // A caller that does not complete seals appends or seals next.
+  decision.saves_header = !head.oddities.empty() && !options.complete_seals;
   decision.tail = walk.tail;
   decision.frames_end = walk.frames_end;
   if (walk.tail == TailState::whole) {
@@ -217,6 +219,7 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
     if (whole) {
       decision.step = RecoveryStep::complete_seal;
       decision.sealed = std::move(parts);
+      decision.saves_header = !head.oddities.empty();
     }
   }
   return decision;
@@ -225,6 +228,9 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
 Result<void> apply_recovery(io::Directory& directory, const SegmentFile& segment, io::File& file,
                             RecoveryDecision& decision) {
   decision.applied = true;
+  if (decision.saves_header) {
+    VARVE_ASSIGN(decision.not_saved, try_save_aside(directory, segment, 0, k_header_bytes));
+  }
   switch (decision.step) {
     case RecoveryStep::none:
       return {};
@@ -233,7 +239,8 @@ Result<void> apply_recovery(io::Directory& directory, const SegmentFile& segment
       break;
     case RecoveryStep::truncate:
       if (cuts_content(decision)) {
-        VARVE_ASSIGN(decision.not_saved, save_tail(directory, segment, decision));
+        VARVE_ASSIGN(decision.not_saved,
+                     try_save_aside(directory, segment, decision.frames_end, segment.size()));
       }
       VARVE_TRY(file.truncate(decision.frames_end));
       break;

@@ -33,6 +33,8 @@ struct RecoveryDecision {
   std::optional<SealedParts> sealed;  // of complete_seal: the header to write
   bool applied = false;
   std::string not_saved;  // why what was cut could not be saved; empty if it was
+  // The active header holds unknown bytes, which sealing overwrites: they are saved first.
+  bool saves_header = false;
 };
 
 struct RecoveryOptions {

@@ -9,6 +9,7 @@
 #include "base/pipeline.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/write/cut_tail.hpp"
 #include "jss/write/segment_directory.hpp"
 
 namespace varve::jss {
@@ -81,6 +82,35 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
     }
   }
   return held;
+}
+
+Result<std::vector<RewrittenSegment::Range>> save_unknown_bytes(const HeldSegment& held,
+                                                                io::Directory& home, bool dry_run) {
+  std::vector<RewrittenSegment::Range> ranges;
+  const auto add = [&](std::uint64_t begin, std::uint64_t end) {
+    if (begin < end) {
+      ranges.push_back({begin, end - begin});
+    }
+  };
+  const auto& raw = held.segment->head.raw;
+  if (std::any_of(raw.begin() + k_reserved_offset, raw.end(),
+                  [](std::byte b) { return b != std::byte{0}; })) {
+    add(k_reserved_offset, k_header_bytes);
+  }
+  std::uint64_t frames_end = k_first_frame_offset;
+  for (const IndexEntry& entry : *held.segment->footer->index) {
+    add(frames_end, entry.offset);
+    frames_end = entry.offset + k_length_prefix_bytes + entry.compressed_size;
+  }
+  const Header& header = held.header();
+  add(frames_end, header.footer_offset);
+  add(header.footer_offset + held.blocks() * k_index_entry_bytes, header.did_bloom_offset);
+  if (!dry_run) {
+    for (const RewrittenSegment::Range& range : ranges) {
+      VARVE_TRY(save_aside(home, *held.segment->file, range.offset, range.offset + range.length));
+    }
+  }
+  return ranges;
 }
 
 Result<StagedSegment> StagedSegment::create(io::Directory& home, const std::string& name) {

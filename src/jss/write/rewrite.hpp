@@ -15,6 +15,7 @@
 #include "jss/codec/encode.hpp"
 #include "jss/codec/press.hpp"
 #include "jss/read/archive.hpp"
+#include "varve/jss_compact.hpp"
 
 namespace varve::jss {
 
@@ -31,6 +32,11 @@ struct HeldSegment {
 // ErrorCode::locked if another rewriter has it.
 Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io::Directory& home,
                                  bool lock);
+
+// The ranges of a segment that a rewrite does not carry over. Unless `dry_run`, saves them aside in
+// `home`, the segment's directory.
+Result<std::vector<RewrittenSegment::Range>> save_unknown_bytes(const HeldSegment& held,
+                                                                io::Directory& home, bool dry_run);
 
 // The new file under its temporary name. Frames are appended; the footer ends it.
 class StagedSegment {

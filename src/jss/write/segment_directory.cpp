@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "io/record_lock.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/segment_file.hpp"
 
 namespace varve::jss {
 
@@ -15,6 +17,45 @@ constexpr std::string_view k_segments_directory = "segments";
 bool cannot_lock(const Error& error) {
   return error.system_errno == EOPNOTSUPP || error.system_errno == ENOSYS ||
          error.system_errno == ENOLCK || error.system_errno == EBADF;
+}
+
+bool is_absent(const Error& error) {
+  return error.system_errno == ENOENT || error.system_errno == ENOTDIR;
+}
+
+// The directory whose `segments` is this one, if any.
+Result<std::optional<std::string>> data_directory_of(io::FileSystem& files,
+                                                     const io::Directory& directory) {
+  if (io::SplitPath split = io::split_path(directory.path()); split.name == k_segments_directory) {
+    return std::move(split.parent);
+  }
+  // The directory may have been named as "." or through a link.
+  std::string parent = directory.path() + "/..";
+  const auto named = files.identity_of(parent + "/" + std::string(k_segments_directory));
+  if (!named) {
+    if (is_absent(named.error()) || named.error().system_errno == EACCES) {
+      return std::nullopt;
+    }
+    return std::unexpected(named.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity opened, directory.identity());
+  return named->same_object(opened) ? std::optional(std::move(parent)) : std::nullopt;
+}
+
+// A rewrite never removes its original, so such a file was left by another program.
+Result<bool> is_only_copy(const io::Directory& directory, const std::string& name) {
+  if (!is_temporary_name(name)) {
+    return false;
+  }
+  const auto original = directory.identity_of(name.substr(0, name.rfind(k_temporary_suffix)));
+  if (original || !is_absent(original.error())) {
+    VARVE_TRY(original);
+    return false;
+  }
+  VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read));
+  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(const SegmentHead head, read_head(*segment));
+  return head.state == SegmentState::sealed;
 }
 
 }  // namespace
@@ -51,6 +92,34 @@ Result<StorePlace> open_place(io::FileSystem& files, const std::string& path) {
   return place;
 }
 
+Result<StorePlace> open_place_to_write(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(StorePlace place, open_place(files, path));
+  if (place.single_file && !segment_number(*place.single_file)) {
+    return place;
+  }
+  VARVE_ASSIGN(const auto data, data_directory_of(files, *place.directory));
+  if (!data) {
+    return place;
+  }
+  const std::string lock_path = *data + "/meta.pebble/LOCK";
+  auto file = files.open_file(lock_path, io::OpenMode::read);
+  if (!file && is_absent(file.error())) {
+    return place;
+  }
+  const Result<void> locked =
+      file ? io::lock_records_shared(**file) : std::unexpected(file.error());
+  if (!locked) {
+    return fail(ErrorCode::locked, "server-running",
+                locked.error().code == ErrorCode::locked
+                    ? "a Jetstream server is running on this archive; stop it, or work on a copy"
+                    : "cannot determine whether a Jetstream server is running on this archive (" +
+                          locked.error().message + "); work on a copy of the segments",
+                lock_path);
+  }
+  place.server_lock = *std::move(file);
+  return place;
+}
+
 Result<bool> still_in_place(io::FileSystem& files, const io::Directory& directory) {
   VARVE_ASSIGN(const io::FileIdentity opened, directory.identity());
   VARVE_ASSIGN(const io::FileIdentity named, files.identity_of(directory.path()));
@@ -68,16 +137,37 @@ Result<void> refuse_link(const io::Directory& directory, const io::DirectoryEntr
       directory.path() + "/" + segment.name);
 }
 
+Result<std::vector<io::DirectoryEntry>> list_entries(const io::Directory& directory) {
+  VARVE_ASSIGN(auto listed, directory.list());
+  std::ranges::sort(listed, {}, &io::DirectoryEntry::name);
+  std::vector<io::DirectoryEntry> entries;
+  std::optional<std::uint64_t> last;
+  for (io::DirectoryEntry& entry : listed) {
+    if (const auto number = segment_number(entry.name)) {
+      for (std::uint64_t next = last ? *last + 1 : *number; next < *number; ++next) {
+        std::string name = *segment_name(next);
+        const auto identity = directory.identity_of(name);
+        if (!identity) {
+          break;
+        }
+        entries.push_back({std::move(name), *identity});
+      }
+      last = number;
+    }
+    entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
 Result<std::vector<NumberedSegment>> list_segments(const io::Directory& directory) {
   std::vector<NumberedSegment> out;
-  VARVE_ASSIGN(const auto entries, directory.list());
+  VARVE_ASSIGN(const auto entries, list_entries(directory));
   for (const io::DirectoryEntry& entry : entries) {
     const auto number = segment_number(entry.name);
     if (number && entry.identity.type == io::FileType::regular) {
       out.push_back({*number, entry.name, entry.identity});
     }
   }
-  std::ranges::sort(out, {}, &NumberedSegment::number);
   return out;
 }
 
@@ -105,6 +195,10 @@ Result<bool> remove_leftover(io::Directory& directory, const std::string& name, 
     }
     VARVE_ASSIGN(const bool still, is_named(directory, name, **file));
     if (!still) {
+      return false;
+    }
+    VARVE_ASSIGN(const bool only_copy, is_only_copy(directory, name));
+    if (only_copy) {
       return false;
     }
   }

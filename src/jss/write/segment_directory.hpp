@@ -26,6 +26,8 @@ struct StorePlace {
   std::optional<std::string> single_file;
   // Where the directory lies below the store's path: "segments/" or empty.
   std::string prefix;
+  // Keeps a Jetstream server from starting on this directory; null if it is not a server's.
+  std::unique_ptr<io::File> server_lock;
 
   bool is_archive() const { return !single_file.has_value(); }
 };
@@ -34,6 +36,11 @@ struct StorePlace {
 // segments one level down, is understood.
 Result<StorePlace> open_place(io::FileSystem& files, const std::string& path);
 
+// As open_place(), for a command that changes the store. ErrorCode::locked if the directory belongs
+// to a Jetstream server that is running, or may be. That server locks only `meta.pebble/LOCK`; it
+// writes the active segment at its own offset, and caches and rewrites the sealed ones.
+Result<StorePlace> open_place_to_write(io::FileSystem& files, const std::string& path);
+
 // Whether a directory that was opened by its path still is what the path names: it may have been
 // moved, removed or replaced since. Error: the path names nothing, or may not be followed.
 Result<bool> still_in_place(io::FileSystem& files, const io::Directory& directory);
@@ -41,6 +48,11 @@ Result<bool> still_in_place(io::FileSystem& files, const io::Directory& director
 // ErrorCode::unsupported for a symbolic link under the name of a segment. No link is followed, and
 // to leave it out would hide its rows.
 Result<void> refuse_link(const io::Directory& directory, const io::DirectoryEntry& segment);
+
+// The entries of a directory, sorted by name, which for segments is the order of their numbers. A
+// listing can miss a file that is created or replaced meanwhile, so a segment that seems to be
+// missing between two others is looked up by name.
+Result<std::vector<io::DirectoryEntry>> list_entries(const io::Directory& directory);
 
 // The segments of a directory in order of number. Other names, and names of other than regular
 // files, are left out.
@@ -56,7 +68,8 @@ Result<std::unique_ptr<io::File>> open_to_lock(const io::Directory& directory,
                                                std::string_view name);
 
 // Removes a file that an interrupted creation left under a temporary name; with `dry_run` only
-// looks. False if there is none, or whoever makes it is alive.
+// looks. False if there is none, whoever makes it is alive, or it is the only copy of a sealed
+// segment.
 Result<bool> remove_leftover(io::Directory& directory, const std::string& name, bool dry_run);
 
 // Removes what rewrites and creations left behind when they were interrupted: "<segment>.tmp" that

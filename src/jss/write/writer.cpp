@@ -318,7 +318,7 @@ Result<std::unique_ptr<Writer>> Writer::open(io::FileSystem& files, const std::s
   for (unsigned i = 0; i < base::thread_count(options.threads); ++i) {
     impl->encoders.emplace_back(k_compression_level);
   }
-  VARVE_ASSIGN(impl->place, open_place(files, path));
+  VARVE_ASSIGN(impl->place, open_place_to_write(files, path));
   if (impl->place.is_archive()) {
     VARVE_TRY(impl->open_archive());
   } else {

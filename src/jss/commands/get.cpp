@@ -9,6 +9,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/block_reader.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/walker.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/tombstones.hpp"
@@ -228,6 +229,12 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   }
   std::erase_if(sink.rows, [](const LineSink::Row& row) { return row.line.empty(); });
   if (sink.rows.empty()) {
+    if (seq) {
+      VARVE_ASSIGN(const auto gaps, missing_segments(*archive_, *seq, *seq));
+      if (!gaps.empty()) {
+        return std::unexpected(to_error(gaps.front()));
+      }
+    }
     return model::nothing_under(key, archive_->path());
   }
   GetResult result;

@@ -8,6 +8,7 @@
 
 #include "base/pipeline.hpp"
 #include "engine/scan_delivery.hpp"
+#include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/log_order.hpp"
@@ -268,9 +269,17 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   if (request.limit == 0) {
     return ScanSummary{};
   }
+  // Not from a seq on: a reader that follows the log would get these warnings with every poll.
+  for (const Finding& note : archive_->notes()) {
+    if (note.severity == Severity::warning && !query.seq_first) {
+      findings.add(note);
+    }
+  }
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
-  const unsigned threads = base::thread_count(request.threads);
+  // Each block in flight may keep another segment open.
+  const unsigned threads =
+      io::threads_within_descriptor_limit(base::thread_count(request.threads), 2);
   base::run_ordered_pipeline<Task>(
       threads, 2 * threads, [&] { return source.next(); },
       [&](Task& task, unsigned worker) { scan.work(task, worker); },

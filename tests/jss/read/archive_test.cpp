@@ -222,6 +222,8 @@ TEST(JssArchive, VerifyNamesASegmentUnderAnotherName) {
   const Verified verified = verify_path(scratch / "a");
   ASSERT_EQ(codes_of(verified), Codes{"warning renamed-segment"});
   EXPECT_EQ(verified.findings[0].file, "segments/SEG_0000000005.JSS");
+  const Scanned scanned = scan_lines(*open_view(scratch / "a"));
+  EXPECT_EQ(std::ranges::count(scanned.findings, "renamed-segment", &Finding::code), 1);
 }
 
 }  // namespace

@@ -62,6 +62,14 @@ TEST_F(JssMissingSegment, FailsTheStateAndGetUnlessPartial) {
   EXPECT_EQ(findings.total(), 1U);
 }
 
+TEST_F(JssMissingSegment, ASeqInsideItIsDamageAndOthersAreFound) {
+  std::filesystem::remove(segment(1));
+  const auto view = test::open_view(path);
+  EXPECT_EQ(view->get("2", {}, findings).error().code, ErrorCode::damaged);
+  EXPECT_EQ(view->get("9", {}, findings).error().reason, "not_found");
+  EXPECT_TRUE(view->get("3", {}, findings));
+}
+
 TEST_F(JssMissingSegment, IsNoticedBeforeTheActiveSegment) {
   std::filesystem::remove(segment(2));
   EXPECT_FALSE(state());

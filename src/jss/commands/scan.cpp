@@ -277,9 +277,9 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
-  // Each block in flight may keep another segment open.
+  // Each of a thread's two blocks may keep a segment open, in up to four scans of a join or diff.
   const unsigned threads =
-      io::threads_within_descriptor_limit(base::thread_count(request.threads), 2);
+      io::threads_within_descriptor_limit(base::thread_count(request.threads), 2 * 4);
   base::run_ordered_pipeline<Task>(
       threads, 2 * threads, [&] { return source.next(); },
       [&](Task& task, unsigned worker) { scan.work(task, worker); },

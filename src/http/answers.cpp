@@ -22,6 +22,7 @@ constexpr std::array k_statuses{
     Status{206, "Partial Content", ""},
     Status{304, "Not Modified", ""},
     Status{400, "Bad Request", "InvalidRequest"},
+    Status{401, "Unauthorized", "invalid bearer credential"},
     Status{403, "Forbidden", "Forbidden"},
     Status{404, "Not Found", "NotFound"},
     Status{405, "Method Not Allowed", "MethodNotAllowed"},

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "http/http_connection.hpp"
 
+#include <openssl/crypto.h>
+
 #include <algorithm>
 #include <array>
 #include <ctime>
@@ -100,12 +102,37 @@ HttpConnection::Step HttpConnection::refuse(const HttpResponse& answer, std::str
   return Step::closed;
 }
 
+bool HttpConnection::is_authorized(const HttpRequest& request, const Route* route) const {
+  const HttpServerOptions& options = shared_.options;
+  if (options.bearer_key.empty() ||
+      std::ranges::find(options.public_paths, request.path) != options.public_paths.end() ||
+      (request.method == "OPTIONS" && route != nullptr && route->methods.contains("OPTIONS"))) {
+    return true;
+  }
+  constexpr std::string_view k_scheme = "Bearer ";
+  const std::string* const given = request.header("Authorization");
+  if (given == nullptr || !equal_ignoring_case(given->substr(0, k_scheme.size()), k_scheme)) {
+    return false;
+  }
+  const std::string_view key = trimmed(std::string_view(*given).substr(k_scheme.size()));
+  return key.size() == options.bearer_key.size() &&
+         CRYPTO_memcmp(key.data(), options.bearer_key.data(), key.size()) == 0;
+}
+
 // Before the body is read: what no handler needs to see.
 std::optional<HttpResponse> HttpConnection::refusal(const HttpHead& head,
                                                     const Route* route) const {
   const HttpRequest& request = head.request;
   if (const std::string* host = request.header("Host"); host && !shared_.hosts.allows(*host)) {
     return error_answer(421, "this server is not named " + *host + " (--allow-host adds a name)");
+  }
+  if (!is_authorized(request, route)) {
+    HttpResponse answer = error_answer(401, "send this server's key as Authorization: Bearer KEY");
+    answer.headers.emplace_back("WWW-Authenticate", "Bearer");
+    if (shared_.options.cross_origin_sockets) {
+      answer.headers.emplace_back("Access-Control-Allow-Origin", "*");
+    }
+    return answer;
   }
   if (route == nullptr) {
     return error_answer(404, "nothing is at " + request.path);

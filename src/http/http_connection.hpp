@@ -47,6 +47,7 @@ class HttpConnection {
   bool read_line(std::string& line);
 
   std::optional<HttpResponse> refusal(const HttpHead& head, const Route* route) const;
+  bool is_authorized(const HttpRequest& request, const Route* route) const;
   // Gives the memory of a request back: its answer may take hours, its stream weeks.
   void forget(HttpHead& head);
   Step upgrade(HttpHead& head, const Route& route);
@@ -57,6 +58,7 @@ class HttpConnection {
   HttpSocket socket_;
   std::string peer_;
   std::string pending_;  // read and not yet used
+  std::chrono::steady_clock::time_point body_deadline_;
 };
 
 // The bytes of an answer before its body.

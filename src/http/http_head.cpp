@@ -59,13 +59,22 @@ std::expected<void, HeadFault> parse_query(std::string_view query, HttpRequest& 
   return {};
 }
 
-std::expected<void, HeadFault> parse_target(std::string_view target, HttpRequest& request) {
-  // A proxy's absolute form; the Host header is what counts for us either way.
-  if (target.starts_with("http://") || target.starts_with("https://")) {
-    const std::size_t slash = target.find('/', target.find("//") + 2);
-    target = slash == std::string_view::npos ? "/" : target.substr(slash);
+std::expected<void, HeadFault> parse_target(std::string_view target, HttpRequest& request,
+                                            std::string_view& authority) {
+  // The absolute form, whose path may be empty.
+  const std::size_t scheme = target.find("://");
+  const bool absolute =
+      scheme != std::string_view::npos && (equal_ignoring_case(target.substr(0, scheme), "http") ||
+                                           equal_ignoring_case(target.substr(0, scheme), "https"));
+  if (absolute) {
+    target.remove_prefix(scheme + 3);
+    authority = target.substr(0, target.find_first_of("/?#"));
+    target.remove_prefix(authority.size());
+    if (authority.empty() || authority.contains('@')) {
+      return bad_head(400, "the request target has no host, or has a user name");
+    }
   }
-  if (!target.starts_with('/') || target.find('#') != std::string_view::npos) {
+  if ((!absolute && !target.starts_with('/')) || target.find('#') != std::string_view::npos) {
     return bad_head(400, "the request target is no path");
   }
   const std::size_t question = std::min(target.find('?'), target.size());
@@ -73,11 +82,12 @@ std::expected<void, HeadFault> parse_target(std::string_view target, HttpRequest
   if (!path || path->find('\0') != std::string::npos) {
     return bad_head(400, "a percent escape of the request target is malformed");
   }
-  request.path = *std::move(path);
+  request.path = path->empty() ? "/" : *std::move(path);
   return parse_query(target.substr(std::min(question + 1, target.size())), request);
 }
 
-std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHead& head) {
+std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHead& head,
+                                                  std::string_view& authority) {
   const std::size_t first = line.find(' ');
   const std::size_t last = line.rfind(' ');
   if (first == std::string_view::npos || first == last) {
@@ -97,7 +107,7 @@ std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHea
   }
   head.http_1_0 = version == "HTTP/1.0";
   head.request.method = method;
-  return parse_target(target, head.request);
+  return parse_target(target, head.request, authority);
 }
 
 std::expected<void, HeadFault> parse_fields(std::string_view lines, HeaderMap& out) {
@@ -192,7 +202,8 @@ std::expected<HttpHead, HeadFault> parse_head(std::string_view bytes) {
   if (line_end == std::string_view::npos || !bytes.ends_with("\r\n\r\n")) {
     return bad_head(400, "the request is malformed");
   }
-  if (auto parsed = parse_request_line(bytes.substr(0, line_end), head); !parsed) {
+  std::string_view authority;  // of a target in absolute form
+  if (auto parsed = parse_request_line(bytes.substr(0, line_end), head, authority); !parsed) {
     return std::unexpected(std::move(parsed).error());
   }
   if (auto parsed = parse_fields(bytes.substr(line_end + 2), head.request.headers); !parsed) {
@@ -203,6 +214,10 @@ std::expected<HttpHead, HeadFault> parse_head(std::string_view bytes) {
   }
   if (auto parsed = parse_connection(head); !parsed) {
     return std::unexpected(std::move(parsed).error());
+  }
+  if (!authority.empty()) {  // RFC 9112, section 3.2.2: it takes the place of the Host header
+    head.request.headers.erase("Host");
+    head.request.headers.emplace("Host", authority);
   }
   return head;
 }

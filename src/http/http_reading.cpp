@@ -79,11 +79,15 @@ bool HttpConnection::read_head(HttpHead& head, HeadFault& fault) {
 
 bool HttpConnection::fill() {
   for (;;) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(body_deadline_ - Clock::now());
+    if (left.count() <= 0) {
+      return false;
+    }
     const Wait got = socket_.read_available(pending_, k_read_bytes);
     if (got != Wait::timed_out) {
       return got == Wait::ready;
     }
-    if (socket_.wait_readable(shared_.options.progress_timeout) != Wait::ready) {
+    if (socket_.wait_readable(std::min(left, shared_.options.progress_timeout)) != Wait::ready) {
       return false;
     }
   }
@@ -98,7 +102,12 @@ std::optional<HttpResponse> HttpConnection::read_body(HttpHead& head) {
       !socket_.write_all("HTTP/1.1 100 Continue\r\n\r\n", shared_.options.progress_timeout)) {
     return gone();
   }
-  return head.chunked ? read_chunked(head) : read_sized(head);
+  body_deadline_ = Clock::now() + shared_.options.body_timeout;
+  auto refused = head.chunked ? read_chunked(head) : read_sized(head);
+  if (refused && Clock::now() >= body_deadline_) {
+    return error_answer(408, "the request's body took too long");
+  }
+  return refused;
 }
 
 std::optional<HttpResponse> HttpConnection::read_sized(HttpHead& head) {

@@ -33,6 +33,10 @@ struct HttpServerOptions {
   std::vector<std::string> allowed_hosts;
   // Whether pages of other origins may open WebSockets.
   bool cross_origin_sockets = false;
+  // If not empty, requests need "Authorization: Bearer KEY" (401), except for `public_paths` and
+  // routes that are registered for OPTIONS by name, since a CORS preflight carries no credentials.
+  std::string bearer_key;
+  std::vector<std::string> public_paths;
 
   std::size_t max_head_bytes = std::size_t{32} << 10;  // 431; 414 for the first line
   std::size_t max_body_bytes = std::size_t{2} << 20;   // 413
@@ -42,7 +46,8 @@ struct HttpServerOptions {
   Duration head_timeout{30'000};      // from a head's first byte to its last: 408
   Duration progress_timeout{30'000};  // without a byte of a body read or of an answer taken
   Duration ping_interval{30'000};     // of WebSockets
-  Duration frame_timeout{5'000};      // for writing one frame of a WebSocket
+  Duration frame_timeout{30'000};     // without a byte of a WebSocket frame accepted
+  Duration body_timeout{60'000};      // from the end of a head to the end of its body: 408
   // Called on the connections' threads.
   std::function<void(const HttpObservation&)> observer;
 };

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "http/http_socket.hpp"
 
+#include <linux/sockios.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -65,7 +68,26 @@ Wait HttpSocket::wait(short events, Duration timeout, const Signal* signal) cons
 Wait HttpSocket::wait_readable(Duration timeout, const Signal* signal) const {
   return wait(POLLIN, timeout, signal);
 }
-Wait HttpSocket::wait_writable(Duration timeout) const { return wait(POLLOUT, timeout, nullptr); }
+
+// Linux reports a socket as writable only when a third of its buffer is free, which can take a slow
+// reader minutes. Its progress shows in the number of unacknowledged bytes.
+Wait HttpSocket::wait_writable(Duration stall_timeout) const {
+  constexpr int k_checks = 4;
+  std::optional<int> queued;
+  for (int stalls = 0; stalls < k_checks;) {
+    if (const Wait result = wait(POLLOUT, stall_timeout / k_checks, nullptr);
+        result != Wait::timed_out) {
+      return result;
+    }
+    int now = 0;
+    if (::ioctl(descriptor_.get(), SIOCOUTQ, &now) != 0) {
+      return Wait::gone;
+    }
+    stalls = now < queued.value_or(now) ? 0 : stalls + 1;
+    queued = now;
+  }
+  return Wait::timed_out;
+}
 
 Wait HttpSocket::read_available(char* to, std::size_t max, std::size_t& got) const {
   got = 0;

@@ -40,7 +40,9 @@ class HttpSocket {
 
   // Waits for bytes (or the peer's end). `signal` ends the wait as `abort` does; may be null.
   Wait wait_readable(Duration timeout, const Signal* signal = nullptr) const;
-  Wait wait_writable(Duration timeout) const;
+  // Waits for free space in the send buffer; times out only once the peer has accepted no byte for
+  // `stall_timeout`.
+  Wait wait_writable(Duration stall_timeout) const;
 
   // Reads what is there, at most `max` bytes, behind `out`. ready: at least a byte came; timed_out:
   // nothing is there now; gone: the peer has ended or the connection is broken.

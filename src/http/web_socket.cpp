@@ -169,18 +169,15 @@ void Session::on_message(wslay_event_context_ptr /*context*/,
 }
 
 Result<void> Session::flush() {
-  const auto deadline = Clock::now() + options_.frame_timeout;
   while (wslay_event_want_write(context_) != 0) {
     if (wslay_event_send(context_) != 0) {
       over_ = true;
       return over("gone", "the connection is gone");
     }
-    if (wslay_event_want_write(context_) != 0) {
-      const auto left = std::chrono::ceil<milliseconds>(deadline - Clock::now());
-      if (left.count() <= 0 || socket_.wait_writable(left) != Wait::ready) {
-        over_ = true;
-        return over("timeout", "a frame could not be written in time");
-      }
+    if (wslay_event_want_write(context_) != 0 &&
+        socket_.wait_writable(options_.frame_timeout) != Wait::ready) {
+      over_ = true;
+      return over("timeout", "the client has stopped reading");
     }
   }
   return {};

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,6 +34,7 @@ struct ServeSettings {
   std::vector<std::string> zstd_dictionaries;  // files; of the streams (docs/streams.md)
   std::uint64_t look_back_s = 36 * 3600;       // how far back cursors of streams reach; 0: nowhere
   bool cross_origin = false;                   // pages of other origins may read the XRPC endpoints
+  bool explorer = true;
 };
 
 struct ServeContext {
@@ -48,6 +50,14 @@ struct ServeContext {
   // What does not work although the server starts, for its operator.
   std::vector<std::string> complaints = {};
 };
+
+// Registers an XRPC endpoint for the given methods, with CORS headers and preflights if the
+// settings allow other origins.
+void add_xrpc_route(ServeContext& context, std::initializer_list<const char*> methods,
+                    const std::string& path, const HttpHandler& handler);
+
+// What the operator must be told if stores are served beyond loopback without a key.
+std::optional<std::string> exposure_warning(const HttpServerOptions& options);
 
 // Each adds its routes and gauges; an error ends the program before it listens.
 Result<void> install_status_pages(ServeContext& context);       // /healthz, /metrics

@@ -7,6 +7,9 @@
 namespace varve::serve {
 
 Result<void> install_explorer(ServeContext& context) {
+  if (!context.settings.explorer) {
+    return {};
+  }
   std::vector<Explorer::Store> stores;
   for (const ServedStore& store : context.stores) {
     const Format* const format = find_format(store.format);

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "http/answers.hpp"
+#include "http/host_policy.hpp"
 #include "serve/context.hpp"
 
 namespace varve::serve {
@@ -27,8 +28,10 @@ bool has_endpoints(const ServedStore& store) {
 Result<void> install_status_pages(ServeContext& context) {
   HttpServer& server = context.server;
   Metrics& metrics = context.metrics;
-  server.add("GET", "/healthz",
-             [](const HttpRequest&) { return text_answer("ok\n", "text/plain"); });
+  for (const char* method : {"GET", "HEAD"}) {
+    server.add(method, "/healthz",
+               [](const HttpRequest&) { return text_answer("ok\n", "text/plain"); });
+  }
   server.add("GET", "/metrics", [&metrics](const HttpRequest&) {
     return text_answer(metrics.text(), "text/plain; version=0.0.4; charset=utf-8");
   });
@@ -42,6 +45,14 @@ Result<void> install_status_pages(ServeContext& context) {
   metrics.add({"varve_connections_refused_total", "Connections beyond the limit.",
                count(&HttpCounts::refused), true});
   return {};
+}
+
+std::optional<std::string> exposure_warning(const HttpServerOptions& options) {
+  if (is_loopback(options.address) || !options.bearer_key.empty()) {
+    return std::nullopt;
+  }
+  return "warning: anyone who can reach " + options.address +
+         " can read the stores; --key-file FILE requires a key";
 }
 
 std::size_t count_archives(const std::vector<ServedStore>& stores) {

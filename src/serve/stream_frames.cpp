@@ -21,14 +21,20 @@ void FrameMaker::compress(StreamForm form, StreamFrame& out) {
 
 void FrameMaker::wrap(std::string_view text, StreamForm form, StreamFrame& out) {
   out.data = text;
+  out.malformed = false;
   compress(form, out);
 }
 
 void FrameMaker::make(const jss::Event& event, StreamForm form, StreamFrame& out) {
   out.data.clear();
+  out.malformed = false;
   if (form.version == StreamVersion::v2) {
-    jss::append_stream_v2(out.data, event);
-  } else if (!jss::append_stream_v1(out.data, event)) {
+    jss::append_stream_v2(out.data, event, &out.malformed);
+  } else if (!jss::append_stream_v1(out.data, event, &out.malformed)) {
+    return;
+  }
+  if (out.malformed) {
+    out.data.clear();
     return;
   }
   compress(form, out);

@@ -19,6 +19,7 @@ namespace varve::serve {
 struct StreamFrame {
   std::string data;            // empty: the stream leaves the row out
   std::size_t text_bytes = 0;  // before compression
+  bool malformed = false;      // left out because clients could not parse it
 };
 
 // Makes messages. One a thread; outlived by the dictionaries.

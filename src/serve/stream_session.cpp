@@ -212,6 +212,9 @@ bool StreamSession::serve_block(const jss::BlockColumns& columns) {
 }
 
 bool StreamSession::send(const StreamFrame& frame) {
+  if (frame.malformed) {
+    ++counters_.skipped;
+  }
   const std::uint32_t most = request_.filter.max_message_bytes;
   if (frame.data.empty() || (most != 0 && frame.text_bytes > most)) {
     return true;

@@ -26,6 +26,7 @@ struct StreamCounters {
   std::atomic<std::uint64_t> frames = 0;       // sent
   std::atomic<std::uint64_t> bytes = 0;        // of them
   std::atomic<std::uint64_t> blocks_read = 0;  // of the archive, by clients behind the kept blocks
+  std::atomic<std::uint64_t> skipped = 0;      // rows that clients wanted and could not have parsed
   std::atomic<std::uint64_t> too_slow = 0;     // ended with ConsumerTooSlow
   std::atomic<std::uint64_t> failed = 0;       // ended with InternalError
 };

@@ -27,6 +27,8 @@ constexpr std::array k_counts{
     Count{"bytes_total", "Bytes of the frames sent.", &StreamCounters::bytes, true},
     Count{"blocks_read_total", "Blocks of the archive read for clients behind the tail.",
           &StreamCounters::blocks_read, true},
+    Count{"skipped_total", "Rows left out because they do not decode.", &StreamCounters::skipped,
+          true},
     Count{"too_slow_total", "Streams ended with ConsumerTooSlow.", &StreamCounters::too_slow, true},
     Count{"failed_total", "Streams ended with InternalError.", &StreamCounters::failed, true}};
 
@@ -81,9 +83,8 @@ Result<void> install_streams(ServeContext& context) {
   for (WebSocketRoute& route : service->routes()) {
     context.server.add(std::move(route));
   }
-  context.server.add("GET", k_dictionary_path, [&at = *service](const HttpRequest& request) {
-    return at.dictionary(request);
-  });
+  add_xrpc_route(context, {"GET", "HEAD"}, k_dictionary_path,
+                 [&at = *service](const HttpRequest& request) { return at.dictionary(request); });
   add_stream_gauges(context.metrics, *service);
   context.kept.push_back(service);
   return {};

@@ -55,8 +55,6 @@ class ArchiveEndpoints {
   HttpResponse get_segment(const HttpRequest& request);
   HttpResponse get_block(const HttpRequest& request);
   HttpResponse plan_snapshot(const HttpRequest& request);
-  // What all have in common: not before the list is there, and who may read it.
-  HttpResponse finish(HttpResponse answer) const;
   static HttpResponse loading() {
     HttpResponse answer = error_answer(503, "the list of segments is being loaded");
     answer.headers.emplace_back("Retry-After", "1");
@@ -68,11 +66,12 @@ class ArchiveEndpoints {
   ServeSettings settings_;
 };
 
-HttpResponse ArchiveEndpoints::finish(HttpResponse answer) const {
-  if (settings_.cross_origin) {
+HttpResponse with_cors(HttpResponse answer, bool cross_origin) {
+  if (cross_origin) {
     answer.headers.emplace_back("Access-Control-Allow-Origin", "*");
-    answer.headers.emplace_back("Access-Control-Expose-Headers",
-                                "ETag, Content-Range, Accept-Ranges, Retry-After");
+    answer.headers.emplace_back(
+        "Access-Control-Expose-Headers",
+        "ETag, Content-Range, Accept-Ranges, Retry-After, X-Zstd-Dictionary-Id");
   }
   return answer;
 }
@@ -225,6 +224,30 @@ void add_gauges(Metrics& metrics, ServedArchive& archive) {
 
 }  // namespace
 
+void add_xrpc_route(ServeContext& context, std::initializer_list<const char*> methods,
+                    const std::string& path, const HttpHandler& handler) {
+  const bool cors = context.settings.cross_origin;
+  std::string allowed;
+  for (const char* method : methods) {
+    allowed.append(allowed.empty() ? "" : ", ").append(method);
+    context.server.add(method, path, [handler, cors](const HttpRequest& request) {
+      return with_cors(handler(request), cors);
+    });
+  }
+  if (!cors) {
+    return;
+  }
+  context.server.add("OPTIONS", path, [allowed](const HttpRequest&) {
+    HttpResponse answer;
+    answer.status = 204;
+    answer.headers = {{"Access-Control-Allow-Origin", "*"},
+                      {"Access-Control-Allow-Methods", allowed},
+                      {"Access-Control-Allow-Headers", "Authorization, *"},  // * excludes the first
+                      {"Access-Control-Max-Age", "86400"}};
+    return answer;
+  });
+}
+
 Result<void> install_archive_endpoints(ServeContext& context) {
   if (!context.archive) {
     context.server.add_prefix("*", "/xrpc/", [](const HttpRequest&) {
@@ -235,21 +258,22 @@ Result<void> install_archive_endpoints(ServeContext& context) {
   auto endpoints = std::make_shared<ArchiveEndpoints>(
       context.files, context.stores[*context.archive].path, context.settings);
   context.kept.push_back(endpoints);
-  const auto add = [&](const char* method, const char* name,
+  const auto add = [&](std::initializer_list<const char*> methods, const char* name,
                        HttpResponse (ArchiveEndpoints::*handle)(const HttpRequest&)) {
-    context.server.add(method, std::string(k_prefix) + name,
-                       [&at = *endpoints, handle](const HttpRequest& request) {
-                         return at.finish(at.archive().loading() ? ArchiveEndpoints::loading()
-                                                                 : (at.*handle)(request));
-                       });
+    add_xrpc_route(context, methods, std::string(k_prefix) + name,
+                   [&at = *endpoints, handle](const HttpRequest& request) {
+                     return at.archive().loading() ? ArchiveEndpoints::loading()
+                                                   : (at.*handle)(request);
+                   });
   };
-  add("GET", "listSegments", &ArchiveEndpoints::list_segments);
-  add("GET", "getSegment", &ArchiveEndpoints::get_segment);
-  add("GET", "getBlock", &ArchiveEndpoints::get_block);
-  add("POST", "planSnapshot", &ArchiveEndpoints::plan_snapshot);
-  context.server.add_prefix("*", "/xrpc/", [&at = *endpoints](const HttpRequest& request) {
-    return at.finish(error_answer(501, "there is no method " + request.path.substr(6)));
-  });
+  add({"GET"}, "listSegments", &ArchiveEndpoints::list_segments);
+  add({"GET", "HEAD"}, "getSegment", &ArchiveEndpoints::get_segment);
+  add({"GET", "HEAD"}, "getBlock", &ArchiveEndpoints::get_block);
+  add({"POST"}, "planSnapshot", &ArchiveEndpoints::plan_snapshot);
+  context.server.add_prefix(
+      "*", "/xrpc/", [cors = context.settings.cross_origin](const HttpRequest& request) {
+        return with_cors(error_answer(501, "there is no method " + request.path.substr(6)), cors);
+      });
   add_gauges(context.metrics, endpoints->archive());
   return {};
 }

@@ -339,5 +339,41 @@ TEST_F(HttpServerTest, StoppingCutsAnAnswerThatTakesTooLong) {
   EXPECT_FALSE(busy.answer().whole);
 }
 
+TEST_F(HttpServerTest, AnAbsoluteTargetNamesTheHost) {
+  start(small_options());
+  const auto ask = [&](const std::string& target, const std::string& host) {
+    return client().ask("GET " + target + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n");
+  };
+  EXPECT_EQ(ask("HTTP://localhost:80/seen?name=a/b", "other.test").body, "a/b");
+  EXPECT_EQ(ask("http://other.test/hello", "localhost").status, 421);
+  EXPECT_EQ(ask("http://localhost?x=/hello", "localhost").status, 404);
+  EXPECT_EQ(ask("http://user@localhost/hello", "localhost").status, 400);
+}
+
+TEST_F(HttpServerTest, ABodyThatMissesItsDeadlineGets408) {
+  HttpServerOptions options = small_options();
+  options.body_timeout = milliseconds(50);
+  start(options);
+  for (const std::string rest :
+       {"Content-Length: 9\r\n\r\nx", "Transfer-Encoding: chunked\r\n\r\n1"}) {
+    EXPECT_EQ(client().ask("POST /echo HTTP/1.1\r\nHost: localhost\r\n" + rest).status, 408);
+  }
+}
+
+TEST_F(HttpServerTest, AReaderThatNeverEmptiesTheSendBufferIsServed) {
+  HttpServerOptions options = small_options();
+  options.progress_timeout = milliseconds(1000);
+  constexpr std::size_t k_size = 12'000'000;
+  varve::test::write_file(scratch_ / "file", std::string(k_size, 'a'));
+  start(options);
+  RawClient slow(server_->port(), 4096);
+  slow.send("GET /file HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(slow.fill(4096));
+    std::this_thread::sleep_for(milliseconds(15));
+  }
+  EXPECT_GT(slow.take_all().size(), k_size);
+}
+
 }  // namespace
 }  // namespace varve::serve

@@ -149,4 +149,12 @@ inline std::string canonical_json(std::string_view text) {
   return out;
 }
 
+// A frame as the fixtures have it, which are older than this key.
+inline std::string without_witnessed_at(std::string frame) {
+  if (const std::size_t at = frame.rfind(",\"witnessedAt\":"); at != std::string::npos) {
+    frame.erase(at, frame.size() - 2 - at);
+  }
+  return frame;
+}
+
 }  // namespace varve::jss::test

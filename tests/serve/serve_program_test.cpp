@@ -130,5 +130,39 @@ TEST_F(ServeProgram, EndsInTimeWhateverIsWorkedOn) {
   EXPECT_EQ(server.exit_status, 0);
 }
 
+TEST(ServeAccess, AKeyGuardsEverythingButHealthAndPreflights) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string store = (scratch / "a").string();
+  ASSERT_TRUE(jss::Writer::create(io::posix_file_system(), store));
+  varve::test::write_file(scratch / "key", "s3cret\n");
+  const Serving server("", "--cross-origin --key-file " + (scratch / "key").string() + " " + store);
+  const std::string list = "/xrpc/network.bsky.jetstream.listSegments";
+  for (const std::string path : {list.c_str(), "/", "/api/stores", "/metrics", "/subscribe"}) {
+    for (const char* header :
+         {"", "Authorization: Bearer s3creT\r\n", "Authorization: s3cret\r\n"}) {
+      const auto answer = RawClient(server.port).get(path, header);
+      EXPECT_EQ(answer.status, 401) << path << " " << header;
+      EXPECT_THAT(answer.body, testing::HasSubstr("invalid bearer credential"));
+    }
+    EXPECT_NE(RawClient(server.port).get(path, "Authorization: bearer s3cret\r\n").status, 401);
+    EXPECT_EQ(RawClient(server.port)
+                  .ask("OPTIONS " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                  .status,
+              path == list ? 204 : 401);
+  }
+  EXPECT_EQ(RawClient(server.port).get("/healthz").status, 200);
+}
+
+TEST(ServeAccess, NoExplorerLeavesOnlyTheServices) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string store = (scratch / "a").string();
+  ASSERT_TRUE(jss::Writer::create(io::posix_file_system(), store));
+  const Serving server("", "--no-explorer " + store);
+  EXPECT_EQ(server.said, "");
+  EXPECT_EQ(RawClient(server.port).get("/").status, 404);
+  EXPECT_EQ(RawClient(server.port).get("/api/stores").status, 404);
+  EXPECT_EQ(RawClient(server.port).get("/subscribe").status, 426);
+}
+
 }  // namespace
 }  // namespace varve::serve

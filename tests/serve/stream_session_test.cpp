@@ -12,6 +12,7 @@ using test::v1;
 using test::v2;
 
 using jss::test::canonical_json;
+using jss::test::without_witnessed_at;
 using test::FakeClient;
 using test::k_time;
 using test::open_service;
@@ -39,7 +40,7 @@ TEST(StreamSession, AllKindsAreSentAsPublished) {
       std::vector<std::string> sent;
       for (const auto& message : client.socket.sent()) {
         EXPECT_FALSE(message.binary);
-        sent.push_back(canonical_json(message.data));
+        sent.push_back(canonical_json(without_witnessed_at(message.data)));
       }
       EXPECT_EQ(sent, expected) << store;
     }
@@ -72,7 +73,8 @@ TEST(StreamSession, CompressedFramesHoldTheSameTexts) {
     std::vector<std::string> sent;
     for (const auto& message : client.socket.sent()) {
       EXPECT_TRUE(message.binary);
-      sent.push_back(canonical_json(test::decompressed(message.data, dictionaries[stream.id])));
+      sent.push_back(canonical_json(
+          without_witnessed_at(test::decompressed(message.data, dictionaries[stream.id]))));
     }
     EXPECT_EQ(sent, expected);
   }
@@ -174,10 +176,11 @@ TEST(StreamSession, CursorsBelowTheFloor) {
 TEST(StreamSession, LongFramesAreSkipped) {
   VARVE_REQUIRE_SHARED();
   const auto service = open_service(jss::test::fixture("all_kinds.jss"));
-  constexpr std::size_t k_most = 330;
+  constexpr std::size_t k_most = 374;
+  constexpr std::size_t k_witnessed_at_bytes = 44;
   std::vector<std::string> expected;
   for (const std::string& line : jss::test::lines_of(jss::test::fixture("all_kinds.v2.jsonl"))) {
-    if (line.size() <= k_most) {
+    if (line.size() + k_witnessed_at_bytes <= k_most) {
       expected.push_back(canonical_json(line));
     }
   }
@@ -188,7 +191,7 @@ TEST(StreamSession, LongFramesAreSkipped) {
   std::vector<std::string> sent;
   for (const auto& message : client.socket.sent()) {
     EXPECT_LE(message.data.size(), k_most);
-    sent.push_back(canonical_json(message.data));
+    sent.push_back(canonical_json(without_witnessed_at(message.data)));
   }
   EXPECT_EQ(sent, expected);
 }
@@ -363,6 +366,43 @@ TEST(StreamSession, ALiveClientStopsAtAGapOnlyIfRowsAreMissing) {
   ASSERT_NE(client.socket.sent().at(20).data.find("segment-gap"), std::string::npos);
   client.join();
   EXPECT_EQ(client.socket.close_code, 1011);
+}
+
+TEST(StreamSession, RowsThatClientsCannotParseAreSkippedAndCounted) {
+  const struct {
+    jss::Kind kind;
+    std::string_view payload;
+    std::string_view rkey = "k";
+  } k_rows[] = {{jss::Kind::create, "\xa0"},
+                {jss::Kind::create, "\xa1\x61"},
+                {jss::Kind::update, ""},
+                {jss::Kind::create, "\x01"},
+                {jss::Kind::create, "\xa0", "\xff"},
+                {jss::Kind::account, "\xff"},
+                {jss::Kind::remove, "\xff"},
+                {jss::Kind::update, "\xa0"}};
+  for (const StreamVersion version : {v1, v2}) {
+    TestArchive archive;
+    const auto service = open_service(archive.path);
+    FakeClient live(*service, version, "", 3);
+    for (const auto& row : k_rows) {
+      jss::Event event;
+      event.kind = static_cast<std::uint8_t>(row.kind);
+      event.did = "did:plc:a";
+      event.rkey = row.rkey;
+      event.payload = base::as_bytes(row.payload);
+      ASSERT_TRUE(archive.writer->append(event));
+    }
+    ASSERT_TRUE(archive.writer->flush());
+    const auto restarted = open_service(archive.path);
+    FakeClient replay(*restarted, version, "cursor=1", 3);
+    for (FakeClient* client : {&live, &replay}) {
+      client->join();
+      EXPECT_EQ(seqs_of(client->socket), (std::vector<std::uint64_t>{1, 7, 8}));
+    }
+    EXPECT_EQ(service->counters(version).skipped, 5U);
+    EXPECT_EQ(restarted->counters(version).skipped, 5U);
+  }
 }
 
 }  // namespace

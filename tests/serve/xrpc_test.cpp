@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The archive's endpoints over HTTP: the plan cases, a table of statuses, an archive that changes.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <simdjson.h>
 
@@ -340,6 +341,44 @@ TEST_F(XrpcTest, NoDownloadIsASpliceOfGenerations) {
   done = true;
   EXPECT_EQ(whole, 400);
   EXPECT_EQ(wrong, 0);
+}
+
+TEST_F(XrpcTest, HeadGivesTheHeadersOfGet) {
+  start(plan_archive());
+  for (const std::string call :
+       {"getSegment?name=seg_0000000001.jss", "getBlock?segment=seg_0000000001.jss&blockIndex=0",
+        "getSegment?name=seg_0000000099.jss"}) {
+    RawClient client(server_->port());
+    client.send("HEAD " + k_xrpc + call + " HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    const RawAnswer head = client.answer(true);
+    const RawAnswer full = client.get(k_xrpc + call);  // no body is in the way
+    EXPECT_EQ(head.status, full.status) << call;
+    EXPECT_EQ(head.header("ETag"), full.header("ETag")) << call;
+    EXPECT_EQ(head.header("Content-Length"), std::to_string(full.body.size())) << call;
+  }
+}
+
+TEST_F(XrpcTest, PreflightsAreAnsweredOnlyWithCrossOrigin) {
+  for (const bool cross_origin : {false, true}) {
+    ServeSettings settings;
+    settings.cross_origin = cross_origin;
+    start(plan_archive(), settings);
+    const RawAnswer answer =
+        RawClient(server_->port())
+            .ask("OPTIONS " + k_xrpc + "planSnapshot HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    EXPECT_EQ(answer.status, cross_origin ? 204 : 405);
+    EXPECT_EQ(answer.header("Access-Control-Allow-Origin"), cross_origin ? "*" : "");
+    EXPECT_EQ(answer.header("Access-Control-Allow-Methods"), cross_origin ? "POST" : "");
+  }
+}
+
+TEST(Exposure, WarnsBeyondLoopbackWithoutAKey) {
+  HttpServerOptions options;
+  EXPECT_FALSE(exposure_warning(options));
+  options.address = "0.0.0.0";
+  EXPECT_THAT(exposure_warning(options).value_or(""), testing::HasSubstr("--key-file"));
+  options.bearer_key = "key";
+  EXPECT_FALSE(exposure_warning(options));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include "jss/payload/render_streams.hpp"
 
 #include "base/json_writer.hpp"
+#include "base/text_coding.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -51,8 +52,8 @@ std::string_view operation_of(std::uint8_t kind) {
 }
 
 // The members of a commit that both streams share, the first without its comma. `did` stands among
-// them in the v2 stream only.
-void commit_members(std::string& out, const Event& event, bool v2) {
+// them in the v2 stream only. Returns whether the payload was decoded.
+bool commit_members(std::string& out, const Event& event, bool v2) {
   std::string record;
   const bool decoded = !event.payload.empty() && payload_member(record, "record", event.payload);
   const std::size_t from = out.size();
@@ -70,32 +71,53 @@ void commit_members(std::string& out, const Event& event, bool v2) {
   text_member(out, "rev", event.rev);
   text_member(out, "rkey", event.rkey);
   out.erase(from, 1);
+  return decoded;
+}
+
+void note_malformed(const Event& event, bool decoded, bool* malformed) {
+  if (malformed == nullptr) {
+    return;
+  }
+  constexpr unsigned k_cbor_map = 5;
+  const bool payload_fits = is_materialization(event.kind)
+                                ? decoded && base::u8(event.payload[0]) >> 5 == k_cbor_map
+                                : decoded || is_commit(event.kind) || event.payload.empty();
+  *malformed = !payload_fits || !base::is_utf8(event.did) || !base::is_utf8(event.collection) ||
+               !base::is_utf8(event.rkey) || !base::is_utf8(event.rev);
 }
 
 }  // namespace
 
-void append_stream_v2(std::string& out, const Event& event) {
+void append_stream_v2(std::string& out, const Event& event, bool* malformed) {
   out +=
       "{\"$type\":\"message\",\"payload\":{"
       "\"$type\":\"network.bsky.jetstream.subscribeEvents#";
   if (is_commit(event.kind)) {
     out += "commit\",";
-    commit_members(out, event, true);
+    note_malformed(event, commit_members(out, event, true), malformed);
     integer_member(out, "seq", event.seq);
   } else {
     const std::string_view name = k_kind_names[event.kind];
     out += name;
     out += '"';
     text_member(out, "did", event.did);
-    payload_member(out, name, event.payload);
+    note_malformed(event, payload_member(out, name, event.payload), malformed);
     integer_member(out, "seq", event.seq);
   }
   out += ",\"time\":\"";
+  const std::size_t time_begin = out.size();
   base::append_rfc3339(out, event.display_time());
+  const std::size_t time_size = out.size() - time_begin;
+  out += "\",\"witnessedAt\":\"";
+  if (event.display_time() == event.witnessed_at) {
+    out.append(out, time_begin, time_size);
+  } else {
+    base::append_rfc3339(out, event.witnessed_at);
+  }
   out += "\"}}";
 }
 
-bool append_stream_v1(std::string& out, const Event& event) {
+bool append_stream_v1(std::string& out, const Event& event, bool* malformed) {
   if (event.kind == static_cast<std::uint8_t>(Kind::sync) ||
       event.kind == static_cast<std::uint8_t>(Kind::create_resync)) {
     return false;
@@ -105,10 +127,10 @@ bool append_stream_v1(std::string& out, const Event& event) {
   const std::string_view name = commit ? "commit" : k_kind_names[event.kind];
   if (commit) {
     out += ",\"commit\":{";
-    commit_members(out, event, false);
+    note_malformed(event, commit_members(out, event, false), malformed);
     out += '}';
   } else {
-    payload_member(out, name, event.payload);
+    note_malformed(event, payload_member(out, name, event.payload), malformed);
   }
   integer_member(out, "cursor", event.seq);
   text_member(out, "did", event.did);

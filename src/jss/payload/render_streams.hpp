@@ -9,11 +9,13 @@
 namespace varve::jss {
 
 // Appends the row as a subscribeEvents frame, without a line end. A payload that is not strict
-// DAG-CBOR appears as "payload":{"$bytes":...} in place of what it would have become.
-void append_stream_v2(std::string& out, const Event& event);
+// DAG-CBOR appears as "payload":{"$bytes":...} in place of what it would have become. If given,
+// `malformed` is set to whether clients would reject the frame: for such a payload, a create or
+// update without a record, or a name that is not UTF-8. A delete needs no payload.
+void append_stream_v2(std::string& out, const Event& event, bool* malformed = nullptr);
 
 // Appends the row as a legacy /subscribe frame. That stream leaves out syncs and resynced creates:
 // for them appends nothing and returns false.
-bool append_stream_v1(std::string& out, const Event& event);
+bool append_stream_v1(std::string& out, const Event& event, bool* malformed = nullptr);
 
 }  // namespace varve::jss

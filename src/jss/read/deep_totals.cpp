@@ -161,10 +161,11 @@ void DeepVerifier::finish_strict(FindingSink& findings) {
   if (!complete_ || !dids_complete_) {
     return;
   }
-  if (footer.did_bloom && footer.did_bloom->count() != dids_.size()) {
+  // A higher count is valid: a rewrite may keep the blooms of the rows that it dropped.
+  if (footer.did_bloom && footer.did_bloom->count() < dids_.size()) {
     warn(Severity::warning, "bloom-count-differs", h.did_bloom_offset,
          h.block_did_bloom_offset - h.did_bloom_offset, "segment bloom",
-         "the segment's bloom says another number of DIDs than the segment has", dids_.size(),
+         "the segment's bloom counts fewer DIDs than the segment has", dids_.size(),
          footer.did_bloom->count());
   }
   const std::uint64_t usual = bloom_parameters(std::max<std::uint64_t>(most_dids_, 1)).blob_bytes();

@@ -289,10 +289,10 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
   if (bloom) {
     c.out.bloom_parameters_known = true;
     c.out.bloom_parameters = bloom->parameters();
-    if (bloom->count() != c.out.dids.size()) {
+    if (bloom->count() < c.out.dids.size()) {  // a rewrite may leave a higher count
       c.add(strict_finding(Severity::warning, "bloom-count-differs", segment_.file->name(), blob_at,
                            scratch.blob.size(), "block bloom",
-                           "the block's bloom says another number of DIDs than the block has",
+                           "the block's bloom counts fewer DIDs than the block has",
                            c.out.dids.size(), bloom->count()));
     }
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/render_streams.hpp"
 
+#include "base/json_writer.hpp"
 #include "tests/jss/fixture_rows.hpp"
 
 namespace varve::jss {
@@ -15,7 +16,10 @@ TEST(Streams, AllKindsAsPublished) {
   for (const test::Row& row : test::fixture_rows("all_kinds")) {
     std::string line;
     append_stream_v2(line, row.event());
-    v2.push_back(canonical_json(line));
+    std::string witnessed;
+    base::append_rfc3339(witnessed, row.witnessed_at);
+    EXPECT_TRUE(line.ends_with(",\"witnessedAt\":\"" + witnessed + "\"}}")) << line;
+    v2.push_back(canonical_json(test::without_witnessed_at(line)));
     line.clear();
     if (append_stream_v1(line, row.event())) {
       v1.push_back(canonical_json(line));
@@ -47,7 +51,7 @@ TEST(Streams, WhatIsNoDagCborIsShownAsBytes) {
       "{\"$type\":\"message\",\"payload\":{\"$type\":\"network.bsky.jetstream.subscribeEvents#"
       "commit\",\"collection\":\"a.b.c\",\"did\":{\"$bytes\":\"ZGlkOng6/w\"},\"operation\":"
       "\"create\",\"payload\":{\"$bytes\":\"//4\"},\"rev\":\"\",\"rkey\":\"\",\"seq\":7,"
-      "\"time\":\"1969-12-31T23:59:59.999999Z\"}}");
+      "\"time\":\"1969-12-31T23:59:59.999999Z\",\"witnessedAt\":\"1969-12-31T23:59:59.999999Z\"}}");
   row.kind = 4;
   row.indexed_at = 5;
   row.did = "did:x:a";

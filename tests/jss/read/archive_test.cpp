@@ -2,6 +2,7 @@
 // Directories of segments as one store (sections 1, 15, 16).
 #include <gtest/gtest.h>
 
+#include "jss/codec/encode.hpp"
 #include "tests/jss/fixture_rows.hpp"
 #include "tests/jss/view_support.hpp"
 #include "varve/jss.hpp"
@@ -224,6 +225,30 @@ TEST(JssArchive, VerifyNamesASegmentUnderAnotherName) {
   EXPECT_EQ(verified.findings[0].file, "segments/SEG_0000000005.JSS");
   const Scanned scanned = scan_lines(*open_view(scratch / "a"));
   EXPECT_EQ(std::ranges::count(scanned.findings, "renamed-segment", &Finding::code), 1);
+}
+
+TEST(JssBlooms, ThoseKeptFromBeforeARewriteGiveNoWarning) {
+  VARVE_REQUIRE_SHARED();
+  const auto load = [](const char* name) { return varve::test::read_file(fixture(name)); };
+  const std::string before = load("before_rewrite.jss");
+  std::string after = load("after_rewrite_emptied_by_upstream.jss");
+  const Header old = load_header(base::as_bytes(before).data());
+  Header header = load_header(base::as_bytes(after).data());
+  after.replace(header.did_bloom_offset, header.collection_index_offset - header.did_bloom_offset,
+                before, old.did_bloom_offset, old.collection_index_offset - old.did_bloom_offset);
+  header.block_did_bloom_offset =
+      header.did_bloom_offset + old.block_did_bloom_offset - old.did_bloom_offset;
+  header.collection_index_offset =
+      header.did_bloom_offset + old.collection_index_offset - old.did_bloom_offset;
+  header.checksum =
+      metadata_checksum(encode_header(header), base::as_bytes(after).subspan(header.footer_offset));
+  after.replace(0, k_header_bytes, base::as_text(encode_header(header)));
+  const ScratchDirectory scratch;
+  varve::test::write_file(scratch / "kept.jss", after);
+  const Verified verified = verify_path(scratch / "kept.jss");
+  EXPECT_TRUE(std::ranges::all_of(verified.findings, [](const Finding& finding) {
+    return finding.severity == Severity::note;
+  })) << verified.text();
 }
 
 }  // namespace

@@ -63,6 +63,14 @@ Result<serve::HttpServerOptions> server_options(const Session& session) {
   out.allowed_hosts = session.arguments().values("allow-host");
   out.cross_origin_sockets = session.has("cross-origin");
   out.max_head_bytes = k_max_head_bytes;
+  if (session.has("key-file")) {
+    const std::string file = session.arguments().value("key-file");
+    if (file.empty()) {
+      return fail(ErrorCode::invalid_argument, "key-file", "--key-file needs the name of a file");
+    }
+    VARVE_ASSIGN(out.bearer_key, serve::read_api_key(file));
+    out.public_paths = {"/healthz"};
+  }
   VARVE_TRY(read_count(session, "max-connections", out.max_connections));
   return out;
 }
@@ -102,6 +110,7 @@ void end_process_after(std::chrono::seconds time) {
 Result<serve::ServeSettings> settings_of(const Session& session) {
   serve::ServeSettings out;
   out.cross_origin = session.has("cross-origin");
+  out.explorer = !session.has("no-explorer");
   VARVE_TRY(read_count(session, "cache-age", out.cache_age_s));
   VARVE_TRY(read_count(session, "max-dids", out.limits.max_dids));
   VARVE_TRY(read_count(session, "max-collections", out.limits.max_collections));
@@ -157,6 +166,9 @@ Result<int> serve_stores(Session& session) {
   std::uint64_t grace_s = 10;
   VARVE_TRY(read_count(session, "grace", grace_s));
   fit_connections(session, options);
+  if (const auto warning = serve::exposure_warning(options)) {
+    session.message(*warning);
+  }
   serve::Metrics metrics;
   options.observer = [&metrics](const serve::HttpObservation& seen) { metrics.record(seen); };
   std::vector<std::shared_ptr<void>> kept;  // outlives the server, whose handlers refer to it
@@ -220,6 +232,8 @@ const Registration k_serve({
           "one)"},
          {"allow-host", "NAME", "a further name that requests may be for", 0, true},
          {"cross-origin", "", "let pages of any origin read the archive's endpoints"},
+         {"key-file", "FILE", "require the key in FILE as a bearer token, except for /healthz"},
+         {"no-explorer", "", "do not serve the explorer's page and API"},
          {"xrpc", "NAME", "which of several archives the endpoints serve"},
          {"cache-age", "SECONDS", "how long clients may keep segments unasked (default 0)"},
          {"max-connections", "N",

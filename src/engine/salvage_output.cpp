@@ -135,22 +135,45 @@ ReadAt reader_of(const io::File& file) {
   };
 }
 
-Result<void> save_range(SalvageOutput* output, const ReadAt& read, const std::string& stem,
-                        SalvageRange& range) {
+SalvageRange make_range(std::string file, std::uint64_t offset, std::uint64_t length,
+                        std::string_view unit, Fate fate, std::string reason) {
+  SalvageRange range;
+  range.file = std::move(file);
+  range.offset = offset;
+  range.length = length;
+  range.unit = unit;
+  range.fate = fate;
+  range.reason = std::move(reason);
+  return range;
+}
+
+Result<void> save_range(SalvageOutput* output, SalvageReport& report, const ReadAt& read,
+                        const std::string& stem, SalvageRange range) {
   range.alone = true;
-  if (output == nullptr || range.length == 0 || range.unit == k_hole_unit) {
-    return {};
+  if (output != nullptr && range.length != 0 && range.unit != k_hole_unit) {
+    range.saved_as = stem + ".bin";
+    Json about = Json::object()
+                     .set("file", range.file)
+                     .set("offset", range.offset)
+                     .set("length", range.length)
+                     .set("unit", range.unit)
+                     .set("reason", range.reason);
+    if (range.first_seq) about.set("first_seq", *range.first_seq);
+    if (range.last_seq) about.set("last_seq", *range.last_seq);
+    VARVE_TRY(output->save(read, range.offset, range.length, range.saved_as, std::move(about)));
   }
-  range.saved_as = stem + ".bin";
-  Json about = Json::object()
-                   .set("file", range.file)
-                   .set("offset", range.offset)
-                   .set("length", range.length)
-                   .set("unit", range.unit)
-                   .set("reason", range.reason);
-  if (range.first_seq) about.set("first_seq", *range.first_seq);
-  if (range.last_seq) about.set("last_seq", *range.last_seq);
-  return output->save(read, range.offset, range.length, range.saved_as, std::move(about));
+  report.add(std::move(range));
+  return {};
+}
+
+Result<void> save_sparse_range(SalvageOutput* output, SalvageReport& report, const io::File& file,
+                               const ReadAt& read, const std::string& stem,
+                               const SalvageRange& range) {
+  VARVE_ASSIGN(const auto parts, split_at_long_holes(file, range));
+  for (const SalvageRange& part : parts) {
+    VARVE_TRY(save_range(output, report, read, stem + "-at-" + std::to_string(part.offset), part));
+  }
+  return {};
 }
 
 Result<void> LineFile::flush(SalvageOutput& output) {

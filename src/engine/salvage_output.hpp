@@ -68,10 +68,19 @@ class SalvageOutput {
   std::unique_ptr<io::Directory> lost_;
 };
 
-// Saves the range's bytes as STEM.bin, unless there is no output or nothing to save, and notes the
-// name in the range.
-Result<void> save_range(SalvageOutput* output, const ReadAt& read, const std::string& stem,
-                        SalvageRange& range);
+// A range of a source file, with no records in it.
+SalvageRange make_range(std::string file, std::uint64_t offset, std::uint64_t length,
+                        std::string_view unit, Fate fate = Fate::kept, std::string reason = {});
+
+// Adds the range to the report and, unless `output` is null (a dry run), saves its bytes in
+// lost+found as STEM.bin.
+Result<void> save_range(SalvageOutput* output, SalvageReport& report, const ReadAt& read,
+                        const std::string& stem, SalvageRange range);
+// The same for a range of `file` that may contain long holes, which are listed but not saved. Each
+// part between them is saved as STEM-at-OFFSET.bin.
+Result<void> save_sparse_range(SalvageOutput* output, SalvageReport& report, const io::File& file,
+                               const ReadAt& read, const std::string& stem,
+                               const SalvageRange& range);
 
 // Lines for one file of lost+found, which comes to be with the first of them.
 class LineFile {

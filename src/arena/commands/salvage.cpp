@@ -12,7 +12,6 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/write/log_writer.hpp"
 #include "base/whole_number.hpp"
-#include "engine/long_holes.hpp"
 #include "engine/salvage_output.hpp"
 #include "io/publish.hpp"
 
@@ -124,9 +123,9 @@ class SalvageWalk {
         bad = finding.severity == Severity::error;
         tell(std::move(finding));
       }
-      SalvageRange range = range_of(frames[i].offset, frames[i].header.frame_bytes(), "frames");
+      at_ = frames[i].offset;
+      SalvageRange range = take(at_ + frames[i].header.frame_bytes(), "frames", Fate::kept);
       range.records = 1;
-      at_ = frames[i].offset + range.length;
       if (bad) {
         range.unit = "frame";
         range.fate = Fate::set_aside;
@@ -203,13 +202,10 @@ class SalvageWalk {
     findings_.add(std::move(finding));
   }
 
-  SalvageRange range_of(std::uint64_t offset, std::uint64_t length, const char* unit) const {
-    SalvageRange out;
-    out.file = context_->path();
-    out.offset = offset;
-    out.length = length;
-    out.unit = unit;
-    return out;
+  // The next stretch of the segment, [at_, end), which is accounted for from now on.
+  SalvageRange take(std::uint64_t end, const char* unit, Fate fate, std::string reason = {}) {
+    const std::uint64_t begin = std::exchange(at_, end);
+    return model::make_range(context_->path(), begin, end - begin, unit, fate, std::move(reason));
   }
 
   Result<void> save(const SalvageRange& range) {
@@ -217,13 +213,8 @@ class SalvageWalk {
     const model::ReadAt read = [&](std::span<std::byte> out, std::uint64_t offset) {
       return image.read(out, offset);
     };
-    VARVE_ASSIGN(auto parts, model::split_at_long_holes(image.file(), range));
-    for (SalvageRange& part : parts) {
-      VARVE_TRY(model::save_range(
-          output_, read, context_->file().name + "-at-" + std::to_string(part.offset), part));
-      report_.add(std::move(part));
-    }
-    return {};
+    return model::save_sparse_range(output_, report_, image.file(), read, context_->file().name,
+                                    range);
   }
 
   // [at_, end) is not understood.
@@ -232,31 +223,20 @@ class SalvageWalk {
     if (end <= at_) {
       return {};
     }
-    SalvageRange range = range_of(at_, end - at_, "bytes");
-    range.fate = Fate::lost;
-    range.reason = reason_;
+    SalvageRange range = take(end, "bytes", Fate::lost, reason_);
     range.records = records;
-    at_ = end;
     return save(range);
   }
 
   void rebuild(std::uint64_t end, const char* unit) {
-    if (end <= at_) {
-      return;
+    if (end > at_) {
+      report_.add(take(end, unit, Fate::rebuilt));
     }
-    SalvageRange range = range_of(at_, end - at_, unit);
-    range.fate = Fate::rebuilt;
-    report_.add(std::move(range));
-    at_ = end;
   }
 
   // What an append left behind the end, or an older log: no record of this one.
   Result<void> remains(std::uint64_t end) {
-    SalvageRange range = range_of(at_, end - at_, "remains");
-    range.fate = Fate::rebuilt;
-    range.reason = "remains-behind-end";
-    at_ = end;
-    return save(range);
+    return save(take(end, "remains", Fate::rebuilt, "remains-behind-end"));
   }
 
   // Frames behind the end: of an older log, or hidden by a damaged header. Nobody can tell, so they
@@ -266,9 +246,8 @@ class SalvageWalk {
     if (!behind.frame) {
       return remains(behind.last_nonzero + 1);
     }
-    SalvageRange range = range_of(at_, behind.last_nonzero + 1 - at_, "stale frames");
-    range.fate = Fate::set_aside;
-    range.reason = "frames-behind-end";
+    SalvageRange range =
+        take(behind.last_nonzero + 1, "stale frames", Fate::set_aside, "frames-behind-end");
     for (std::optional<Proof> frame = behind.frame; frame;) {
       ++range.records;
       auto next = scanner.next(frame->offset + frame->header.frame_bytes(), false);
@@ -277,7 +256,6 @@ class SalvageWalk {
       }
       frame = next.value_or(std::nullopt);
     }
-    at_ = behind.last_nonzero + 1;
     return save(range);
   }
 

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
-#include "engine/long_holes.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
 #include "jss/commands/append.hpp"
@@ -318,33 +317,27 @@ class MemberSalvage {
     return lose(at_, size - at_, "bytes", k_corrupt_segment, 0);
   }
 
-  SalvageRange range(std::uint64_t offset, std::uint64_t length, const char* unit) const {
-    SalvageRange out;
-    out.file = file_.name();
-    out.offset = offset;
-    out.length = length;
-    out.unit = unit;
+  SalvageRange range_of(const FrameRef& frame, const IndexEntry& rows, const char* unit) const {
+    SalvageRange out =
+        model::make_range(file_.name(), frame.offset, frame.end() - frame.offset, unit);
+    out.records = rows.event_count;
+    out.first_seq = rows.min_seq;
+    out.last_seq = rows.max_seq;
     return out;
   }
 
   void keep(const FrameRef& frame, const IndexEntry& rows) {
-    SalvageRange out = range(frame.offset, frame.end() - frame.offset, "blocks");
-    out.records = rows.event_count;
-    out.first_seq = rows.min_seq;
-    out.last_seq = shared_.last_seq = rows.max_seq;
+    shared_.last_seq = rows.max_seq;
     if (open_gap_ != SIZE_MAX) {
       shared_.report.ranges[open_gap_].last_seq = rows.min_seq;
       open_gap_ = SIZE_MAX;
     }
-    shared_.report.add(std::move(out));
+    shared_.report.add(range_of(frame, rows, "blocks"));
   }
 
   Result<void> set_aside(const FrameRef& frame, const IndexEntry& rows) {
-    SalvageRange out = range(frame.offset, frame.end() - frame.offset, "block");
+    SalvageRange out = range_of(frame, rows, "block");
     out.fate = Fate::set_aside;
-    out.records = rows.event_count;
-    out.first_seq = rows.min_seq;
-    out.last_seq = rows.max_seq;
     out.reason = "seq-not-above";
     if (!shared_.highest_aside || rows.max_seq > shared_.highest_aside->max_seq) {
       shared_.highest_aside = {rows.max_seq, rows.max_seq, rows.min_witnessed_at,
@@ -355,9 +348,8 @@ class MemberSalvage {
 
   Result<void> rebuild(std::uint64_t offset, std::uint64_t length, const char* unit,
                        std::string reason) {
-    SalvageRange out = range(offset, length, unit);
-    out.fate = Fate::rebuilt;
-    out.reason = std::move(reason);
+    SalvageRange out =
+        model::make_range(file_.name(), offset, length, unit, Fate::rebuilt, std::move(reason));
     if (out.reason.empty()) {  // nothing was wrong with it
       shared_.report.add(std::move(out));
       return {};
@@ -370,10 +362,9 @@ class MemberSalvage {
     if (length == 0) {
       return {};
     }
-    SalvageRange out = range(offset, length, unit);
-    out.fate = Fate::lost;
+    SalvageRange out =
+        model::make_range(file_.name(), offset, length, unit, Fate::lost, std::move(reason));
     out.records = rows;
-    out.reason = std::move(reason);
     out.first_seq = shared_.last_seq;
     VARVE_TRY(save(out));
     open_gap_ = shared_.report.ranges.size() - 1;
@@ -384,13 +375,7 @@ class MemberSalvage {
     const model::ReadAt read = [this](std::span<std::byte> to, std::uint64_t offset) {
       return file_.read(to, offset);
     };
-    VARVE_ASSIGN(auto parts, model::split_at_long_holes(file_.file(), out));
-    for (SalvageRange& part : parts) {
-      VARVE_TRY(model::save_range(shared_.output, read,
-                                  stem_ + "-at-" + std::to_string(part.offset), part));
-      shared_.report.add(std::move(part));
-    }
-    return {};
+    return model::save_sparse_range(shared_.output, shared_.report, file_.file(), read, stem_, out);
   }
 
   Shared& shared_;

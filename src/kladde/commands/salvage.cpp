@@ -216,38 +216,30 @@ class Salvage {
   Result<void> take_pages() {
     VARVE_ASSIGN(const auto ranges, salvaged_ranges(source_, journal_));
     for (const SalvagedRange& said : ranges) {
-      SalvageRange range;
-      range.unit = said.fate.unit;
-      range.fate = said.fate.fate;
-      range.reason = said.fate.reason;
-      range.offset = said.offset;
-      range.length = said.length;
+      SalvageRange range = model::make_range({}, said.offset, said.length, said.fate.unit,
+                                             said.fate.fate, std::string(said.fate.reason));
       range.records = said.records;
       VARVE_TRY(save(std::move(range)));
     }
     const std::uint64_t whole = world_.page_count * k_page_bytes;
     if (world_.file_bytes > whole) {
-      SalvageRange rest;
-      rest.unit = "partial page";
-      rest.fate = Fate::rebuilt;
-      rest.reason = word::partial_page;
-      rest.offset = whole;
-      rest.length = world_.file_bytes - whole;
-      VARVE_TRY(save(std::move(rest)));
+      VARVE_TRY(save(model::make_range({}, whole, world_.file_bytes - whole, "partial page",
+                                       Fate::rebuilt, word::partial_page)));
     }
     return {};
   }
 
   Result<void> save(SalvageRange range) {
-    if (!range.reason.empty()) {
-      std::string name = "page-" + std::to_string(range.offset / k_page_bytes);
-      if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
-        name.append("-byte-").append(std::to_string(in_page));
-      }
-      VARVE_TRY(model::save_range(output_, model::reader_of(*source_.file), name, range));
+    if (range.reason.empty()) {
+      report_.add(std::move(range));
+      return {};
     }
-    report_.add(std::move(range));
-    return {};
+    std::string name = "page-" + std::to_string(range.offset / k_page_bytes);
+    if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
+      name.append("-byte-").append(std::to_string(in_page));
+    }
+    return model::save_range(output_, report_, model::reader_of(*source_.file), name,
+                             std::move(range));
   }
 
   // Short contents stand in the header itself.

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "engine/long_holes.hpp"
 #include "engine/salvage_output.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/salvage_choice.hpp"
@@ -199,17 +198,15 @@ class Salvage {
 
   Result<void> look_at_markers() {
     for (const Snapshot::Marker& marker : snapshot_.markers) {
-      SalvageRange range;
-      range.file = marker.name;
-      range.length = marker.identity.size_bytes;
-      range.unit = "STORE";
-      range.fate = Fate::rebuilt;
-      if (!snapshot_.store_id || snapshot_.store_id != store_id_) {
-        VARVE_ASSIGN(const auto file, snapshot_.root->open_file(marker.name, io::OpenMode::read));
-        VARVE_TRY(lose(*file, "STORE", snapshot_.store_id ? "store_id" : "corrupt_store", range));
-        range.fate = Fate::rebuilt;
+      SalvageRange range =
+          model::make_range(marker.name, 0, marker.identity.size_bytes, "STORE", Fate::rebuilt);
+      if (snapshot_.store_id && snapshot_.store_id == store_id_) {
+        report_.add(std::move(range));
+        continue;
       }
-      report_.add(std::move(range));
+      range.reason = snapshot_.store_id ? "store_id" : "corrupt_store";
+      VARVE_ASSIGN(const auto file, snapshot_.root->open_file(marker.name, io::OpenMode::read));
+      VARVE_TRY(model::save_range(output_, report_, model::reader_of(*file), "STORE", range));
     }
     return {};
   }
@@ -226,14 +223,12 @@ class Salvage {
       if (found == entries.end() || found->identity.type != io::FileType::regular || known) {
         continue;
       }
-      SalvageRange range;
-      range.file = problem.file;
-      range.length = found->identity.size_bytes;
-      range.unit = "file";
       const io::Directory& directory = inner ? *snapshot_.segments_directory : *snapshot_.root;
       VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read));
-      VARVE_TRY(lose(*file, "file-" + std::to_string(++strangers_), problem.word, range));
-      report_.add(std::move(range));
+      VARVE_TRY(model::save_range(output_, report_, model::reader_of(*file),
+                                  "file-" + std::to_string(++strangers_),
+                                  model::make_range(problem.file, 0, found->identity.size_bytes,
+                                                    "file", Fate::lost, problem.word)));
     }
     return {};
   }
@@ -262,13 +257,8 @@ class Salvage {
 
   SalvageRange object(const Segment& segment, const char* unit, std::uint64_t offset,
                       std::uint64_t length) const {
-    SalvageRange out;
-    out.file = snapshot_.segments_prefix + segment.name;
-    out.offset = offset;
-    out.length = length;
-    out.unit = unit;
-    out.fate = Fate::rebuilt;
-    return out;
+    return model::make_range(snapshot_.segments_prefix + segment.name, offset, length, unit,
+                             Fate::rebuilt);
   }
 
   Result<void> lose_gap(const io::File& file, const Segment& segment, std::uint64_t begin,
@@ -279,22 +269,10 @@ class Salvage {
     SalvageRange range = object(segment, "bytes", begin, end - begin);
     range.first_seq = last_sequence_;
     range.last_seq = next_sequence;
-    VARVE_ASSIGN(auto parts, model::split_at_long_holes(file, range));
-    for (SalvageRange& part : parts) {
-      VARVE_TRY(lose(file,
-                     "segment-" + std::to_string(segment.id) + "-at-" + std::to_string(part.offset),
-                     reasons_.in(segment.id, begin, end), part));
-      report_.add(std::move(part));
-    }
-    return {};
-  }
-
-  // Saves the range's bytes.
-  Result<void> lose(const io::File& file, const std::string& stem, std::string reason,
-                    SalvageRange& range) {
     range.fate = Fate::lost;
-    range.reason = std::move(reason);
-    return model::save_range(output_, model::reader_of(file), stem, range);
+    range.reason = reasons_.in(segment.id, begin, end);
+    return model::save_sparse_range(output_, report_, file, model::reader_of(file),
+                                    "segment-" + std::to_string(segment.id), range);
   }
 
   Result<void> take_run(const io::File& file, const Segment& segment, const LogRun& run,

@@ -255,6 +255,33 @@ Result<void> fill(io::FileSystem& files, const CopyRequest& request, std::int64_
 
 }  // namespace
 
+bool CopyRequest::add(const std::string& path, const io::FileIdentity& identity) {
+  if (identity.type == io::FileType::directory) {
+    directories.push_back(path);
+  } else if (identity.type == io::FileType::regular) {
+    members.push_back({path, identity.size_bytes, std::nullopt, identity});
+  } else {
+    return false;
+  }
+  return true;
+}
+
+std::string copy_name(const std::string& path, std::string_view fallback) {
+  const std::string name = io::split_path(path).name;
+  return name.empty() || name == "." || name == ".." ? std::string(fallback) : name;
+}
+
+Result<WriteReport> retry_while_changing(const std::function<Result<WriteReport>()>& attempt) {
+  constexpr int k_max_attempts = 5;
+  for (int attempts = 1;; ++attempts) {
+    auto report = attempt();
+    if (report || attempts == k_max_attempts ||
+        (report.error().code != ErrorCode::locked && report.error().system_errno != ENOENT)) {
+      return report;
+    }
+  }
+}
+
 Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest& request,
                                         const WriteRequest& write) {
   VARVE_TRY(io::refuse_existing(files, request.target));

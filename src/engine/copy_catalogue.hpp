@@ -53,7 +53,17 @@ struct CopyRequest {
   Json detail = Json::object();          // the format's own words for the catalogue
   // If set: asked when all is copied. An error means that the copy is worth nothing, and drops it.
   std::function<Result<void>()> confirm = {};
+
+  // Adds a directory, or a regular file as it is now. False for any other type of entry.
+  bool add(const std::string& path, const io::FileIdentity& identity);
 };
+
+// The last component of `path` as the name of its copy, or `fallback` if it has none ("/", "..").
+std::string copy_name(const std::string& path, std::string_view fallback = "store");
+
+// Calls `attempt` again, up to five times in all, while it fails because the store changed:
+// ErrorCode::locked, or ENOENT.
+Result<WriteReport> retry_while_changing(const std::function<Result<WriteReport>()>& attempt);
 
 // Copies. Errors: ErrorCode::io with EEXIST if the target exists (nothing is touched); `locked` if
 // a member is shorter than its length or another object by now; what reading and writing gives.

@@ -3,7 +3,6 @@
 // the end that its log has now (section 14).
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <optional>
 #include <utility>
 
@@ -12,13 +11,12 @@
 #include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "engine/tree_walk.hpp"
 
 namespace varve::arena {
 
 namespace {
 
-// How often a copy is begun again because a compaction replaced the log meanwhile.
-constexpr int k_most_attempts = 5;
 // Of directories within each other: far more than a store has.
 constexpr int k_most_levels = 32;
 
@@ -36,68 +34,43 @@ bool is_cache(std::string_view name) {
 }
 
 // Not part of the data: the lock, and what a writer has not given its name yet.
-bool is_data(const io::DirectoryEntry& entry) {
-  return entry.name != k_lock_name && !entry.name.starts_with('.');
-}
+bool is_data(const model::TreeEntry& entry) { return !entry.name.starts_with('.'); }
 
-Result<void> refuse_link(const io::Directory& directory, const io::DirectoryEntry& entry) {
+Result<void> refuse_link(const io::Directory& root, const model::TreeEntry& entry) {
   if (entry.identity.type == io::FileType::symlink) {
     return fail(ErrorCode::unsupported, "symbolic-link",
                 "a store with symbolic links is not copied: what they lead to is not part of it",
-                directory.path() + "/" + entry.name);
+                root.path() + "/" + entry.path);
   }
   return {};
 }
 
-model::CopyMember whole_file(std::string path, const io::DirectoryEntry& entry) {
-  return {std::move(path), entry.identity.size_bytes, std::nullopt, entry.identity};
-}
-
-Result<std::vector<io::DirectoryEntry>> sorted_entries(const io::Directory& directory) {
-  VARVE_ASSIGN(auto entries, directory.list());
-  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
-  return entries;
-}
-
-Result<void> add_tree(const io::Directory& directory, const std::string& prefix, int levels,
+Result<void> add_tree(const io::Directory& root, const std::string& prefix, int levels,
                       model::CopyRequest& out) {
-  VARVE_ASSIGN(const auto entries, sorted_entries(directory));
-  for (const io::DirectoryEntry& entry : entries) {
+  return model::walk_tree(root, [&](const model::TreeEntry& entry) -> Result<bool> {
     if (!is_data(entry)) {
-      continue;
+      return false;
     }
-    VARVE_TRY(refuse_link(directory, entry));
-    const std::string path = prefix + entry.name;
-    if (entry.identity.type == io::FileType::directory) {
-      if (levels == 1) {
-        return fail(ErrorCode::limit, "limit", "there are too many directories within each other",
-                    directory.path() + "/" + entry.name);
-      }
-      out.directories.push_back(path);
-      VARVE_ASSIGN(const auto below, directory.open_directory(entry.name));
-      VARVE_TRY(add_tree(*below, path + "/", levels - 1, out));
-    } else if (entry.identity.type == io::FileType::regular) {
-      out.members.push_back(whole_file(path, entry));
+    VARVE_TRY(refuse_link(root, entry));
+    if (entry.identity.type == io::FileType::directory && entry.depth + 1 == levels) {
+      return fail(ErrorCode::limit, "limit", "there are too many directories within each other",
+                  root.path() + "/" + entry.path);
     }
-  }
-  return {};
+    return out.add(prefix + entry.path, entry.identity);
+  });
 }
 
 // The plain files of one directory that a writer replaces as a whole, if ever.
 Result<void> add_settled_files(const io::Directory& directory, const std::string& prefix,
                                model::CopyRequest& out) {
-  VARVE_ASSIGN(const auto entries, sorted_entries(directory));
-  for (const io::DirectoryEntry& entry : entries) {
-    if (!is_data(entry) || is_cache(entry.name) || entry.name == k_pointer_name ||
-        segment_number(entry.name)) {
-      continue;
+  return model::walk_tree(directory, [&](const model::TreeEntry& entry) -> Result<bool> {
+    if (is_data(entry) && !is_cache(entry.name) && entry.name != k_pointer_name &&
+        !segment_number(entry.name) && entry.identity.type != io::FileType::directory) {
+      VARVE_TRY(refuse_link(directory, entry));
+      out.add(prefix + entry.name, entry.identity);
     }
-    VARVE_TRY(refuse_link(directory, entry));
-    if (entry.identity.type == io::FileType::regular) {
-      out.members.push_back(whole_file(prefix + entry.name, entry));
-    }
-  }
-  return {};
+    return false;
+  });
 }
 
 // How much of the final segment is copied.
@@ -208,12 +181,6 @@ Result<void> refuse_writer(const io::Directory& store) {
   return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
 }
 
-// The name of the directory that holds the store.
-std::string store_name(const std::string& directory) {
-  const std::string name = io::split_path(directory).name;
-  return name.empty() || name == "." || name == ".." ? "store" : name;
-}
-
 Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
                               const std::string& target, const WriteRequest& request,
                               Remains remains) {
@@ -225,7 +192,7 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
   copy.format = "arena";
   copy.source_path = path;
   copy.source_directory = map.store->path();
-  copy.store_name = store_name(copy.source_directory);
+  copy.store_name = model::copy_name(copy.source_directory);
   copy.target = target;
   // Held to the end of the copy.
   auto lock = StoreLock::take_quietly(*map.store);
@@ -253,17 +220,13 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
   Remains remains = Remains::copied;
-  for (int attempt = 1;; ++attempt) {
+  return model::retry_while_changing([&] {
     auto report = copy_once(files, path, target, request, remains);
-    const bool changed = !report && (report.error().code == ErrorCode::locked ||
-                                     report.error().system_errno == ENOENT);
-    if (!changed || attempt == k_most_attempts) {
-      return report;
-    }
-    if (report.error().reason == k_end_moved) {
+    if (!report && report.error().reason == k_end_moved) {
       remains = Remains::left_out;
     }
-  }
+    return report;
+  });
 }
 
 }  // namespace varve::arena

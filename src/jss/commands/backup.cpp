@@ -13,9 +13,6 @@ namespace varve::jss {
 
 namespace {
 
-// How often a copy is begun again because a compaction put another file in a segment's place.
-constexpr int k_most_attempts = 5;
-
 // What of a file is copied. Of an active segment: the frames that are whole, behind a header that
 // says active, whatever a seal that runs meanwhile puts there. Where bytes are hurt: all of them.
 Result<model::CopyMember> copy_member_of(Archive& archive, std::size_t index) {
@@ -48,8 +45,7 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
   copy.source_path = path;
   copy.single_file = !archive->is_directory();
   copy.source_directory = copy.single_file ? split.parent : path;
-  const bool has_name = !split.name.empty() && split.name != "." && split.name != "..";
-  copy.store_name = has_name ? split.name : "archive";
+  copy.store_name = model::copy_name(path, "archive");
   std::uint64_t active = 0;
   for (std::size_t i = 0; i < archive->members().size(); ++i) {
     VARVE_ASSIGN(model::CopyMember member, copy_member_of(*archive, i));
@@ -68,15 +64,11 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
-  for (int attempt = 1;; ++attempt) {
+  return model::retry_while_changing([&]() -> Result<WriteReport> {
     VARVE_ASSIGN(model::CopyRequest copy, copy_request_of(files, path));
     copy.target = target;
-    auto report = model::copy_with_catalogue(files, copy, request);
-    const bool changed = !report && report.error().code == ErrorCode::locked;
-    if (!changed || attempt == k_most_attempts) {
-      return report;
-    }
-  }
+    return model::copy_with_catalogue(files, copy, request);
+  });
 }
 
 }  // namespace varve::jss

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/copy_catalogue.hpp"
+#include "engine/tree_walk.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
@@ -23,30 +24,17 @@ int rank(const model::CopyMember& member) {
 }
 
 // Every regular file below; what is neither file nor directory is counted, not copied.
-Result<void> add_tree(const io::Directory& directory, const std::string& prefix, int levels,
-                      model::CopyRequest& out, std::uint64_t& left_out) {
-  VARVE_ASSIGN(auto entries, directory.list());
-  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
-  for (const io::DirectoryEntry& entry : entries) {
-    const std::string path = prefix + entry.name;
-    if (entry.identity.type == io::FileType::directory && levels > 1) {
-      out.directories.push_back(path);
-      VARVE_ASSIGN(const auto below, directory.open_directory(entry.name));
-      VARVE_TRY(add_tree(*below, path + "/", levels - 1, out, left_out));
-    } else if (entry.identity.type == io::FileType::regular) {
-      out.members.push_back({path, entry.identity.size_bytes, std::nullopt, entry.identity});
-    } else {
-      ++left_out;
-    }
-  }
-  return {};
-}
-
 Result<void> add_everything(io::FileSystem& files, const std::string& path,
                             model::CopyRequest& out) {
   VARVE_ASSIGN(const auto root, files.open_directory(path));
   std::uint64_t left_out = 0;
-  VARVE_TRY(add_tree(*root, "", k_most_levels, out, left_out));
+  VARVE_TRY(model::walk_tree(*root, [&](const model::TreeEntry& entry) -> Result<bool> {
+    const bool too_deep =
+        entry.identity.type == io::FileType::directory && entry.depth + 1 == k_most_levels;
+    const bool added = !too_deep && out.add(entry.path, entry.identity);
+    left_out += added ? 0 : 1;
+    return added;
+  }));
   std::ranges::stable_sort(out.members, {}, rank);
   if (left_out != 0) {
     out.detail.set("not_copied", left_out);
@@ -86,11 +74,6 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   return {};
 }
 
-std::string store_name(const std::string& path) {
-  const std::string name = io::split_path(path).name;
-  return name.empty() || name == "." || name == ".." || name == "/" ? "store" : name;
-}
-
 }  // namespace
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
@@ -99,7 +82,7 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   copy.format = "tay";
   copy.source_path = path;
   copy.source_directory = path;
-  copy.store_name = store_name(path);
+  copy.store_name = model::copy_name(path);
   copy.target = target;
   // Held to the end of the copy. Without a lock file nobody can own the store.
   const auto owner = Ownership::take(files, path);

@@ -4,6 +4,7 @@
 
 #include "handles.hpp"
 #include "output/report_json.hpp"
+#include "store/backup_directory.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"
 #include "varve/arrow.hpp"
@@ -123,7 +124,7 @@ static_assert(static_cast<int>(PayloadForm::none) == VARVE_PAYLOAD_NONE);
 static_assert(static_cast<int>(PayloadForm::sha256) == VARVE_PAYLOAD_SHA256);
 
 Result<std::unique_ptr<StoreView>> open_view(const store::Located& at, const OpenOptions& options) {
-  return at.format->open(io::posix_file_system(), at.path, options);
+  return store::open_view(*at.format, io::posix_file_system(), at.path, options);
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/tree_copy.hpp"
 #include "varve/file_system.hpp"
 #include "varve/json.hpp"
 #include "varve/store.hpp"
@@ -24,21 +25,6 @@ namespace varve::model {
 
 // The catalogue's file name; a directory that holds one opens as the store it names.
 inline constexpr std::string_view k_backup_catalogue_name = "backup.json";
-
-// One regular file of the store.
-struct CopyMember {
-  // Relative to CopyRequest::source_directory, components separated by '/'; links are not followed.
-  std::string path;
-  // Bytes to copy from the start: what lies behind is beyond the horizon. Holes stay holes.
-  std::uint64_t length = 0;
-  // If set: these bytes are written instead of the file's own.
-  std::optional<std::string> content;
-  // If set: the file must still be this object, else ErrorCode::locked, reason "changed".
-  std::optional<io::FileIdentity> identity;
-  // If set: these bytes take the place of the file's first ones, which its owner may be changing.
-  // Not longer than `length`.
-  std::optional<std::string> head = {};
-};
 
 struct CopyRequest {
   std::string format;
@@ -53,9 +39,13 @@ struct CopyRequest {
   Json detail = Json::object();          // the format's own words for the catalogue
   // If set: asked when all is copied. An error means that the copy is worth nothing, and drops it.
   std::function<Result<void>()> confirm = {};
+  // If set: applied to each copied file that is not foreign. What it returns, unless empty, is the
+  // file's "mark" in the catalogue: the format's own way to identify that version of the file.
+  std::function<Result<std::string>(const io::File& copy)> mark = {};
+  std::vector<LeftBehind> left_behind = {};
 
-  // Adds a directory, or a regular file as it is now. False for any other type of entry.
-  bool add(const std::string& path, const io::FileIdentity& identity);
+  // Adds what a survey of `source_directory` found, foreign files first, before the other members.
+  void add(TreeSurvey survey);
 };
 
 // The last component of `path` as the name of its copy, or `fallback` if it has none ("/", "..").
@@ -67,8 +57,8 @@ Result<WriteReport> retry_while_changing(const std::function<Result<WriteReport>
 
 // Copies. Errors: ErrorCode::io with EEXIST if the target exists (nothing is touched); `locked` if
 // a member is shorter than its length or another object by now; what reading and writing gives.
-// After a failure nothing is left but, where even removing failed, a directory
-// ".<target name>.varve-partial-<hex>" beside the target. With `dry_run` only looks.
+// The copy is built in a StagingDirectory. The detail of the report and of the catalogue lists the
+// Omissions. With `dry_run` nothing is written.
 Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest& request,
                                         const WriteRequest& write);
 

@@ -2,8 +2,7 @@
 #include "engine/salvage_output.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <tuple>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -12,6 +11,8 @@
 #include "base/text_coding.hpp"
 #include "engine/long_holes.hpp"
 #include "engine/piece.hpp"
+#include "engine/tree_copy.hpp"
+#include "io/join.hpp"
 #include "io/publish.hpp"
 
 namespace varve::model {
@@ -19,21 +20,6 @@ namespace varve::model {
 namespace {
 
 constexpr std::string_view k_store = "store";
-constexpr std::string_view k_lost = "lost+found";
-
-// Best effort: what cannot be removed stays.
-void remove_tree(io::Directory& above, const std::string& name) {
-  if (const auto directory = above.open_directory(name)) {
-    for (const auto& entry : (*directory)->list().value_or(std::vector<io::DirectoryEntry>())) {
-      if (entry.identity.type == io::FileType::directory) {
-        remove_tree(**directory, entry.name);
-      } else {
-        std::ignore = (*directory)->remove_file(entry.name);
-      }
-    }
-  }
-  std::ignore = above.remove_directory(name);
-}
 
 }  // namespace
 
@@ -43,35 +29,20 @@ Result<SalvageOutput> SalvageOutput::begin(io::FileSystem& files, io::Environmen
   const io::SplitPath split = io::split_path(target);
   const bool beside = where == LostAndFound::beside;
   out.where_ = where;
-  out.target_name_ = split.name;
   const std::string above = split.parent == "." || split.parent == "/" ? "" : split.parent;
   const std::string stem = above + (above.empty() && split.parent == "." ? "" : "/") + split.name;
-  out.lost_and_found_ = stem + (beside ? "." : "/") + std::string(k_lost);
+  out.lost_and_found_ = stem + (beside ? "." : "/") + std::string(k_lost_and_found_name);
   VARVE_TRY(io::refuse_existing(files, target));
   if (beside) {
     VARVE_TRY(io::refuse_existing(files, out.lost_and_found_));
   }
-  VARVE_ASSIGN(out.parent_, files.open_directory(split.parent));
-  const std::string name =
-      io::staging_name(environment, '.' + split.name + ".varve-partial-", "", 6);
-  VARVE_TRY(out.parent_->make_directory(name, 0700));
-  out.staging_name_ = name;
-  out.staging_path_ = (split.parent == "/" ? "" : split.parent) + '/' + name;
-  VARVE_ASSIGN(out.staging_, out.parent_->open_directory(name));
-  VARVE_TRY(out.staging_->make_directory(k_lost, 0700));
-  VARVE_ASSIGN(out.lost_, out.staging_->open_directory(k_lost));
+  VARVE_ASSIGN(out.staging_, StagingDirectory::create(files, environment, target));
+  VARVE_TRY(out.staging().make_directory(k_lost_and_found_name, 0700));
+  VARVE_ASSIGN(out.lost_, out.staging().open_directory(k_lost_and_found_name));
   return out;
 }
 
-SalvageOutput::~SalvageOutput() {
-  lost_.reset();
-  staging_.reset();
-  if (parent_ && !staging_name_.empty()) {
-    remove_tree(*parent_, staging_name_);
-  }
-}
-
-std::string SalvageOutput::store_path() const { return staging_path_ + '/' + std::string(k_store); }
+std::string SalvageOutput::store_path() const { return io::join(staging_->path(), k_store); }
 
 Result<std::unique_ptr<io::File>> SalvageOutput::create(const std::string& name) {
   return lost_->open_file(name, io::OpenMode::create_exclusive);
@@ -109,19 +80,13 @@ Result<void> SalvageOutput::publish(const SalvageReport& report) {
   VARVE_TRY(write_text("salvage.json", to_json(report)));
   VARVE_TRY(lost_->sync());
   if (where_ == LostAndFound::inside) {
-    VARVE_ASSIGN(const auto store, staging_->open_directory(k_store));
-    VARVE_TRY(staging_->rename_no_replace(k_lost, *store, k_lost));
+    VARVE_ASSIGN(const auto store, staging().open_directory(k_store));
+    VARVE_TRY(staging().rename_no_replace(k_lost_and_found_name, *store, k_lost_and_found_name));
     VARVE_TRY(store->sync());
   } else {
-    VARVE_TRY(staging_->rename_no_replace(k_lost, *parent_, target_name_ + ".lost+found"));
+    VARVE_TRY(staging_->move_out(k_lost_and_found_name, ".lost+found"));
   }
-  VARVE_TRY(staging_->rename_no_replace(k_store, *parent_, target_name_));
-  VARVE_TRY(parent_->sync());
-  lost_.reset();
-  staging_.reset();
-  // What is left is an empty directory.
-  std::ignore = parent_->remove_directory(std::exchange(staging_name_, {}));
-  return {};
+  return staging_->publish(k_store);
 }
 
 ReadAt reader_of(const io::File& file) {
@@ -210,17 +175,70 @@ Result<void> check_loss(const SalvageReport& report, const MaxLoss& most) {
               report.path);
 }
 
+// Copies the other files to the new store or its lost+found, and lists them in the report.
+Result<void> carry_over(const OtherFiles& others, SalvageOutput* output, SalvageReport& report) {
+  std::set<std::string_view> accounted;
+  for (const SalvageRange& range : report.ranges) {
+    accounted.insert(range.file);
+  }
+  Omissions omissions{others.survey.left_behind, {}};
+  std::optional<TreeCopy> tree;
+  if (output != nullptr) {
+    tree.emplace(output->staging(), omissions);
+  }
+  Json::Array copied;
+  Json::Array saved;
+  for (const TreeSurvey::Item& item : others.survey.items) {
+    const std::string& path = item.entry.path;
+    if (accounted.contains(path)) {
+      continue;
+    }
+    const bool aside = item.kind == Treatment::aside;
+    const std::string to = io::join(
+        aside ? std::string(k_lost_and_found_name) + "/files" : std::string(k_store), path);
+    if (item.entry.is_directory()) {
+      VARVE_TRY(tree ? tree->make_directories(to) : Result<void>());
+      continue;
+    }
+    if (tree) {
+      const auto source = open_file_below(*others.root, path, io::OpenMode::read);
+      VARVE_ASSIGN(const auto file, tree->copy(source, member_of(item), to));
+      if (!file) {
+        continue;
+      }
+    }
+    (aside ? saved : copied).emplace_back(path);
+  }
+  if (!copied.empty()) {
+    report.detail.set("copied_files", std::move(copied));
+  }
+  if (!saved.empty()) {
+    report.detail.set("saved_files", std::move(saved));
+  }
+  omissions.add_to(report.detail);
+  return tree ? tree->sync() : Result<void>();
+}
+
 }  // namespace
 
+Result<OtherFiles> OtherFiles::find(const io::Directory& root, const TreeRule& rule) {
+  const auto with_lost_and_found = [&](const TreeEntry& entry) {
+    return entry.path == k_lost_and_found_name ? Treatment{Treatment::aside} : rule(entry);
+  };
+  VARVE_ASSIGN(TreeSurvey found, survey_tree(root, with_lost_and_found, Unreadable::leave));
+  return OtherFiles{&root, std::move(found)};
+}
+
 Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& request,
-                                   LostAndFound where, FindingSink& findings,
-                                   const SalvagePass& pass) {
+                                   LostAndFound where, const OtherFiles& others,
+                                   FindingSink& findings, const SalvagePass& pass) {
   FindingList told_already(0);
   FindingSink* sink = &findings;
   if (request.target.empty() || request.max_loss.bytes || request.max_loss.percent) {
     VARVE_ASSIGN(SalvageReport report, pass(nullptr, *std::exchange(sink, &told_already)));
     VARVE_TRY(check_loss(report, request.max_loss));
     if (request.target.empty()) {
+      VARVE_TRY(carry_over(others, nullptr, report));
       return report;
     }
   }
@@ -228,6 +246,7 @@ Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& 
       request.environment != nullptr ? *request.environment : io::system_environment();
   VARVE_ASSIGN(auto output, SalvageOutput::begin(files, environment, request.target, where));
   VARVE_ASSIGN(SalvageReport report, pass(&output, *sink));
+  VARVE_TRY(carry_over(others, &output, report));
   report.target = request.target;
   report.lost_and_found = output.lost_and_found();
   VARVE_TRY(output.publish(report));

@@ -8,6 +8,7 @@
 //                                  format minds no company)
 //     salvage.json                 the receipt, varve.salvage/1
 //     NAME, NAME.json              raw bytes, and where they come from
+//     files/PATH                   whole files of the source that the new store cannot contain
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,8 @@
 #include <span>
 #include <string>
 
+#include "engine/staging_directory.hpp"
+#include "engine/tree_walk.hpp"
 #include "varve/file_system.hpp"
 #include "varve/json.hpp"
 #include "varve/salvage.hpp"
@@ -30,20 +33,20 @@ using ReadAt = std::function<Result<void>(std::span<std::byte>, std::uint64_t of
 // Of a file, which outlives it. ErrorCode::locked, reason "changed", if it is shorter by now.
 ReadAt reader_of(const io::File& file);
 
+// Unless it was published, destroying it removes what was written.
 class SalvageOutput {
  public:
   // Errors: ErrorCode::io with EEXIST if there is anything at the target or its lost+found.
   static Result<SalvageOutput> begin(io::FileSystem& files, io::Environment& environment,
                                      const std::string& target, LostAndFound where);
-  SalvageOutput(SalvageOutput&&) noexcept = default;
-  SalvageOutput& operator=(SalvageOutput&&) = delete;
-  // Unless it was published, removes what was written, as far as that succeeds.
-  ~SalvageOutput();
 
   // Where the format makes the new store: nothing is there yet.
   std::string store_path() const;
   // lost+found of the target, by the name that it will have.
   const std::string& lost_and_found() const { return lost_and_found_; }
+
+  // Contains the new store and lost+found until they are published.
+  io::Directory& staging() { return staging_->directory(); }
 
   // A new file in lost+found.
   Result<std::unique_ptr<io::File>> create(const std::string& name);
@@ -58,13 +61,9 @@ class SalvageOutput {
   SalvageOutput() = default;
   Result<void> write_text(const std::string& name, const Json& json);
 
-  std::string target_name_;
   std::string lost_and_found_;
   LostAndFound where_ = LostAndFound::beside;
-  std::string staging_path_;
-  std::string staging_name_;
-  std::unique_ptr<io::Directory> parent_;
-  std::unique_ptr<io::Directory> staging_;
+  std::unique_ptr<StagingDirectory> staging_;
   std::unique_ptr<io::Directory> lost_;
 };
 
@@ -105,9 +104,20 @@ class LineFile {
 // second time the sink takes nothing.
 using SalvagePass = std::function<Result<SalvageReport>(SalvageOutput*, FindingSink&)>;
 
-// The course of a salvage: looks, refuses what would lose too much, writes, publishes.
+// What a store's directory contains besides its log. A file with a range in the report is skipped.
+struct OtherFiles {
+  const io::Directory* root = nullptr;  // null for a store of one file
+  TreeSurvey survey = {};
+
+  // As survey_tree(). Unreadable entries are left behind and an earlier lost+found is set aside.
+  // `root` must outlive the result.
+  static Result<OtherFiles> find(const io::Directory& root, const TreeRule& rule);
+};
+
+// The course of a salvage: looks, refuses what would lose too much, writes, publishes. The report's
+// detail lists the other files as "copied_files", "saved_files" and "left_behind".
 Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& request,
-                                   LostAndFound where, FindingSink& findings,
-                                   const SalvagePass& pass);
+                                   LostAndFound where, const OtherFiles& others,
+                                   FindingSink& findings, const SalvagePass& pass);
 
 }  // namespace varve::model

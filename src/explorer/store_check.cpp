@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "explorer/store_check.hpp"
+#include "store/backup_directory.hpp"
 
 #include <chrono>
 #include <exception>
@@ -89,7 +90,7 @@ void StoreCheck::verify(CheckResult& result) {
   request.progress = [this](std::uint64_t done, std::uint64_t total) {
     tell("verify", done, total);
   };
-  const auto view = target_.format->open(files_, target_.path, target_.options);
+  const auto view = store::open_view(*target_.format, files_, target_.path, target_.options);
   auto report = view ? (*view)->verify(request, result.findings)
                      : Result<VerifyReport>(std::unexpected(view.error()));
   if (report) {

@@ -1,59 +1,108 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup_directory.hpp"
 
-#include <simdjson.h>
+#include <utility>
 
-#include "engine/copy_catalogue.hpp"
+#include "engine/catalogue_check.hpp"
+#include "io/join.hpp"
+#include "store/backup_rules.hpp"
 
 namespace varve::store {
 
 namespace {
 
-constexpr std::uint64_t k_max_catalogue_bytes = std::uint64_t{64} << 20;
+struct BackupPlace {
+  std::string store_path;
+  std::string prefix;  // from the path that was opened to `store_path`, for findings
+  model::Catalogue catalogue;
+};
 
-std::optional<simdjson::padded_string> read_catalogue(io::FileSystem& files,
-                                                      const std::string& directory) {
-  const auto opened = files.open_directory(directory);
-  if (!opened) {
-    return std::nullopt;
+std::optional<BackupPlace> backup_around(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath split = io::split_path(path);
+  auto catalogue = model::read_catalogue(files, split.parent);
+  if (catalogue && catalogue->store == split.name) {
+    return BackupPlace{path, "", *std::move(catalogue)};
   }
-  const auto file = (*opened)->open_file(model::k_backup_catalogue_name, io::OpenMode::read);
-  if (!file) {
-    return std::nullopt;
+  // A format claims the backup directory itself if the copy is named like a part of its stores.
+  catalogue = model::read_catalogue(files, path);
+  if (catalogue && files.identity_of(io::join(path, catalogue->store))) {
+    return BackupPlace{io::join(path, catalogue->store), catalogue->store, *catalogue};
   }
-  const auto identity = (*file)->identity();
-  if (!identity || identity->size_bytes > k_max_catalogue_bytes) {
-    return std::nullopt;
-  }
-  simdjson::padded_string text(static_cast<std::size_t>(identity->size_bytes));
-  const auto got = (*file)->read_at({reinterpret_cast<std::byte*>(text.data()), text.size()}, 0);
-  if (!got || *got != text.size()) {
-    return std::nullopt;
-  }
-  return text;
+  return std::nullopt;
 }
+
+class BackupView final : public StoreView {
+ public:
+  BackupView(std::unique_ptr<StoreView> inner, io::FileSystem& files, BackupPlace place,
+             model::ExplainDifferences rule)
+      : inner_(std::move(inner)), files_(files), place_(std::move(place)), rule_(rule) {}
+
+  Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override {
+    VARVE_ASSIGN(VerifyReport report, inner_->verify(request, findings));
+    VARVE_ASSIGN(auto found, model::check_catalogue(files_, place_.store_path, place_.catalogue,
+                                                    request.quick, rule_));
+    for (Finding& finding : found) {
+      if (!place_.prefix.empty()) {
+        finding.file = place_.prefix + (finding.file.empty() ? "" : "/") + finding.file;
+      }
+      report.verdict = worse(report.verdict, finding.verdict);
+      for (SegmentVerdict& segment : report.segments) {
+        if (segment.name == finding.file) {
+          segment.verdict = worse(segment.verdict, finding.verdict);
+        }
+      }
+      findings.add(std::move(finding));
+    }
+    return report;
+  }
+
+  Result<StoreInfo> info() override { return inner_->info(); }
+  const Schema& schema(Face face) const override { return inner_->schema(face); }
+  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                           FindingSink& findings) override {
+    return inner_->scan(request, sink, findings);
+  }
+  void render(Face face, const Batch& batch, const RenderOptions& options,
+              std::string& out) const override {
+    inner_->render(face, batch, options, out);
+  }
+  Result<Json> plan(const ScanRequest& request) override { return inner_->plan(request); }
+  Result<GetResult> get(const std::string& key, const RenderOptions& options,
+                        FindingSink& findings) override {
+    return inner_->get(key, options, findings);
+  }
+  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
+                              FindingSink& findings) override {
+    return inner_->explain(request, sink, findings);
+  }
+  Result<StatsReport> stats(FindingSink& findings) override { return inner_->stats(findings); }
+  Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
+    return inner_->snapshot_plan(request, body);
+  }
+
+ private:
+  std::unique_ptr<StoreView> inner_;
+  io::FileSystem& files_;
+  BackupPlace place_;
+  model::ExplainDifferences rule_;
+};
 
 }  // namespace
 
 std::optional<std::string> store_in_backup(io::FileSystem& files, const std::string& directory) {
-  const auto text = read_catalogue(files, directory);
-  if (!text) {
-    return std::nullopt;
+  const auto catalogue = model::read_catalogue(files, directory);
+  return catalogue ? std::optional(io::join(directory, catalogue->store)) : std::nullopt;
+}
+
+Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
+                                             const std::string& path, const OpenOptions& options) {
+  VARVE_ASSIGN(auto view, format.open(files, path, options));
+  auto place = backup_around(files, path);
+  if (!place) {
+    return view;
   }
-  simdjson::ondemand::parser parser;
-  simdjson::ondemand::document document;
-  std::string_view schema;
-  std::string_view name;
-  if (parser.iterate(*text).get(document) != simdjson::SUCCESS ||
-      document["schema"].get_string().get(schema) != simdjson::SUCCESS ||
-      schema != "varve.backup/1" || document["store"].get_string().get(name) != simdjson::SUCCESS) {
-    return std::nullopt;
-  }
-  if (name.empty() || name == "." || name == ".." || name.find('/') != std::string_view::npos ||
-      name.find('\0') != std::string_view::npos) {
-    return std::nullopt;
-  }
-  return directory + (directory.ends_with('/') ? "" : "/") + std::string(name);
+  return std::make_unique<BackupView>(std::move(view), files, *std::move(place),
+                                      backup_rule(format));
 }
 
 }  // namespace varve::store

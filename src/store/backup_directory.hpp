@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Directories that `varve backup` wrote: which store lies in them.
+// Directories that `varve backup` wrote: which store they contain, and verifying it against the
+// catalogue.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
-#include "varve/file_system.hpp"
+#include "varve/store.hpp"
 
 namespace varve::store {
 
 // The path of the copied store if `directory` holds a catalogue of schema varve.backup/1 that names
-// one. The catalogue is not trusted: at most 64 MiB of it are read, and the name must be a single
-// path component.
+// one. The catalogue is not trusted: the name must be a single path component.
 std::optional<std::string> store_in_backup(io::FileSystem& files, const std::string& directory);
+
+// Format::open(), except that for a store inside a backup directory the view's verify() also checks
+// the catalogue.
+Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
+                                             const std::string& path, const OpenOptions& options);
 
 }  // namespace varve::store

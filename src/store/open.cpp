@@ -35,6 +35,19 @@ Result<void> check_readable(io::FileSystem& files, const std::string& path,
   return {};
 }
 
+// No format claims the store that a backup's catalogue names: the catalogue proves a loss.
+Result<void> refuse_lost_store(io::FileSystem& files, const std::string& path) {
+  const auto identity = files.identity_of(path);
+  VARVE_TRY(identity ? check_readable(files, path, *identity) : Result<void>());
+  if (!identity && identity.error().system_errno != ENOENT) {
+    return std::unexpected(identity.error());
+  }
+  return fail(
+      ErrorCode::damaged, "catalogue-missing",
+      "backup.json lists this store, but it is missing or unrecognisable; use another backup",
+      path);
+}
+
 }  // namespace
 
 std::string format_names(std::span<const Format* const> formats) {
@@ -81,6 +94,9 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
       const Located held = best_claim(formats, files, *inner);
       if (held.format != nullptr) {
         return held;
+      }
+      if (direct.format == nullptr) {
+        VARVE_TRY(refuse_lost_store(files, *inner));
       }
     }
   }
@@ -131,7 +147,7 @@ Result<const Format*> detect_format(io::FileSystem& files, const std::string& pa
 Result<std::unique_ptr<StoreView>> open_store(const std::string& path, const OpenOptions& options) {
   io::FileSystem& files = io::posix_file_system();
   VARVE_ASSIGN(const store::Located located, store::locate(formats(), files, path));
-  return located.format->open(files, located.path, options);
+  return store::open_view(*located.format, files, located.path, options);
 }
 
 }  // namespace varve

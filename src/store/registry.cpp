@@ -2,12 +2,17 @@
 // The registration table: the one place where the format-neutral code names the formats.
 #include <vector>
 
+#include "arena/commands/backup.hpp"
 #include "arena/commands/view.hpp"
+#include "jss/commands/backup.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/sql_names.hpp"
+#include "kladde/commands/backup.hpp"
 #include "kladde/commands/view.hpp"
+#include "store/backup_rules.hpp"
 #include "store/open.hpp"
 #include "store/sql_names.hpp"
+#include "tay/commands/backup.hpp"
 #include "tay/commands/view.hpp"
 #include "varve/store.hpp"
 
@@ -32,6 +37,14 @@ model::SqlNames store::sql_names(const Format& format) {
     return tay::sql_names();
   }
   return format.name() == kladde::format().name() ? kladde::sql_names() : model::SqlNames();
+}
+
+model::ExplainDifferences store::backup_rule(const Format& format) {
+  return &format == &arena::format()    ? arena::explain_backup_differences
+         : &format == &kladde::format() ? kladde::explain_backup_differences
+         : &format == &tay::format()    ? tay::explain_backup_differences
+         : &format == &jss::format()    ? jss::explain_backup_differences
+                                        : nullptr;
 }
 
 bool store::owns_directory(const Format& format) { return format.name() == tay::format().name(); }

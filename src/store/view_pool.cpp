@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <utility>
 
+#include "store/backup_directory.hpp"
+
 namespace varve::store {
 
 namespace {
@@ -54,7 +56,7 @@ Result<std::shared_ptr<StoreView>> ViewPool::take() {
   }
   auto view = idle->take();
   if (view == nullptr) {
-    VARVE_ASSIGN(view, source_.format->open(*source_.files, source_.path, source_.open));
+    VARVE_ASSIGN(view, open_view(*source_.format, *source_.files, source_.path, source_.open));
   }
   // Given back to a state that has passed, the view goes with it.
   return std::shared_ptr<StoreView>(view.release(), [idle = std::move(idle)](StoreView* done) {

@@ -1,76 +1,56 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `backup`: every file under the store's lock, or beside a running writer the live generation up to
 // the end that its log has now (section 14).
+#include "arena/commands/backup.hpp"
+
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <utility>
 
 #include "arena/commands/append.hpp"
-#include "arena/read/store_map.hpp"
+#include "arena/commands/store_entries.hpp"
 #include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
 #include "engine/copy_catalogue.hpp"
-#include "engine/tree_walk.hpp"
 
 namespace varve::arena {
 
 namespace {
-
-// Of directories within each other: far more than a store has.
-constexpr int k_most_levels = 32;
 
 // Valid frames behind the end of a log that another process writes to. A writer that goes on
 // appending there writes over them itself: then they are left out, so that the backup ends.
 enum class Remains : std::uint8_t { copied, left_out };
 constexpr std::string_view k_end_moved = "end-moved";
 
-// Rebuilt from the journal, and of use only with the very log they were made for (section 12).
-constexpr std::array<std::string_view, 4> k_cache_prefixes = {"documents.text", "indices.json",
-                                                              "nsg_index", "ivf_index"};
-bool is_cache(std::string_view name) {
-  return std::ranges::any_of(k_cache_prefixes,
-                             [&](auto prefix) { return name.starts_with(prefix); });
-}
-
-// Not part of the data: the lock, and what a writer has not given its name yet.
-bool is_data(const model::TreeEntry& entry) { return !entry.name.starts_with('.'); }
-
-Result<void> refuse_link(const io::Directory& root, const model::TreeEntry& entry) {
+// While another process writes (`busy`), add_live_log() adds the segments and CURRENT.
+model::Treatment backup_treatment(const StoreMap& map, const model::TreeEntry& entry, bool busy) {
+  using model::Treatment;
   if (entry.identity.type == io::FileType::symlink) {
-    return fail(ErrorCode::unsupported, "symbolic-link",
-                "a store with symbolic links is not copied: what they lead to is not part of it",
-                root.path() + "/" + entry.path);
+    return {Treatment::member};  // refused, as by the format's own engine
   }
-  return {};
-}
-
-Result<void> add_tree(const io::Directory& root, const std::string& prefix, int levels,
-                      model::CopyRequest& out) {
-  return model::walk_tree(root, [&](const model::TreeEntry& entry) -> Result<bool> {
-    if (!is_data(entry)) {
-      return false;
-    }
-    VARVE_TRY(refuse_link(root, entry));
-    if (entry.identity.type == io::FileType::directory && entry.depth + 1 == levels) {
-      return fail(ErrorCode::limit, "limit", "there are too many directories within each other",
-                  root.path() + "/" + entry.path);
-    }
-    return out.add(prefix + entry.path, entry.identity);
-  });
-}
-
-// The plain files of one directory that a writer replaces as a whole, if ever.
-Result<void> add_settled_files(const io::Directory& directory, const std::string& prefix,
-                               model::CopyRequest& out) {
-  return model::walk_tree(directory, [&](const model::TreeEntry& entry) -> Result<bool> {
-    if (is_data(entry) && !is_cache(entry.name) && entry.name != k_pointer_name &&
-        !segment_number(entry.name) && entry.identity.type != io::FileType::directory) {
-      VARVE_TRY(refuse_link(directory, entry));
-      out.add(prefix + entry.name, entry.identity);
-    }
-    return false;
-  });
+  switch (role_of(map, entry)) {
+    case EntryRole::lock:
+      return {Treatment::handled};
+    case EntryRole::temporary:
+      return {Treatment::leave, "temporary"};
+    case EntryRole::cache:
+      return busy ? Treatment{Treatment::leave, "cache"} : Treatment{Treatment::member};
+    case EntryRole::inactive_segment:
+      return busy ? Treatment{Treatment::leave, "inactive-generation"}
+                  : Treatment{Treatment::member};
+    case EntryRole::segment:
+    case EntryRole::pointer:
+      return {busy ? Treatment::handled : Treatment::member};
+    case EntryRole::schema:
+    case EntryRole::key:
+    case EntryRole::log_directory:
+    case EntryRole::manifest:
+    case EntryRole::checkpoint:
+      return {Treatment::member};
+    case EntryRole::unknown:
+      break;
+  }
+  return {Treatment::foreign};
 }
 
 // How much of the final segment is copied.
@@ -79,6 +59,7 @@ struct FinalPart {
   // Set if bytes behind the log's end are copied too: worth something only if no append begins
   // here meanwhile.
   std::optional<std::uint64_t> end = {};
+  bool omits_frames = false;  // valid ones after the end
 };
 
 Result<bool> ends_at(const StoreMap& map, std::uint64_t offset) {
@@ -110,7 +91,7 @@ Result<FinalPart> final_part(const StoreMap& map, unsigned threads, Remains rema
       return FinalPart{whole, plan->tail.end};
     }
   }
-  return FinalPart{std::min(plan->tail.end, whole)};
+  return FinalPart{std::min(plan->tail.end, whole), {}, plan->needs_consent};
 }
 
 Result<void> confirm_end(const StoreMap& map, std::uint64_t end) {
@@ -120,43 +101,22 @@ Result<void> confirm_end(const StoreMap& map, std::uint64_t end) {
                       "an append began while the bytes behind the log's end were copied", map.path);
 }
 
-// What recoveries have saved: each file appears complete, and stays as it is.
-Result<void> add_saved(const io::Directory& store, model::CopyRequest& out) {
-  const auto saved = store.open_directory(k_lost_and_found);
-  if (!saved) {
-    return is_missing(saved.error()) ? Result<void>() : std::unexpected(saved.error());
-  }
-  out.directories.emplace_back(k_lost_and_found);
-  return add_tree(**saved, std::string(k_lost_and_found) + "/", k_most_levels - 1, out);
-}
-
 Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains,
                           model::CopyRequest& out) {
   if (!map.live) {
     return std::unexpected(*map.refusal);
   }
-  VARVE_TRY(add_settled_files(*map.store, "", out));
-  VARVE_TRY(add_saved(*map.store, out));
-  std::string prefix;
-  if (!map.store_is_arena) {
-    out.directories.emplace_back(k_arena_directory);
-    prefix = std::string(k_arena_directory) + "/";
-    VARVE_TRY(add_settled_files(*map.arena, prefix, out));
-  }
-  const std::string arena_prefix = prefix;
-  if (!map.live_sub.empty()) {
-    out.directories.push_back(prefix + map.live_sub);
-    prefix += map.live_sub + "/";
-    VARVE_TRY(add_settled_files(*map.live, prefix, out));
-  }
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
     const SegmentFile& segment = map.segments[i];
     model::CopyMember member;
-    member.path = prefix + segment.name;
+    member.path = live_entry(map, segment.name);
     member.length = segment.file_bytes;
     if (map.is_final(i)) {
       VARVE_ASSIGN(const FinalPart part, final_part(map, threads, remains));
       member.length = part.length;
+      if (part.omits_frames) {
+        out.left_behind.push_back({member.path, "frames-behind-end"});
+      }
       if (part.end) {
         out.confirm = [&map, end = *part.end] { return confirm_end(map, end); };
       }
@@ -165,8 +125,7 @@ Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains
     out.members.push_back(std::move(member));
   }
   if (map.pointer_present) {
-    out.members.push_back(
-        {arena_prefix + std::string(k_pointer_name), 0, map.live_sub, std::nullopt});
+    out.members.push_back({arena_entry(map, k_pointer_name), 0, map.live_sub, std::nullopt});
   }
   return {};
 }
@@ -206,9 +165,12 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
       .set("caches", busy ? "left out" : "copied");
   if (busy) {
     VARVE_TRY(add_live_log(map, request.threads, remains, copy));
-  } else {
-    VARVE_TRY(add_tree(*map.store, "", k_most_levels, copy));
   }
+  const auto rule = [&](const model::TreeEntry& entry) {
+    return backup_treatment(map, entry, busy);
+  };
+  VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
+  copy.add(std::move(survey));
   if (!busy && !lock->held()) {
     copy.confirm = [&map] { return refuse_writer(*map.store); };
   }
@@ -227,6 +189,27 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
     }
     return report;
   });
+}
+
+// Every writer creates the lock file, and no backup contains one. A writer never shortens or
+// removes a live segment that has bytes, never changes a key, and never removes the schema.
+Result<void> explain_backup_differences(model::ChangedBackup& backup) {
+  using model::Difference;
+  VARVE_ASSIGN(const StoreMap map, map_store(backup.files, backup.path));
+  if (const auto lock = map.store->identity_of(k_lock_name); !lock) {
+    return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
+  }
+  for (Difference& difference : backup.differences) {
+    const std::string& path = difference.listed.path;
+    const auto [parent, name] = io::split_path(path);
+    const EntryRole role = role_of(map, {path, name == path ? "" : parent, name, {}});
+    const bool lost_bytes = difference.bytes < difference.listed.bytes;
+    difference.by_writer = role == EntryRole::segment ? !lost_bytes
+                           : role == EntryRole::pointer || role == EntryRole::schema
+                               ? difference.kind != Difference::missing
+                               : role != EntryRole::key;
+  }
+  return {};
 }
 
 }  // namespace varve::arena

@@ -7,13 +7,13 @@
 #include <utility>
 #include <vector>
 
+#include "arena/commands/salvage_files.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/write/log_writer.hpp"
 #include "base/whole_number.hpp"
 #include "engine/salvage_output.hpp"
-#include "io/publish.hpp"
 
 namespace varve::arena {
 
@@ -23,7 +23,7 @@ namespace {
 constexpr std::string_view k_bad_pointer = "bad-pointer";
 constexpr std::string_view k_segments_missing = "segments-missing";
 
-// The new store: its small files first, then frames one after the other.
+// The new store: its manifest, then frames one after the other.
 class NewStore {
  public:
   static Result<std::unique_ptr<NewStore>> create(io::FileSystem& files, const StoreMap& map,
@@ -31,17 +31,11 @@ class NewStore {
     VARVE_ASSIGN(auto root, files.make_directories(path));
     std::unique_ptr<io::Directory> arena = std::move(root);
     if (map.schema) {
-      VARVE_TRY(copy_small(*map.store, *arena, k_schema_name));
-      VARVE_TRY(copy_small(*map.store, *arena, k_salt_name));
       VARVE_TRY(arena->make_directory(k_arena_directory, 0700));
       VARVE_TRY(arena->sync());
       VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
     }
-    if (map.geometry.version > 1) {
-      const Manifest manifest{map.geometry.version, map.geometry.segment_bytes};
-      VARVE_TRY(io::publish_bytes(*arena, k_manifest_name, base::as_bytes(manifest_text(manifest)),
-                                  io::Replace::no, io::system_environment()));
-    }
+    VARVE_TRY(write_salvaged_manifest(map, *arena));
     VARVE_TRY(arena->sync());
     VARVE_ASSIGN(auto writer, LogWriter::begin(std::move(arena), map.geometry));
     return std::make_unique<NewStore>(std::move(writer));
@@ -61,15 +55,6 @@ class NewStore {
   }
 
  private:
-  // Copies store.json or encryption.salt as it stands, if it is there.
-  static Result<void> copy_small(const io::Directory& from, io::Directory& to,
-                                 std::string_view name) {
-    VARVE_ASSIGN(const auto text, read_small_file(from, name));
-    return text ? io::publish_bytes(to, name, base::as_bytes(*text), io::Replace::no,
-                                    io::system_environment())
-                : Result<void>();
-  }
-
   std::unique_ptr<LogWriter> writer_;
   base::Bytes frame_;
 };
@@ -371,7 +356,7 @@ Json generations_json(const StoreMap& map) {
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
                                     const SalvageRequest& request, FindingSink& findings) {
-  VARVE_ASSIGN(const StoreMap map, map_for_salvage(files, path, request));
+  VARVE_ASSIGN(StoreMap map, map_for_salvage(files, path, request));
   // Only damage is salvaged, not what this build does not know.
   const auto hindrance = std::ranges::find_if(map.findings, [&](const Finding& finding) {
     return finding.verdict == Verdict::unknown || (!map.live && finding.code == k_bad_pointer);
@@ -379,13 +364,18 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);
   }
+  if (!is_intact(map, k_schema_name)) {
+    map.schema.reset();  // it may be wrong about the payloads, and the new store must not have it
+  }
+  const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };
+  VARVE_ASSIGN(const auto others, model::OtherFiles::find(*map.store, rule));
   const PayloadContext payloads = PayloadContext::of(map.schema);
   WalkOptions walk;
   walk.policy = Policy::salvage;
   walk.threads = request.threads;
   walk.max_unit_bytes = request.max_memory_bytes;
   return model::salvage_with(
-      files, request, model::LostAndFound::inside, findings,
+      files, request, model::LostAndFound::inside, others, findings,
       [&](model::SalvageOutput* output, FindingSink& sink) -> Result<SalvageReport> {
         SalvageReport report;
         report.path = path;

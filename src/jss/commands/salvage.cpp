@@ -11,6 +11,7 @@
 #include "base/pipeline.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
+#include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/salvage_choice.hpp"
 #include "jss/commands/salvage_segment.hpp"
@@ -145,7 +146,11 @@ class MemberSalvage {
     if (at_ < k_header_bytes) {
       return lose(0, at_, "header", hurt_, 0);
     }
-    return rebuild(0, k_header_bytes, "header", segment_.head.fault ? hurt_ : "");
+    const SegmentHead& head = segment_.head;
+    return rebuild(0, k_header_bytes, "header",
+                   head.fault              ? hurt_
+                   : head.oddities.empty() ? ""
+                                           : head.oddities.front().code);
   }
 
   Result<void> take_blocks() {
@@ -447,19 +452,40 @@ Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
   return report;
 }
 
+// The new archive has its segments at the top. What describes the old ones, or is kept with them
+// one level down, goes to lost+found. The segments themselves have ranges in the report.
+model::Treatment salvage_treatment(const model::TreeEntry& entry) {
+  using model::Treatment;
+  if (!entry.parent.empty() && entry.parent != "segments") {
+    return {Treatment::foreign};
+  }
+  if (entry.is_directory() && entry.path == "segments") {
+    return {Treatment::handled};
+  }
+  if (entry.is_file() && is_temporary_name(entry.name)) {
+    return {Treatment::leave, "temporary"};
+  }
+  const bool aside = !entry.parent.empty() || segment_number(entry.name) ||
+                     entry.name == "meta.pebble" || entry.name == ".varve-mirror";
+  return {aside ? Treatment::aside : Treatment::foreign};
+}
+
 }  // namespace
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
                                     const SalvageRequest& request, FindingSink& findings) {
-  const bool archive = [&] {
-    const auto identity = files.identity_of(path);
-    return identity && identity->type == io::FileType::directory;
-  }();
-  return model::salvage_with(files, request,
-                             archive ? model::LostAndFound::inside : model::LostAndFound::beside,
-                             findings, [&](model::SalvageOutput* output, FindingSink& sink) {
-                               return pass(files, path, request, sink, output);
-                             });
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  std::unique_ptr<io::Directory> root;
+  model::OtherFiles others;
+  if (identity.type == io::FileType::directory) {
+    VARVE_ASSIGN(root, files.open_directory(path));
+    VARVE_ASSIGN(others, model::OtherFiles::find(*root, salvage_treatment));
+  }
+  return model::salvage_with(
+      files, request, root ? model::LostAndFound::inside : model::LostAndFound::beside, others,
+      findings, [&](model::SalvageOutput* output, FindingSink& sink) {
+        return pass(files, path, request, sink, output);
+      });
 }
 
 }  // namespace varve::jss

@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `backup`: a consistent copy of the file, also while a writer has it open.
+#include "kladde/commands/backup.hpp"
+
+#include <string_view>
+#include <utility>
+
+#include "base/whole_number.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
@@ -51,13 +57,65 @@ Result<std::string> snapshot(const io::File& file, Dialect dialect) {
   return changed_while_read(file, 0);
 }
 
+// How far a file has been written: the governing epoch, then the transactions in its journal.
+// Every write moves it forward.
+using WrittenUpTo = std::pair<std::uint64_t, std::uint64_t>;
+
+Result<WrittenUpTo> written_up_to(const io::File& file) {
+  VARVE_ASSIGN(const Slots slots, read_slots(file));
+  if (!slots.governing) {
+    return WrittenUpTo();
+  }
+  const Header& header = slots.slot[*slots.governing].header;
+  VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+  PageReader pages(file, identity.size_bytes / k_page_bytes);
+  JournalWalker walker(pages, header.epoch + 1, header.journal_pointer, k_held_bytes);
+  for (bool more = true; more;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    more = transaction.has_value();
+  }
+  return WrittenUpTo(header.epoch, walker.transactions());
+}
+
+// "EPOCH:TRANSACTIONS"
+Result<std::string> backup_mark(const io::File& copy) {
+  VARVE_ASSIGN(const WrittenUpTo written, written_up_to(copy));
+  return std::to_string(written.first) + ':' + std::to_string(written.second);
+}
+
+// A catalogue without marks has the epoch alone: any transaction in the journal may be new.
+WrittenUpTo listed_up_to(const model::Catalogue& catalogue, std::string_view mark) {
+  const std::size_t colon = mark.find(':');
+  if (colon == std::string_view::npos) {
+    return {catalogue.epoch.value_or(0), 0};
+  }
+  return {base::whole_number<std::uint64_t>(mark.substr(0, colon)).value_or(0),
+          base::whole_number<std::uint64_t>(mark.substr(colon + 1)).value_or(0)};
+}
+
 }  // namespace
+
+Result<void> explain_backup_differences(model::ChangedBackup& backup) {
+  VARVE_ASSIGN(const auto file, backup.files.open_file(backup.path, io::OpenMode::read));
+  VARVE_ASSIGN(const WrittenUpTo now, written_up_to(*file));
+  for (model::Difference& difference : backup.differences) {
+    const WrittenUpTo listed = listed_up_to(backup.catalogue, difference.listed.mark);
+    // Merely opening the file for writing rounds it to whole pages and may reserve more.
+    const bool opened = now == listed && difference.bytes % k_page_bytes == 0 &&
+                        (difference.kind == model::Difference::extended ||
+                         difference.listed.bytes % k_page_bytes != 0);
+    difference.by_writer = now > listed || opened;
+  }
+  return {};
+}
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
   const io::SplitPath split = io::split_path(path);
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+  VARVE_ASSIGN(const StoreOptions options, store_options(request));
+  VARVE_TRY(refuse_span_revision(*file, options.dialect));
   model::CopyRequest copy;
   copy.format = "kladde";
   copy.source_path = path;
@@ -65,12 +123,12 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   copy.store_name = split.name;
   copy.single_file = true;
   copy.target = target;
+  copy.mark = backup_mark;
   model::CopyMember member;
   member.path = split.name;
   member.length = identity.size_bytes;
   member.identity = identity;
   if (identity.size_bytes <= k_held_bytes) {
-    VARVE_ASSIGN(const StoreOptions options, store_options(request));
     VARVE_ASSIGN(member.content, snapshot(*file, options.dialect));
     member.length = member.content->size();
   } else {

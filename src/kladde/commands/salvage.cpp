@@ -242,16 +242,36 @@ class Salvage {
                              std::move(range));
   }
 
-  // Short contents stand in the header itself.
-  Result<void> read(std::span<std::byte> out, std::uint64_t offset) const {
-    VARVE_TRY(model::reader_of(*source_.file)(out, offset));
-    for (unsigned slot = 0; slot < k_slot_count; ++slot) {
-      const auto& mend = source_.mended[slot];
-      const std::uint64_t at = slot * k_page_bytes + (mend ? mend->offset : 0);
-      if (mend && at >= offset && at - offset < out.size()) {
-        out[at - offset] = mend->value;
+  // The bytes get a new checksum, so they come from a page that was verified after it was read.
+  Result<void> read(std::span<std::byte> out, std::uint64_t offset) {
+    while (!out.empty()) {
+      VARVE_TRY(load_page(offset / k_page_bytes));
+      const auto from = base::ByteSpan(page_).subspan(offset % k_page_bytes);
+      const std::size_t size = std::min(out.size(), from.size());
+      std::ranges::copy(from.first(size), out.begin());
+      out = out.subspan(size);
+      offset += size;
+    }
+    return {};
+  }
+
+  Result<void> load_page(std::uint64_t number) {
+    if (page_number_ == number) {
+      return {};
+    }
+    page_.resize(k_page_bytes);
+    if (number < k_slot_count) {  // short contents are stored in the header itself
+      std::ranges::copy(world_.slots.bytes[number], page_.begin());
+      if (const auto& mend = source_.mended[number]) {
+        page_[mend->offset] = mend->value;
+      }
+    } else {
+      VARVE_TRY(model::reader_of(*source_.file)(page_, number * k_page_bytes));
+      if (!decode_page(page_)) {
+        return changed_while_read(*source_.file, number * k_page_bytes);
       }
     }
+    page_number_ = number;
     return {};
   }
 
@@ -266,6 +286,8 @@ class Salvage {
   std::uint64_t waiting_bytes_ = 0;
   SalvagedJournal journal_;
   std::uint64_t hole_bytes_ = 0;
+  base::Bytes page_;
+  std::optional<std::uint64_t> page_number_;  // of page_
 };
 
 }  // namespace
@@ -292,7 +314,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
   return model::salvage_with(
-      files, request, model::LostAndFound::beside, findings,
+      files, request, model::LostAndFound::beside, {}, findings,
       [&](model::SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {
         SalvageReport report;
         report.path = path;

@@ -451,6 +451,7 @@ Result<MirrorReport> Mirror::Impl::round() {
     report.error = std::move(followed).error();
   }
   report.bytes_fetched = bytes_arrived;
+  report.unfinished = directory->partial_downloads();
   for (auto& [name, change] : changes) {
     report.changes.push_back(std::move(change));
   }

@@ -62,6 +62,8 @@ struct MirrorReport {
   bool interrupted = false;
   std::vector<MirroredSegment> changes;  // in the order of the archive
   std::optional<Error> error;            // what ended the round early
+  // Partial downloads that the next round resumes, relative to the directory.
+  std::vector<std::string> unfinished;
 
   // varve.mirror/1
   Json to_json() const;

@@ -11,6 +11,7 @@
 
 #include "base/bytes.hpp"
 #include "base/whole_number.hpp"
+#include "io/join.hpp"
 #include "io/publish.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
@@ -214,6 +215,17 @@ Result<void> MirrorDirectory::remove(const std::string& name) {
   return save();
 }
 
+std::vector<std::string> MirrorDirectory::partial_downloads() const {
+  std::vector<std::string> out;
+  for (const auto& entry : work_->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.ends_with(part_file_name(""))) {
+      out.push_back(io::join(k_mirror_work_directory, entry.name));
+    }
+  }
+  std::ranges::sort(out);
+  return out;
+}
+
 Result<void> MirrorDirectory::tidy(const std::vector<std::string>& wanted) {
   VARVE_ASSIGN(const auto entries, work_->list());
   for (const io::DirectoryEntry& entry : entries) {
@@ -227,7 +239,8 @@ Result<void> MirrorDirectory::tidy(const std::vector<std::string>& wanted) {
       }
     }
     // What a crash left of the list.
-    if (entry.name.starts_with(std::string(".") + k_list_name + ".")) {
+    if (entry.name.starts_with(std::string(".") + k_list_name + ".") &&
+        entry.name.ends_with(".tmp")) {
       VARVE_TRY(work_->remove_file(entry.name));
     }
   }

@@ -62,6 +62,8 @@ class MirrorDirectory {
   Result<void> remove(const std::string& name);
   // Removes what is left of downloads of other segments than these.
   Result<void> tidy(const std::vector<std::string>& wanted);
+  // The files of unfinished downloads, relative to the directory; none if it cannot be listed.
+  std::vector<std::string> partial_downloads() const;
   // The header of a file of the working directory; all zero if the file is too short.
   Result<jss::Header> header_of_download(const std::string& downloaded) const;
 

@@ -51,6 +51,9 @@ Json MirrorReport::to_json() const {
       .set("bytes_fetched", bytes_fetched)
       .set("interrupted", interrupted)
       .set("changes", std::move(list));
+  if (!unfinished.empty()) {
+    out.set("unfinished", Json::Array(unfinished.begin(), unfinished.end()));
+  }
   if (error) {
     out.set("error", error->text());
   }

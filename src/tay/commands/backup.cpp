@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `backup`: the cold copy of section 17, or a copy beside a running owner.
+#include "tay/commands/backup.hpp"
+
 #include <algorithm>
 #include <utility>
 
 #include "engine/copy_catalogue.hpp"
-#include "engine/tree_walk.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
@@ -15,29 +16,42 @@ namespace varve::tay {
 
 namespace {
 
-// Deeper than any directory of a store, v2 included.
-constexpr int k_most_levels = 6;
-
 // STORE comes last, and before it what says which epoch is the truth.
 int rank(const model::CopyMember& member) {
   return member.path == k_store_name ? 2 : member.path == k_current_name ? 1 : 0;
 }
 
-// Every regular file below; what is neither file nor directory is counted, not copied.
-Result<void> add_everything(io::FileSystem& files, const std::string& path,
-                            model::CopyRequest& out) {
+bool is_staging_name(std::string_view name) {
+  return name.starts_with(".tay-") && name.ends_with(k_stage_suffix);
+}
+
+// The directories of segments and epochs with their contents, and the format's files in the root.
+bool is_history(std::string_view path) {
+  const std::string_view top = path.substr(0, path.find('/'));
+  if (top == k_segments_name && top != path) {
+    return segment_id_of(path.substr(top.size() + 1)).has_value();
+  }
+  return top == k_segments_name || top == k_epochs_name || path == k_store_name ||
+         path == k_store_v2_name || path == k_current_name || path == k_adoption_name;
+}
+
+// While the owner writes (`busy`), add_what_is_whole() adds the history and the lock.
+Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
+                      model::CopyRequest& out) {
+  using model::Treatment;
+  const auto rule = [busy](const model::TreeEntry& entry) -> Treatment {
+    if (is_history(entry.path) || entry.path == k_lock_name) {
+      return {busy ? Treatment::handled : Treatment::member};
+    }
+    return busy && is_staging_name(entry.name) ? Treatment{Treatment::leave, "temporary"}
+                                               : Treatment{Treatment::foreign};
+  };
   VARVE_ASSIGN(const auto root, files.open_directory(path));
-  std::uint64_t left_out = 0;
-  VARVE_TRY(model::walk_tree(*root, [&](const model::TreeEntry& entry) -> Result<bool> {
-    const bool too_deep =
-        entry.identity.type == io::FileType::directory && entry.depth + 1 == k_most_levels;
-    const bool added = !too_deep && out.add(entry.path, entry.identity);
-    left_out += added ? 0 : 1;
-    return added;
-  }));
+  VARVE_ASSIGN(auto survey, model::survey_tree(*root, rule, model::Unreadable::fail));
+  out.add(std::move(survey));
   std::ranges::stable_sort(out.members, {}, rank);
-  if (left_out != 0) {
-    out.detail.set("not_copied", left_out);
+  if (!out.left_behind.empty()) {
+    out.detail.set("not_copied", std::uint64_t{out.left_behind.size()});
   }
   return {};
 }
@@ -90,10 +104,45 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   copy.detail.set("lock", owner ? "held" : busy ? "busy" : std::string_view(owner.error().word));
   if (busy) {
     VARVE_TRY(add_what_is_whole(files, path, request.threads, copy));
-  } else {
-    VARVE_TRY(add_everything(files, path, copy));
   }
+  VARVE_TRY(add_tree(files, path, busy, copy));
   return model::copy_with_catalogue(files, copy, request);
+}
+
+// A writer only adds bytes to a segment. History is removed or replaced only by a compaction, after
+// which the live segments are in a directory that the catalogue does not list. Older epochs may be
+// removed at any later time.
+Result<void> explain_backup_differences(model::ChangedBackup& backup) {
+  using model::Difference;
+  VARVE_ASSIGN(const Snapshot now, take_snapshot(backup.files, backup.path, k_no_limit));
+  const auto is_live_segment = [&](const std::string& path) {
+    return path.starts_with(now.segments_prefix) &&
+           segment_id_of(std::string_view(path).substr(now.segments_prefix.size())).has_value();
+  };
+  const auto listed_segments = static_cast<std::size_t>(
+      std::ranges::count_if(backup.catalogue.files, is_live_segment, &model::ListedFile::path));
+  const bool compacted = listed_segments == 0 && !now.segments.empty();
+  const auto is_appended_to = [&](const Difference& difference) {
+    return difference.kind == Difference::extended && is_live_segment(difference.listed.path);
+  };
+  const auto is_in_older_epoch = [&](const std::string& path) {
+    return now.version == 2 && path.starts_with(k_epochs_name) &&
+           !path.starts_with(io::split_path(now.segments_prefix).parent);
+  };
+  const bool written = now.segments.size() > listed_segments ||
+                       std::ranges::any_of(backup.differences, is_appended_to);
+  for (Difference& difference : backup.differences) {
+    const std::string& path = difference.listed.path;
+    const bool removed = difference.kind == Difference::missing;
+    if (removed && is_staging_name(io::split_path(path).name)) {
+      difference.by_writer = true;
+    } else if (is_history(path) && !(removed && is_in_older_epoch(path))) {
+      difference.by_writer = compacted || is_appended_to(difference);
+    } else {
+      difference.by_writer = written;
+    }
+  }
+  return {};
 }
 
 }  // namespace varve::tay

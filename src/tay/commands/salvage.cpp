@@ -359,6 +359,26 @@ Result<LogWriterOptions> options_of(const SalvageRequest& request) {
   return out;
 }
 
+// The new store gets the files that the format ignores. It would refuse everything else.
+model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEntry& entry) {
+  using model::Treatment;
+  const auto is_in = [&](const std::vector<std::string>& paths) {
+    return std::ranges::find(paths, entry.path) != paths.end();
+  };
+  const bool own_file = entry.parent == k_segments_name ? segment_id_of(entry.name).has_value()
+                                                        : entry.path == k_lock_name;
+  if (entry.is_directory() ? entry.path == k_segments_name : own_file) {
+    return {Treatment::handled};
+  }
+  if (is_in(snapshot.listing.staging)) {
+    return {Treatment::leave, "temporary"};
+  }
+  const bool of_v2 = entry.path == k_store_v2_name || entry.path == k_current_name ||
+                     entry.path == k_adoption_name;
+  return {entry.is_file() && !of_v2 && is_in(snapshot.listing.ignored) ? Treatment::foreign
+                                                                       : Treatment::aside};
+}
+
 }  // namespace
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
@@ -382,9 +402,13 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   tell_surroundings(snapshot, true, findings);
   VARVE_ASSIGN(const Examination found, examine(snapshot, examine_with));
   tell_surroundings(snapshot, false, findings);
+  const auto rule = [&](const model::TreeEntry& entry) {
+    return salvage_treatment(snapshot, entry);
+  };
+  VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   // The root of a store takes no other directory.
   return model::salvage_with(
-      files, request, model::LostAndFound::beside, findings,
+      files, request, model::LostAndFound::beside, others, findings,
       [&](model::SalvageOutput* output, FindingSink&) {
         return Salvage(snapshot, found, reasons, request, options).run(files, output);
       });

@@ -26,7 +26,7 @@ constexpr std::array k_table{
     ExitCode{74, "input/output error of the system"},
     ExitCode{75, "locked, or changing too fast: try later"},
     ExitCode{77, "no permission"},
-    ExitCode{130, "interrupted by Ctrl-C (143: by SIGTERM)"},
+    ExitCode{130, "interrupted by Ctrl-C (143: by SIGTERM, 129: by SIGHUP)"},
 };
 
 // 20, 30 and 10 are 2, 3 and 1 in the scheme of `verify --exit-codes hms`.

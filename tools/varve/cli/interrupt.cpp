@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/interrupt.hpp"
 
+#include <dirent.h>
+#include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <csignal>
-#include <cstring>
+#include <string_view>
 #include <utility>
+
+#include "engine/staging_directory.hpp"
 
 namespace varve::cli {
 
@@ -15,9 +21,36 @@ namespace {
 // Read and written by the handler: lock-free atomics only.
 std::atomic<bool> g_guarded{false};
 std::atomic<int> g_pending{0};
-std::atomic<const char*> g_doomed{nullptr};  // of the RemoveWhenInterrupted
+std::atomic<const char*> g_doomed{nullptr};  // a staging file or directory
 static_assert(std::atomic<int>::is_always_lock_free);
 static_assert(std::atomic<const char*>::is_always_lock_free);
+
+pthread_t g_main_thread;  // set before the handler is installed
+
+constexpr std::array k_ending_signals = {SIGINT, SIGTERM, SIGHUP};
+
+// Removes a file or a tree with system calls alone, as a signal handler must.
+void remove_in_handler(int parent, const char* name) {
+  if (::unlinkat(parent, name, 0) == 0) {
+    return;
+  }
+  const int directory = ::openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+  if (directory < 0) {
+    return;
+  }
+  alignas(dirent64) std::array<char, 2048> buffer;
+  for (ssize_t size = 0; (size = ::getdents64(directory, buffer.data(), buffer.size())) > 0;) {
+    for (ssize_t at = 0; at < size;) {
+      const auto* entry = reinterpret_cast<const dirent64*>(buffer.data() + at);
+      at += entry->d_reclen;
+      if (const std::string_view found = entry->d_name; found != "." && found != "..") {
+        remove_in_handler(directory, entry->d_name);
+      }
+    }
+  }
+  ::close(directory);
+  ::unlinkat(parent, name, AT_REMOVEDIR);
+}
 
 void on_signal(int number) {
   if (g_guarded && g_pending == 0) {
@@ -25,7 +58,16 @@ void on_signal(int number) {
     return;
   }
   if (const char* doomed = g_doomed; doomed != nullptr) {
-    ::unlink(doomed);
+    // The main thread creates and publishes these files: it must stand still while they go.
+    if (::pthread_equal(::pthread_self(), g_main_thread) == 0) {
+      ::pthread_kill(g_main_thread, number);
+      return;
+    }
+    // The walk needs descriptors, and NFS cannot remove a directory that contains an open file.
+    for (int descriptor = 3; descriptor < 256; ++descriptor) {
+      ::close(descriptor);
+    }
+    remove_in_handler(AT_FDCWD, doomed);
   }
   constexpr char k_message[] = "\nvarve: interrupted\n";
   [[maybe_unused]] const ssize_t ignored = ::write(2, k_message, sizeof k_message - 1);
@@ -38,8 +80,18 @@ void set_up_signals() {
   struct sigaction action{};
   action.sa_handler = on_signal;  // without SA_RESTART: a blocking read returns
   ::sigemptyset(&action.sa_mask);
-  ::sigaction(SIGINT, &action, nullptr);
-  ::sigaction(SIGTERM, &action, nullptr);
+  for (const int number : k_ending_signals) {
+    ::sigaddset(&action.sa_mask, number);
+  }
+  g_main_thread = ::pthread_self();
+  for (const int number : k_ending_signals) {
+    struct sigaction before{};
+    ::sigaction(number, nullptr, &before);
+    if (number != SIGHUP || before.sa_handler != SIG_IGN) {  // nohup keeps its effect
+      ::sigaction(number, &action, nullptr);
+    }
+  }
+  model::watch_staging([](const char* path) { g_doomed = path; });
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond the limit of file sizes is an error instead
 }

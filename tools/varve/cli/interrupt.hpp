@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Ctrl-C and SIGTERM. Reading verbs have nothing to put in order and leave at once, also in the
-// middle of a long system call; a verb that writes can ask to be told instead.
+// Ctrl-C, SIGTERM and SIGHUP. Reading verbs have nothing to put in order and leave at once, also in
+// the middle of a long system call; a verb that writes can ask to be told instead.
 #pragma once
 
 #include <string>
 
 namespace varve::cli {
 
-// From now on SIGINT and SIGTERM end the process promptly with a message, exit code 130 or 143; a
-// closed pipe, or a file beyond its limit, is an error of the write call and not a signal. Called
-// once by main().
+// From now on SIGINT, SIGTERM and SIGHUP (unless it is ignored) end the process promptly with a
+// message and exit code 130, 143 or 129, after removing an unfinished backup or salvage. A closed
+// pipe, or a file beyond its limit, is an error of the write call and not a signal. Called once by
+// main().
 void set_up_signals();
 
-// While one exists, the first SIGINT or SIGTERM is only noted (and interrupts a blocking read); the
+// While one exists, the first of these signals is only noted (and interrupts a blocking read); the
 // second ends the process.
 class SignalGuard {
  public:

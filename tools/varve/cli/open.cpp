@@ -7,6 +7,7 @@
 
 #include "cli/output_place.hpp"
 #include "remote/remote_view.hpp"
+#include "store/backup_directory.hpp"
 #include "store/open.hpp"
 
 namespace varve::cli {
@@ -183,7 +184,8 @@ OpenOptions open_options(const Target& target) {
 }
 
 Result<std::unique_ptr<StoreView>> open_view(const Session& session, const Target& target) {
-  return target.format->open(session.context().files, target.path, open_options(target));
+  return store::open_view(*target.format, session.context().files, target.path,
+                          open_options(target));
 }
 
 WriteRequest write_request(const Session& session, const Target& target) {

@@ -179,7 +179,7 @@ Result<int> verify_store(Session& session, const std::string& path) {
 Result<std::vector<std::string>> segments_of(Session& session, const std::string& path) {
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const auto view, open_view(session, target));
-  FindingList findings(0);
+  FindingList findings;
   VerifyRequest request;
   request.quick = true;
   request.threads = target.threads;
@@ -190,6 +190,12 @@ Result<std::vector<std::string>> segments_of(Session& session, const std::string
   std::vector<std::string> paths;
   for (const SegmentVerdict& segment : report.segments) {
     paths.push_back(target.path + (target.path.ends_with('/') ? "" : "/") + segment.name);
+  }
+  // No single segment shows that a backup lacks a file.
+  if (std::ranges::any_of(findings.findings(), [](const Finding& finding) {
+        return finding.severity == Severity::error && finding.code.starts_with("catalogue-");
+      })) {
+    paths.push_back(path);
   }
   return paths;
 }
@@ -254,7 +260,7 @@ const Registration k_verify({
         "The verdict is clean (exit code 0), torn (1: the log ends in an incomplete or "
         "unverifiable "
         "last unit), damaged (2) or unknown (3: this build cannot tell). Nothing in the store is "
-        "changed or locked.\n\n"
+        "changed or locked. A backup is also compared with its catalogue.\n\n"
         "A large store need not be read whole every time: --receipt notes what was proven, and "
         "--since-receipt leaves out what is unchanged since by identity, times, and the first and "
         "last bytes of what was proven. What rots on the medium in bytes that are not read is not "

@@ -66,6 +66,10 @@ std::string mirror_text(const MirrorReport& report, const Session& session) {
                  terminal::printable(finding.code + ": " + finding.message)});
     }
   }
+  for (const std::string& file : report.unfinished) {
+    table.add({"unfinished", terminal::printable(file), "",
+               "the next run resumes it; it is safe to delete"});
+  }
   const char* state = report.interrupted       ? "interrupted"
                       : report.error           ? "ended early"
                       : !complete              ? "incomplete"

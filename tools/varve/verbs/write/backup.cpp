@@ -32,10 +32,12 @@ const Registration k_backup({
         "Copies the store into a new directory while its owner may go on writing: DIR/backup.json "
         "lists every file with its hash, DIR/SHA256SUMS is for `sha256sum -c`, and the copy lies "
         "beside them under the store's own name. DIR appears only when all of it is durable; every "
-        "reading verb takes DIR for the store in it.",
+        "reading verb takes DIR for the store in it.\n\n"
+        "Files and directories that Varve does not know are copied too. The report names whatever "
+        "is left behind, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
-                 {"verify copy", "check the copy"}},
+                 {"verify copy", "check the copy and compare it with its catalogue"}},
     .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true}},
     .shared = k_json_option | k_open_options | k_dry_run_option,
     .run = run_backup,

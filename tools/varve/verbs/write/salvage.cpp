@@ -13,6 +13,7 @@
 #include "verbs/inspect/verify_text.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/write/file_lists.hpp"
 
 namespace varve::cli {
 
@@ -98,6 +99,9 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                   session.style().bold(printable(report.path)), report.format,
                   report.target.empty() ? "a rehearsal, nothing was written" : "salvaged");
   out += '\n' + ranges_text(session, report) + '\n';
+  if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
+    out += others + '\n';
+  }
   out += fmt::format("kept {}; set aside {}; lost {}", total(report.kept), total(report.set_aside),
                      total(report.lost));
   if (report.unknown_records != 0) {
@@ -166,7 +170,9 @@ const Registration k_salvage({
         "records on both sides of each gap. With -o NEW it writes a new valid store of the same "
         "format, and lost+found (in NEW, or beside it as NEW.lost+found where the store is a file "
         "or takes no other directory) with the raw bytes of what was not understood and the "
-        "receipt salvage.json. All of it appears at the end or not at all.\n\n"
+        "receipt salvage.json. Other files of the store are copied, saved in lost+found, or named "
+        "as "
+        "left behind. All of it appears at the end or not at all.\n\n"
         "STORE is never written to, and not locked. The exit code is that of what was found in "
         "STORE (0 clean, 1 torn, 2 damaged, 3 cannot tell), also where all went well, and 2 where "
         "something of a clean one is set aside: so a script does not take a store with gaps for a "

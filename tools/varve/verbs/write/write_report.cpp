@@ -7,6 +7,7 @@
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
+#include "verbs/write/file_lists.hpp"
 
 namespace varve::cli {
 
@@ -33,6 +34,9 @@ std::string detail_text(const Json& detail, std::size_t width) {
   Table table({Table::Align::left, Table::Align::left});
   if (const Json::Object* members = detail.as_object()) {
     for (const auto& [key, value] : *members) {
+      if (is_file_list(key)) {
+        continue;
+      }
       table.add({printable(key),
                  value.as_text() != nullptr ? printable(*value.as_text()) : value.text()});
     }
@@ -55,6 +59,7 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
   session.out().print(fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
                                   session.style().bold(state)) +
                       actions_text(report, session.width()) +
+                      file_lists_text(report.detail, session.width()) +
                       detail_text(report.detail, session.width()));
 }
 

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/commands/salvage_files.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "arena/commands/store_entries.hpp"
+#include "base/bytes.hpp"
+#include "io/publish.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+bool keeps_manifest(const StoreMap& map) {
+  return map.live && map.manifest && !map.manifest_lost && is_intact(map, k_manifest_name);
+}
+
+// Whether the new store gets a manifest or sidecar with the same bytes as this one.
+Result<bool> is_kept_manifest(const StoreMap& map, const model::TreeEntry& entry) {
+  if (!keeps_manifest(map) || !entry.is_file() ||
+      entry.identity.size_bytes > k_max_small_file_bytes) {
+    return false;
+  }
+  std::unique_ptr<io::Directory> parent;
+  if (!entry.parent.empty()) {
+    VARVE_ASSIGN(parent, model::open_directory_below(*map.store, entry.parent));
+  }
+  VARVE_ASSIGN(const auto kept, read_small_file(*map.live, entry.name));
+  VARVE_ASSIGN(const auto text, read_small_file(parent ? *parent : *map.store, entry.name));
+  return kept == text;
+}
+
+// Whether a new arena would take a file or directory of this name for one of its own.
+bool is_name_of_log(std::string_view name) {
+  return segment_number(name) || name.starts_with(k_manifest_name) || name == k_pointer_name ||
+         name == k_document_checkpoint_name || name.starts_with(k_generation_prefix);
+}
+
+}  // namespace
+
+bool is_intact(const StoreMap& map, std::string_view name) {
+  return std::ranges::none_of(map.findings, [name](const Finding& finding) {
+    return finding.severity == Severity::error &&
+           io::split_path(finding.file).name.starts_with(name);
+  });
+}
+
+Result<void> write_salvaged_manifest(const StoreMap& map, io::Directory& arena) {
+  const auto write = [&](std::string_view name, const std::string& text) {
+    return io::publish_bytes(arena, name, base::as_bytes(text), io::Replace::no,
+                             io::system_environment());
+  };
+  if (!keeps_manifest(map)) {
+    return map.geometry.version > 1
+               ? write(k_manifest_name,
+                       manifest_text({map.geometry.version, map.geometry.segment_bytes}))
+               : Result<void>();
+  }
+  for (const std::string_view suffix : {std::string_view(), k_sidecar_suffix}) {
+    const std::string name = std::string(k_manifest_name).append(suffix);
+    VARVE_ASSIGN(const auto text, read_small_file(*map.live, name));
+    if (text) {
+      VARVE_TRY(write(name, *text));
+    }
+  }
+  return {};
+}
+
+Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::TreeEntry& entry) {
+  using model::Treatment;
+  switch (role_of(map, entry)) {
+    case EntryRole::lock:
+    case EntryRole::log_directory:
+    case EntryRole::segment:
+      return Treatment{Treatment::handled};
+    case EntryRole::schema:
+      return Treatment{map.schema ? Treatment::member : Treatment::aside};
+    case EntryRole::key:
+      return Treatment{Treatment::member};
+    case EntryRole::pointer:
+      return Treatment{map.pointer == map.live_sub ? Treatment::handled : Treatment::aside};
+    case EntryRole::manifest: {
+      VARVE_ASSIGN(const bool kept, is_kept_manifest(map, entry));
+      return Treatment{kept ? Treatment::handled : Treatment::aside};
+    }
+    case EntryRole::checkpoint:
+    case EntryRole::inactive_segment:
+      return Treatment{Treatment::leave, "inactive-generation"};
+    case EntryRole::cache:
+      return Treatment{Treatment::leave, "cache"};
+    case EntryRole::temporary:
+      return Treatment{Treatment::leave, "temporary"};
+    case EntryRole::unknown:
+      break;
+  }
+  // The new log has no generations, and nothing but its own files in its directory.
+  const std::string top = entry.path.substr(0, entry.path.find('/'));
+  return Treatment{top == k_arena_directory || is_name_of_log(top) ? Treatment::aside
+                                                                   : Treatment::foreign};
+}
+
+}  // namespace varve::arena

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What `salvage` does with the files of a store other than its live segments.
+#pragma once
+
+#include <string_view>
+
+#include "arena/read/store_map.hpp"
+#include "engine/tree_walk.hpp"
+
+namespace varve::arena {
+
+// Whether mapping the store found no error in any file called `name` (store.json, format.json)
+// or in its sidecar.
+bool is_intact(const StoreMap& map, std::string_view name);
+
+// Gives the new arena the source's manifest and sidecar byte for byte, or a new manifest without a
+// sidecar if the source's is missing or damaged.
+Result<void> write_salvaged_manifest(const StoreMap& map, io::Directory& arena);
+
+// `map.schema` must be empty unless store.json is intact.
+Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::TreeEntry& entry);
+
+}  // namespace varve::arena

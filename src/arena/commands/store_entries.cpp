@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/commands/store_entries.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace varve::arena {
+
+namespace {
+
+// Rebuilt from the journal (section 12).
+constexpr std::array<std::string_view, 4> k_cache_prefixes = {"documents.text", "indices.json",
+                                                              "nsg_index", "ivf_index"};
+
+bool is_file_or_sidecar(std::string_view name, std::string_view file) {
+  return name == file || (name.starts_with(file) && name.substr(file.size()) == k_sidecar_suffix);
+}
+
+bool is_generation(const StoreMap& map, const std::string& path) {
+  return std::ranges::any_of(map.generations, [&](const Generation& generation) {
+    return path == arena_entry(map, generation.name);
+  });
+}
+
+EntryRole role_in_root(const std::string& name) {
+  if (name == k_lock_name) {
+    return EntryRole::lock;
+  }
+  if (is_file_or_sidecar(name, k_schema_name)) {
+    return EntryRole::schema;
+  }
+  if (name == k_salt_name || name == "master.key" || name == "key.check") {
+    return EntryRole::key;
+  }
+  const auto begins_name = [&](std::string_view prefix) { return name.starts_with(prefix); };
+  return std::ranges::any_of(k_cache_prefixes, begins_name) ? EntryRole::cache : EntryRole::unknown;
+}
+
+EntryRole role_in_log(const StoreMap& map, const model::TreeEntry& entry) {
+  if (entry.path == arena_entry(map, k_pointer_name)) {
+    return EntryRole::pointer;
+  }
+  if (is_file_or_sidecar(entry.name, k_manifest_name)) {
+    return EntryRole::manifest;
+  }
+  if (segment_number(entry.name)) {
+    return entry.path == live_entry(map, entry.name) ? EntryRole::segment
+                                                     : EntryRole::inactive_segment;
+  }
+  if (entry.name == k_document_checkpoint_name) {
+    return EntryRole::checkpoint;
+  }
+  return entry.name == "committed_end" ? EntryRole::cache : EntryRole::unknown;
+}
+
+}  // namespace
+
+std::string arena_entry(const StoreMap& map, std::string_view name) {
+  return (map.store_is_arena ? "" : std::string(k_arena_directory) + '/') + std::string(name);
+}
+
+std::string live_entry(const StoreMap& map, std::string_view name) {
+  return arena_entry(map, (map.live_sub.empty() ? "" : map.live_sub + '/') + std::string(name));
+}
+
+EntryRole role_of(const StoreMap& map, const model::TreeEntry& entry) {
+  const bool in_arena = entry.path == arena_entry(map, entry.name);
+  if (entry.is_directory()) {
+    if (entry.parent.empty() && entry.name.starts_with(k_compaction_prefix)) {
+      return EntryRole::temporary;
+    }
+    const bool is_arena = !map.store_is_arena && entry.path == k_arena_directory;
+    return is_arena || is_generation(map, entry.path) ? EntryRole::log_directory
+                                                      : EntryRole::unknown;
+  }
+  const EntryRole role =
+      in_arena || is_generation(map, entry.parent) ? role_in_log(map, entry) : EntryRole::unknown;
+  return role == EntryRole::unknown && entry.parent.empty() ? role_in_root(entry.name) : role;
+}
+
+}  // namespace varve::arena

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/catalogue_check.hpp"
+
+#include <simdjson.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "base/text_coding.hpp"
+#include "engine/copy_catalogue.hpp"
+#include "engine/tree_copy.hpp"
+#include "io/join.hpp"
+
+namespace varve::model {
+
+namespace {
+
+using CatalogueValue = simdjson::simdjson_result<simdjson::ondemand::value>;
+
+constexpr std::uint64_t k_max_catalogue_bytes = std::uint64_t{256} << 20;
+
+std::optional<simdjson::padded_string> catalogue_bytes(io::FileSystem& files,
+                                                       const std::string& directory) {
+  const auto file =
+      files.open_file(io::join(directory, k_backup_catalogue_name), io::OpenMode::read);
+  if (!file) {
+    return std::nullopt;
+  }
+  const auto identity = (*file)->identity();
+  if (!identity || identity->size_bytes > k_max_catalogue_bytes) {
+    return std::nullopt;
+  }
+  simdjson::padded_string text(static_cast<std::size_t>(identity->size_bytes));
+  const auto got = (*file)->read_at({reinterpret_cast<std::byte*>(text.data()), text.size()}, 0);
+  if (!got || *got != text.size()) {
+    return std::nullopt;
+  }
+  return text;
+}
+
+// A string, or {"$bytes": BASE64} for a name that is not UTF-8. Empty for anything else.
+std::string catalogue_string(CatalogueValue value) {
+  std::string_view text;
+  simdjson::ondemand::json_type type{};
+  if (value.type().get(type) != simdjson::SUCCESS) {
+    return {};
+  }
+  if (type == simdjson::ondemand::json_type::string) {
+    return value.get_string().get(text) == simdjson::SUCCESS ? std::string(text) : std::string();
+  }
+  if (value["$bytes"].get_string().get(text) != simdjson::SUCCESS) {
+    return {};
+  }
+  return std::string(base::as_text(base::from_base64(text).value_or(base::Bytes())));
+}
+
+// Whether no component is empty, "." or "..".
+bool leads_downwards(const std::string& path) {
+  const std::string framed = '/' + path + '/';
+  return !framed.contains("//") && !framed.contains("/./") && !framed.contains("/../") &&
+         !framed.contains('\0');
+}
+
+bool read_listed_files(CatalogueValue list, Catalogue& out) {
+  simdjson::ondemand::array entries;
+  if (list.get_array().get(entries) != simdjson::SUCCESS) {
+    return false;
+  }
+  for (CatalogueValue element : entries) {
+    simdjson::ondemand::object entry;
+    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+      return false;
+    }
+    ListedFile file;
+    const std::string path = catalogue_string(entry["path"]);
+    if (!leads_downwards(path) || !(path + '/').starts_with(out.store + '/') ||
+        entry["bytes"].get_uint64().get(file.bytes) != simdjson::SUCCESS) {
+      return false;
+    }
+    file.path = path.substr(std::min(path.size(), out.store.size() + 1));
+    file.sha256 = catalogue_string(entry["sha256"]);
+    if (file.sha256.size() != 64) {
+      return false;
+    }
+    file.mark = catalogue_string(entry["mark"]);
+    out.files.push_back(std::move(file));
+  }
+  return true;
+}
+
+Result<std::unique_ptr<io::File>> open_listed(io::FileSystem& files, const std::string& store,
+                                              const ListedFile& listed) {
+  if (listed.path.empty()) {
+    return files.open_file(store, io::OpenMode::read);
+  }
+  VARVE_ASSIGN(const auto root, files.open_directory(store));
+  return open_file_below(*root, listed.path, io::OpenMode::read);
+}
+
+Result<std::optional<Difference>> compare_listed(io::FileSystem& files, const std::string& store,
+                                                 const ListedFile& listed, bool quick) {
+  const auto file = open_listed(files, store, listed);
+  if (!file) {
+    const int number = file.error().system_errno;
+    if (number == ENOENT || number == ENOTDIR || number == ELOOP ||
+        file.error().reason == "file_type") {
+      return Difference{listed, Difference::missing};
+    }
+    return std::unexpected(file.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
+  const std::uint64_t bytes = identity.size_bytes;
+  if (bytes < listed.bytes) {
+    return Difference{listed, Difference::shorter, bytes};
+  }
+  if (!quick) {
+    VARVE_ASSIGN(const std::string sha256, sha256_of_prefix(**file, listed.bytes));
+    if (sha256 != listed.sha256) {
+      return Difference{listed, Difference::rewritten, bytes};
+    }
+  }
+  if (bytes > listed.bytes) {
+    return Difference{listed, Difference::extended, bytes};
+  }
+  return std::nullopt;
+}
+
+Finding difference_finding(const Difference& difference) {
+  Finding finding;
+  finding.file = difference.listed.path;
+  finding.unit = "file";
+  const bool missing = difference.kind == Difference::missing;
+  if (difference.by_writer) {
+    finding.severity = Severity::note;
+    finding.verdict = Verdict::clean;
+    finding.code = "catalogue-outdated";
+    finding.message =
+        std::string("the store appears to have been written to since the backup, which ") +
+        (missing ? "removed" : "changed") + " this file";
+    return finding;
+  }
+  finding.code = missing ? "catalogue-missing" : "catalogue-mismatch";
+  if (missing) {
+    finding.message = "backup.json lists this file, but it is missing";
+  } else if (difference.bytes == difference.listed.bytes) {
+    finding.message = "the file's SHA-256 is not the one in backup.json";
+  } else {
+    finding.message = "the file's length is not the one in backup.json";
+    finding.expected = Number::decimal(difference.listed.bytes);
+    finding.actual = Number::decimal(difference.bytes);
+  }
+  finding.message += "; use another backup, or remove backup.json if the change was intended";
+  return finding;
+}
+
+}  // namespace
+
+std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string& directory) {
+  const auto text = catalogue_bytes(files, directory);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  if (!text || parser.iterate(*text).get(document) != simdjson::SUCCESS ||
+      catalogue_string(document["schema"]) != "varve.backup/1") {
+    return std::nullopt;
+  }
+  Catalogue out;
+  out.store = catalogue_string(document["store"]);
+  if (!leads_downwards(out.store) || out.store.contains('/')) {
+    return std::nullopt;
+  }
+  document.rewind();
+  out.format = catalogue_string(document["format"]);
+  document.rewind();
+  out.valid = read_listed_files(document["files"], out);
+  if (std::uint64_t epoch = 0;
+      out.valid && document["detail"]["epoch"].get_uint64().get(epoch) == simdjson::SUCCESS) {
+    out.epoch = epoch;
+  }
+  return out;
+}
+
+Result<std::vector<Finding>> check_catalogue(io::FileSystem& files, const std::string& path,
+                                             const Catalogue& catalogue, bool quick,
+                                             ExplainDifferences explain) {
+  std::vector<Finding> findings;
+  if (!catalogue.valid) {
+    Finding& finding = findings.emplace_back();
+    finding.code = "catalogue-invalid";
+    finding.unit = "file";
+    finding.message =
+        "the list of files in backup.json is malformed; check the backup with `sha256sum -c "
+        "SHA256SUMS`";
+    return findings;
+  }
+  ChangedBackup backup{files, path, catalogue, {}};
+  for (const ListedFile& listed : catalogue.files) {
+    VARVE_ASSIGN(auto difference, compare_listed(files, path, listed, quick));
+    if (difference) {
+      backup.differences.push_back(*std::move(difference));
+    }
+  }
+  if (!backup.differences.empty() && explain != nullptr) {
+    VARVE_TRY(explain(backup));
+  }
+  for (const Difference& difference : backup.differences) {
+    findings.push_back(difference_finding(difference));
+  }
+  return findings;
+}
+
+}  // namespace varve::model

@@ -82,6 +82,20 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
                        PROPERTIES TIMEOUT 600)
 endforeach()
 
+# The crash enumerations again, at their small size, on a simulated file system without rename flags
+# and fallocate (nfs) and also without hard links (fuse).
+function(varve_test_on_mount folder mount filter)
+  add_test(NAME ${folder}.on_${mount} COMMAND test_${folder} --gtest_filter=${filter})
+  set_tests_properties(${folder}.on_${mount} PROPERTIES TIMEOUT 600
+                       ENVIRONMENT "VARVE_TEST_MOUNT=${mount};VARVE_TEST_SMALL=1")
+endfunction()
+varve_test_on_mount(arena nfs "*Crashes.*:ArenaBackupOfAll.*")
+varve_test_on_mount(kladde nfs "FlushInterruption.AnySubset*:FailingSync.*")
+varve_test_on_mount(tay nfs "Crashes.*")
+varve_test_on_mount(jss nfs "JssCrashes.*")
+varve_test_on_mount(store nfs "Init.*")
+varve_test_on_mount(store fuse "Init.*")
+
 # Each public header compiles alone.
 file(GLOB public_headers CONFIGURE_DEPENDS RELATIVE "${PROJECT_SOURCE_DIR}/include"
      "${PROJECT_SOURCE_DIR}/include/varve/*.hpp")

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What `init` reported as made is there after a power cut.
+// What `init` reported as made is there after a power cut; a failed `init` leaves nothing.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -25,6 +25,74 @@ TEST(Init, InDirectoriesThatNobodySyncedSurvivesAPowerCut) {
         });
     EXPECT_GT(report.states, 0U);
   }
+}
+
+TEST(Init, LeavesNothingAfterAnyFailingCall) {
+  for (const std::string name : {"arena", "kladde", "tay", "jss"}) {
+    for (const std::string path : {"/data/store", "/data/store.jss", "/data/empty"}) {
+      WriteRequest request;
+      if (name == "tay") {
+        request.options = {{"existing", "1"}};
+      }
+      const bool is_file = name == "kladde";
+      for (std::uint64_t call = 0; !is_file || path != "/data/empty"; ++call) {
+        io::SimulatedFileSystem files;
+        ASSERT_TRUE(files.add_directory("/data/empty"));
+        const auto before = files.paths();
+        files.set_fault(io::Fault{call, io::FaultKind::no_space, false, io::k_changing_calls});
+        const auto made = find_format(name)->init(files, path, request);
+        if (files.faults_met() == 0) {
+          EXPECT_TRUE(made && call > 1) << name << ' ' << path;
+          break;
+        }
+        if (!made) {
+          EXPECT_EQ(files.paths(), before) << name << ' ' << path << " call " << call;
+        }
+      }
+    }
+  }
+}
+
+TEST(Init, NeverRemovesAnExistingStoreWhenItFails) {
+  for (const std::string name : {"arena", "kladde", "tay", "jss"}) {
+    for (const std::string path : {"/store", "/store.jss"}) {
+      io::SimulatedFileSystem files;
+      ASSERT_TRUE(find_format(name)->init(files, path, {}));
+      const std::uint64_t before = files.hash();
+      for (std::uint64_t call = 0; call < 12; ++call) {
+        files.set_fault(io::Fault{call, io::FaultKind::io_error, false,
+                                  io::k_all_calls & ~io::mask_of(io::CallKind::remove)});
+        EXPECT_FALSE(find_format(name)->init(files, path, {}));
+        EXPECT_EQ(files.hash(), before) << name << ' ' << path << " call " << call;
+      }
+    }
+  }
+}
+
+TEST(Init, AcceptsTheRootOfAVolume) {
+  for (const std::string name : {"arena", "kladde", "jss"}) {
+    io::SimulatedFileSystem files;
+    ASSERT_TRUE(files.add_directory("/volume/lost+found"));
+    ASSERT_TRUE(files.set_mode("/volume/lost+found", 0));
+    const Format& format = *find_format(name);
+    const std::string path = name == "kladde" ? "/volume/store" : "/volume";
+    WriteRequest dry_run;
+    dry_run.dry_run = true;
+    EXPECT_TRUE(format.init(files, path, dry_run)) << name;
+    ASSERT_TRUE(format.init(files, path, {})) << name;
+    EXPECT_TRUE(format.open_appender(files, path, {})) << name;
+    EXPECT_TRUE(format.recover(files, path, {})) << name;
+    EXPECT_TRUE(format.compact(files, path, {})) << name;
+  }
+}
+
+TEST(Init, OfTayAtTheRootOfAVolumeAdvisesASubdirectory) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(files.add_directory("/volume/lost+found"));
+  const auto refused = find_format("tay")->init(files, "/volume", {});
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().message.ends_with("such as /volume/jobs"));
+  EXPECT_TRUE(find_format("tay")->init(files, "/volume/jobs", {}));
 }
 
 }  // namespace

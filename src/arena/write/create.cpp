@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // New, empty stores (sections 1.1, 1.2 and 7 step 2).
+#include <algorithm>
 #include <cerrno>
 
 #include "arena/write/journal.hpp"
+#include "io/create_or_undo.hpp"
 #include "io/publish.hpp"
 #include "io/sync_ancestors.hpp"
 
@@ -27,7 +29,7 @@ StoreSchema schema_of(const CreateOptions& options) {
   return schema;
 }
 
-// An empty directory may be there, and nothing else.
+// Only an empty directory or the root of an empty volume may be there.
 Result<void> refuse_if_occupied(io::FileSystem& files, const std::string& path) {
   const auto identity = files.identity_of(path);
   if (!identity) {
@@ -39,7 +41,9 @@ Result<void> refuse_if_occupied(io::FileSystem& files, const std::string& path) 
   }
   VARVE_ASSIGN(const auto directory, files.open_directory(path));
   VARVE_ASSIGN(const auto entries, directory->list());
-  return entries.empty() ? Result<void>() : Result<void>(fail_errno(EEXIST, "init", path));
+  return std::ranges::all_of(entries, io::is_lost_and_found)
+             ? Result<void>()
+             : Result<void>(fail_errno(EEXIST, "init", path));
 }
 
 }  // namespace
@@ -67,17 +71,22 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
   if (options.dry_run) {
     return report;
   }
-  VARVE_ASSIGN(auto arena, files.make_directories(path));
-  VARVE_TRY(io::sync_ancestors(files, path));
-  if (!options.bare) {
-    // First, since the engine refuses an arena without it.
-    VARVE_TRY(publish_text(*arena, k_schema_name, schema));
-    VARVE_TRY(arena->make_directory(k_arena_directory, 0700));
-    VARVE_TRY(arena->sync());
-    VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
-  }
-  VARVE_TRY(publish_text(*arena, k_manifest_name, manifest));
-  VARVE_TRY(create_segment_file(*arena, 0, *geometry));
+  const auto create = [&]() -> Result<void> {
+    VARVE_ASSIGN(auto arena, files.make_directories(path));
+    VARVE_TRY(io::sync_ancestors(files, path));
+    if (!options.bare) {
+      // First, since the engine refuses an arena without it.
+      VARVE_TRY(publish_text(*arena, k_schema_name, schema));
+      VARVE_TRY(arena->make_directory(k_arena_directory, 0700));
+      VARVE_TRY(arena->sync());
+      VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
+    }
+    VARVE_TRY(publish_text(*arena, k_manifest_name, manifest));
+    VARVE_TRY(create_segment_file(*arena, 0, *geometry));
+    return {};
+  };
+  VARVE_TRY(io::create_or_undo(
+      files, path, {segment_name(0), k_manifest_name, k_arena_directory, k_schema_name}, create));
   return report;
 }
 

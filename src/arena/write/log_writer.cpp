@@ -7,6 +7,7 @@
 #include "arena/codec/manifest.hpp"
 #include "base/endian.hpp"
 #include "io/take_after.hpp"
+#include "io/watched_file.hpp"
 
 namespace varve::arena {
 
@@ -37,6 +38,7 @@ Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directo
       new LogWriter(std::move(directory), geometry, zero_ahead_bytes));
   VARVE_ASSIGN(writer->file_, writer->directory_->open_file(segment_name(end.place.segment),
                                                             io::OpenMode::read_write));
+  VARVE_ASSIGN(writer->file_, io::watch_for_replacement(std::move(writer->file_)));
   writer->segment_ = end.place.segment;
   writer->base_ = end.place.offset;
   writer->file_bytes_ = end.file_bytes;
@@ -64,7 +66,8 @@ auto LogWriter::guarded(Step step) -> decltype(step()) {
 }
 
 Result<void> LogWriter::create_segment(std::uint32_t number) {
-  VARVE_ASSIGN(file_, create_segment_file(*directory_, number, geometry_));
+  VARVE_ASSIGN(auto created, create_segment_file(*directory_, number, geometry_));
+  VARVE_ASSIGN(file_, io::watch_for_replacement(std::move(created)));
   segment_ = number;
   file_bytes_ = geometry_.new_segment_bytes();
   base_ = 0;

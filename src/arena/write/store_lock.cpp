@@ -12,8 +12,8 @@ namespace varve::arena {
 
 namespace {
 
-Result<void> lock(io::File& file) {
-  auto taken = file.lock(io::LockKind::exclusive);
+Result<void> lock(io::File& file, io::LockKind kind = io::LockKind::exclusive) {
+  auto taken = file.lock(kind);
   if (!taken && taken.error().code == ErrorCode::locked) {
     taken.error().reason = "locked";
     taken.error().message = "another process or handle has the store open for writing";
@@ -45,14 +45,20 @@ Result<StoreLock> StoreLock::take(const StoreMap& map, io::Environment& environm
 }
 
 Result<StoreLock> StoreLock::take_quietly(const io::Directory& store) {
-  auto file = store.open_file(k_lock_name, io::OpenMode::read);
+  // NFS grants an exclusive lock only on a writable descriptor. Where the file cannot be written, a
+  // shared lock excludes writers just as well.
+  auto file = store.open_file(k_lock_name, io::OpenMode::read_write);
+  const bool writable = file.has_value();
+  if (!writable && !is_missing(file.error())) {
+    file = store.open_file(k_lock_name, io::OpenMode::read);
+  }
   if (!file) {
     if (is_missing(file.error())) {
       return StoreLock(nullptr);
     }
     return std::unexpected(std::move(file).error());
   }
-  VARVE_TRY(lock(**file));
+  VARVE_TRY(lock(**file, writable ? io::LockKind::exclusive : io::LockKind::shared));
   return StoreLock(*std::move(file));
 }
 

@@ -7,6 +7,7 @@
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/payload/event_line.hpp"
+#include "jss/write/segment_directory.hpp"
 #include "model/options.hpp"
 
 namespace varve::jss {
@@ -65,7 +66,13 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   report.dry_run = request.dry_run;
   const bool single = path.ends_with(k_name_suffix);
   if (request.dry_run) {
-    if (files.identity_of(path)) {
+    const auto directory = files.open_directory(path);
+    bool occupied = files.identity_of(path).has_value();
+    if (directory && !single) {
+      VARVE_ASSIGN(const auto segments, list_segments(**directory));
+      occupied = !segments.empty();
+    }
+    if (occupied) {
       return fail_errno(EEXIST, "init", path);
     }
   } else {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "io/take_after.hpp"
+#include "io/watched_file.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/write/segment_directory.hpp"
 
@@ -53,6 +54,7 @@ Result<std::unique_ptr<ActiveSegment>> ActiveSegment::create(io::Directory& dire
   // The staged handle keeps the lock: whoever got in between would be overwritten. Errors of this
   // one tell the name that the file has now.
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read_write));
+  VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
   std::unique_ptr<ActiveSegment> active(
       new ActiveSegment(directory, std::move(name), std::move(file)));
   active->staged_.emplace(std::move(staged));
@@ -75,6 +77,7 @@ Result<std::unique_ptr<ActiveSegment>> ActiveSegment::resume(io::Directory& dire
   // A writer before us may have ended before it made the file's name durable, or its last rows:
   // what we build on must be so first.
   VARVE_TRY(directory.sync());
+  VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
   std::unique_ptr<ActiveSegment> active(
       new ActiveSegment(directory, std::move(name), std::move(file)));
   active->end_ = decision.frames_end;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "io/create_or_undo.hpp"
 #include "io/sync_ancestors.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
@@ -64,6 +65,23 @@ Result<void> refuse_member(const StorePlace& place) {
 
 std::unexpected<Error> refused_row(const char* word, std::string message) {
   return fail(ErrorCode::invalid_argument, word, std::move(message));
+}
+
+Result<void> create_empty_store(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath split = io::split_path(path);
+  if (path.ends_with(k_name_suffix)) {
+    VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+    VARVE_TRY(ActiveSegment::create(*parent, split.name));
+    return {};
+  }
+  VARVE_ASSIGN(const auto directory, files.make_directories(path));
+  VARVE_ASSIGN(const auto segments, list_segments(*directory));
+  if (!segments.empty()) {
+    return fail_errno(EEXIST, "init", path);
+  }
+  VARVE_TRY(io::sync_ancestors(files, path));
+  VARVE_TRY(ActiveSegment::create(*directory, *segment_name(0)));
+  return {};
 }
 
 }  // namespace
@@ -292,20 +310,8 @@ Writer::Writer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Writer::~Writer() = default;
 
 Result<void> Writer::create(io::FileSystem& files, const std::string& path) {
-  const io::SplitPath split = io::split_path(path);
-  if (path.ends_with(k_name_suffix)) {
-    VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
-    VARVE_TRY(ActiveSegment::create(*parent, split.name));
-    return {};
-  }
-  VARVE_ASSIGN(const auto directory, files.make_directories(path));
-  VARVE_ASSIGN(const auto segments, list_segments(*directory));
-  if (!segments.empty()) {
-    return fail_errno(EEXIST, "init", path);
-  }
-  VARVE_TRY(io::sync_ancestors(files, path));
-  VARVE_TRY(ActiveSegment::create(*directory, *segment_name(0)));
-  return {};
+  return io::create_or_undo(files, path, {*segment_name(0)},
+                            [&] { return create_empty_store(files, path); });
 }
 
 Result<std::unique_ptr<Writer>> Writer::open(io::FileSystem& files, const std::string& path,

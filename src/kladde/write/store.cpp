@@ -4,6 +4,8 @@
 #include <cassert>
 #include <cerrno>
 
+#include "io/create_or_undo.hpp"
+#include "io/watched_file.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/read/live.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -48,16 +50,18 @@ Result<void> check_dialect(const io::File& file, const World& world, const Store
 }
 
 Result<void> Store::create(io::FileSystem& files, const std::string& path) {
-  const io::SplitPath split = io::split_path(path);
-  VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
-  VARVE_ASSIGN(const auto file, directory->open_file(split.name, io::OpenMode::create_exclusive));
-  base::Bytes pages(2 * k_page_bytes);
-  const std::byte empty_table[] = {std::byte{0}};
-  encode_slot(std::span<std::byte, k_page_bytes>(pages.data(), k_page_bytes), Header{},
-              empty_table);
-  VARVE_TRY(file->write_at(pages, 0));
-  VARVE_TRY(file->sync());
-  return directory->sync();
+  return io::create_or_undo(files, path, {}, [&]() -> Result<void> {
+    const io::SplitPath split = io::split_path(path);
+    VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
+    VARVE_ASSIGN(const auto file, directory->open_file(split.name, io::OpenMode::create_exclusive));
+    base::Bytes pages(2 * k_page_bytes);
+    const std::byte empty_table[] = {std::byte{0}};
+    encode_slot(std::span<std::byte, k_page_bytes>(pages.data(), k_page_bytes), Header{},
+                empty_table);
+    VARVE_TRY(file->write_at(pages, 0));
+    VARVE_TRY(file->sync());
+    return directory->sync();
+  });
 }
 
 Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::string& path,
@@ -76,6 +80,7 @@ Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::str
   }
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read_write));
   VARVE_TRY(file->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
   auto core = std::make_unique<StoreCore>(std::move(file), path, checked);
   LoadRequest request = load_request_for(checked);
   request.sum_journal_pages = true;

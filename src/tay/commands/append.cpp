@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "io/create_or_undo.hpp"
 #include "tay/format_options.hpp"
 #include "tay/payload/event_line.hpp"
 #include "tay/read/refusal.hpp"
@@ -162,7 +163,9 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   }
   if (request.dry_run) {
     VARVE_TRY(may_initialize(files, path, options));
-  } else {
+    return report;
+  }
+  const auto create = [&]() -> Result<void> {
     VARVE_ASSIGN(Ownership owner, initialize(files, path, options));
     // Step 6: everything once more under the same lock.
     RecoveryOptions recovery;
@@ -172,7 +175,12 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
       return std::unexpected(to_error(candidate.error()));
     }
     report.detail.set("store_id", base::to_hex(candidate->facts.store_id));
-  }
+    return {};
+  };
+  VARVE_TRY(io::create_or_undo(files, path,
+                               {k_store_name, k_store_stage_prefix, segment_name(1),
+                                k_segment_stage_prefix, k_segments_name, k_lock_name},
+                               create));
   return report;
 }
 

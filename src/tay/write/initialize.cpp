@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/write/initialize.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "io/create_or_undo.hpp"
 #include "io/sync_ancestors.hpp"
 #include "tay/read/log_pass.hpp"
 #include "tay/read/refusal.hpp"
@@ -134,6 +136,15 @@ Result<bool> is_there(io::FileSystem& files, const std::string& path,
       return false;
     }
     return std::unexpected(identity.error());
+  }
+  if (const auto root = files.open_directory(path)) {
+    const auto entries = (*root)->list();
+    if (entries && std::ranges::any_of(*entries, io::is_lost_and_found)) {
+      return in_the_way(path,
+                        "the tay engine refuses a data directory that contains lost+found; create "
+                        "the store in a subdirectory, such as " +
+                            path + "/jobs");
+    }
   }
   if (!options.existing) {
     return in_the_way(path, "there is something already");

@@ -97,6 +97,16 @@ TEST(CommandTable, NearestNames) {
   EXPECT_EQ(cli::nearest_command("vrify")->name, "verify");
   EXPECT_EQ(cli::nearest_command("stat")->name, "stats");
   EXPECT_EQ(cli::nearest_command("frobnicate"), nullptr);
+  EXPECT_THAT(run_fake({"cat", "store", "--limt", "1"}).err, HasSubstr("did you mean --limit?"));
+  EXPECT_THAT(run_fake({"cat", "store", "--max-mem=1"}).err, HasSubstr("mean --max-memory?"));
+  EXPECT_THAT(run_fake({"cat", "store", "--frobnicate"}).err, testing::Not(HasSubstr("mean")));
+}
+
+TEST(CommandTable, AMistypedVerbNeverSuggestsOneThatWrites) {
+  for (const std::string verb :
+       {"init", "append", "seal", "compact", "recover", "salvage", "backup", "mirror", "torture"}) {
+    EXPECT_NE(cli::nearest_command(verb + "x"), cli::find_command(verb)) << verb;
+  }
 }
 
 TEST(Values, Sizes) {

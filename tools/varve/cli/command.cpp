@@ -124,8 +124,23 @@ const Command* nearest_command(std::string_view name) {
   std::size_t best_distance = 3;
   for (const Command* command : commands()) {
     const std::size_t distance = edit_distance(name, command->name);
-    if (distance < best_distance && distance < command->name.size()) {
+    const bool writes = command->group == Group::write || command->name == "torture";
+    if (!writes && distance < best_distance && distance < command->name.size()) {
       best = command;
+      best_distance = distance;
+    }
+  }
+  return best;
+}
+
+const Option* nearest_option(std::string_view name, std::span<const Option> options) {
+  const Option* best = nullptr;
+  std::size_t best_distance = 3;
+  for (const Option& option : options) {
+    const bool abbreviates = name.size() >= 3 && option.name.starts_with(name);
+    const std::size_t distance = abbreviates ? 1 : edit_distance(name, option.name);
+    if (distance < best_distance && 2 * distance <= option.name.size()) {
+      best = &option;
       best_distance = distance;
     }
   }

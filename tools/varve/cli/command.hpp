@@ -78,8 +78,11 @@ class Registration {
 std::span<const Command* const> commands();
 // The verb of that name, or nullptr.
 const Command* find_command(std::string_view name);
-// The verb whose name is nearest to a mistyped one, or nullptr if none is near.
+// The verb whose name is nearest to a mistyped one, or nullptr if none is near. Never a verb that
+// writes: someone who typed `read` must not be sent to `seal`.
 const Command* nearest_command(std::string_view name);
+// The option nearest to a mistyped name (without dashes), or nullptr if none is near.
+const Option* nearest_option(std::string_view name, std::span<const Option> options);
 
 // The verb's own options, the shared ones it takes, and those of the formats for it, in that order,
 // --color and --help last. An option that several formats offer appears once.

@@ -53,6 +53,14 @@ const std::string* option_without_value(const std::vector<std::string>& words) {
   return nullptr;
 }
 
+std::string unknown_option(const std::string& word, std::span<const Option> options) {
+  std::string name = word.substr(0, word.find('='));
+  name.erase(0, name.find_first_not_of('-'));
+  const Option* nearest = nearest_option(name, options);
+  return fmt::format("there is no option {}{}", word,
+                     nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
+}
+
 Result<void> check_operands(const Command& command, const std::vector<std::string>& operands) {
   std::size_t least = 0;
   bool unlimited = false;
@@ -124,7 +132,7 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
     std::transform(words.rbegin(), words.rend(), reversed.begin(), guarded);
     app.parse(std::move(reversed));
   } catch (const CLI::ExtrasError&) {
-    return command_usage(command, fmt::format("there is no option {}", app.remaining().front()));
+    return command_usage(command, unknown_option(app.remaining().front(), options));
   } catch (const CLI::ParseError& error) {
     return command_usage(command, error.what());
   }

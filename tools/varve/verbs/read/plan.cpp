@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve plan`: what a client of an archive should download.
 #include "cli/exit_codes.hpp"
+#include "cli/json_input.hpp"
 #include "cli/open.hpp"
 #include "verbs/read/scan_verb.hpp"
-#include "verbs/write/input_text.hpp"
 
 namespace varve::cli {
 
 namespace {
+
+constexpr std::uint64_t k_max_request_bytes = std::uint64_t{16} << 20;
 
 // The protocol's document does not say what it is.
 Json named(const Json& document) {
@@ -22,8 +24,14 @@ Result<int> plan(Session& session, const std::string& path) {
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, Face::log));
   std::string body;
-  if (session.has("stdin")) {
-    VARVE_ASSIGN(body, read_input(session.context().input, "the request"));
+  const std::vector<std::string>& operands = session.arguments().operands;
+  if (operands.size() > 1 && session.has("stdin")) {
+    return fail(ErrorCode::invalid_argument, "usage", "give either --stdin or a request file");
+  }
+  if (operands.size() > 1 || session.has("stdin")) {
+    VARVE_ASSIGN(
+        body, read_json_document(operands.size() > 1 ? operands[1] : "-", session.context().input,
+                                 k_max_request_bytes, "the request"));
   }
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const Json document, view->snapshot_plan(request, body));
@@ -39,8 +47,10 @@ const Registration k_plan({
     .description =
         "Prints the download plan that the archive's server would answer: which segments and "
         "blocks "
-        "may hold matching records. The request comes from the options, or as JSON from stdin.",
-    .operands = {{"ARCHIVE", "directory of segments"}},
+        "may hold matching records. The request comes from the options, or as JSON from a file or "
+        "stdin.",
+    .operands = {{"ARCHIVE", "directory of segments"},
+                 {"REQUEST", "a file with the request as JSON", true}},
     .examples = {{"plan archive/", "everything"},
                  {"plan --stdin archive/ < request.json", "a request as a client would send it"}},
     .options = {{"stdin", "", "read the request as JSON from stdin"},

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve sql`: a question to a store in SQL.
 #include "cli/exit_codes.hpp"
+#include "cli/text_input.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
-#include "verbs/write/input_text.hpp"
 
 namespace varve::cli {
 
@@ -14,7 +14,7 @@ Result<std::string> statement_of(const Session& session) {
   if (operands.size() > 1 && operands[1] != "-") {
     return operands[1];
   }
-  return read_input(session.context().input, "the statement");
+  return read_text(session.context().input, "the statement");
 }
 
 Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `varve append`: JSON Lines from stdin into a store.
+// `varve append`: JSON records from files or stdin into a store.
 #include <fmt/format.h>
 
 #include "cli/exit_codes.hpp"
@@ -7,138 +7,55 @@
 #include "cli/open.hpp"
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/write/line_reader.hpp"
+#include "verbs/write/feed.hpp"
 
 namespace varve::cli {
 
 namespace {
 
-constexpr std::uint64_t k_default_batch = 1000;
-// Records that wait for a batch to fill are made durable after this long without input.
-constexpr int k_idle_ms = 1000;
-
-// Feeds lines to an appender and keeps count of what is durable.
-class Feed {
- public:
-  Feed(Session& session, Appender& appender, SyncMode mode, std::uint64_t batch)
-      : session_(session), appender_(appender), mode_(mode), batch_(batch) {}
-
-  Result<void> take(std::string_view line) {
-    VARVE_TRY(appender_.append_line(line));
-    ++pending_;
-    return pending_ >= (mode_ == SyncMode::each ? 1 : batch_) ? settle() : Result<void>();
-  }
-
-  // Makes what is pending durable, or with --sync none hands it to the system. A transaction whose
-  // end has not come waits.
-  Result<void> settle() {
-    if (pending_ <= appender_.held()) {
-      return {};
-    }
-    if (mode_ == SyncMode::none) {
-      VARVE_ASSIGN(appended_, appender_.flush());
-    } else {
-      VARVE_ASSIGN(durable_, appender_.sync());
-      appended_ = durable_;
-      if (session_.has("ack")) {
-        session_.out().print(
-            Json::object().set("acknowledged", durable_).text(session_.int64_as_string()) + '\n');
-        session_.out().flush();
-      }
-    }
-    pending_ = appender_.held();
-    return {};
-  }
-
-  // The input has ended as it should.
-  Result<void> finish() {
-    VARVE_TRY(appender_.end_of_input());
-    return settle();
-  }
-
-  // What was in the store when it was settled last.
-  std::uint64_t appended() const { return appended_; }
-  std::uint64_t durable() const { return durable_; }
-  // Of these nobody knows after a failure.
-  std::uint64_t in_doubt() const { return appended_ - durable_ + pending_; }
-
- private:
-  Session& session_;
-  Appender& appender_;
-  SyncMode mode_;
-  std::uint64_t batch_;
-  std::uint64_t appended_ = 0;
-  std::uint64_t durable_ = 0;
-  std::uint64_t pending_ = 0;
-};
-
-Error at_line(Error error, std::uint64_t line) {
-  if (error.code == ErrorCode::invalid_argument) {
-    error.path = "standard input";
-    error.message =
-        fmt::format("line {}: {}", line, error.message.empty() ? error.reason : error.message);
-  }
-  return error;
-}
-
-// Reads to the end of the input, to a fault, or to a signal.
-Result<void> feed_all(Feed& feed, LineReader& lines) {
-  for (;;) {
-    VARVE_ASSIGN(const LineReader::Event event, lines.next(k_idle_ms));
-    switch (event.kind) {
-      case LineReader::Kind::line:
-        if (event.line.find_first_not_of(" \t\r") == std::string_view::npos) {
-          break;
-        }
-        if (auto taken = feed.take(event.line); !taken) {
-          return std::unexpected(at_line(std::move(taken).error(), lines.line_number()));
-        }
-        break;
-      case LineReader::Kind::idle:
-        VARVE_TRY(feed.settle());
-        break;
-      case LineReader::Kind::interrupted:
-      case LineReader::Kind::end:
-        return {};
-    }
-    if (SignalGuard::pending() != 0) {
-      return {};
-    }
-  }
-}
-
-struct AppendSettings {
-  SyncMode mode = SyncMode::batch;
-  std::uint64_t batch = k_default_batch;
-};
-
-Result<AppendSettings> append_settings(const Session& session) {
-  AppendSettings settings;
+Result<FeedSettings> feed_settings(const Session& session) {
+  FeedSettings settings;
   const std::string mode = session.arguments().value("sync", "batch");
   settings.mode = mode == "each"   ? SyncMode::each
                   : mode == "none" ? SyncMode::none
                                    : SyncMode::batch;
-  if (session.has("batch")) {
+  settings.batch_given = session.has("batch");
+  if (settings.batch_given) {
     VARVE_ASSIGN(settings.batch, parse_count("batch", session.arguments().value("batch")));
     if (settings.batch == 0) {
-      return fail(ErrorCode::invalid_argument, "batch", "--batch 0: at least 1 is wanted");
+      return fail(ErrorCode::invalid_argument, "batch", "--batch must be at least 1");
     }
   }
+  if (session.has("max-memory")) {
+    VARVE_ASSIGN(settings.max_line_bytes,
+                 parse_size("max-memory", session.arguments().value("max-memory")));
+  }
   return settings;
+}
+
+// Checked first, so that a mistyped name leaves the store unchanged.
+Result<std::vector<std::string>> input_paths(const Session& session) {
+  const std::vector<std::string>& operands = session.arguments().operands;
+  std::vector<std::string> paths(operands.begin() + 1, operands.end());
+  for (const std::string& path : paths) {
+    if (path != "-") {
+      VARVE_ASSIGN(const io::FileIdentity input, session.context().files.identity_of(path));
+      if (input.type == io::FileType::directory) {
+        return fail(ErrorCode::invalid_argument, "usage",
+                    "a directory is not JSON input; the store comes first, then the files", path);
+      }
+    }
+  }
+  if (paths.empty()) {
+    paths.emplace_back("-");
+  }
+  return paths;
 }
 
 // `failed`: writing or syncing did. Then only what was made durable is known to be in the store.
 void say_result(Session& session, const Target& target, const Appender& appender, const Feed& feed,
                 SyncMode mode, bool failed) {
-  WriteReport report;
-  report.actions.assign(appender.opening().begin(), appender.opening().end());
-  if (session.json()) {
-    report.detail.set("appended", failed ? feed.durable() : feed.appended());
-    report.detail.set("durable", feed.durable());
-    session.print_json(output::write_json("append", target.path, target.format->name(), report));
-    return;
-  }
-  for (const WriteReport::Action& action : report.actions) {
+  for (const WriteReport::Action& action : appender.opening()) {
     // A store that is one file has no names within it.
     session.message(fmt::format("{}: when opened: {}, {} at byte {}{}{}", target.path, action.what,
                                 terminal::counted(action.length, "byte"), action.offset,
@@ -158,34 +75,69 @@ void say_result(Session& session, const Target& target, const Appender& appender
                                   : fmt::format("{} durable", terminal::grouped(feed.durable()))));
 }
 
+// Says where to resume after an incomplete run, on stderr and in `detail`.
+void say_first_not_kept(Session& session, const Feed& feed, bool failed, Json& detail) {
+  const Feed::Origin origin = feed.first_not_kept(failed);
+  const std::string name = *origin.path == "-" ? "standard input" : *origin.path;
+  session.message(fmt::format(
+      failed && feed.in_doubt() != 0
+          ? fmt::runtime("{}: {} is the first that may not be kept; check the store's last record")
+          : fmt::runtime("{}: {} is the first that was not kept; resume from there"),
+      name, origin.place.text()));
+  Json place = Json::object().set("file", *origin.path).set("line", origin.place.line);
+  if (origin.place.element != 0) {
+    place.set("element", origin.place.element);
+  }
+  detail.set("first_not_kept", std::move(place));
+}
+
 Result<int> append(Session& session, const std::string& path) {
-  VARVE_ASSIGN(const AppendSettings settings, append_settings(session));
+  VARVE_ASSIGN(const FeedSettings settings, feed_settings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
   const SignalGuard guard;
   VARVE_ASSIGN(const auto appender,
                target.format->open_appender(session.context().files, target.path,
                                             write_request(session, target)));
-  Feed feed(session, *appender, settings.mode, settings.batch);
-  LineReader lines(session.context().input, target.max_memory_bytes);
-  auto done = feed_all(feed, lines);
-  // A refused line ends the input, but what came before it is kept. An interrupted input may have
-  // stopped within a transaction. Where writing has failed, the appender refuses this, too.
-  auto settled = done && SignalGuard::pending() == 0 ? feed.finish() : feed.settle();
-  if (settled) {
-    settled = appender->close();
+  Feed feed(session, *appender, settings);
+  Result<void> read;
+  for (const std::string& input : inputs) {
+    read = feed.read(input);
+    if (!read || SignalGuard::pending() != 0) {
+      break;
+    }
   }
-  say_result(session, target, *appender, feed, settings.mode, !settled);
-  if (!done) {
-    return std::unexpected(std::move(done).error());
+  const Result<void> closed = feed.close();
+  if (!session.json()) {
+    say_result(session, target, *appender, feed, settings.mode, !closed);
   }
-  if (!settled) {
-    return std::unexpected(std::move(settled).error());
+  WriteReport report;
+  report.actions.assign(appender->opening().begin(), appender->opening().end());
+  report.detail.set("appended", closed ? feed.appended() : feed.durable());
+  report.detail.set("durable", feed.durable());
+  const auto document = [&] {
+    return output::write_json("append", target.path, target.format->name(), report);
+  };
+  if (!read || !closed) {
+    Error error = read ? closed.error() : read.error();
+    error.path = error.path.empty() ? path : error.path;
+    session.message(error.text());
+    say_first_not_kept(session, feed, !closed, report.detail);
+    const int code = exit_code(error);
+    if (session.json()) {
+      session.print_json(output::error_json(error, code).set("written", document()));
+    }
+    return code;
   }
-  if (const int signal = SignalGuard::pending(); signal != 0) {
+  const int signal = SignalGuard::pending();
+  if (signal != 0) {
     session.message("interrupted; what is reported above is in the store");
-    return 128 + signal;
+    say_first_not_kept(session, feed, false, report.detail);
   }
-  return k_done;
+  if (session.json()) {
+    session.print_json(document());
+  }
+  return signal != 0 ? 128 + signal : k_done;
 }
 
 int run_append(Session& session) {
@@ -198,25 +150,28 @@ const Registration k_append({
     .name = "append",
     .group = Group::write,
     .order = 2,
-    .summary = "append JSON Lines from stdin",
+    .summary = "append JSON records from files or stdin",
     .description =
-        "Reads records from stdin, one JSON object a line, in the shape that `varve cat` prints, "
-        "and appends them. Derived keys and `at` are ignored. The input is never held in "
-        "memory.\n\n"
-        "--sync each makes every record durable before the next is read; batch (the default) does "
-        "so every --batch records, at the end, and after a second without input; none leaves it to "
-        "the system. --ack prints {\"acknowledged\":N} after each sync: N records in all are "
-        "safe. A line that is no record ends the run with code 64, one that a budget refuses with "
-        "3; what came before it is kept. "
+        "Reads JSON objects in the shape that `varve cat` prints and appends them. Derived keys "
+        "and `at` are ignored. The input may be JSON Lines, pretty-printed objects or an array; "
+        "UTF-8 or UTF-16; plain, gzip or zstd. One record is held in memory at a time, and may be "
+        "256 MiB long unless --max-memory sets another limit.\n\n"
+        "--sync each makes every record durable before the next is read. batch (the default) syncs "
+        "every --batch records, and within a second of a record's arrival however slow the input "
+        "is. none leaves syncing to the system. A kladde transaction waits for the line that ends "
+        "it. --ack prints {\"acknowledged\":N} after each sync: N records in all are safe.\n\n"
+        "An invalid record ends the run with code 64, and one over a limit with 3. The complete "
+        "transactions before it are kept, and the message names the first line that was not. "
         "Ctrl-C syncs what was read, then ends with 130.",
-    .operands = {{"STORE", "an existing store"}},
-    .examples = {{"append events.jss < new.jsonl", "append a file of records"},
+    .operands = {{"STORE", "an existing store"},
+                 {"FILE", "input files, read in order (default and -: stdin)", true, true}},
+    .examples = {{"append events.jss new.jsonl.gz", "append a file of records"},
                  {"append --sync each --ack jobs/ < new.jsonl",
                   "durable one by one, with receipts"},
                  {"cat a.jss | varve append b.jss", "copy a log"}},
     .options = {{"sync", "WHEN", "when records are made durable (default batch)", 0, false,
                  "each batch none"},
-                {"batch", "N", "records to a batch (default 1000)"},
+                {"batch", "N", "records per batch (default 1000)"},
                 {"ack", "", "print {\"acknowledged\":N} after each sync"}},
     .shared = k_json_option | k_open_options,
     .run = run_append,

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "cli/json_input.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "terminal/numbers.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+constexpr std::string_view k_json_space = " \t\r\n";
+constexpr std::string_view k_byte_order_mark = "\xef\xbb\xbf";
+// Deeper than any parser accepts; it bounds the stack of brackets.
+constexpr std::size_t k_max_open_brackets = std::size_t{1} << 16;
+
+}  // namespace
+
+std::string InputPlace::text() const {
+  return element == 0 ? fmt::format("line {}", line)
+                      : fmt::format("line {}, array element {}", line, element);
+}
+
+JsonInput::JsonInput(std::string path, int standard_input, std::uint64_t max_bytes)
+    : input_(std::move(path), standard_input), max_bytes_(max_bytes) {}
+
+// Skips what separates documents. Concatenated files have byte order marks there too.
+bool JsonInput::find_start() {
+  bool found = false;
+  while (!found && begin_ < buffer_.size()) {
+    const char next = buffer_[begin_];
+    if (next == (in_array_ ? ']' : '[')) {
+      in_array_ = !in_array_;
+      elements_ = 0;
+      ++begin_;
+    } else if (k_json_space.contains(next) || (in_array_ && next == ',')) {
+      line_ += next == '\n' ? 1U : 0U;
+      ++begin_;
+    } else if (unread().starts_with(k_byte_order_mark)) {
+      begin_ += k_byte_order_mark.size();
+    } else if (!ended_ && k_byte_order_mark.starts_with(unread())) {
+      break;
+    } else {
+      found = true;
+      scan_.emplace().by_brackets = in_array_ && next == '{';
+    }
+  }
+  place_ = {line_, in_array_ ? elements_ + 1 : 0};
+  return found;
+}
+
+// The length of the current document, once all of it is in the buffer.
+std::optional<std::size_t> JsonInput::find_end() {
+  Scan& scan = *scan_;
+  if (scan.by_brackets) {
+    return find_closing_bracket();
+  }
+  const std::string_view text = unread();
+  const std::size_t feed = text.find('\n', scan.offset);
+  if (feed == std::string_view::npos) {
+    scan.offset = text.size();
+    return std::nullopt;
+  }
+  const std::size_t last = text.find_last_not_of(k_json_space, feed);
+  // Within JSON Lines an incomplete line is refused at once, without waiting for the next one.
+  if (text.front() != '{' || (seen_json_line_ && last != 0)) {
+    return feed;
+  }
+  scan.offset = 0;
+  scan.by_brackets = true;
+  const auto end = find_closing_bracket();
+  if (end && *end <= feed) {
+    seen_json_line_ = true;
+    return feed;
+  }
+  return end;
+}
+
+std::optional<std::size_t> JsonInput::find_closing_bracket() {
+  Scan& scan = *scan_;
+  const std::string_view text = unread();
+  for (; scan.offset < text.size(); ++scan.offset) {
+    const char next = text[scan.offset];
+    if (scan.in_string) {
+      if (next == '\n') {
+        return scan.offset;
+      }
+      scan.in_string = next != '"';
+      scan.offset += next == '\\' ? 1U : 0U;
+      continue;
+    }
+    if (next == '{' || next == '[') {
+      const bool in_list = scan.open.ends_with('[') && scan.previous == ',';
+      if (!(in_list || scan.previous == ':' || scan.previous == '[') ||
+          scan.open.size() == k_max_open_brackets) {
+        return scan.offset;
+      }
+      scan.open += next;
+    } else if (next == '}' || next == ']') {
+      scan.open.pop_back();
+      if (scan.open.empty()) {
+        return scan.offset + 1;
+      }
+    }
+    scan.in_string = next == '"';
+    scan.previous = k_json_space.contains(next) ? scan.previous : next;
+  }
+  return std::nullopt;
+}
+
+std::string_view JsonInput::take(std::size_t length) {
+  const std::span<char> document(buffer_.data() + begin_, length);
+  if (scan_->by_brackets) {
+    // A string never spans lines, unless a backslash hid the line break; that stays malformed.
+    line_ += static_cast<std::uint64_t>(std::ranges::count(document, '\n'));
+    std::ranges::replace(document, '\n', ' ');
+  }
+  begin_ += length;
+  ++elements_;
+  scan_.reset();
+  return {document.data(), document.size()};
+}
+
+void JsonInput::append(std::string_view text) {
+  buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
+  begin_ = 0;
+  if (const std::size_t needed = buffer_.size() + text.size(); needed > buffer_.capacity()) {
+    // Near the limit, grow to it in one step and no further.
+    buffer_.reserve(needed > max_bytes_ / 4 ? std::max<std::size_t>(needed, max_bytes_ + (1U << 20))
+                                            : 2 * needed);
+  }
+  buffer_.insert(buffer_.end(), text.begin(), text.end());
+}
+
+Result<InputEvent> JsonInput::next(Deadline deadline) {
+  for (;;) {
+    if (scan_ || find_start()) {
+      const auto end = find_end();
+      const std::size_t length = end.value_or(unread().size());
+      if (length > max_bytes_) {
+        return fail(ErrorCode::limit, "line_length",
+                    "longer than the limit of " + terminal::counted(max_bytes_, "byte"), name());
+      }
+      if (end || ended_) {
+        return InputEvent{InputStatus::data, take(length)};
+      }
+    } else if (ended_ && in_array_) {
+      return fail(ErrorCode::invalid_argument, "line",
+                  "the input ends before the closing ']' of its array", name());
+    } else if (ended_) {
+      return InputEvent{InputStatus::end, {}};
+    }
+    VARVE_ASSIGN(const InputEvent piece, input_.read(deadline));
+    if (piece.status == InputStatus::waiting) {
+      return piece;
+    }
+    ended_ = piece.status == InputStatus::end;
+    append(piece.text);
+  }
+}
+
+Result<std::string> read_json_document(const std::string& path, int standard_input,
+                                       std::uint64_t max_bytes, std::string_view what) {
+  JsonInput input(path, standard_input, max_bytes);
+  std::string document;
+  for (;;) {
+    auto event = input.next(Deadline::max());
+    if (!event) {
+      if (event.error().code == ErrorCode::limit) {
+        event.error().message = fmt::format("{} is {}", what, event.error().message);
+      }
+      return std::unexpected(std::move(event).error());
+    }
+    if (event->status == InputStatus::end) {
+      return document;
+    }
+    if (event->status == InputStatus::data) {
+      if (!document.empty()) {
+        return fail(ErrorCode::invalid_argument, "line",
+                    fmt::format("{}: {} must be a single JSON object", input.place().text(), what),
+                    input.name());
+      }
+      document = event->text;
+    }
+  }
+}
+
+}  // namespace varve::cli

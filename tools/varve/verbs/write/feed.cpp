@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/write/feed.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <new>
+#include <utility>
+
+#include "cli/interrupt.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+// Half of the promised second; the other half is left for the sync.
+constexpr std::chrono::milliseconds k_max_batch_age(500);
+
+std::unexpected<Error> out_of_memory() {
+  return fail(ErrorCode::limit, "memory",
+              "out of memory; allow the process more, or shorten the line");
+}
+
+}  // namespace
+
+// Syncs the pending records, or with --sync none hands them to the system. An open transaction
+// waits for its end.
+Result<void> Feed::settle() {
+  deadline_ = Deadline::max();
+  if (!has_complete_records()) {
+    return {};
+  }
+  const bool syncs = settings_.mode != SyncMode::none;
+  within_appender_ = true;
+  const auto count = syncs ? appender_.sync() : appender_.flush();
+  within_appender_ = false;
+  VARVE_ASSIGN(appended_, count);
+  pending_ = appender_.held();
+  if (syncs) {
+    durable_ = appended_;
+    first_unsynced_ = durable_ < taken_ ? std::optional(first_held_) : std::nullopt;
+    if (session_.has("ack")) {
+      session_.out().print(
+          Json::object().set("acknowledged", durable_).text(session_.int64_as_string()) + '\n');
+      session_.out().flush();
+    }
+  }
+  return {};
+}
+
+Result<void> Feed::take(std::string_view document) {
+  // If memory runs out within the appender, whatever it has buffered is lost.
+  if (!reserve_.covers(document.size())) {
+    VARVE_TRY(settle());
+    reserve_.renew();
+  }
+  within_appender_ = true;
+  auto accepted = appender_.append_line(document);
+  within_appender_ = false;
+  VARVE_TRY(accepted);
+  ++taken_;
+  ++pending_;
+  if (appender_.held() == 1) {
+    first_held_ = next_;
+  }
+  if (!first_unsynced_) {
+    first_unsynced_ = next_;
+  }
+  if (pending_ >= (settings_.mode == SyncMode::each ? 1 : settings_.batch)) {
+    return settle();
+  }
+  if (deadline_ == Deadline::max()) {
+    if (has_complete_records()) {
+      deadline_ = std::chrono::steady_clock::now() + k_max_batch_age;
+    }
+  } else if (!settings_.batch_given && std::chrono::steady_clock::now() >= deadline_) {
+    return settle();
+  }
+  return {};
+}
+
+Result<void> Feed::read_all(JsonInput& input) {
+  for (;;) {
+    // After a signal, one more poll moves next_ past the last record taken.
+    const auto event = input.next(SignalGuard::pending() == 0 ? deadline_ : Deadline::min());
+    next_.place = input.place();
+    VARVE_TRY(event);
+    if (SignalGuard::pending() != 0) {
+      return {};  // possibly within a transaction, which is then dropped
+    }
+    switch (event->status) {
+      case InputStatus::data:
+        VARVE_TRY(take(event->text));
+        break;
+      case InputStatus::waiting:
+        VARVE_TRY(settle());
+        break;
+      case InputStatus::end: {
+        if (!reserve_.covers(0)) {
+          VARVE_TRY(settle());
+        }
+        within_appender_ = true;
+        auto ended = appender_.end_of_input();
+        within_appender_ = false;
+        next_ = ended || taken_ == 0 ? next_ : first_held_;
+        deadline_ = std::min(deadline_, std::chrono::steady_clock::now() + k_max_batch_age);
+        return ended;
+      }
+    }
+  }
+}
+
+Result<void> Feed::read(const std::string& path) {
+  next_ = {&path, {}};
+  Result<void> outcome;
+  {
+    JsonInput input(path, session_.context().input, settings_.max_line_bytes);
+    try {
+      outcome = read_all(input);
+    } catch (const std::bad_alloc&) {
+      next_.place = input.place();
+      outcome = out_of_memory();
+    }
+  }
+  if (outcome) {
+    return {};
+  }
+  Error& error = outcome.error();
+  if (error.code == ErrorCode::invalid_argument || error.code == ErrorCode::limit) {
+    error.path = path == "-" ? "standard input" : path;
+    error.message = fmt::format("{}: {}{}", next_.place.text(),
+                                error.message.empty() ? error.reason : error.message,
+                                error.reason == "line_length" ? "; --max-memory raises it" : "");
+  }
+  return outcome;
+}
+
+Result<void> Feed::close() {
+  if (within_appender_) {
+    return out_of_memory();
+  }
+  try {
+    VARVE_TRY(settle());
+    return appender_.close();
+  } catch (const std::bad_alloc&) {
+    return out_of_memory();
+  }
+}
+
+Feed::Origin Feed::first_not_kept(bool write_failed) const {
+  if (write_failed) {
+    return first_unsynced_.value_or(next_);
+  }
+  return appended_ < taken_ ? first_held_ : next_;
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Moves documents from JSON input into an appender, in batches, and tracks which were kept.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "cli/json_input.hpp"
+#include "cli/session.hpp"
+#include "verbs/write/memory_reserve.hpp"
+
+namespace varve::cli {
+
+struct FeedSettings {
+  SyncMode mode = SyncMode::batch;
+  std::uint64_t batch = 1000;
+  bool batch_given = false;  // then a batch is cut short only while the input keeps it waiting
+  std::uint64_t max_line_bytes = std::uint64_t{256} << 20;
+};
+
+class Feed {
+ public:
+  // A record's place among the inputs.
+  struct Origin {
+    const std::string* path = nullptr;  // "-" for stdin
+    InputPlace place;
+  };
+
+  Feed(Session& session, Appender& appender, const FeedSettings& settings)
+      : session_(session), appender_(appender), settings_(settings) {}
+
+  // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
+  Result<void> read(const std::string& path);
+  // Saves the complete transactions read so far and closes the appender. Call it after a failed
+  // read() too.
+  Result<void> close();
+
+  std::uint64_t appended() const { return appended_; }
+  std::uint64_t durable() const { return durable_; }
+  // Records that may or may not be in the store after close() failed.
+  std::uint64_t in_doubt() const { return taken_ - durable_; }
+  // After an incomplete run: the first record that is not known to be in the store.
+  Origin first_not_kept(bool write_failed) const;
+
+ private:
+  Result<void> read_all(JsonInput& input);
+  Result<void> take(std::string_view document);
+  Result<void> settle();
+  bool has_complete_records() const { return pending_ > appender_.held(); }
+
+  Session& session_;
+  Appender& appender_;
+  FeedSettings settings_;
+  MemoryReserve reserve_;
+  Deadline deadline_ = Deadline::max();  // of the pending records
+  std::uint64_t taken_ = 0;
+  std::uint64_t pending_ = 0;  // taken since the last settle(), or held
+  std::uint64_t appended_ = 0;
+  std::uint64_t durable_ = 0;
+  Origin next_;        // the first record that the appender has not accepted
+  Origin first_held_;  // of the open transaction
+  std::optional<Origin> first_unsynced_;
+  bool within_appender_ = false;  // still set after an exception: its state is then unknown
+};
+
+}  // namespace varve::cli

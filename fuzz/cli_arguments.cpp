@@ -13,7 +13,7 @@ using namespace varve;
 
 void check_values(const std::string& text) {
   (void)cli::parse_count("--limit", text);
-  (void)cli::parse_time("--since", text);
+  (void)cli::parse_time("--since", text, 0);
   if (const auto size = cli::parse_size("--max-memory", text);
       !size && size.error().text().empty()) {
     std::abort();

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <memory>
 
+#include "base/time_text.hpp"
 #include "output/report_json.hpp"
 #include "requests.hpp"
 #include "store/get.hpp"
@@ -177,6 +178,13 @@ std::string salvage(const std::string& path, const std::string& format, const st
 }  // namespace
 
 void define_reading(py::module_& module) {
+  module.def("parse_time", [](const std::string& text) {
+    const auto time = base::parse_typed_time(text, io::system_environment().now_us());
+    if (!time) {
+      throw py::value_error("'" + text + "': " + std::string(base::k_time_forms));
+    }
+    return py::make_tuple(time->microseconds, time->warning);
+  });
   py::class_<ScanArguments>(module, "ScanArguments")
       .def(py::init<>())
       .def_readwrite("face", &ScanArguments::face)

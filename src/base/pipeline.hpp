@@ -15,16 +15,16 @@
 #include <utility>
 #include <vector>
 
+#include "base/cores.hpp"
 #include "base/start_thread.hpp"
 
 namespace varve::base {
 
 inline constexpr unsigned k_most_threads = 1024;
 
-// The number of threads to use for a request of `threads` (0: all cores).
+// The number of threads to use for a request of `threads` (0: all available cores).
 inline unsigned thread_count(unsigned threads) {
-  return threads != 0 ? std::min(threads, k_most_threads)
-                      : std::max(1U, std::thread::hardware_concurrency());
+  return threads != 0 ? std::min(threads, k_most_threads) : available_cores();
 }
 
 // Runs a pipeline to its end on the calling thread and `threads - 1` workers.

@@ -59,10 +59,36 @@ std::unexpected<Error> undecodable(std::string message) {
   return fail(ErrorCode::invalid_argument, "encoding", std::move(message));
 }
 
+// The length of the gzip header (RFC 1952) that `bytes` starts with, once all of it is there.
+std::optional<std::size_t> gzip_header_bytes(std::string_view bytes) {
+  const auto byte_at = [&](std::size_t at) -> std::size_t {
+    return at < bytes.size() ? static_cast<unsigned char>(bytes[at]) : 0U;
+  };
+  const std::size_t flags = byte_at(3);
+  std::size_t end = 10;
+  end += (flags & 4U) != 0 ? 2 + byte_at(end) + 256 * byte_at(end + 1) : 0;  // extra field
+  for (const std::size_t text_flag : {8U, 16U}) {                            // name, comment
+    if ((flags & text_flag) != 0) {
+      end = std::min(bytes.find('\0', end), bytes.size()) + 1;
+    }
+  }
+  end += (flags & 2U) != 0 ? 2U : 0U;  // header checksum
+  return end <= bytes.size() ? std::optional(end) : std::nullopt;
+}
+
+// Skips headers itself: ISA-L misreads one that arrives in several pieces.
 class GzipStream final : public TextDecoder::Decompressor {
  public:
   GzipStream() : Decompressor("gzip") { restart(); }
   Step run(std::string& in, char* out, std::size_t capacity) override {
+    if (!past_header_) {
+      const std::string_view magic = k_signatures.front().bytes;
+      const auto header = gzip_header_bytes(in);
+      const bool invalid = !(in.starts_with(magic) || may_become(in, magic)) ||
+                           (!header && in.size() > k_unpacked_piece_bytes);
+      past_header_ = header.has_value();
+      return {header.value_or(0), 0, invalid, false};
+    }
     state_.next_in = reinterpret_cast<std::uint8_t*>(in.data());
     state_.avail_in = static_cast<std::uint32_t>(in.size());
     state_.next_out = reinterpret_cast<std::uint8_t*>(out);
@@ -79,9 +105,11 @@ class GzipStream final : public TextDecoder::Decompressor {
  private:
   void restart() {
     isal_inflate_init(&state_);
-    state_.crc_flag = ISAL_GZIP;
+    state_.crc_flag = ISAL_GZIP_NO_HDR_VER;
+    past_header_ = false;
   }
   inflate_state state_{};
+  bool past_header_ = false;
 };
 
 class ZstdStream final : public TextDecoder::Decompressor {

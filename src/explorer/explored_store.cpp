@@ -8,6 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/cores.hpp"
 #include "base/start_thread.hpp"
 #include "base/text_coding.hpp"
 #include "jss/commands/view.hpp"
@@ -28,7 +29,7 @@ constexpr std::size_t k_most_files = 100'000;
 // Unless the operator said how many, leaves the other cores to the answers.
 OpenOptions check_options(OpenOptions open) {
   if (open.threads == 0) {
-    open.threads = std::max(1U, std::thread::hardware_concurrency() / 2);
+    open.threads = std::max(1U, base::available_cores() / 2);
   }
   return open;
 }

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
@@ -48,13 +49,26 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
   return {};
 }
 
+Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
+                                                   const std::string& name) {
+  VARVE_ASSIGN(const std::string text, text_parameter(request, name, k_longest_value));
+  if (text.empty()) {
+    return std::nullopt;
+  }
+  const auto time = base::parse_typed_time(text, io::system_environment().now_us());
+  if (!time) {
+    return bad_parameter(name, std::string(base::k_time_forms));
+  }
+  return time->microseconds;
+}
+
 Result<void> take_places(const Format& format, const HttpRequest& request, RecordQuery& query) {
   VARVE_ASSIGN(query.after, unsigned_parameter(request, "after"));
   VARVE_ASSIGN(query.before, unsigned_parameter(request, "before"));
   VARVE_ASSIGN(query.predicate.seq_first, unsigned_parameter(request, "from"));
   VARVE_ASSIGN(query.predicate.seq_last, unsigned_parameter(request, "to"));
-  VARVE_ASSIGN(query.predicate.since_us, signed_parameter(request, "since"));
-  VARVE_ASSIGN(query.predicate.until_us, signed_parameter(request, "until"));
+  VARVE_ASSIGN(query.predicate.since_us, time_parameter(request, "since"));
+  VARVE_ASSIGN(query.predicate.until_us, time_parameter(request, "until"));
   VARVE_ASSIGN(const auto start, unsigned_parameter(request, "start"));
   query.start = start.value_or(0);
   VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));

@@ -35,11 +35,6 @@ Result<std::optional<std::uint64_t>> unsigned_parameter(const HttpRequest& reque
   return number_parameter<std::uint64_t>(request, name);
 }
 
-Result<std::optional<std::int64_t>> signed_parameter(const HttpRequest& request,
-                                                     const std::string& name) {
-  return number_parameter<std::int64_t>(request, name);
-}
-
 Result<bool> flag_parameter(const HttpRequest& request, const std::string& name) {
   const std::string* text = request.parameter(name);
   if (text == nullptr || *text == "0" || text->empty()) {

@@ -18,8 +18,6 @@ std::unexpected<Error> bad_parameter(std::string name, std::string message);
 // The decimal number under `name`; nothing where it is absent or empty.
 Result<std::optional<std::uint64_t>> unsigned_parameter(const HttpRequest& request,
                                                         const std::string& name);
-Result<std::optional<std::int64_t>> signed_parameter(const HttpRequest& request,
-                                                     const std::string& name);
 // "1" or "0"; absent is false.
 Result<bool> flag_parameter(const HttpRequest& request, const std::string& name);
 // One of the space-separated choices; the first where it is absent.

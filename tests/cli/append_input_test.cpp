@@ -34,7 +34,8 @@ std::string piped_through(const std::vector<std::string>& command, const std::st
 class AppendInput : public testing::TestWithParam<const char*> {
  protected:
   std::string line(std::uint64_t number) const {
-    return find_format(GetParam())->probe_record(number, "a [{ text")->line;
+    std::string text = find_format(GetParam())->probe_record(number, "a [{ text")->line;
+    return std::string_view(GetParam()) == "jss" ? text.insert(1, "\"witnessed_at\":1,") : text;
   }
   std::string new_store() {
     std::string path = (scratch_ / ("store" + std::to_string(stores_++))).string();

@@ -160,7 +160,7 @@ TEST_F(Program, OptionsThatDoNotFitAreWrongUsage) {
   EXPECT_EQ(code({"cat", "--as", "v3", at("clean")}), 64);
   EXPECT_EQ(code({"cat", "--seq", "3..2", at("clean")}), 64);
   EXPECT_EQ(code({"cat", "--seq", "", at("clean")}), 64);
-  EXPECT_EQ(code({"cat", "--since", "yesterday", at("clean")}), 64);
+  EXPECT_EQ(code({"cat", "--since", "some day", at("clean")}), 64);
   EXPECT_EQ(code({"cat", "--limit", "-1", at("clean")}), 64);
   EXPECT_EQ(code({"cat", "--limit", "1", "--limit", "2", at("clean")}), 64);
   EXPECT_EQ(code({"cat", "--payload", "xml", at("clean")}), 64);

@@ -26,7 +26,7 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
     EXPECT_THAT(help.out, StartsWith("  varve " + command->examples.front().arguments));
     EXPECT_EQ(run_fake({"help", command->name}).out, help.out);
     EXPECT_THAT(run_fake({"--help"}).out, HasSubstr("\n  " + command->name + " "));
-    for (const cli::Option& option : cli::options_of(*command, fake_formats())) {
+    for (const cli::Option& option : cli::listed_options_of(*command, fake_formats())) {
       EXPECT_THAT(help.out, HasSubstr("--" + option.name));
       EXPECT_FALSE(option.help.empty()) << option.name;
     }
@@ -116,18 +116,6 @@ TEST(Values, Sizes) {
   EXPECT_EQ(*cli::parse_size("s", "1MiB"), 1U << 20);
   for (const char* bad : {"", "K", "1.5G", "-1", "1Q", "99999999999G"}) {
     EXPECT_FALSE(cli::parse_size("s", bad)) << bad;
-  }
-}
-
-TEST(Values, Times) {
-  EXPECT_EQ(*cli::parse_time("t", "-5"), -5);
-  EXPECT_EQ(*cli::parse_time("t", "1970-01-01T00:00:01.5Z"), 1'500'000);
-  EXPECT_EQ(*cli::parse_time("t", "1970-01-02"), 86'400'000'000);
-  EXPECT_EQ(*cli::parse_time("t", "1970-01-01T01:00:00+01:00"), 0);
-  EXPECT_EQ(*cli::parse_time("t", "2026-07-04T12:00:00.123456789Z"), 1'783'166'400'123'456);
-  for (const char* bad : {"", "2026-13-01", "2026-02-30", "2026-07-04T12:00", "2026-07-04T12:00:00",
-                          "2026-07-04T25:00:00Z", "now"}) {
-    EXPECT_FALSE(cli::parse_time("t", bad)) << bad;
   }
 }
 

@@ -184,7 +184,7 @@ TEST_F(ExplorerOfJss, WhatNobodyShouldSendIsRefused) {
       {"/records", {{"face", "both"}}},
       {"/records", {{"face", "state"}, {"after", "1"}}},
       {"/records", {{"reverse", "yes"}}},
-      {"/records", {{"since", "yesterday"}}},
+      {"/records", {{"since", "some day"}}},
       {"/records", {{"did", "did:plc:x"}}},
       {"/records", {{"f.did", long_text}}},
       {"/records", {{"f.did", ""}}},

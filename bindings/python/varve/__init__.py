@@ -18,6 +18,7 @@ import json
 import os
 import threading
 import typing
+import warnings
 
 from . import _varve
 from ._varve import Error
@@ -61,6 +62,10 @@ def _microseconds(time):
             raise ValueError("a time needs a time zone: datetime(..., tzinfo=timezone.utc)")
         since = time - datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
         return since // datetime.timedelta(microseconds=1)
+    if isinstance(time, (int, str)) and not isinstance(time, bool):
+        time, doubt = _varve.parse_time(str(time))
+        if doubt:
+            warnings.warn(doubt, stacklevel=3)
     return time
 
 
@@ -166,7 +171,8 @@ class Store:
              reverse=False, strict=False, partial=False, threads=0, payload="json", columns=(),
              **more):
         """A Scan. `seq`: first and last number; `since` (inclusive) and `until` (exclusive): a
-        datetime with a time zone, or microseconds since 1970; `columns`: for Arrow only; further
+        datetime with a time zone, microseconds since 1970, or text as `--since` takes it
+        ("1h ago"); `columns`: for Arrow only; further
         keywords are the format's filters and options, a list where one may be given several
         times."""
         if face not in ("log", "state"):

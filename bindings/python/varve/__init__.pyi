@@ -9,7 +9,7 @@ Row = dict[str, Any]
 Document = dict[str, Any]
 Path = str | bytes | os.PathLike[str] | os.PathLike[bytes]
 Option = str | int | bool | os.PathLike[str] | Sequence[str] | None
-Time = datetime | int | None
+Time = datetime | int | str | None
 Payload = Literal["json", "base64", "hex", "sha256", "none"]
 Verdict = Literal["clean", "torn", "damaged", "unknown"]
 

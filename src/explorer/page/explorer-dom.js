@@ -50,14 +50,6 @@ export function timeText(microseconds) {
   return `${seconds}.${String(rest).padStart(6, "0")}`;
 }
 
-// What a person types as a time to microseconds as text, or null.
-export function parseTime(text) {
-  if (/^-?\d{5,}$/.test(text)) return text;
-  const ms = Date.parse(/[zZ]|[+-]\d\d:?\d\d$/.test(text) ? text : text.replace(" ", "T") +
-    (text.length > 10 ? "Z" : ""));
-  return Number.isNaN(ms) ? null : String(BigInt(ms) * 1000n);
-}
-
 // "0x1f" and "31" to a decimal text, or null.
 export function parseOffset(text) {
   const clean = text.trim().replace(/[,_ ]/g, "");

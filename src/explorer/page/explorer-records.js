@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Records as a table, with the filters that the format has, and one record in full.
-import { chip, counted, el, empty, grouped, parseTime, problem, roving, timeText } from "./explorer-dom.js";
+import { chip, counted, el, empty, grouped, problem, roving, timeText } from "./explorer-dom.js";
 import { jsonView } from "./explorer-json.js";
 
 const most = 100;
@@ -88,11 +88,7 @@ function submit(context, info, face, form) {
   for (const [name, raw] of new FormData(form)) {
     const value = raw.trim();
     if (value === "") continue;
-    if (name === "since" || name === "until") {
-      const time = parseTime(value);
-      if (time === null) return `${value} is no time; 2026-07-02 13:46 is one.`;
-      next[name] = time;
-    } else if (name === "from" || name === "to") {
+    if (name === "from" || name === "to") {
       next[name] = value.replace(/[,_ ]/g, "");
     } else if (info.filters[face].some((f) => `f.${f.name}` === name && f.repeatable)) {
       next[name] = value.split(/\s+/);
@@ -101,17 +97,15 @@ function submit(context, info, face, form) {
     }
   }
   context.go("records", next);
-  return "";
 }
 
 function formOf(context, info, face) {
   const { parameters } = context;
-  const wrong = el("span", { role: "alert", class: "soft" });
   const bySeq = face === "log" && info.has_seq, byTime = face === "log" && info.has_time;
-  const shown = (us) => (us === undefined ? "" : timeText(us) || us);
+  const shown = (time) => (/^-?\d+$/.test(time) && timeText(time)) || time;
   const form = el("form", { class: "form", onsubmit: (event) => {
     event.preventDefault();
-    wrong.textContent = submit(context, info, face, form);
+    submit(context, info, face, form);
   } },
   info.filters[face].map((spec) => field(spec, parameters[`f.${spec.name}`])),
   bySeq ? [text("from", "from seq", parameters.from, "1"), text("to", "to seq", parameters.to, "")] : null,
@@ -123,8 +117,7 @@ function formOf(context, info, face) {
     el("input", { type: "checkbox", name: "partial", value: "1", checked: parameters.partial === "1" }),
     "what can be read") : null,
   el("button", { class: "main" }, "Show"),
-  el("a", { class: "button", href: context.address("records", { face: face === "log" ? undefined : face }) }, "Clear"),
-  wrong);
+  el("a", { class: "button", href: context.address("records", { face: face === "log" ? undefined : face }) }, "Clear"));
   // On a small screen the filters make way for the records, unless one is set.
   const set = Object.keys(parameters).some((name) => !["face", "after", "before", "start"].includes(name));
   return el("details", { class: "filters", open: set || innerWidth > 760 }, el("summary", {}, "Filters"), form);

@@ -50,6 +50,10 @@ Result<void> check_dialect(const io::File& file, const World& world, const Store
 }
 
 Result<void> Store::create(io::FileSystem& files, const std::string& path) {
+  if (path.ends_with('/') && !files.identity_of(path)) {
+    return fail(ErrorCode::invalid_argument, "path",
+                "a kladde store is a file, but this names a directory", path);
+  }
   return io::create_or_undo(files, path, {}, [&]() -> Result<void> {
     const io::SplitPath split = io::split_path(path);
     VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));

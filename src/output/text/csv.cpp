@@ -10,7 +10,22 @@
 
 namespace varve::output {
 
-void append_csv_text(std::string& out, std::string_view text) {
+// `at`: where the field's content starts in `out`.
+void FormulaGuard::guard(std::string& out, std::size_t at) const {
+  const char first = out[at];
+  if (first != '=' && first != '+' && first != '-' && first != '@' && first != '\t' &&
+      first != '\r') {
+    return;
+  }
+  if (defuse_) {
+    out.insert(at, 1, '\'');
+  } else if (!wrote_formula_) {
+    wrote_formula_ = true;
+  }
+}
+
+void FormulaGuard::append_text(std::string& out, std::string_view text) const {
+  const std::size_t begin = out.size();
   // To the end, whatever is found: the compiler takes many characters at once then.
   int special = text.empty() ? 1 : 0;
   for (const char c : text) {
@@ -18,17 +33,23 @@ void append_csv_text(std::string& out, std::string_view text) {
   }
   if (special == 0) {
     out += text;
+    guard(out, begin);
     return;
   }
   base::append_in_quotes(out, text);
+  guard(out, begin + 1);
 }
 
-void append_csv_bytes(std::string& out, std::string_view bytes) {
+void FormulaGuard::append_bytes(std::string& out, std::string_view bytes) const {
   if (bytes.empty()) {
     out += "\"\"";
     return;
   }
+  const std::size_t begin = out.size();
   base::append_base64(out, base::as_bytes(bytes));
+  if (defuse_) {
+    guard(out, begin);  // base64 may start with '+', but cannot call anything: no warning
+  }
 }
 
 void end_csv_line(std::string& out, std::size_t begin) {
@@ -42,7 +63,8 @@ void append_number(std::string& out, const Column& column, std::size_t row) {
   base::append_integer(out, column.value<T>(row));
 }
 
-void append_value(std::string& out, ColumnType type, const Column& column, std::size_t row) {
+void append_value(std::string& out, ColumnType type, const Column& column, std::size_t row,
+                  const FormulaGuard& guard) {
   if (column.layout == Column::Layout::absent || column.is_null(row)) {
     return;
   }
@@ -67,10 +89,10 @@ void append_value(std::string& out, ColumnType type, const Column& column, std::
       append_number<std::int64_t>(out, column, row);
       break;
     case ColumnType::text:
-      append_csv_text(out, column.bytes(row));
+      guard.append_text(out, column.bytes(row));
       break;
     case ColumnType::bytes:
-      append_csv_bytes(out, column.bytes(row));
+      guard.append_bytes(out, column.bytes(row));
       break;
   }
 }
@@ -83,7 +105,7 @@ std::string CsvRenderer::header() const {
     if (!out.empty()) {
       out += ',';
     }
-    append_csv_text(out, schema_.fields[at].name);
+    guard_.append_text(out, schema_.fields[at].name);
   }
   return out + "\r\n";
 }
@@ -98,7 +120,7 @@ void CsvRenderer::map(Batch& batch) const {
         batch.mapped += ',';
       }
       first = false;
-      append_value(batch.mapped, schema_.fields[at].type, batch.columns[at], row);
+      append_value(batch.mapped, schema_.fields[at].type, batch.columns[at], row, guard_);
     }
     end_csv_line(batch.mapped, begin);
   }

@@ -2,6 +2,7 @@
 // Rows as CSV (RFC 4180): rendered on the threads that decoded them.
 #pragma once
 
+#include <atomic>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,10 +11,29 @@
 
 namespace varve::output {
 
-// A field of text, in quotes where it needs them or is empty.
-void append_csv_text(std::string& out, std::string_view text);
-// A field of bytes: base64, `""` for none.
-void append_csv_bytes(std::string& out, std::string_view bytes);
+// Writes fields, and watches for those that a spreadsheet would evaluate: they start with =, +, -,
+// @, a tab or a carriage return. Thread-safe.
+class FormulaGuard {
+ public:
+  // With `defuse`, such fields get an apostrophe in front, which keeps them text.
+  explicit FormulaGuard(bool defuse) : defuse_(defuse) {}
+
+  // A field of text, in quotes where it needs them or is empty.
+  void append_text(std::string& out, std::string_view text) const;
+  // A field of bytes: base64, `""` for none.
+  void append_bytes(std::string& out, std::string_view bytes) const;
+  // Whether such a field was written as it is.
+  bool wrote_formula() const { return wrote_formula_; }
+
+ private:
+  void guard(std::string& out, std::size_t at) const;
+
+  bool defuse_;
+  mutable std::atomic<bool> wrote_formula_{false};
+};
+inline constexpr const char* k_formula_warning =
+    "the CSV has text that a spreadsheet would run as a formula; --spreadsheet keeps it as text";
+
 // Ends the line that begins at `begin`. One that holds a single null would be empty, and readers
 // skip empty lines: it gets `""`, so that the row is not lost.
 void end_csv_line(std::string& out, std::size_t begin);
@@ -24,15 +44,17 @@ void end_csv_line(std::string& out, std::size_t begin);
 class CsvRenderer final : public BatchMapper {
  public:
   // `columns` are indexes into the schema's fields; the schema outlives this.
-  CsvRenderer(const Schema& schema, std::vector<std::size_t> columns)
-      : schema_(schema), columns_(std::move(columns)) {}
+  CsvRenderer(const Schema& schema, std::vector<std::size_t> columns, bool spreadsheet = false)
+      : schema_(schema), columns_(std::move(columns)), guard_(spreadsheet) {}
   void map(Batch& batch) const override;
   // The line of column names.
   std::string header() const;
+  bool wrote_formula() const { return guard_.wrote_formula(); }
 
  private:
   const Schema& schema_;
   std::vector<std::size_t> columns_;
+  FormulaGuard guard_;
 };
 
 }  // namespace varve::output

@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <chrono>
 #include <limits>
+#include <utility>
 
 #include "base/whole_number.hpp"
 
@@ -16,96 +16,6 @@ namespace {
 std::unexpected<Error> bad(std::string_view option, std::string_view text, std::string_view want) {
   return fail(ErrorCode::invalid_argument, std::string(option),
               fmt::format("--{} '{}': {}", option, text, want));
-}
-
-// Takes exactly `digits` digits from the front.
-std::optional<int> take_digits(std::string_view& text, std::size_t digits) {
-  if (text.size() < digits) {
-    return std::nullopt;
-  }
-  const auto value = base::whole_number<unsigned>(text.substr(0, digits));
-  if (!value) {
-    return std::nullopt;
-  }
-  text.remove_prefix(digits);
-  return static_cast<int>(*value);
-}
-
-bool take(std::string_view& text, char wanted) {
-  if (!text.starts_with(wanted)) {
-    return false;
-  }
-  text.remove_prefix(1);
-  return true;
-}
-
-std::optional<std::int64_t> take_date(std::string_view& text) {
-  const auto year = take_digits(text, 4);
-  if (!year || !take(text, '-')) return std::nullopt;
-  const auto month = take_digits(text, 2);
-  if (!month || !take(text, '-')) return std::nullopt;
-  const auto day = take_digits(text, 2);
-  if (!day) return std::nullopt;
-  const std::chrono::year_month_day date(std::chrono::year(*year),
-                                         std::chrono::month(static_cast<unsigned>(*month)),
-                                         std::chrono::day(static_cast<unsigned>(*day)));
-  if (!date.ok()) {
-    return std::nullopt;
-  }
-  return std::chrono::sys_days(date).time_since_epoch().count();
-}
-
-// The fraction of a second in microseconds; finer digits are cut off.
-std::optional<std::int64_t> take_fraction(std::string_view& text) {
-  if (!take(text, '.')) {
-    return 0;
-  }
-  std::int64_t microseconds = 0;
-  std::int64_t weight = 100'000;
-  bool any = false;
-  while (!text.empty() && text.front() >= '0' && text.front() <= '9') {
-    microseconds += (text.front() - '0') * weight;
-    weight /= 10;
-    any = true;
-    text.remove_prefix(1);
-  }
-  return any ? std::optional(microseconds) : std::nullopt;
-}
-
-// "Z" or "+hh:mm", in seconds east of Greenwich.
-std::optional<std::int64_t> take_offset(std::string_view& text) {
-  if (take(text, 'Z') || take(text, 'z')) {
-    return 0;
-  }
-  const int sign = text.starts_with('-') ? -1 : 1;
-  if (!take(text, '+') && !take(text, '-')) return std::nullopt;
-  const auto hours = take_digits(text, 2);
-  if (!hours || !take(text, ':')) return std::nullopt;
-  const auto minutes = take_digits(text, 2);
-  if (!minutes || *hours > 23 || *minutes > 59) return std::nullopt;
-  return sign * (*hours * 3600 + *minutes * 60);
-}
-
-std::optional<std::int64_t> rfc3339_us(std::string_view text) {
-  const auto days = take_date(text);
-  if (!days) return std::nullopt;
-  std::int64_t seconds = *days * 86'400;
-  if (text.empty()) {
-    return seconds * 1'000'000;
-  }
-  if (!take(text, 'T') && !take(text, 't') && !take(text, ' ')) return std::nullopt;
-  const auto hour = take_digits(text, 2);
-  if (!hour || !take(text, ':')) return std::nullopt;
-  const auto minute = take_digits(text, 2);
-  if (!minute || !take(text, ':')) return std::nullopt;
-  const auto second = take_digits(text, 2);
-  if (!second || *hour > 23 || *minute > 59 || *second > 60) return std::nullopt;
-  const auto fraction = take_fraction(text);
-  if (!fraction) return std::nullopt;
-  const auto offset = take_offset(text);
-  if (!offset || !text.empty()) return std::nullopt;
-  seconds += *hour * 3600 + *minute * 60 + *second - *offset;
-  return seconds * 1'000'000 + *fraction;
 }
 
 }  // namespace
@@ -152,15 +62,13 @@ Result<std::uint64_t> parse_size(std::string_view option, std::string_view text)
   return *value << shift;
 }
 
-Result<std::int64_t> parse_time(std::string_view option, std::string_view text) {
-  if (const auto microseconds = base::whole_number<std::int64_t>(text)) {
-    return *microseconds;
+Result<base::TypedTime> parse_time(std::string_view option, std::string_view text,
+                                   std::int64_t now_us) {
+  auto time = base::parse_typed_time(text, now_us);
+  if (!time) {
+    return bad(option, text, base::k_time_forms);
   }
-  if (const auto microseconds = rfc3339_us(text)) {
-    return *microseconds;
-  }
-  return bad(option, text,
-             "a time is wanted: 2026-07-04T12:00:00Z, 2026-07-04, or microseconds since 1970");
+  return *std::move(time);
 }
 
 Result<SeqRange> parse_seq(std::string_view text) {

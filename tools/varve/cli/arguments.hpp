@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time_text.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::cli {
@@ -29,9 +30,9 @@ struct Arguments {
 Result<std::uint64_t> parse_count(std::string_view option, std::string_view text);
 // "4096", "64K", "1G": powers of 1024; a trailing B or iB is taken too.
 Result<std::uint64_t> parse_size(std::string_view option, std::string_view text);
-// "2026-07-04T12:00:00Z", with a fraction or an offset too; "2026-07-04"; or microseconds since
-// 1970.
-Result<std::int64_t> parse_time(std::string_view option, std::string_view text);
+// The forms of base::parse_typed_time.
+Result<base::TypedTime> parse_time(std::string_view option, std::string_view text,
+                                   std::int64_t now_us);
 // "A..B", "A..", "..B" or "A".
 struct SeqRange {
   std::optional<std::uint64_t> first, last;

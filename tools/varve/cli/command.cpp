@@ -32,8 +32,10 @@ const std::vector<SharedOption>& shared_options() {
       {k_log_options,
        {"seq", "A..B", "only sequence numbers A to B, both included; A.. and ..B too"}},
       {k_log_options,
-       {"since", "TIME", "only records at or after TIME (RFC 3339 or microseconds)"}},
-      {k_log_options, {"until", "TIME", "only records before TIME (RFC 3339 or microseconds)"}},
+       {"since", "TIME",
+        "only records at or after TIME: 2026-07-04T12:00Z, 2026-07-04, '1h ago', yesterday, "
+        "@SECONDS, or microseconds since 1970"}},
+      {k_log_options, {"until", "TIME", "only records before TIME"}},
       {k_log_options, {"limit", "N", "at most N records"}},
       {k_log_options, {"reverse", "", "newest first"}},
       {k_payload_option,
@@ -42,7 +44,8 @@ const std::vector<SharedOption>& shared_options() {
       {k_findings_option, {"max-findings", "N", "list at most N findings (default 10000)"}},
       {k_dry_run_option, {"dry-run", "", "only show what would be written"}},
       {k_open_options, {"format", "FORMAT", "take the store for one of this format"}},
-      {k_open_options, {"threads", "N", "threads to use (default: all cores)"}},
+      {k_open_options,
+       {"threads", "N", "threads to use (default: the cores available to the process)"}},
       {k_open_options,
        {"max-memory", "SIZE", "refuse units that need more memory (default 1G; suffixes K M G)"}},
       {k_open_options,
@@ -182,6 +185,25 @@ std::vector<Option> options_of(const Command& command, std::span<const Format* c
   options.insert(options.end(), offered.begin(), offered.end());
   options.push_back({"color", "WHEN", "colour in text output", 0, false, "auto always never"});
   options.push_back({"help", "", "print this help", 'h'});
+  return options;
+}
+
+std::vector<Option> listed_options_of(const Command& command,
+                                      std::span<const Format* const> formats) {
+  const bool is_init = command.name == "init";
+  const bool local_only = command.group == Group::write && command.name != "mirror";
+  std::vector<Option> options = options_of(command, formats);
+  std::erase_if(options, [&](const Option& option) {
+    return (local_only && lists_word("api-key-file ca-file", option.name)) ||
+           (is_init && lists_word("threads max-memory", option.name));
+  });
+  for (Option& option : options) {
+    option.rare = lists_word(
+                      "int64 max-findings threads max-memory api-key-file ca-file progress "
+                      "color",
+                      option.name) ||
+                  (option.name == "format" && !is_init);
+  }
   return options;
 }
 

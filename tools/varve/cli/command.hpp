@@ -26,6 +26,7 @@ struct Option {
   bool from_formats = false;  // merged in from the formats' filters and options
   bool names_a_file = false;  // completions offer files
   bool filters = false;       // it may ask for what is empty
+  bool rare = false;          // help lists it last
 };
 
 struct Operand {
@@ -87,6 +88,11 @@ const Option* nearest_option(std::string_view name, std::span<const Option> opti
 // The verb's own options, the shared ones it takes, and those of the formats for it, in that order,
 // --color and --help last. An option that several formats offer appears once.
 std::vector<Option> options_of(const Command& command, std::span<const Format* const> formats);
+
+// The options that help, completions and man pages show. The others cannot apply to the verb; they
+// are accepted and ignored.
+std::vector<Option> listed_options_of(const Command& command,
+                                      std::span<const Format* const> formats);
 
 // Whether `verb` stands in the space-separated list.
 using base::lists_word;

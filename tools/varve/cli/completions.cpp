@@ -91,7 +91,7 @@ std::string bash_completion(std::span<const Format* const> formats) {
   std::string values;
   std::string words;
   for (const Command* command : commands()) {
-    const std::vector<Option> options = options_of(*command, formats);
+    const std::vector<Option> options = listed_options_of(*command, formats);
     values += bash_values(*command, options);
     std::string names;
     for (const Option& option : options) {
@@ -136,7 +136,7 @@ std::string zsh_completion(std::span<const Format* const> formats) {
   for (const Command* command : commands()) {
     verbs += fmt::format("    '{}:{}'\n", command->name, in_zsh_spec(command->summary));
     cases += fmt::format("      {})\n        _arguments \\\n", command->name);
-    for (const Option& option : options_of(*command, formats)) {
+    for (const Option& option : listed_options_of(*command, formats)) {
       cases += zsh_option(option) + " \\\n";
     }
     const std::string words = operand_words(*command);
@@ -174,7 +174,7 @@ std::string fish_completion(std::span<const Format* const> formats) {
     if (const std::string words = operand_words(*command); !words.empty()) {
       out += fmt::format("complete -c varve -f -n {} -a '{}'\n", seen, words);
     }
-    for (const Option& option : options_of(*command, formats)) {
+    for (const Option& option : listed_options_of(*command, formats)) {
       out += fmt::format("complete -c varve -n {} -l {}", seen, option.name);
       out += option.short_name != 0 ? fmt::format(" -s {}", option.short_name) : "";
       if (!option.value_name.empty()) {

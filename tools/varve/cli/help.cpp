@@ -143,14 +143,16 @@ std::string command_help(const Command& command, std::span<const Format* const> 
   }
   Table own({Table::Align::left, Table::Align::left});
   Table offered({Table::Align::left, Table::Align::left});
-  for (const Option& option : options_of(command, formats)) {
-    (option.from_formats ? offered : own).add({option_heading(option), option_text(option)});
+  Table rare({Table::Align::left, Table::Align::left});
+  for (const Option& option : listed_options_of(command, formats)) {
+    Table& table = option.from_formats ? offered : option.rare ? rare : own;
+    table.add({option_heading(option), option_text(option)});
   }
   out += style.bold("Options") + '\n' + own.text(width, 2);
   if (!offered.empty()) {
     out += '\n' + style.bold("Options of one format") + '\n' + offered.text(width, 2);
   }
-  return out;
+  return out + '\n' + style.bold("Less common options") + '\n' + rare.text(width, 2);
 }
 
 std::string exit_code_help(const Style& style, std::size_t width) {

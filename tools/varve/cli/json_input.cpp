@@ -46,7 +46,8 @@ bool JsonInput::find_start() {
       break;
     } else {
       found = true;
-      scan_.emplace().by_brackets = in_array_ && next == '{';
+      scan_ = {};
+      scan_.by_brackets = in_array_ && next == '{';
     }
   }
   place_ = {line_, in_array_ ? elements_ + 1 : 0};
@@ -55,7 +56,7 @@ bool JsonInput::find_start() {
 
 // The length of the current document, once all of it is in the buffer.
 std::optional<std::size_t> JsonInput::find_end() {
-  Scan& scan = *scan_;
+  Scan& scan = scan_;
   if (scan.by_brackets) {
     return find_closing_bracket();
   }
@@ -81,7 +82,7 @@ std::optional<std::size_t> JsonInput::find_end() {
 }
 
 std::optional<std::size_t> JsonInput::find_closing_bracket() {
-  Scan& scan = *scan_;
+  Scan& scan = scan_;
   const std::string_view text = unread();
   for (; scan.offset < text.size(); ++scan.offset) {
     const char next = text[scan.offset];
@@ -114,14 +115,14 @@ std::optional<std::size_t> JsonInput::find_closing_bracket() {
 
 std::string_view JsonInput::take(std::size_t length) {
   const std::span<char> document(buffer_.data() + begin_, length);
-  if (scan_->by_brackets) {
+  if (scan_.by_brackets) {
     // A string never spans lines, unless a backslash hid the line break; that stays malformed.
     line_ += static_cast<std::uint64_t>(std::ranges::count(document, '\n'));
     std::ranges::replace(document, '\n', ' ');
   }
   begin_ += length;
   ++elements_;
-  scan_.reset();
+  started_ = false;
   return {document.data(), document.size()};
 }
 
@@ -138,7 +139,8 @@ void JsonInput::append(std::string_view text) {
 
 Result<InputEvent> JsonInput::next(Deadline deadline) {
   for (;;) {
-    if (scan_ || find_start()) {
+    started_ = started_ || find_start();
+    if (started_) {
       const auto end = find_end();
       const std::size_t length = end.value_or(unread().size());
       if (length > max_bytes_) {

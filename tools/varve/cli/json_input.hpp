@@ -67,7 +67,8 @@ class JsonInput {
     char previous = ':';  // the last character outside strings that is not white space
     std::string open;     // brackets
   };
-  std::optional<Scan> scan_;
+  Scan scan_;
+  bool started_ = false;  // a document starts at begin_
 };
 
 // The only document of an input, or "" if it has none. `what` names it in errors: "the request".

@@ -111,7 +111,7 @@ std::string command_man_page(const Command& command, std::span<const Format* con
     out += tagged(operand.name, operand.help);
   }
   out += ".SH OPTIONS\n";
-  for (const Option& option : options_of(command, formats)) {
+  for (const Option& option : listed_options_of(command, formats)) {
     out += tagged(trimmed(option_heading(option)), option_text(option));
   }
   out += examples_section(command.examples) + exit_status();

@@ -4,7 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
+#include "base/bytes.hpp"
+#include "base/text_decoder.hpp"
 #include "cli/output_place.hpp"
 #include "remote/remote_view.hpp"
 #include "store/backup_directory.hpp"
@@ -86,8 +89,12 @@ Result<void> take_log_options(const Session& session, Target& target) {
       if (!format.has_time()) {
         return usage(name, fmt::format("--{}: {} records have no times", name, format.name()));
       }
-      VARVE_ASSIGN(const std::int64_t time_us, parse_time(name, arguments.value(name)));
-      (name[0] == 's' ? target.predicate.since_us : target.predicate.until_us) = time_us;
+      const std::string text = arguments.value(name);
+      VARVE_ASSIGN(const base::TypedTime time, parse_time(name, text, session.started_us()));
+      if (!time.warning.empty()) {
+        session.warn_once(fmt::format("--{} {}: {}", name, text, time.warning));
+      }
+      (name[0] == 's' ? target.predicate.since_us : target.predicate.until_us) = time.microseconds;
     }
   }
   return {};
@@ -119,6 +126,13 @@ Result<void> take_options(const Session& session, Target& target) {
 
 namespace {
 
+std::optional<base::Packing> packing_of_file(io::FileSystem& files, const std::string& path) {
+  const auto file = files.open_file(path, io::OpenMode::read);
+  std::array<std::byte, 512> head{};
+  const std::size_t count = file ? (*file)->read_at(head, 0).value_or(0) : 0;
+  return base::packing_of(base::as_text(std::span(head).first(count)));
+}
+
 // An archive that a server holds.
 Result<Target> remote_target(const Session& session, const std::string& url) {
   const std::string format = session.arguments().value("format");
@@ -143,8 +157,15 @@ Result<Target> locate_target(const Session& session, const std::string& path) {
     return remote_target(session, path);
   }
   const Context& context = session.context();
-  VARVE_ASSIGN(const store::Located located, store::locate(context.formats, context.files, path,
-                                                           session.arguments().value("format")));
+  auto found =
+      store::locate(context.formats, context.files, path, session.arguments().value("format"));
+  if (!found && found.error().code == ErrorCode::not_a_store) {
+    if (const auto packing = packing_of_file(context.files, path)) {
+      found.error().message = fmt::format("this file is packed with {}; unpack it with `{}` first",
+                                          packing->name, packing->unpacker);
+    }
+  }
+  VARVE_ASSIGN(const store::Located located, std::move(found));
   VARVE_TRY(keep_outputs_outside(session, located.path));
   return target_of(session, *located.format, located.path);
 }

@@ -5,10 +5,27 @@
 
 namespace varve::cli {
 
+namespace {
+
+bool writes_a_directory(const Session& session, const std::string& store) {
+  if (session.command().name != "salvage") {
+    return session.command().name == "backup";
+  }
+  const auto source = session.context().files.identity_of(store);
+  return source && source->type == io::FileType::directory;
+}
+
+}  // namespace
+
 Result<void> keep_outputs_outside(const Session& session, const std::string& store) {
   const Context& context = session.context();
   for (const char* const name : {"output", "html", "receipt"}) {
     const std::string output = session.arguments().value(name);
+    if (output.ends_with('/') && !context.files.identity_of(output) &&
+        !writes_a_directory(session, store)) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "the output is a file, but this names a directory; add a file name", output);
+    }
     if (!output.empty()) {
       VARVE_TRY(store::keep_output_outside(context.formats, context.files, store, output));
     }

@@ -31,6 +31,20 @@ void Session::message(std::string_view text) {
   err_.print("varve: " + terminal::printable(text) + '\n');
 }
 
+void Session::warn_once(const std::string& text) const {
+  if (warnings_.insert(text).second) {
+    err_.print("varve: warning: " + terminal::printable(text) + '\n');
+    err_.flush();
+  }
+}
+
+std::int64_t Session::started_us() const {
+  if (!started_us_) {
+    started_us_ = context_.environment.now_us();
+  }
+  return *started_us_;
+}
+
 void Session::print_json(const Json& json) {
   std::string text;
   if (terminal::is_terminal(context_.output)) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,12 +43,17 @@ class Session {
   const terminal::Style& error_style() const { return error_style_; }  // of stderr
   std::size_t width() const;                                           // columns for text on stdout
 
+  // The moment that relative times refer to; the same for every store of a run.
+  std::int64_t started_us() const;
+
   bool json() const { return arguments_.has("json"); }
   bool int64_as_string() const { return arguments_.value("int64") == "string"; }
   terminal::ProgressMode progress_mode() const;
 
   // A line on stderr, "varve: " before it.
   void message(std::string_view text);
+  // The same for a warning, unless it was printed before.
+  void warn_once(const std::string& text) const;
   // A document on stdout: one line, or indented where a person reads it.
   void print_json(const Json& json);
   // Says what went wrong: on stderr, and with --json also as varve.error/1 on stdout. Gives the
@@ -59,9 +65,11 @@ class Session {
   const Command& command_;
   Arguments arguments_;
   terminal::OutputStream out_;
-  terminal::OutputStream err_;
+  mutable terminal::OutputStream err_;
   terminal::Style style_;
   terminal::Style error_style_;
+  mutable std::set<std::string> warnings_;
+  mutable std::optional<std::int64_t> started_us_;
 };
 
 // Runs the program with `arguments` (without its own name) and gives its exit code. Throws nothing.

@@ -74,9 +74,9 @@ bool is_terminal(int descriptor) { return ::isatty(descriptor) == 1; }
 int terminal_width(int descriptor) {
   winsize size{};
   if (::ioctl(descriptor, TIOCGWINSZ, &size) == 0 && size.ws_col >= 40) {
-    return size.ws_col;
+    return size.ws_col == k_pipe_width ? k_pipe_width - 1 : size.ws_col;
   }
-  return 100;
+  return k_pipe_width;
 }
 
 }  // namespace varve::terminal

@@ -43,7 +43,9 @@ class OutputStream final : public output::ByteSink {
 };
 
 bool is_terminal(int descriptor);
-// Columns of the terminal; 100 where there is none.
+inline constexpr int k_pipe_width = 100;
+// Columns to use on the terminal, or k_pipe_width where there is none. A terminal of exactly that
+// width gets one column less, so that the value distinguishes the two.
 int terminal_width(int descriptor);
 
 }  // namespace varve::terminal

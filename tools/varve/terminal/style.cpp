@@ -3,7 +3,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <bit>
 #include <cstdlib>
+#include <span>
+#include <utility>
 
 #include "base/text_coding.hpp"
 
@@ -50,36 +54,96 @@ bool wants_colour(std::string_view when, bool terminal) {
   return terminal && set_to("NO_COLOR").empty() && set_to("TERM") != "dumb";
 }
 
+namespace {
+
+struct Character {
+  char32_t point = 0;
+  std::size_t bytes = 1;
+};
+
+// The first character of `text`. A byte that starts no complete sequence stands for itself.
+Character first_character(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text.front());
+  const auto bytes = static_cast<std::size_t>(std::countl_one(lead));
+  if (bytes < 2 || bytes > 4 || bytes > text.size()) {
+    return {lead, 1};
+  }
+  char32_t point = lead & (0x7FU >> bytes);
+  for (std::size_t i = 1; i < bytes; ++i) {
+    point = (point << 6) | (static_cast<unsigned char>(text[i]) & 0x3FU);
+  }
+  return {point, bytes};
+}
+
+using PointRange = std::pair<char32_t, char32_t>;
+// Bidirectional controls, and the line and paragraph separators.
+constexpr PointRange k_layout_controls[] = {
+    {0x061C, 0x061C}, {0x200E, 0x200F}, {0x2028, 0x202E}, {0x2066, 0x2069}};
+constexpr PointRange k_zero_width[] = {{0x0300, 0x036F}, {0x200B, 0x200D}};
+// East Asian wide characters and emoji, by block. Too wide a guess only shortens a line.
+constexpr PointRange k_double_width[] = {{0x1100, 0x115F}, {0x231A, 0x23F3},   {0x2600, 0x27BF},
+                                         {0x2B1B, 0x2B55}, {0x2E80, 0xA4CF},   {0xAC00, 0xD7A3},
+                                         {0xF900, 0xFAFF}, {0xFE30, 0xFE6F},   {0xFF00, 0xFF60},
+                                         {0xFFE0, 0xFFE6}, {0x1F000, 0x1FAFF}, {0x20000, 0x3FFFD}};
+
+bool is_among(char32_t point, std::span<const PointRange> ranges) {
+  return point >= ranges.front().first && std::ranges::any_of(ranges, [&](const PointRange& range) {
+           return point >= range.first && point <= range.second;
+         });
+}
+
+std::size_t columns_of(char32_t point) {
+  return is_among(point, k_zero_width) ? 0 : is_among(point, k_double_width) ? 2 : 1;
+}
+
+}  // namespace
+
 std::string printable(std::string_view text) {
   const bool utf8 = base::is_utf8(text);
   std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto c = static_cast<unsigned char>(text[i]);
-    // C1 control characters are 0xC2 0x80..0x9F in UTF-8.
-    const bool c1 = utf8 && c == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
-    if (c < 0x20 || c == 0x7F || (c >= 0x80 && !utf8)) {
-      out += fmt::format("\\x{:02X}", c);
-    } else if (c1) {
-      out += fmt::format("\\x{:02X}", static_cast<unsigned char>(text[++i]));
+  while (!text.empty()) {
+    const auto [point, bytes] =
+        utf8 ? first_character(text) : Character{static_cast<unsigned char>(text.front()), 1};
+    if (point < 0x20 || (point >= 0x7F && (point < 0xA0 || !utf8))) {
+      out += fmt::format("\\x{:02X}", std::uint32_t{point});
+    } else if (is_among(point, k_layout_controls)) {
+      out += fmt::format("\\u{:04X}", std::uint32_t{point});
     } else {
-      out += text[i];
+      out += text.substr(0, bytes);
     }
+    text.remove_prefix(bytes);
   }
   return out;
 }
 
 std::size_t display_width(std::string_view text) {
   std::size_t width = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\x1b') {
-      while (i < text.size() && text[i] != 'm') {
-        ++i;
-      }
-    } else if ((static_cast<unsigned char>(text[i]) & 0xC0) != 0x80) {
-      ++width;
+  while (!text.empty()) {
+    if (text.front() == '\x1b') {
+      text.remove_prefix(std::min(text.find('m'), text.size() - 1) + 1);
+    } else {
+      const Character character = first_character(text);
+      width += columns_of(character.point);
+      text.remove_prefix(character.bytes);
     }
   }
   return width;
+}
+
+std::string shortened(std::string_view text, std::size_t width) {
+  if (display_width(text) <= width) {
+    return std::string(text);
+  }
+  std::size_t end = 0;
+  for (std::size_t used = 1; end < text.size();) {
+    const Character character = first_character(text.substr(end));
+    used += columns_of(character.point);
+    if (used > width) {
+      break;
+    }
+    end += character.bytes;
+  }
+  return std::string(text.substr(0, end)) + "\u2026";
 }
 
 std::string wrap_words(std::string_view text, std::size_t width, std::size_t indent) {

@@ -35,11 +35,15 @@ class Style {
 bool wants_colour(std::string_view when, bool terminal);
 
 // Text of a store that goes to a person: control characters and what is not UTF-8 are shown as
-// \xNN, so that a hostile name can neither move the cursor nor break a line.
+// \xNN and bidirectional controls as \uNNNN, so that a hostile name cannot move the cursor, break
+// a line or reverse it.
 std::string printable(std::string_view text);
 
-// Characters on screen, colour codes not counted.
+// Columns on screen, colour codes not counted.
 std::size_t display_width(std::string_view text);
+
+// `text`, without colour codes, cut to `width` columns. An ellipsis marks a cut.
+std::string shortened(std::string_view text, std::size_t width);
 
 // Words of `text` in lines of at most `width`, each but the first begun with `indent` spaces.
 std::string wrap_words(std::string_view text, std::size_t width, std::size_t indent);

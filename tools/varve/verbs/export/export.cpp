@@ -14,6 +14,14 @@ Result<int> export_store(Session& session, const std::string& path) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "export: --to says what to write: " + export_target_names(", "));
   }
+  if (session.has("spreadsheet") && to->name != "csv") {
+    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --to csv");
+  }
+  if (lists_word("arrow parquet", to->name) && !session.has("output") && !session.has("plan") &&
+      terminal::is_terminal(session.context().output)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "binary output is not written to a terminal; use -o FILE or a pipe");
+  }
   const Face face = session.arguments().value("face") == "state" ? Face::state : Face::log;
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, face));
@@ -66,6 +74,7 @@ const Registration k_export({
                  "all but clickhouse: keep what is written when interrupted, and go on from there"},
                 {"face", "NAME", "the log (default) or what it adds up to", 0, false, "log state"},
                 {"columns", "A,B...", "all but jsonl: these columns only, in this order"},
+                {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
                 {"row-group", "N", "parquet: rows a row group has, at least (default 122880)"},
                 {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
                 {"table", "TABLE", "clickhouse: the table, DATABASE.TABLE or TABLE"},

@@ -28,6 +28,9 @@ std::vector<std::string> form_of(const Session& session) {
   for (const char* option : {"columns", "payload", "int64", "row-group"}) {
     form.push_back(session.has(option) ? "=" + session.arguments().value(option) : "");
   }
+  if (session.has("spreadsheet")) {
+    form.emplace_back("spreadsheet");
+  }
   return form;
 }
 

@@ -29,9 +29,10 @@ class Csv final : public StagedExporter {
  public:
   Csv(const ExportJob& job, std::vector<std::size_t> columns)
       : StagedExporter(job.file),
+        session_(job.session),
         schema_(job.view.schema(job.face)),
         columns_(columns),
-        renderer_(schema_, std::move(columns)),
+        renderer_(schema_, std::move(columns), job.session.has("spreadsheet")),
         out_(job.out),
         sink_(renderer_, job.out) {}
   Result<void> begin(ScanRequest& request) override {
@@ -45,8 +46,15 @@ class Csv final : public StagedExporter {
     return {};
   }
   BatchSink& sink() override { return sink_; }
+  Result<void> finish() override {
+    if (renderer_.wrote_formula()) {
+      session_.warn_once(output::k_formula_warning);
+    }
+    return StagedExporter::finish();
+  }
 
  private:
+  const Session& session_;
   const Schema& schema_;
   std::vector<std::size_t> columns_;
   output::CsvRenderer renderer_;

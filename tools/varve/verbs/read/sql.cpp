@@ -49,6 +49,9 @@ Result<int> sql(Session& session, const std::string& path) {
   if (session.json() && session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "sql: --json or --csv, not both");
   }
+  if (session.has("spreadsheet") && !session.has("csv")) {
+    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
+  }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const std::string statement, statement_of(session));
   VARVE_ASSIGN(const auto tables, open_tables(session, target));
@@ -85,6 +88,7 @@ const Registration k_sql({
           "the jobs by their state"},
          {"sql --plan events.jss 'select * from log where seq > 1000000'", "what would be read"}},
     .options = {{"csv", "", "print CSV instead of a table"},
+                {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
                 {"partial", "", "state: fold what can be read although the format refuses the log"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print what would be read, and why, instead"}},

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/read/sql_output.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <set>
@@ -87,12 +89,12 @@ class JsonOutput final : public SqlOutput {
 
 class CsvOutput final : public SqlOutput {
  public:
-  explicit CsvOutput(Session& session) : session_(session) {}
+  explicit CsvOutput(Session& session) : session_(session), guard_(session.has("spreadsheet")) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
       line_ += line_.empty() ? "" : ",";
-      output::append_csv_text(line_, name);
+      guard_.append_text(line_, name);
     }
     line_ += "\r\n";
     VARVE_TRY(session_.out().write(line_));
@@ -107,6 +109,13 @@ class CsvOutput final : public SqlOutput {
     output::end_csv_line(line_, 0);
     return session_.out().write(line_);
   }
+  Result<void> finish() override {
+    if (guard_.wrote_formula()) {
+      session_.out().flush();
+      session_.warn_once(output::k_formula_warning);
+    }
+    return {};
+  }
 
  private:
   void append(const SqlValue& value) {
@@ -115,20 +124,25 @@ class CsvOutput final : public SqlOutput {
     } else if (const auto* real = std::get_if<double>(&value)) {
       append_real(line_, *real);
     } else if (const auto* text = std::get_if<std::string_view>(&value)) {
-      output::append_csv_text(line_, *text);
+      guard_.append_text(line_, *text);
     } else if (const auto* blob = std::get_if<SqlBlob>(&value)) {
-      output::append_csv_bytes(line_, blob->bytes);
+      guard_.append_bytes(line_, blob->bytes);
     }
   }
 
   Session& session_;
+  output::FormulaGuard guard_;
   std::string line_;
 };
 
-// The widths are those of the first rows; what comes later and is wider moves its line.
+// The widths are those of the first rows; what comes later and is wider moves its line. On a
+// terminal, the widest text columns are shortened and the last columns left out until lines fit.
 class TableOutput final : public SqlOutput {
  public:
-  explicit TableOutput(Session& session) : session_(session) {}
+  explicit TableOutput(Session& session)
+      : session_(session),
+        fitted_(terminal::is_terminal(session.context().output)),
+        max_width_(session.width()) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
@@ -160,11 +174,19 @@ class TableOutput final : public SqlOutput {
     if (widths_.empty() && !header_.empty()) {
       VARVE_TRY(release());
     }
+    if (shortened_ || widths_.size() < header_.size()) {
+      session_.out().flush();
+      session_.message(terminal::shortened(
+          fmt::format("cut to fit, {} of {} columns; --json or --csv prints everything",
+                      widths_.size(), header_.size()),
+          max_width_ - std::string_view("varve: ").size()));
+    }
     return {};
   }
 
  private:
   static constexpr std::size_t k_held_rows = 1000;
+  static constexpr std::size_t k_min_text_width = 12;
 
   static std::string cell_of(const SqlValue& value) {
     std::string out;
@@ -184,6 +206,35 @@ class TableOutput final : public SqlOutput {
     return out;
   }
 
+  void fit_widths() {
+    const auto width_of = [&](std::size_t column, std::size_t cap) {
+      return numeric_[column] ? widths_[column] : std::min(widths_[column], cap);
+    };
+    const auto fits = [&](std::size_t cap) {
+      std::size_t total = 2 * (widths_.size() - 1);
+      for (std::size_t i = 0; i < widths_.size(); ++i) {
+        total += width_of(i, cap);
+      }
+      return total <= max_width_;
+    };
+    while (widths_.size() > 1 && !fits(k_min_text_width)) {
+      widths_.pop_back();
+    }
+    std::size_t cap = k_min_text_width;
+    while (cap < max_width_ && fits(cap + 1)) {
+      ++cap;
+    }
+    for (std::size_t i = 0; i < widths_.size(); ++i) {
+      widths_[i] = width_of(i, cap);
+    }
+  }
+
+  std::string fit(const std::string& text, std::size_t width) {
+    std::string out = fitted_ ? terminal::shortened(text, width) : text;
+    shortened_ = shortened_ || (fitted_ && out != text);
+    return out;
+  }
+
   Result<bool> release() {
     for (const std::string& name : header_) {
       widths_.push_back(terminal::display_width(name));
@@ -192,6 +243,9 @@ class TableOutput final : public SqlOutput {
       for (std::size_t i = 0; i < cells.size(); ++i) {
         widths_[i] = std::max(widths_[i], terminal::display_width(cells[i]));
       }
+    }
+    if (fitted_) {
+      fit_widths();
     }
     bool more = true;
     std::vector<std::string> rule;
@@ -212,18 +266,23 @@ class TableOutput final : public SqlOutput {
 
   Result<bool> write(const std::vector<std::string>& cells) {
     line_.clear();
-    for (std::size_t i = 0; i < cells.size(); ++i) {
+    for (std::size_t i = 0; i < widths_.size(); ++i) {
       line_ += i == 0 ? "" : "  ";
-      const std::size_t width = terminal::display_width(cells[i]);
+      const std::string cell = numeric_[i] ? cells[i] : fit(cells[i], widths_[i]);
+      const std::size_t width = terminal::display_width(cell);
       const std::string padding(widths_[i] > width ? widths_[i] - width : 0, ' ');
-      line_ += numeric_[i] ? padding + cells[i] : cells[i] + padding;
+      line_ += numeric_[i] ? padding + cell : cell + padding;
     }
     line_.erase(line_.find_last_not_of(' ') + 1);
+    line_ = fit(line_, max_width_);
     line_ += '\n';
     return session_.out().write(line_);
   }
 
   Session& session_;
+  bool fitted_;
+  std::size_t max_width_;
+  bool shortened_ = false;
   std::vector<std::string> header_;
   std::vector<bool> numeric_;  // of the held rows, or nothing else
   std::vector<std::vector<std::string>> held_;

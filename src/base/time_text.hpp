@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The one parser for times that people and other programs write. All results are microseconds
+// since 1970; finer digits are dropped.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace varve::base {
+
+struct CalendarTime {
+  std::int64_t microseconds = 0;
+  bool lacks_zone = false;  // a time of day without an offset, read as UTC
+};
+
+// A date with an optional time of day and offset. A date alone is midnight UTC.
+//
+//   2026-07-04T12:00:00.5Z   2026-07-04 14:00+02   2026-07-04T14:00:00+0200   2026-07-04
+//   Sat, 04 Jul 2026 14:00:00 +0200   Sat Jul  4 12:00:00 UTC 2026
+std::optional<CalendarTime> parse_calendar_time(std::string_view text);
+
+struct TypedTime {
+  std::int64_t microseconds = 0;
+  std::string warning;  // empty unless the text probably means another time
+};
+
+// A calendar time, or one of:
+//
+//   1783166400000000   1783166400s   1783166400000ms   ...us   ...ns   @1783166400.5
+//   now   today   yesterday   tomorrow   (days begin at midnight UTC)
+//   1h ago   2 days 3 hours ago   -90m   +1w
+std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t now_us);
+
+// What to tell someone whose text parse_typed_time() refused.
+inline constexpr std::string_view k_time_forms =
+    "not a time; use 2026-07-04T12:00Z, 2026-07-04, '1h ago', yesterday, @SECONDS, or "
+    "microseconds since 1970";
+
+}  // namespace varve::base

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What reaches a terminal or a spreadsheet, and the warnings and refusals that protect them.
+#include <gmock/gmock.h>
+#include <sys/ioctl.h>
+
+#include "terminal/style.hpp"
+#include "tests/cli/fake_format.hpp"
+
+namespace varve::test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class UserOutput : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_EQ(run_real({"init", "--format", "jss", store_}).exit_code, 0);
+    const std::string row = R"({"kind":"create","did":"did:plc:a","collection":"a.b.c","rev":"r",)"
+                            R"("witnessed_at":1783166400000000,"rkey":)";
+    ASSERT_EQ(run_real({"append", store_}, row + R"("=1+1","record":{"text":")" +
+                                               std::string(300, 'x') + "\"}}\n" + row +
+                                               R"("-a,\u202eb","record":{"text":"\u6f22\u5b57"}})")
+                  .exit_code,
+              0);
+  }
+
+  // Runs the program with stdout on a terminal of `columns`; `out` is what the terminal received.
+  static RunResult on_terminal(unsigned short columns, std::vector<std::string> words) {
+    const int master = ::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
+    EXPECT_TRUE(master >= 0 && ::grantpt(master) == 0 && ::unlockpt(master) == 0);
+    const winsize size{50, columns, 0, 0};
+    EXPECT_EQ(::ioctl(master, TIOCSWINSZ, &size), 0);
+    words.insert(words.begin(),
+                 {"/bin/sh", "-c", "exec \"$@\" > \"$0\"", ::ptsname(master), VARVE_TEST_TOOL});
+    RunResult result = run_command(words);
+    for (int end = master; end >= 0;) {
+      detail::drain(end, result.out);
+    }
+    std::erase(result.out, '\r');
+    return result;
+  }
+
+  ScratchDirectory scratch_;
+  std::string store_ = (scratch_ / "store.jss").string();
+};
+
+TEST_F(UserOutput, TheSqlTableFitsTheTerminalButIsCompleteInAPipe) {
+  for (const unsigned short columns : std::array<unsigned short, 3>{40, 80, 200}) {
+    const RunResult result = on_terminal(columns, {"sql", store_, "select * from log"});
+    ASSERT_EQ(lines_of(result.out).size(), 4U) << result.err;
+    for (const std::string& line : lines_of(result.out)) {
+      EXPECT_LE(terminal::display_width(line), columns) << line;
+    }
+    EXPECT_THAT(result.err, HasSubstr("cut to fit"));
+  }
+  EXPECT_EQ(on_terminal(80, {"sql", store_, "select seq from log"}).err, "");
+  const std::string piped = run_real({"sql", store_, "select * from log"}).out;
+  EXPECT_THAT(piped, HasSubstr(std::string(300, 'x')));
+  EXPECT_THAT(piped, HasSubstr("-a,\\u202Eb"));
+  EXPECT_EQ(terminal::shortened("\u6f22\u5b57\u6f22", 4), "\u6f22\u2026");
+}
+
+TEST_F(UserOutput, TheTableOfFindingsFitsANarrowTerminal) {
+  write_file(store_, read_file(store_) + "torn");
+  const std::string shown = on_terminal(60, {"verify", store_}).out;
+  const auto lines = lines_of(shown);
+  const auto header = std::ranges::find_if(
+      lines, [](const std::string& line) { return line.contains("severity"); });
+  ASSERT_NE(header, lines.end()) << shown;
+  for (auto line = header; line != lines.end() && !line->empty(); ++line) {
+    EXPECT_LE(terminal::display_width(*line), 60U) << *line;
+  }
+}
+
+TEST_F(UserOutput, BinaryOutputToATerminalIsRefused) {
+  const RunResult result = on_terminal(80, {"export", store_, "--to", "arrow"});
+  EXPECT_EQ(result.exit_code, 64);
+  EXPECT_EQ(result.out, "");
+}
+
+TEST_F(UserOutput, ADirectoryNameNeverBecomesAFile) {
+  const std::string out = (scratch_ / "out/").string();
+  for (const std::vector<std::string>& words :
+       {std::vector<std::string>{"export", store_, "--to", "csv", "-o", out},
+        {"map", store_, "--html", out},
+        {"verify", store_, "--receipt", out},
+        {"salvage", store_, "-o", out},
+        {"init", "--format", "kladde", out}}) {
+    EXPECT_EQ(run_real(words).exit_code, 64) << words.front();
+    EXPECT_FALSE(fs::exists(scratch_ / "out")) << words.front();
+  }
+  EXPECT_EQ(run_real({"backup", store_, "-o", out}).exit_code, 0);
+}
+
+TEST_F(UserOutput, FormulasInCsvAreDefusedOrWarnedOfOnce) {
+  for (std::vector<std::string> words :
+       {std::vector<std::string>{"export", store_, "--to", "csv", "--columns", "rkey"},
+        {"sql", store_, "--csv", "select rkey from log"}}) {
+    const RunResult plain = run_real(words);
+    EXPECT_THAT(plain.out, HasSubstr("\r\n=1+1\r\n\"-a,"));
+    EXPECT_THAT(lines_of(plain.err), testing::ElementsAre(HasSubstr("--spreadsheet")));
+    words.emplace_back("--spreadsheet");
+    const RunResult defused = run_real(words);
+    EXPECT_THAT(defused.out, HasSubstr("\r\n'=1+1\r\n\"'-a,"));
+    EXPECT_EQ(defused.err, "");
+  }
+  EXPECT_EQ(run_real({"sql", store_, "--csv", "--spreadsheet", "select -1 as n"}).out,
+            "n\r\n-1\r\n");
+}
+
+TEST_F(UserOutput, ATimeInSecondsGetsAWarningUnlessItsUnitIsGiven) {
+  const RunResult bare = run_real({"cat", store_, "--until", "1790000000"});
+  EXPECT_EQ(bare.out, "");
+  EXPECT_THAT(bare.err, HasSubstr("for seconds, write 1790000000s"));
+  const RunResult with_unit = run_real({"cat", store_, "--until", "1790000000s"});
+  EXPECT_EQ(lines_of(with_unit.out).size(), 2U);
+  EXPECT_EQ(with_unit.err, "");
+}
+
+TEST_F(UserOutput, APackedStoreIsNamedAsSuch) {
+  ASSERT_EQ(run_command({"gzip", store_}).exit_code, 0);
+  const RunResult result = run_real({"verify", store_ + ".gz"});
+  EXPECT_EQ(result.exit_code, 66);
+  EXPECT_THAT(result.err, HasSubstr("packed with gzip; unpack it with `gunzip`"));
+}
+
+TEST_F(UserOutput, HelpListsCommonOptionsFirstAndOmitsThoseThatCannotApply) {
+  const std::string cat = run_real({"cat", "--help"}).out;
+  EXPECT_LT(cat.find("--limit N"), cat.find("--int64 FORM"));
+  EXPECT_THAT(cat, HasSubstr("--api-key-file"));
+  EXPECT_THAT(run_real({"init", "--help"}).out, Not(HasSubstr("--api-key-file")));
+  EXPECT_EQ(run_real({"init", "--format", "jss", "--threads", "1", store_ + "2"}).exit_code, 0);
+}
+
+}  // namespace
+}  // namespace varve::test

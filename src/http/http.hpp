@@ -70,7 +70,7 @@ class WebSocket {
     std::string data;
   };
   virtual ~WebSocket() = default;
-  // Sends one whole message. Error io where it could not be written within the server's limit (5 s)
+  // Sends one whole message. Error io if the client accepted no byte within the server's limit
   // or the connection is gone; the connection is over then.
   virtual Result<void> send(std::string_view data, bool binary) = 0;
   // The next whole data message; nothing where none came in time. Pings are answered, pongs

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/commands/append.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "engine/skipping_appender.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/commands/view.hpp"
 #include "jss/payload/event_line.hpp"
+#include "jss/payload/log_schema.hpp"
+#include "jss/payload/stream_line.hpp"
 #include "jss/write/segment_directory.hpp"
 #include "model/options.hpp"
 
@@ -14,17 +19,53 @@ namespace varve::jss {
 
 namespace {
 
-// Lines of CONTRACT section 5 into a writer.
-class LineAppender final : public Appender {
+// The latest witnessed_at among the last rows of a store; nullopt if it has no rows.
+Result<std::optional<std::int64_t>> latest_time(io::FileSystem& files, const std::string& path) {
+  struct Latest final : BatchSink {
+    Result<bool> consume(Batch batch) override {
+      for (std::size_t row = 0; row < batch.rows; ++row) {
+        time = std::max(time,
+                        std::optional(batch.columns[k_log_witnessed_at].value<std::int64_t>(row)));
+      }
+      return true;
+    }
+    std::optional<std::int64_t> time;
+  } latest;
+  ScanRequest request;
+  request.columns = {"witnessed_at"};
+  request.reverse = true;
+  request.limit = 4096;
+  request.threads = 1;
+  FindingList ignored(0);
+  VARVE_ASSIGN(const auto view, format().open(files, path, {}));
+  VARVE_TRY(view->scan(request, latest, ignored));
+  return latest.time;
+}
+
+// Lines of CONTRACT section 5, or of either stream, into a writer.
+class LineAppender final : public model::SkippingAppender {
  public:
-  LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment)
-      : writer_(std::move(writer)), environment_(environment) {}
+  LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment, io::FileSystem& files,
+               std::string path)
+      : writer_(std::move(writer)),
+        environment_(environment),
+        files_(files),
+        path_(std::move(path)) {}
 
   Result<void> append_line(std::string_view json) override {
-    VARVE_ASSIGN(const Event event, parser_.parse(json, environment_.now_us()));
-    VARVE_TRY(writer_->append(event));
-    return {};
+    // The form of the previous line is tried first, so that most lines are parsed once.
+    if (reads_stream_ && stream_parser_.recognizes(json)) {
+      return append_stream_line();
+    }
+    const auto event = parser_.parse(json, environment_.now_us());
+    reads_stream_ = !event && stream_parser_.recognizes(json);
+    if (reads_stream_) {
+      return append_stream_line();
+    }
+    VARVE_TRY(event);
+    return append(*event);
   }
+  std::uint64_t skipped() const override { return skipped_; }
   Result<std::uint64_t> sync() override {
     VARVE_TRY(writer_->sync());
     return writer_->acknowledged();
@@ -37,9 +78,44 @@ class LineAppender final : public Appender {
   Result<void> close() override { return writer_->close(); }
 
  private:
+  Result<void> append(const Event& event) {
+    VARVE_TRY(writer_->append(event));
+    latest_ = std::max(latest_, std::optional(event.witnessed_at));
+    return {};
+  }
+
+  // Streams deliver at least once, so an event with a used seq is a repeat. If it is newer than the
+  // store's rows it comes from a server with other numbers, and dropping it would lose it.
+  Result<void> append_stream_line() {
+    VARVE_ASSIGN(const auto event, stream_parser_.take());
+    if (event && (event->seq == 0 || event->seq >= writer_->next_seq())) {
+      return append(*event);
+    }
+    if (event && event->witnessed_at > latest_ && !read_store_) {
+      VARVE_ASSIGN(const auto stored, latest_time(files_, path_));
+      latest_ = std::max(latest_, stored);
+      read_store_ = true;
+    }
+    if (event && event->witnessed_at > latest_) {
+      return fail(ErrorCode::invalid_argument, "seq",
+                  "seq " + std::to_string(event->seq) +
+                      " is already used, but the event is newer than the store's last row; record "
+                      "another server's stream into a new archive");
+    }
+    ++skipped_;
+    return {};
+  }
+
   std::unique_ptr<Writer> writer_;
   io::Environment& environment_;
+  io::FileSystem& files_;
+  std::string path_;
   EventLineParser parser_;
+  StreamLineParser stream_parser_;
+  bool reads_stream_ = false;
+  std::optional<std::int64_t> latest_;  // witnessed_at of the rows appended...
+  bool read_store_ = false;             // ...and of the last ones that were there before
+  std::uint64_t skipped_ = 0;
 };
 
 }  // namespace
@@ -89,7 +165,7 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
   VARVE_ASSIGN(auto writer, Writer::open(files, path, options));
   io::Environment& environment =
       request.environment != nullptr ? *request.environment : io::system_environment();
-  return std::make_unique<LineAppender>(std::move(writer), environment);
+  return std::make_unique<LineAppender>(std::move(writer), environment, files, path);
 }
 
 }  // namespace varve::jss

@@ -61,6 +61,11 @@ void say_result(Session& session, const Target& target, const Appender& appender
                                 terminal::counted(action.length, "byte"), action.offset,
                                 action.file.empty() ? "" : ", ", action.file));
   }
+  if (feed.skipped() != 0) {
+    session.message(
+        fmt::format("{}: skipped {} (stream notices, or events at or below the last seq)",
+                    target.path, terminal::counted(feed.skipped(), "line")));
+  }
   if (failed) {
     session.message(fmt::format("{}: {} durable; what is in the store of {} more is unknown",
                                 target.path, terminal::counted(feed.durable(), "record"),
@@ -115,6 +120,9 @@ Result<int> append(Session& session, const std::string& path) {
   report.actions.assign(appender->opening().begin(), appender->opening().end());
   report.detail.set("appended", closed ? feed.appended() : feed.durable());
   report.detail.set("durable", feed.durable());
+  if (feed.skipped() != 0) {
+    report.detail.set("skipped", feed.skipped());
+  }
   const auto document = [&] {
     return output::write_json("append", target.path, target.format->name(), report);
   };

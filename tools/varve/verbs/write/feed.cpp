@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "cli/interrupt.hpp"
+#include "engine/skipping_appender.hpp"
 
 namespace varve::cli {
 
@@ -58,6 +59,10 @@ Result<void> Feed::take(std::string_view document) {
   auto accepted = appender_.append_line(document);
   within_appender_ = false;
   VARVE_TRY(accepted);
+  if (const std::uint64_t skipped = model::lines_skipped(appender_); skipped != skipped_) {
+    skipped_ = skipped;
+    return std::chrono::steady_clock::now() >= deadline_ ? settle() : Result<void>();
+  }
   ++taken_;
   ++pending_;
   if (appender_.held() == 1) {

@@ -38,6 +38,8 @@ class Feed {
 
   std::uint64_t appended() const { return appended_; }
   std::uint64_t durable() const { return durable_; }
+  // Lines that were accepted but are not records.
+  std::uint64_t skipped() const { return skipped_; }
   // Records that may or may not be in the store after close() failed.
   std::uint64_t in_doubt() const { return taken_ - durable_; }
   // After an incomplete run: the first record that is not known to be in the store.
@@ -55,6 +57,7 @@ class Feed {
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records
   std::uint64_t taken_ = 0;
+  std::uint64_t skipped_ = 0;
   std::uint64_t pending_ = 0;  // taken since the last settle(), or held
   std::uint64_t appended_ = 0;
   std::uint64_t durable_ = 0;

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# Sources of one folder are compiled several at a time. They read the same headers and instantiate the
+# Sources of one component, such as src/jss, are compiled several at a time. They read the same headers and instantiate the
 # same templates, which is two thirds of what each costs alone. tests/lint/private_names.py keeps their
-# private names apart; scripts/tidy reads each file alone, so that it still includes what it uses.
-option(VARVE_UNITY "Compile the sources of a folder several at a time" ON)
+# private names apart; `scripts/tidy --deep` reads each file alone.
+option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
 # More would gain little, and cost memory and time after a change to one file.
-set(varve_most_in_a_batch 16)
+set(VARVE_BATCH_FILES 26 CACHE STRING "The most sources that are compiled together")
 
-# Puts the sources of a target into batches of even size, folder by folder.
+# Puts the sources of a target into batches of even size, component by component.
 function(varve_batch target)
   if(NOT VARVE_UNITY)
     return()
@@ -21,6 +21,7 @@ function(varve_batch target)
     cmake_path(GET source PARENT_PATH folder)
     cmake_path(ABSOLUTE_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    string(REGEX MATCH "^(tools/[^/]+|[^/]+)(/[^/]+)?" folder "${folder}")
     string(MAKE_C_IDENTIFIER "${folder}" folder)
     list(APPEND folders "${folder}")
     list(APPEND sources_of_${folder} "${source}")
@@ -31,7 +32,7 @@ function(varve_batch target)
     if(count EQUAL 1)
       continue()
     endif()
-    math(EXPR batches "(${count} + ${varve_most_in_a_batch} - 1) / ${varve_most_in_a_batch}")
+    math(EXPR batches "(${count} + ${VARVE_BATCH_FILES} - 1) / ${VARVE_BATCH_FILES}")
     set(position 0)
     foreach(source ${sources_of_${folder}})
       math(EXPR batch "${position} * ${batches} / ${count}")

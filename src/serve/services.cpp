@@ -52,7 +52,7 @@ std::optional<std::string> exposure_warning(const HttpServerOptions& options) {
     return std::nullopt;
   }
   return "warning: anyone who can reach " + options.address +
-         " can read the stores; --key-file FILE requires a key";
+         " can read the stores; --bearer-key-file FILE requires a key";
 }
 
 std::size_t count_archives(const std::vector<ServedStore>& stores) {

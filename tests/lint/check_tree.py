@@ -152,12 +152,16 @@ def main():
             print(f"{path}: {breach}")
             breaches += 1
     shared = private_names.shared_names(collections.ChainMap(*folders.values()))
-    for folder, texts in sorted(folders.items()):
+    components = {}
+    for folder, texts in folders.items():
         if folder.parts[0] in {"src", "tools", "tests", "bindings"}:
-            for path, breach in (*private_names.clashes(texts),
-                                 *private_names.hidden(texts, shared)):
-                print(f"{path}: {breach}")
-                breaches += 1
+            depth = 3 if folder.parts[0] == "tools" else 2
+            components.setdefault(folder.parts[:depth], {}).update(texts)
+    for _, texts in sorted(components.items()):
+        for path, breach in (*private_names.clashes(texts), *private_names.hidden(texts, shared)):
+            print(f"{path}: {breach}")
+            breaches += 1
+    for folder, texts in sorted(folders.items()):
         described = any((root / one / "README.md").exists() for one in (folder, folder.parent))
         if folder.parts[0] in {"src", "tools"} and not described:
             print(f"{folder}: no README.md")

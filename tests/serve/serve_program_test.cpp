@@ -135,7 +135,8 @@ TEST(ServeAccess, AKeyGuardsEverythingButHealthAndPreflights) {
   const std::string store = (scratch / "a").string();
   ASSERT_TRUE(jss::Writer::create(io::posix_file_system(), store));
   varve::test::write_file(scratch / "key", "s3cret\n");
-  const Serving server("", "--cross-origin --key-file " + (scratch / "key").string() + " " + store);
+  const Serving server(
+      "", "--cross-origin --bearer-key-file " + (scratch / "key").string() + " " + store);
   const std::string list = "/xrpc/network.bsky.jetstream.listSegments";
   for (const std::string path : {list.c_str(), "/", "/api/stores", "/metrics", "/subscribe"}) {
     for (const char* header :

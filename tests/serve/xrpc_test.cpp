@@ -376,7 +376,7 @@ TEST(Exposure, WarnsBeyondLoopbackWithoutAKey) {
   HttpServerOptions options;
   EXPECT_FALSE(exposure_warning(options));
   options.address = "0.0.0.0";
-  EXPECT_THAT(exposure_warning(options).value_or(""), testing::HasSubstr("--key-file"));
+  EXPECT_THAT(exposure_warning(options).value_or(""), testing::HasSubstr("--bearer-key-file"));
   options.bearer_key = "key";
   EXPECT_FALSE(exposure_warning(options));
 }

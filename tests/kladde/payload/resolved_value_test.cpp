@@ -8,8 +8,8 @@ namespace varve::kladde::test {
 namespace {
 
 // The JSON, then the code of each finding; the error's reason if it fails. The root is 1.
-std::string resolved(std::string_view types, const std::map<Id, std::string>& allocations,
-                     std::string_view path = "", std::uint64_t max_bytes = 1 << 20) {
+std::string resolved_json(std::string_view types, const std::map<Id, std::string>& allocations,
+                          std::string_view path = "", std::uint64_t max_bytes = 1 << 20) {
   const TypeTable table = must(decode_type_table(hex(types)));
   const auto source = [&](Id id) -> Result<std::optional<std::string>> {
     if (!allocations.contains(id)) {
@@ -36,18 +36,18 @@ TEST(ResolvedValue, AMapSkipsDeadSlotsAndTheirStalePointers) {
   const std::string types = map_types("09", "84 06 86 07 85 08 0b");
   const std::map<Id, std::string> heap = {
       {1, "03000000"}, {3, "00 04000000 01000000  01 05000000 02000000"}, {5, "622f"}};
-  EXPECT_EQ(resolved(types, heap), R"({"b/":2})");
-  EXPECT_EQ(resolved(types, heap, "/b~1"), "2");
-  EXPECT_EQ(resolved(types, heap, "/a"), "not_found");
-  EXPECT_EQ(resolved(types, {{1, "00000000"}}), "{}");
+  EXPECT_EQ(resolved_json(types, heap), R"({"b/":2})");
+  EXPECT_EQ(resolved_json(types, heap, "/b~1"), "2");
+  EXPECT_EQ(resolved_json(types, heap, "/a"), "not_found");
+  EXPECT_EQ(resolved_json(types, {{1, "00000000"}}), "{}");
 }
 
 TEST(ResolvedValue, MapKeysOfOtherTypes) {
   const std::map<Id, std::string> heap = {{1, "02000000"}, {2, "01 ff 09000000"}};
-  EXPECT_EQ(resolved(map_types("06", "04"), heap), R"({"-1":9})");
+  EXPECT_EQ(resolved_json(map_types("06", "04"), heap), R"({"-1":9})");
   const std::string compound = map_types("07", "80 00 01 01 78 06 00");
-  EXPECT_EQ(resolved(compound, heap), R"([{"key":{"x":255},"value":9}])");
-  EXPECT_EQ(resolved(compound, heap, "0/key/x"), "255");
+  EXPECT_EQ(resolved_json(compound, heap), R"([{"key":{"x":255},"value":9}])");
+  EXPECT_EQ(resolved_json(compound, heap, "0/key/x"), "255");
 }
 
 TEST(ResolvedValue, PackedVectorsSmallStringsAndEnums) {
@@ -57,21 +57,21 @@ TEST(ResolvedValue, PackedVectorsSmallStringsAndEnums) {
       "88 05 06 85 08 84 07 86 05 0b 01";
   const std::map<Id, std::string> heap = {
       {1, "02000000"}, {2, "00  01 02 6869 ac02  01 ff03 00"}, {3, "c3a9"}};
-  EXPECT_EQ(resolved(types, heap), R"(["N",{"S":{"t":"hi","n":300}},{"S":{"t":"é","n":0}}])");
-  EXPECT_EQ(resolved(types, heap, "/2/S/t"), R"("é")");
-  EXPECT_EQ(resolved(types, heap, "/3"), "not_found");
-  EXPECT_EQ(resolved(types, heap, "/1/S/n/0"), "not_found");
+  EXPECT_EQ(resolved_json(types, heap), R"(["N",{"S":{"t":"hi","n":300}},{"S":{"t":"é","n":0}}])");
+  EXPECT_EQ(resolved_json(types, heap, "/2/S/t"), R"("é")");
+  EXPECT_EQ(resolved_json(types, heap, "/3"), "not_found");
+  EXPECT_EQ(resolved_json(types, heap, "/1/S/n/0"), "not_found");
 }
 
 // A vector of itself.
 constexpr const char* k_nested_vectors = "02 84 01 85 00";
 
 TEST(ResolvedValue, BadPointersAreFindings) {
-  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "00000000 07000000"}}),
+  EXPECT_EQ(resolved_json(k_nested_vectors, {{1, "02000000"}, {2, "00000000 07000000"}}),
             R"([[],{"$pointer":7}] dangling-pointer)");
-  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "02000000"}}),
+  EXPECT_EQ(resolved_json(k_nested_vectors, {{1, "02000000"}, {2, "02000000"}}),
             R"([{"$pointer":2}] pointer-cycle)");
-  EXPECT_EQ(resolved(k_nested_vectors, {{1, "02000000"}, {2, "00"}}),
+  EXPECT_EQ(resolved_json(k_nested_vectors, {{1, "02000000"}, {2, "00"}}),
             R"({"$pointer":2} value-not-of-its-type)");
 }
 
@@ -83,13 +83,13 @@ TEST(ResolvedValue, DepthAndSizeAreLimited) {
     chain[id] = base::to_hex(std::as_bytes(std::span(&next, 1)));
     doubling[id] = id == 1 ? chain[id] : id < 60 ? chain[id] + chain[id] : "";
   }
-  EXPECT_TRUE(resolved(k_nested_vectors, chain).ends_with("]] limit"));
-  EXPECT_EQ(resolved(k_nested_vectors, doubling), "null limit");
+  EXPECT_TRUE(resolved_json(k_nested_vectors, chain).ends_with("]] limit"));
+  EXPECT_EQ(resolved_json(k_nested_vectors, doubling), "null limit");
   std::string path;
   for (int level = 0; level < 57; ++level) {
     path += "/1";
   }
-  EXPECT_EQ(resolved(k_nested_vectors, doubling, path), "[[],[]]");
+  EXPECT_EQ(resolved_json(k_nested_vectors, doubling, path), "[[],[]]");
 }
 
 }  // namespace

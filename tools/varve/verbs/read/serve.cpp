@@ -63,10 +63,11 @@ Result<serve::HttpServerOptions> server_options(const Session& session) {
   out.allowed_hosts = session.arguments().values("allow-host");
   out.cross_origin_sockets = session.has("cross-origin");
   out.max_head_bytes = k_max_head_bytes;
-  if (session.has("key-file")) {
-    const std::string file = session.arguments().value("key-file");
+  if (session.has("bearer-key-file")) {
+    const std::string file = session.arguments().value("bearer-key-file");
     if (file.empty()) {
-      return fail(ErrorCode::invalid_argument, "key-file", "--key-file needs the name of a file");
+      return fail(ErrorCode::invalid_argument, "bearer-key-file",
+                  "--bearer-key-file needs the name of a file");
     }
     VARVE_ASSIGN(out.bearer_key, serve::read_api_key(file));
     out.public_paths = {"/healthz"};
@@ -232,7 +233,8 @@ const Registration k_serve({
           "one)"},
          {"allow-host", "NAME", "a further name that requests may be for", 0, true},
          {"cross-origin", "", "let pages of any origin read the archive's endpoints"},
-         {"key-file", "FILE", "require the key in FILE as a bearer token, except for /healthz"},
+         {"bearer-key-file", "FILE",
+          "require the key in FILE as a bearer token, except for /healthz"},
          {"no-explorer", "", "do not serve the explorer's page and API"},
          {"xrpc", "NAME", "which of several archives the endpoints serve"},
          {"cache-age", "SECONDS", "how long clients may keep segments unasked (default 0)"},

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The sources of a component are compiled several at a time (cmake/VarveUnity.cmake), so each may see
+"""The sources of a component are compiled in batches (cmake/VarveUnity.cmake), so each may see
 what the others keep in their unnamed namespaces. Such a name must mean one thing there:
 otherwise a call could quietly go to a neighbour's overload, or a new file break the build of two
 old ones. Reads sources as clang-format leaves them: a declaration begins in the first column."""

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Backups of every format: the check against the catalogue, and files that the format does not
 // know.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 
 #include <regex>
 
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "store/backup_directory.hpp"
 #include "store/open.hpp"
 #include "tests/sim/simulated.hpp"
@@ -236,6 +238,58 @@ TEST(BackupNamedSegments, IsStillComparedWithItsCatalogue) {
   EXPECT_EQ(findings.findings().back().file, "segments/seg_0000000001.jss");
   EXPECT_EQ(run_tool({"verify", "--each", scratch / "copy"}).exit_code, 2);
 }
+
+TEST(SalvageOfJss, NamesAMissingSegment) {
+  io::SimulatedFileSystem files;
+  make_probe_store(*find_format("jss"), files, "/s", 3);
+  ASSERT_TRUE(files.erase("/s/seg_0000000001.jss"));
+  FindingList findings;
+  ASSERT_TRUE(find_format("jss")->salvage(files, "/s", {}, findings));
+  ASSERT_EQ(findings.total(), 1U);
+  EXPECT_EQ(findings.findings().front().code, "segment-gap");
+}
+
+class ArenaSideFiles : public BackupOf {
+ protected:
+  std::string salvage() {
+    std::ignore = files_.erase("/new");
+    SalvageRequest request;
+    request.target = "/new";
+    FindingList findings;
+    const auto report = format_.salvage(files_, "/s", request, findings);
+    EXPECT_EQ(report.value().kept.records, 6U);
+    EXPECT_EQ(verdict("/new"), "clean");
+    return report->detail.text();
+  }
+};
+
+TEST_P(ArenaSideFiles, OneThatDisagreesWithItsSidecarIsSavedAndGetsNoNewOne) {
+  for (const std::string name : {"store.json", "vectors_data.bin/format.json"}) {
+    const std::string text = text_of("/s/" + name).insert(1, R"("newer":1,)");
+    put("/s/" + name, text);
+    put("/s/" + name + ".crc32", fmt::format("{:08x}\n", base::crc32(base::as_bytes(text))));
+    salvage();
+    EXPECT_EQ(text_of("/new/" + name), text);
+    EXPECT_EQ(text_of("/new/" + name + ".crc32"), text_of("/s/" + name + ".crc32"));
+    put("/s/" + name, text + ' ');
+    EXPECT_THAT(salvage(), HasSubstr("\"saved_files\":[\"" + name + '"'));
+    EXPECT_EQ(text_of("/new/lost+found/files/" + name), text + ' ');
+    EXPECT_FALSE(files_.identity_of("/new/" + name + ".crc32"));
+    put("/s/" + name, text);
+  }
+}
+
+TEST_P(ArenaSideFiles, TheCommittedEndIsLeftBehindWhereItWouldBeWrong) {
+  const auto writer = append_probes(format_, files_, "/s", 6, 6);
+  put("/s/vectors_data.bin/committed_end", std::string(20, 'x'));
+  const std::string named = R"({"file":"vectors_data.bin/committed_end","reason":"cache"})";
+  EXPECT_THAT(salvage(), HasSubstr(named));
+  EXPECT_THAT(back_up(), HasSubstr(named));
+  EXPECT_FALSE(files_.identity_of("/copy/s/vectors_data.bin/committed_end"));
+}
+
+INSTANTIATE_TEST_SUITE_P(Formats, ArenaSideFiles, testing::Values("arena"),
+                         [](const auto& param) { return param.param; });
 
 // Salvage writes kladde's bytes again under new checksums, some time after it has verified them.
 TEST(SalvageOfKladde, RefusesAPageThatChangedAfterItWasVerified) {

@@ -29,7 +29,7 @@ EntryRole role_in_root(const std::string& name) {
   if (is_file_or_sidecar(name, k_schema_name)) {
     return EntryRole::schema;
   }
-  if (name == k_salt_name || name == "master.key" || name == "key.check") {
+  if (name == k_salt_name || name == k_master_key_name || name == k_key_check_name) {
     return EntryRole::key;
   }
   const auto begins_name = [&](std::string_view prefix) { return name.starts_with(prefix); };
@@ -50,7 +50,7 @@ EntryRole role_in_log(const StoreMap& map, const model::TreeEntry& entry) {
   if (entry.name == k_document_checkpoint_name) {
     return EntryRole::checkpoint;
   }
-  return entry.name == "committed_end" ? EntryRole::cache : EntryRole::unknown;
+  return entry.name == k_committed_end_name ? EntryRole::cache : EntryRole::unknown;
 }
 
 }  // namespace

@@ -434,6 +434,9 @@ Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
     for (const Finding& finding : segment->findings) {
       findings.add(finding);
     }
+    if (auto gap = i != 0 ? missing_between(archive->members()[i - 1], member) : std::nullopt) {
+      findings.add(*std::move(gap));  // the new archive has it too
+    }
     const bool single = !archive->is_directory();
     // With nothing but files of an unknown version there would be no store to show for it.
     if (unreadable(segment->head) && ++unreadable_members == archive->members().size()) {

@@ -30,6 +30,9 @@ Result<base::Bytes> bytes_in(dom::element line) {
   std::string_view text;
   std::optional<base::Bytes> bytes;
   if (line["bytes"]["$bytes"].get(text) == simdjson::SUCCESS) {
+    if (line["bytes"].get_object().value_unsafe().size() != 1) {
+      return bad_line(R"("bytes" has a key other than "$bytes", which cannot be stored)");
+    }
     bytes = base::from_base64(text);
   } else if (line["hex"].get(text) == simdjson::SUCCESS) {
     bytes = base::from_hex(text);

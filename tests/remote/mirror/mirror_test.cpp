@@ -51,6 +51,20 @@ TEST_F(MirrorTest, AnInterruptedRoundIsGoneOnWith) {
   EXPECT_LE(server_.segment_bytes(), bytes_of_all() + 5 * 8 * small_parts().part_bytes);
 }
 
+TEST_F(MirrorTest, AnInterruptedRoundNamesThePartialDownloadsThatItKeeps) {
+  MirrorOptions options = small_parts();
+  std::atomic<bool> begun = false;
+  options.progress = [&](std::uint64_t done, std::uint64_t) { begun = done != 0; };
+  options.interrupted = [&] { return begun.load(); };
+  const MirrorReport report = mirror(options);
+  ASSERT_FALSE(report.unfinished.empty());
+  for (const std::string& file : report.unfinished) {
+    EXPECT_TRUE(fs::exists(copy_ / file)) << file;
+  }
+  EXPECT_NE(report.to_json().find("unfinished"), nullptr);
+  EXPECT_TRUE(mirror().unfinished.empty());
+}
+
 TEST_F(MirrorTest, ASilentServerDoesNotHoldWhoIsInterrupted) {
   for (const std::string service : {"listSegments", "getSegment"}) {
     server_.tamper([service](const Asked& asked, Answer& answer) {

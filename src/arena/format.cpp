@@ -185,8 +185,8 @@ std::string_view ArenaFormat::advice(Verdict verdict) const {
       return "The format's own engine opens this store and drops the torn tail; `varve recover` "
              "does the same and keeps the dropped bytes aside.";
     case Verdict::damaged:
-      return "The format's own engine refuses this store. `varve cat` still prints every frame "
-             "that its checks prove.";
+      return "The format's own engine refuses this store. Work on a copy (cp -a), and let "
+             "nothing write to the store meanwhile.";
     case Verdict::clean:
     case Verdict::unknown:
       break;

@@ -4,11 +4,13 @@
 
 #include <simdjson.h>
 
+#include <cmath>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "varve/result.hpp"
 
@@ -23,18 +25,32 @@ inline std::string quoted_key(std::string_view key) {
   return '"' + std::string(key.substr(0, 32)) + '"';
 }
 
-// An integer that fits, given as a number or as a string (`--int64 string`).
+// An integer that fits, given as a number (7 or 7.0) or as a string (`--int64 string`).
 template <class Integer>
 std::optional<Integer> line_integer(simdjson::dom::element value) {
   std::string_view text;
   if (value.get(text) == simdjson::SUCCESS) {
     return base::whole_number<Integer>(text);
   }
+  if (value.is_double()) {
+    // From 2^53 on, the parser may have rounded what was written.
+    const double real = value.get_double().value_unsafe();
+    const auto whole = static_cast<std::int64_t>(std::abs(real) < 0x1p53 ? real : 0.5);
+    const bool fits = static_cast<double>(whole) == real && std::in_range<Integer>(whole);
+    return fits ? std::optional(static_cast<Integer>(whole)) : std::nullopt;
+  }
   std::conditional_t<std::is_signed_v<Integer>, std::int64_t, std::uint64_t> number = 0;
   if (value.get(number) != simdjson::SUCCESS || !std::in_range<Integer>(number)) {
     return std::nullopt;
   }
   return static_cast<Integer>(number);
+}
+
+// A calendar time in a record, in microseconds. A time of day needs an offset: a guess would be
+// stored for good.
+inline std::optional<std::int64_t> line_time_us(std::string_view text) {
+  const auto time = base::parse_calendar_time(text);
+  return time && !time->lacks_zone ? std::optional(time->microseconds) : std::nullopt;
 }
 
 }  // namespace varve::model

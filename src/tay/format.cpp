@@ -45,7 +45,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
         return "The format's own engine refuses a store with an unfinished tail: keep it as it is. "
                "`varve cat` prints every whole record, `varve salvage` makes a store of them.";
       case Verdict::damaged:
-        return "Keep the store as it is; nothing of it is to be cut, renamed or made anew. "
+        return "Do not truncate, rename or recreate any segment; change only what a finding says. "
                "`varve cat` prints every record that can be proven.";
       default:
         return {};

@@ -66,6 +66,20 @@ Result<std::unique_ptr<SegmentImage>> StoreMap::open_segment(std::size_t positio
 
 namespace {
 
+// What an editor or git added to a small text file, and the remedy; "" if nothing.
+std::string editing_trace(std::string_view text, bool is_bare_name) {
+  if (text.starts_with("\xef\xbb\xbf")) {
+    return ": the file starts with a byte order mark; save it as UTF-8 without one";
+  }
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    return ": the file is UTF-16; save it as UTF-8 without a byte order mark";
+  }
+  if (is_bare_name && text.find_first_of("\r\n\t ") != std::string_view::npos) {
+    return ": the file has a line end or other white space; remove it";
+  }
+  return {};
+}
+
 class Mapper {
  public:
   Mapper(io::FileSystem& files, const MapOptions& options) : files_(files), options_(options) {}
@@ -167,6 +181,7 @@ class Mapper {
     if (schema) {
       map_.schema = *std::move(schema);
     } else {
+      schema.error().message += editing_trace(*text, false);
       from_error(std::move(schema).error(), map_.store_file(k_schema_name));
     }
     return {};
@@ -223,7 +238,9 @@ class Mapper {
     }
     const std::string file = map_.arena_prefix + std::string(k_pointer_name);
     if (!valid_generation_name(*pointer)) {
-      damaged("bad-pointer", file, "CURRENT does not hold the bare name of a generation");
+      damaged(
+          "bad-pointer", file,
+          "CURRENT does not hold the bare name of a generation" + editing_trace(*pointer, true));
       return {};
     }
     const auto named = std::ranges::find(map_.generations, *pointer, &Generation::name);

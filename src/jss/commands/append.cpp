@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/line_warnings.hpp"
 #include "engine/skipping_appender.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
@@ -43,7 +44,7 @@ Result<std::optional<std::int64_t>> latest_time(io::FileSystem& files, const std
 }
 
 // Lines of CONTRACT section 5, or of either stream, into a writer.
-class LineAppender final : public model::SkippingAppender {
+class LineAppender final : public model::SkippingAppender, public model::LineWarnings {
  public:
   LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment, io::FileSystem& files,
                std::string path)
@@ -76,6 +77,7 @@ class LineAppender final : public model::SkippingAppender {
   }
   std::span<const WriteReport::Action> opening() const override { return writer_->opening(); }
   Result<void> close() override { return writer_->close(); }
+  const char* last_warning() const override { return reads_stream_ ? nullptr : parser_.breach(); }
 
  private:
   Result<void> append(const Event& event) {

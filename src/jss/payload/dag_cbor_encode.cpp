@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <span>
 #include <vector>
 
+#include "base/integral_number.hpp"
 #include "base/text_coding.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"
@@ -86,6 +88,9 @@ class Encoder {
  public:
   explicit Encoder(base::Bytes& out) : out_(out) {}
 
+  // The first breach of the atproto data model that could be encoded all the same, or nullptr.
+  const char* breach() const { return breach_; }
+
   const char* encode(ondemand::value value, std::size_t depth) {
     if (depth > k_max_cbor_depth) {
       return "nested too deeply";
@@ -139,7 +144,8 @@ class Encoder {
     const bool negative = token.starts_with('-');
     const std::string_view digits = token.substr(negative ? 1 : 0);
     if (digits.find_first_of(".eE") != std::string_view::npos) {
-      return "a record has no floats";
+      const auto integer = base::integral_digits(token);
+      return integer ? encode_number(*integer) : "a record has no floats";
     }
     if (digits.empty() || (digits.size() > 1 && digits.front() == '0')) {
       return k_malformed;
@@ -219,6 +225,9 @@ class Encoder {
       pairs_.pop_back();
       return become_marker(from, pair);
     }
+    if (breach_ == nullptr) {
+      breach_ = breach_of(std::span(pairs_).subspan(first_pair));
+    }
     if (const char* wrong = sort_pairs(from, first_pair)) {
       return wrong;
     }
@@ -232,6 +241,41 @@ class Encoder {
   }
   bool is_marker(const Pair& pair) const {
     return key_of(pair) == "$link" || key_of(pair) == "$bytes";
+  }
+
+  std::string_view value_of(const Pair& pair) const {
+    const std::size_t from = pair.key + pair.key_bytes;
+    return base::as_text(base::ByteSpan(out_).subspan(from, pair.to - from));
+  }
+  bool has_member(std::span<const Pair> members, std::string_view key, Major major) const {
+    return std::ranges::any_of(members, [&](const Pair& pair) {
+      return key_of(pair) == key && base::u8(out_[pair.key + pair.key_bytes]) >> 5 == major;
+    });
+  }
+
+  // The data model's rules for an object that is neither a link nor a byte string.
+  const char* breach_of(std::span<const Pair> members) const {
+    constexpr std::string_view k_empty_text = "\x60";
+    constexpr std::string_view k_blob_text =
+        "\x64"
+        "blob";
+    for (const Pair& pair : members) {
+      if (is_marker(pair)) {
+        return "\"$link\" and \"$bytes\" must be strings and the only key of their object";
+      }
+      if (key_of(pair) != "$type") {
+        continue;
+      }
+      if (!has_member(std::span(&pair, 1), "$type", text) || value_of(pair) == k_empty_text) {
+        return "\"$type\" must be a non-empty string";
+      }
+      if (value_of(pair) == k_blob_text &&
+          !(has_member(members, "ref", tag) && has_member(members, "mimeType", text) &&
+            has_member(members, "size", unsigned_integer))) {
+        return "a blob needs a link \"ref\", a string \"mimeType\" and an integer \"size\"";
+      }
+    }
+    return nullptr;
   }
 
   // Replaces the one pair, whose value is text, by the link or byte string that it stands for.
@@ -285,6 +329,7 @@ class Encoder {
   }
 
   base::Bytes& out_;
+  const char* breach_ = nullptr;
   std::vector<Pair> pairs_;  // of the maps that are open, innermost last
 };
 
@@ -292,6 +337,16 @@ class Encoder {
 
 const char* encode_dag_cbor(ondemand::value value, base::Bytes& out) {
   return Encoder(out).encode(value, 0);
+}
+
+const char* encode_record(ondemand::value value, base::Bytes& out, const char*& breach) {
+  const std::size_t from = out.size();
+  Encoder encoder(out);
+  if (const char* wrong = encoder.encode(value, 0)) {
+    return wrong;
+  }
+  breach = base::u8(out[from]) >> 5 == map ? encoder.breach() : "a record must be an object";
+  return nullptr;
 }
 
 const char* encode_dag_cbor(std::string_view json, base::Bytes& out) {

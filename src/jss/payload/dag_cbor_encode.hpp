@@ -20,4 +20,8 @@ const char* encode_dag_cbor(simdjson::ondemand::value value, base::Bytes& out);
 // The same for a text that holds one JSON value. For tests and small inputs: makes its own parser.
 const char* encode_dag_cbor(std::string_view json, base::Bytes& out);
 
+// Encodes a record. `breach` becomes the rule of the atproto data model that the record breaks
+// although it can be stored, or nullptr.
+const char* encode_record(simdjson::ondemand::value value, base::Bytes& out, const char*& breach);
+
 }  // namespace varve::jss

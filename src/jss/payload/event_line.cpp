@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/event_line.hpp"
 
+#include <type_traits>
+
+#include "base/integral_number.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"
@@ -15,10 +18,12 @@ namespace ondemand = simdjson::ondemand;
 constexpr const char* k_malformed_line = "malformed JSON";
 
 // An integer, or a string that holds one (--int64 string). Nothing if it is neither or too large.
+// The signed members are times, which may be calendar times too.
 template <class Integer>
 const char* take_integer(ondemand::value value, Integer& out) {
   std::string_view token = value.raw_json_token();
-  while (!token.empty() && (token.back() == ' ' || token.back() == '\t' || token.back() == '\r')) {
+  while (!token.empty() && (token.back() == ' ' || token.back() == '\t' || token.back() == '\r' ||
+                            token.back() == '\n')) {
     token.remove_suffix(1);
   }
   std::string_view text;
@@ -28,7 +33,16 @@ const char* take_integer(ondemand::value value, Integer& out) {
     }
     token = text;
   }
-  const auto number = base::whole_number<Integer>(token);
+  auto number = base::whole_number<Integer>(token);
+  if (!number) {
+    number = base::whole_number<Integer>(base::integral_digits(token).value_or(""));
+  }
+  if constexpr (std::is_signed_v<Integer>) {
+    number = number ? number : model::line_time_us(token);
+    if (!number) {
+      return "neither microseconds nor a time with an offset, such as 2026-07-04T12:00:00Z";
+    }
+  }
   out = number.value_or(0);
   return number ? nullptr : "no integer of 64 bits";
 }
@@ -108,7 +122,8 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   }
   has_payload_ = true;
   payload_.clear();
-  const char* wrong = decode(value, payload_);
+  const char* wrong =
+      decode != nullptr ? decode(value, payload_) : encode_record(value, payload_, breach_);
   event_.payload = payload_;
   return wrong;
 }
@@ -131,7 +146,7 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "collection") return take_text(value, collection_, event_.collection);
   if (key == "rkey") return take_text(value, rkey_, event_.rkey);
   if (key == "rev") return take_text(value, rev_, event_.rev);
-  if (key == "record") return take_payload(value, encode_dag_cbor);
+  if (key == "record") return take_payload(value, nullptr);
   if (key == "payload") return take_payload(value, take_bytes);
   if (key == "hex") return take_payload(value, take_hex);
   if (key != "cid" && key != "at") {
@@ -146,6 +161,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   event_ = Event{};
   has_kind_ = has_did_ = has_payload_ = names_payload_ = from_cat_ = has_cid_ = false;
   witnessed_at_.reset();
+  breach_ = nullptr;
   padded_.assign(line);
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
   ondemand::document document;

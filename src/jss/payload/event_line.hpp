@@ -23,6 +23,9 @@ class EventLineParser {
   // `default_time` where it is absent. A line that `cat` printed without its payload is refused.
   // ErrorCode::invalid_argument says what is wrong.
   Result<Event> parse(std::string_view line, std::int64_t default_time);
+  // The rule of the atproto data model that the last row's "record" breaks, or nullptr. A payload
+  // given as bytes is not checked.
+  const char* breach() const { return breach_; }
 
  private:
   using Value = simdjson::ondemand::value;
@@ -31,11 +34,13 @@ class EventLineParser {
   const char* take_text(Value value, std::string& memory, std::string_view& out);
   const char* take_kind(Value value);
   using Decode = const char* (*)(Value, base::Bytes&);
+  // Without `decode`, the value is a record.
   const char* take_payload(Value value, Decode decode);
 
   simdjson::ondemand::parser parser_;
   std::string padded_;
   Event event_;
+  const char* breach_ = nullptr;
   bool has_kind_ = false;
   bool has_did_ = false;
   bool has_payload_ = false;

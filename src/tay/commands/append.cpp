@@ -6,6 +6,7 @@
 #include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
 #include "tay/format_options.hpp"
+#include "tay/payload/event_fault.hpp"
 #include "tay/payload/event_line.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/state/replay.hpp"
@@ -119,9 +120,13 @@ class LineAppender final : public Appender {
     ReplayEvent read;
     read_event(header, 0, line.payload, budgets_.event, read);
     if (read.word != nullptr) {
+      const std::string cause =
+          std::string_view(read.word) == "invalid_event"
+              ? ": " + describe_invalid_event(static_cast<EventType>(line.type), line.payload)
+              : budget_remedy(read.word);
       return fail(
           read.kind == RefusalKind::resource_limit ? ErrorCode::limit : ErrorCode::invalid_argument,
-          read.word, std::string("the event is refused: ") + read.word);
+          read.word, std::string("the event is refused: ") + read.word + cause);
     }
     return engine_.take(read.event, line.payload);
   }

@@ -11,7 +11,8 @@ namespace varve::tay {
 
 class JsonEncoder {
  public:
-  // With `is_event`, the integer fields of an event may be strings (`--int64 string`).
+  // With `is_event`, the integer fields of an event may be strings (`--int64 string`) or numbers
+  // such as 7.0, and its times may be calendar times, which are stored as milliseconds.
   explicit JsonEncoder(Bytes& out, bool is_event = false)
       : out_(out), writer_(out), in_event_(is_event) {}
   // Appends one value. In an object with ids, a member `job_id` is 32 hex digits.

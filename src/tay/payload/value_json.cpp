@@ -173,11 +173,19 @@ Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element va
   if (!in_event_ || in_args_) {
     return element(value, false);
   }
-  const auto number = value.is_string() ? model::line_integer<std::uint64_t>(value) : std::nullopt;
-  if (number && std::ranges::binary_search(k_integer_keys, key)) {
-    quoted_integers_ = true;
-    writer_.integer(*number);
-    return {};
+  if ((value.is_string() || value.is_double()) && std::ranges::binary_search(k_integer_keys, key)) {
+    if (const auto number = model::line_integer<std::uint64_t>(value)) {
+      quoted_integers_ = quoted_integers_ || value.is_string();
+      writer_.integer(*number);
+      return {};
+    }
+    const bool is_time = value.is_string() && (key == "at" || key.ends_with("_at"));
+    const auto time_us =
+        is_time ? model::line_time_us(value.get_string().value_unsafe()) : std::nullopt;
+    if (time_us && *time_us >= 0) {
+      writer_.integer(static_cast<std::uint64_t>(*time_us / 1000));
+      return {};
+    }
   }
   in_args_ = key == "args";
   auto encoded = element(value, false);

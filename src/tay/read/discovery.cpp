@@ -64,7 +64,9 @@ std::string_view message_of(std::string_view word) {
   if (word == "invalid_name_encoding") return "the name is not UTF-8";
   if (word == "unsupported_entry_type")
     return "the entry is not of the type that its name asks for";
-  if (word == "hard_link") return "the file has more than one name";
+  if (word == "hard_link")
+    return "the file has a second hard link; remove the other link, or replace this file with a "
+           "copy of itself";
   if (word == "invalid_staging_file") return "the name or size is not that of a staging file";
   if (word == "zero_byte_segment") return "the segment is an empty file";
   if (word == "malformed_segment_name") return "a name with .tay in it that is not a segment's";
@@ -113,8 +115,13 @@ class Judge {
     return root_ ? name : std::string(k_segments_name) + '/' + name;
   }
   void refuse(const char* word, const std::string& name, Json argument) {
+    const bool apple_double = name.starts_with("._") && std::string_view(word) != "hard_link";
+    const std::string_view message =
+        apple_double ? "macOS leaves such ._ metadata files when it copies; it holds no records, "
+                       "so move it out of the store"
+                     : message_of(word);
     out_.problems.push_back(
-        discovery_refusal(word, std::move(argument), place(name), std::string(message_of(word))));
+        discovery_refusal(word, std::move(argument), place(name), std::string(message)));
   }
 
  private:

@@ -150,7 +150,31 @@ Error to_error(const Refusal& refusal) {
   return error;
 }
 
+std::string budget_remedy(std::string_view word) {
+  constexpr std::pair<std::string_view, std::string_view> k_budget_options[] = {
+      {"retained_jobs", "retained-jobs"},
+      {"retained_bytes", "retained-bytes"},
+      {"retained_nodes", "retained-nodes"},
+      {"depth", "event-depth"},
+      {"output_nodes", "event-nodes"},
+      {"binary_bytes", "event-bytes"},
+      {"max_total_segment_bytes", "total-segment-bytes"},
+      {"max_replay_records", "replay-records"},
+      {"deadline", "deadline-ms"},
+      {"resource_limit", "payload-budget or --max-memory"},
+  };
+  for (const auto& [reason, option] : k_budget_options) {
+    if (reason == word) {
+      return "; --" + std::string(option) + " raises the limit";
+    }
+  }
+  return {};
+}
+
 Refusal make_refusal(RefusalKind kind, std::string stage, std::string word, std::string message) {
+  if (kind == RefusalKind::resource_limit) {
+    message += budget_remedy(word);
+  }
   Refusal out;
   out.kind = kind;
   out.verdict = verdict_of(kind);

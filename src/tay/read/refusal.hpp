@@ -45,4 +45,7 @@ Refusal refusal_of(const Error& error, std::string stage);
 // Turns an incomplete result into what it is in an earlier segment.
 void make_sealed_history_error(Refusal& refusal);
 
+// "; --retained-jobs raises the limit" for the reason word of a budget; "" for any other word.
+std::string budget_remedy(std::string_view word);
+
 }  // namespace varve::tay

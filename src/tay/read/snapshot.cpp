@@ -189,7 +189,8 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
       Finding finding =
           surrounding(Severity::warning, "existing_root_or_lock_missing", std::string(k_lock_name),
                       "the lock file is missing; the format's own engine does not "
-                      "open a store without it");
+                      "open a store without it; stop every process that uses the store, then "
+                      "create an empty .tay-owner.lock");
       finding.kind = to_text(RefusalKind::ownership_unavailable);
       findings.add(std::move(finding));
     }

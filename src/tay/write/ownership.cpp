@@ -42,7 +42,13 @@ std::expected<Ownership, Refusal> Ownership::take(io::FileSystem& files, const s
   }
   auto lock = (*root)->open_file(k_lock_name, io::OpenMode::read_write);
   if (!lock) {
-    return std::unexpected(missing(lock.error()));
+    Refusal refusal = missing(lock.error());
+    if (lock.error().system_errno == ENOENT && (*root)->identity_of(k_store_name)) {
+      refusal.message =
+          "the lock file is missing; stop every process that uses the store, then create an empty "
+          "file of this name";
+    }
+    return std::unexpected(std::move(refusal));
   }
   if (auto locked = (*lock)->lock(io::LockKind::exclusive); !locked) {
     if (locked.error().code != ErrorCode::locked) {

@@ -191,8 +191,8 @@ TEST(DagCborEncode, PutsKeysInOrderAndRefusesWhatHasNoForm) {
   EXPECT_EQ(encoded(" { \"a\" : -0 } "), "a1616100");
   EXPECT_EQ(encoded("{\"$bytes\":\"AQ==\"}"), "4101");
   EXPECT_EQ(encoded("{\"\\u0061\":1}"), "a1616101");
-  EXPECT_EQ(encoded("1.0"), "a record has no floats");
-  EXPECT_EQ(encoded("1e3"), "a record has no floats");
+  EXPECT_EQ(encoded("1.5"), "a record has no floats");
+  EXPECT_EQ(encoded("1e3"), encoded("1000"));
   EXPECT_EQ(encoded("18446744073709551616"), "an integer beyond 64 bits");
   EXPECT_EQ(encoded("-18446744073709551617"), "an integer beyond 64 bits");
   EXPECT_EQ(encoded("{\"a\":1,\"a\":2}"), "a repeated key");

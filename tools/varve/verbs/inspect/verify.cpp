@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "cli/exit_codes.hpp"
+#include "cli/json_input.hpp"
 #include "cli/open.hpp"
 #include "output/report_json.hpp"
 #include "remote/remote_http.hpp"
@@ -55,14 +56,8 @@ VerifyReport report_of_failed_open(const Error& error, const Target& target,
 constexpr std::uint64_t k_most_receipt_bytes = std::uint64_t{256} << 20;
 
 Result<VerifyReceipt> read_receipt(Session& session, const std::string& path) {
-  VARVE_ASSIGN(const auto file, session.context().files.open_file(path, io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-  if (identity.size_bytes > k_most_receipt_bytes) {
-    return fail(ErrorCode::invalid_argument, "receipt", "too large for a receipt", path);
-  }
-  std::string text(static_cast<std::size_t>(identity.size_bytes), '\0');
-  VARVE_ASSIGN(const std::size_t got, file->read_at(std::as_writable_bytes(std::span(text)), 0));
-  text.resize(got);
+  VARVE_ASSIGN(const std::string text, read_json_document(path, session.context().input,
+                                                          k_most_receipt_bytes, "the receipt"));
   auto receipt = parse_verify_receipt(text);
   if (!receipt) {
     Error error = std::move(receipt).error();

@@ -175,7 +175,9 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
             "the bytes of the first fault, field by field");
     suggest("salvage", "", "rehearse: what can be got back, what is lost");
-    suggest("cat", " > whole.jsonl", "print every record that is proven intact");
+    if (report.intact_records != 0) {
+      suggest("cat", " > whole.jsonl", "print every record that is proven intact");
+    }
     if (advice.empty()) {
       advice = "Work on a copy (cp -a), and let nothing write to the store meanwhile.";
     }

@@ -83,7 +83,7 @@ void say_result(Session& session, const Target& target, const Appender& appender
 // Says where to resume after an incomplete run, on stderr and in `detail`.
 void say_first_not_kept(Session& session, const Feed& feed, bool failed, Json& detail) {
   const Feed::Origin origin = feed.first_not_kept(failed);
-  const std::string name = *origin.path == "-" ? "standard input" : *origin.path;
+  const std::string name = origin.input_name();
   session.message(fmt::format(
       failed && feed.in_doubt() != 0
           ? fmt::runtime("{}: {} is the first that may not be kept; check the store's last record")

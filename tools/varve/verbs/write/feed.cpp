@@ -71,6 +71,11 @@ Result<void> Feed::take(std::string_view document) {
   if (!first_unsynced_) {
     first_unsynced_ = next_;
   }
+  const char* warning = warnings_ != nullptr ? warnings_->last_warning() : nullptr;
+  if (warning != nullptr && warned_.insert(warning).second) {
+    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are stored as given",
+                                   next_.input_name(), next_.place.text(), warning));
+  }
   if (pending_ >= (settings_.mode == SyncMode::each ? 1 : settings_.batch)) {
     return settle();
   }
@@ -132,7 +137,7 @@ Result<void> Feed::read(const std::string& path) {
   }
   Error& error = outcome.error();
   if (error.code == ErrorCode::invalid_argument || error.code == ErrorCode::limit) {
-    error.path = path == "-" ? "standard input" : path;
+    error.path = next_.input_name();
     error.message = fmt::format("{}: {}{}", next_.place.text(),
                                 error.message.empty() ? error.reason : error.message,
                                 error.reason == "line_length" ? "; --max-memory raises it" : "");

@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "cli/json_input.hpp"
 #include "cli/session.hpp"
+#include "engine/line_warnings.hpp"
 #include "verbs/write/memory_reserve.hpp"
 
 namespace varve::cli {
@@ -25,10 +27,15 @@ class Feed {
   struct Origin {
     const std::string* path = nullptr;  // "-" for stdin
     InputPlace place;
+
+    std::string input_name() const { return *path == "-" ? "standard input" : *path; }
   };
 
   Feed(Session& session, Appender& appender, const FeedSettings& settings)
-      : session_(session), appender_(appender), settings_(settings) {}
+      : session_(session),
+        appender_(appender),
+        settings_(settings),
+        warnings_(dynamic_cast<const model::LineWarnings*>(&appender)) {}
 
   // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
   Result<void> read(const std::string& path);
@@ -54,6 +61,8 @@ class Feed {
   Session& session_;
   Appender& appender_;
   FeedSettings settings_;
+  const model::LineWarnings* warnings_;  // null if the format has none
+  std::set<std::string_view> warned_;
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records
   std::uint64_t taken_ = 0;

@@ -163,7 +163,7 @@ const Registration k_append({
         "Reads JSON objects in the shape that `varve cat` prints and appends them. Derived keys "
         "and `at` are ignored. The input may be JSON Lines, pretty-printed objects or an array; "
         "UTF-8 or UTF-16; plain, gzip or zstd. One record is held in memory at a time, and may be "
-        "256 MiB long unless --max-memory sets another limit.\n\n"
+        "1 GiB long unless --max-memory sets another limit.\n\n"
         "--sync each makes every record durable before the next is read. batch (the default) syncs "
         "every --batch records, and within a second of a record's arrival however slow the input "
         "is. none leaves syncing to the system. A kladde transaction waits for the line that ends "

@@ -18,7 +18,7 @@ struct FeedSettings {
   SyncMode mode = SyncMode::batch;
   std::uint64_t batch = 1000;
   bool batch_given = false;  // then a batch is cut short only while the input keeps it waiting
-  std::uint64_t max_line_bytes = std::uint64_t{256} << 20;
+  std::uint64_t max_line_bytes = std::uint64_t{1} << 30;
 };
 
 class Feed {

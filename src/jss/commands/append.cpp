@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/line_warnings.hpp"
 #include "engine/skipping_appender.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
@@ -14,6 +13,7 @@
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/stream_line.hpp"
 #include "jss/write/segment_directory.hpp"
+#include "model/line_warnings.hpp"
 #include "model/options.hpp"
 
 namespace varve::jss {

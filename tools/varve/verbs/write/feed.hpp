@@ -9,7 +9,7 @@
 
 #include "cli/json_input.hpp"
 #include "cli/session.hpp"
-#include "engine/line_warnings.hpp"
+#include "model/line_warnings.hpp"
 #include "verbs/write/memory_reserve.hpp"
 
 namespace varve::cli {

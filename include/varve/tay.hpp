@@ -37,6 +37,11 @@ struct JobStoreOptions {
   // may change a job, or by a waiting wait_next(). Its worker is not stopped; its finish() fails
   // with `invalid_transition`.
   bool enforce_timeouts = false;
+  // If the log ends in an incomplete record or footer and nothing else is wrong, open() replaces
+  // the store with a salvaged copy, as `varve salvage --replace` does; see
+  // JobStore::original_path(). The caller accepts that the incomplete record was never
+  // acknowledged.
+  bool salvage_torn_tail = false;
 };
 
 // The one owner of a store, from recovery to the end. Thread-safe: many threads may call at once,
@@ -119,6 +124,8 @@ class JobStore {
 
   // How many jobs open() found executing.
   std::uint64_t settled() const;
+  // Where open() left the original after salvaging a torn tail; empty if it did not.
+  const std::string& original_path() const;
   // The sequence of the next record; 0 if the store is exhausted and only to be read.
   std::uint64_t next_sequence() const;
   bool poisoned() const;

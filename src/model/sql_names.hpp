@@ -10,7 +10,7 @@ namespace varve::model {
 // A view that SQL offers besides the tables, over them.
 struct NamedQuery {
   std::string_view name;
-  std::string_view sql;  // a SELECT
+  std::string_view sql;  // a SELECT; empty: the state of the store opened with the option `name`
 };
 
 struct SqlNames {

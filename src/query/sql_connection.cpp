@@ -76,6 +76,10 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
     return out->error(rc);
   }
   for (const model::NamedQuery& view : store::sql_names(*tables.source().format).queries) {
+    if (view.sql.empty()) {
+      VARVE_TRY(out->add_option_table(tables.source(), std::string(view.name)));
+      continue;
+    }
     VARVE_TRY(out->execute(fmt::format("create temp view \"{}\" as {}", view.name, view.sql)));
   }
   // A text in double quotes that names nothing is a mistake, not a text.
@@ -88,6 +92,15 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
 }
 
 SqlConnection::~SqlConnection() { sqlite3_close_v2(connection_); }
+
+Result<void> SqlConnection::add_option_table(StoreSource source, const std::string& name) {
+  source.open.options[name] = "1";
+  source.request.predicate = {};  // the command line's filters are for the other tables
+  VARVE_ASSIGN(auto tables, StoreTables::open(std::move(source)));
+  StoreTables& kept = *option_tables_.emplace_back(std::move(tables));
+  const int rc = add_table(connection_, name, kept, TableKind::state, observer_);
+  return rc == SQLITE_OK ? Result<void>() : error(rc);
+}
 
 Result<void> SqlConnection::execute(const std::string& text) {
   const int rc = sqlite3_exec(connection_, text.c_str(), nullptr, nullptr, nullptr);

@@ -75,9 +75,12 @@ class SqlConnection {
  private:
   explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
   Result<void> execute(const std::string& text);
+  // Adds a table `name`: the state of the store when it is opened with the option `name`.
+  Result<void> add_option_table(StoreSource source, const std::string& name);
   std::unexpected<Error> error(int code) const;
 
   SqlObserver& observer_;
+  std::vector<std::unique_ptr<StoreTables>> option_tables_;
   sqlite3* connection_ = nullptr;
 };
 

@@ -262,16 +262,21 @@ int declare_table(sqlite3* connection, const TableShape& shape, char** error, bo
   return rc;
 }
 
-int add_tables(sqlite3* connection, StoreTables& tables, TableObserver& observer) {
+int add_table(sqlite3* connection, const std::string& name, StoreTables& tables, TableKind kind,
+              TableObserver& observer) {
   static const sqlite3_module module = [] {
     sqlite3_module callbacks = table_callbacks();
     callbacks.xConnect = connect;  // without xCreate: the table is there under the module's name
     return callbacks;
   }();
+  return sqlite3_create_module_v2(connection, name.c_str(), &module,
+                                  new Host{tables, observer, kind},
+                                  [](void* host) { delete static_cast<Host*>(host); });
+}
+
+int add_tables(sqlite3* connection, StoreTables& tables, TableObserver& observer) {
   for (const TableKind kind : k_table_kinds) {
-    const int rc = sqlite3_create_module_v2(connection, std::string(to_text(kind)).c_str(), &module,
-                                            new Host{tables, observer, kind},
-                                            [](void* host) { delete static_cast<Host*>(host); });
+    const int rc = add_table(connection, std::string(to_text(kind)), tables, kind, observer);
     if (rc != SQLITE_OK) {
       return rc;
     }

@@ -48,5 +48,8 @@ class TableObserver {
 // Adds the tables of a store to a connection, each under its name: log, state, units, segments,
 // findings. Gives SQLite's result code. `tables` and `observer` outlive the connection.
 int add_tables(sqlite3* connection, StoreTables& tables, TableObserver& observer);
+// Adds one of them under any name.
+int add_table(sqlite3* connection, const std::string& name, StoreTables& tables, TableKind kind,
+              TableObserver& observer);
 
 }  // namespace varve::query

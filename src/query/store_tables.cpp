@@ -59,7 +59,10 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
   }
   if (face == Face::state) {
     for (const std::string_view name : store::sql_names(format).state_key) {
-      key.push_back(static_cast<std::size_t>(schema.find(name)));
+      // An option may replace the state's columns, and with them its key.
+      if (const int column = schema.find(name); column >= 0) {
+        key.push_back(static_cast<std::size_t>(column));
+      }
     }
   }
   return key;

@@ -125,8 +125,9 @@ const Format& format() {
 }
 
 model::SqlNames sql_names() {
-  static constexpr std::string_view k_state_key[] = {"job_id"};
-  return {.queries = {}, .prefix_filters = {}, .state_key = k_state_key};
+  static constexpr std::string_view k_state_key[] = {"job_id", "schedule_id"};
+  static constexpr model::NamedQuery k_queries[] = {{"schedules", ""}};
+  return {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key};
 }
 
 }  // namespace varve::tay

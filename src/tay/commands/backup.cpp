@@ -10,6 +10,7 @@
 #include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/snapshot.hpp"
+#include "tay/read/v2_root.hpp"
 #include "tay/write/ownership.hpp"
 
 namespace varve::tay {
@@ -60,7 +61,7 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
 Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, unsigned threads,
                                model::CopyRequest& out) {
   VARVE_ASSIGN(Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
-  if (snapshot.version != 1 || !snapshot.store_id || !snapshot.problems.empty()) {
+  if (!snapshot.store_id || !snapshot.problems.empty()) {
     return fail(ErrorCode::locked, "store_busy",
                 "another process owns the store, and it is not one that can be copied meanwhile",
                 path);
@@ -74,7 +75,18 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
       return std::unexpected(to_error(refusal));
     }
   }
-  out.directories.push_back(std::string(k_segments_name));
+  if (snapshot.v2) {
+    for (const auto& [file, identity] : snapshot.v2->index_files) {
+      out.members.push_back({file, identity.size_bytes, std::nullopt, identity});
+    }
+    for (const auto* names : {&snapshot.listing.ignored, &snapshot.listing.staging}) {
+      for (const std::string& name : *names) {
+        if (is_history(name)) {  // the owner is building or deleting it
+          out.left_behind.push_back({name, "temporary"});
+        }
+      }
+    }
+  }
   if (snapshot.listing.lock) {
     out.members.push_back({std::string(k_lock_name), 0, std::nullopt, *snapshot.listing.lock});
   }
@@ -82,16 +94,17 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
     out.members.push_back(
         {snapshot.segments_prefix + segment.name, segment.end, std::nullopt, segment.identity});
   }
-  out.members.push_back(
-      {std::string(k_store_name), k_store_bytes, std::nullopt, *snapshot.listing.store});
+  // From memory: a compaction may replace CURRENT at any moment.
+  for (const Snapshot::Marker& marker : snapshot.markers) {
+    out.members.push_back(
+        {marker.name, marker.bytes.size(), std::string(base::as_text(marker.bytes)), std::nullopt});
+  }
   out.detail.set("records", pass.totals.intact);
   return {};
 }
 
-}  // namespace
-
-Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
-                                 const std::string& target, const WriteRequest& request) {
+Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
+                                const std::string& target, const WriteRequest& request) {
   model::CopyRequest copy;
   copy.format = "tay";
   copy.source_path = path;
@@ -107,6 +120,13 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   }
   VARVE_TRY(add_tree(files, path, busy, copy));
   return model::copy_with_catalogue(files, copy, request);
+}
+
+}  // namespace
+
+Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
+                                 const std::string& target, const WriteRequest& request) {
+  return model::retry_while_changing([&] { return backup_once(files, path, target, request); });
 }
 
 // A writer only adds bytes to a segment. History is removed or replaced only by a compaction, after

@@ -10,6 +10,7 @@
 #include "base/text_coding.hpp"
 #include "engine/salvage_output.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/commands/epoch_salvage.hpp"
 #include "tay/commands/salvage_choice.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
@@ -387,9 +388,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   VARVE_ASSIGN(const Snapshot snapshot,
                take_snapshot(files, path, options.budgets.directory_entries));
   if (snapshot.version != 1) {
-    return fail(ErrorCode::unsupported, "not_offered",
-                "salvage of a Store v2 is not offered; `varve cat` prints every whole record",
-                path);
+    return salvage_epoch(files, snapshot, request, options, findings);
   }
   Reasons reasons;
   ExamineRequest examine_with;

@@ -5,7 +5,9 @@
 #include <mutex>
 #include <utility>
 
+#include "engine/replace/salvage_in_place.hpp"
 #include "io/group_commit.hpp"
+#include "tay/commands/view.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/initialize.hpp"
@@ -105,6 +107,7 @@ struct JobStore::Impl {
   std::condition_variable changed;  // a job changed, or the writer failed
   JobEngine engine;
   std::uint64_t settled = 0;
+  std::string original_path;
   io::GroupCommit<Operation> queue;
 };
 
@@ -224,6 +227,34 @@ JobStore::~JobStore() = default;
 
 namespace {
 
+// Returns the path of the original. `torn` is what recovery said.
+Result<std::string> replace_torn_store(io::FileSystem& files, const std::string& path,
+                                       const JobStoreOptions& options, const Refusal& torn) {
+  SalvageRequest request;
+  request.environment = options.environment;
+  request.threads = options.threads;
+  request.options = {{"rotation-target", std::to_string(options.rotation_bytes)},
+                     {"event-depth", std::to_string(options.budgets.event.depth)},
+                     {"event-nodes", std::to_string(options.budgets.event.nodes)},
+                     {"event-bytes", std::to_string(options.budgets.event.bytes)},
+                     {"directory-entries", std::to_string(options.budgets.directory_entries)}};
+  FindingList findings(0);
+  const auto only_the_tail = [&](const SalvageReport& report) -> Result<void> {
+    if (findings.errors() == 1 && report.set_aside.records == 0 && report.lost.records == 0) {
+      return {};
+    }
+    Error error = to_error(torn);
+    error.code = ErrorCode::damaged;
+    error.message +=
+        "; the store has other faults too, so it was left as it is: run `varve verify`";
+    return std::unexpected(std::move(error));
+  };
+  VARVE_ASSIGN(const SalvageReport report,
+               model::salvage_in_place(format(), files, path, request, findings, only_the_tail));
+  const Json* const original = report.detail.find("original");
+  return original != nullptr ? *original->as_text() : std::string();
+}
+
 // From a recovered candidate to an engine that may be used.
 Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
                                const JobStoreOptions& options) {
@@ -246,9 +277,16 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
 Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
                                                  const JobStoreOptions& options) {
   VARVE_TRY(check_store_options(options));
-  VARVE_ASSIGN(JobEngine engine,
-               start_engine(recover(files, path, recovery_options(options)), options));
+  auto candidate = recover(files, path, recovery_options(options));
+  std::string original_path;
+  if (!candidate && candidate.error().kind == RefusalKind::incomplete_tail &&
+      options.salvage_torn_tail) {
+    VARVE_ASSIGN(original_path, replace_torn_store(files, path, options, candidate.error()));
+    candidate = recover(files, path, recovery_options(options));
+  }
+  VARVE_ASSIGN(JobEngine engine, start_engine(std::move(candidate), options));
   auto impl = std::make_unique<Impl>(std::move(engine));
+  impl->original_path = std::move(original_path);
   if (impl->engine.writer().writable()) {
     VARVE_ASSIGN(impl->settled, impl->engine.settle(options.crash_counts_as_attempt));
   }
@@ -392,6 +430,8 @@ Result<std::optional<std::uint64_t>> JobStore::next_due_ms() const {
 }
 
 std::uint64_t JobStore::settled() const { return impl_->settled; }
+
+const std::string& JobStore::original_path() const { return impl_->original_path; }
 
 std::uint64_t JobStore::next_sequence() const {
   const std::lock_guard lock(impl_->mutex);

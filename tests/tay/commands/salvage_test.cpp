@@ -190,17 +190,6 @@ TEST_F(SalvageSegments, OneOfAnotherStoreHidesNoOther) {
   expect_kept(4, 1);
 }
 
-TEST_F(Salvage, IsNotOfferedForAStoreV2) {
-  const varve::test::ScratchDirectory scratch;
-  V2Store().write(scratch.path());
-  FindingList findings;
-  const auto report =
-      format().salvage(io::posix_file_system(), scratch.path().string(), {}, findings);
-  ASSERT_FALSE(report);
-  EXPECT_EQ(report.error().code, ErrorCode::unsupported);
-  EXPECT_EQ(report.error().reason, "not_offered");
-}
-
 // More records than wait in memory before they are written.
 TEST_F(Salvage, LargeRecordsAreWrittenAsTheyCome) {
   make(3, 9 << 20);

@@ -395,6 +395,36 @@ TEST_F(JobStoreTest, IsPoisonedByAFailedSync) {
   EXPECT_FALSE(store->find(id(3)).value());
 }
 
+TEST_F(JobStoreTest, SalvagesATornTailOnlyWhenAsked) {
+  ASSERT_TRUE(store->insert(id(1), job()));
+  ASSERT_TRUE(store->insert(id(2), job()));
+  store.reset();
+  ASSERT_TRUE(files.set_size(segment_path(1), files.get(segment_path(1)).value().size() - 5));
+  const Bytes torn = files.get(segment_path(1)).value();
+  EXPECT_EQ(JobStore::open(files, k_root, options).error().code, ErrorCode::torn);
+  options.salvage_torn_tail = true;
+  reopen();
+  EXPECT_EQ(store->original_path(), std::string(k_root) + ".before-salvage-20240101T000000Z");
+  EXPECT_EQ(files.get(store->original_path() + "/segments/" + segment_name(1)).value(), torn);
+  EXPECT_EQ(store->jobs().value().size(), 1U);
+  EXPECT_FALSE(store->insert(id(2), job()).value().existed);
+  reopen();
+  EXPECT_EQ(store->original_path(), "");
+}
+
+TEST_F(JobStoreTest, DoesNotSalvageAStoreWithOtherFaults) {
+  ASSERT_TRUE(store->insert(id(1), job()));
+  store.reset();
+  Bytes bytes = files.get(segment_path(1)).value();
+  ASSERT_FALSE(encode_record(99, 1, 2, {}, bytes));
+  bytes.push_back(std::byte{'T'});
+  ASSERT_TRUE(files.put(segment_path(1), bytes));
+  const std::uint64_t before = files.hash();
+  options.salvage_torn_tail = true;
+  EXPECT_EQ(JobStore::open(files, k_root, options).error().code, ErrorCode::damaged);
+  EXPECT_EQ(files.hash(), before);
+}
+
 TEST_F(JobStoreTest, HasOneOwner) {
   const auto second = JobStore::open(files, k_root, options);
   ASSERT_FALSE(second);

@@ -6,6 +6,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "terminal/table.hpp"
@@ -97,7 +98,9 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   std::string out =
       fmt::format("{}  {}  ({}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
                   session.style().bold(printable(report.path)), report.format,
-                  report.target.empty() ? "a rehearsal, nothing was written" : "salvaged");
+                  !report.target.empty()   ? "salvaged"
+                  : session.has("replace") ? "nothing to salvage, the store was left as it is"
+                                           : "a rehearsal, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
@@ -108,6 +111,16 @@ std::string report_text(const Session& session, const SalvageReport& report) {
     out += fmt::format("; {} of unknown fate", counted(report.unknown_records, "record"));
   }
   out += '\n';
+  if (const Json* const original = report.detail.find("original")) {
+    return out + fmt::format(
+                     "replaced: {}\nthe original: {}\nwhat the new store lacks, and the receipt "
+                     "salvage.json: {}\n",
+                     printable(report.target), printable(*original->as_text()),
+                     printable(report.lost_and_found));
+  }
+  if (session.has("replace")) {
+    return out;
+  }
   if (report.target.empty()) {
     return out + fmt::format(
                      "{}\n  varve salvage{} {} -o NEW  # writes it\n", session.style().bold("next"),
@@ -119,6 +132,12 @@ std::string report_text(const Session& session, const SalvageReport& report) {
 
 int run_salvage(Session& session) {
   const std::string& path = session.arguments().operands.front();
+  const bool replace = session.has("replace");
+  if (replace && session.has("output")) {
+    return session.report(
+        fail(ErrorCode::invalid_argument, "usage", "give either --replace or -o, not both").error(),
+        path);
+  }
   SalvageRequest request;
   request.environment = &session.context().environment;
   if (session.has("max-loss")) {
@@ -143,8 +162,10 @@ int run_salvage(Session& session) {
     }
   }
   FindingPrinter findings(session, target->path, *limit);
+  io::FileSystem& files = session.context().files;
   const auto report =
-      target->format->salvage(session.context().files, target->path, request, findings);
+      replace ? model::salvage_in_place(*target->format, files, target->path, request, findings)
+              : target->format->salvage(files, target->path, request, findings);
   findings.finish();
   if (!report) {
     return session.report(report.error(), path);
@@ -173,17 +194,24 @@ const Registration k_salvage({
         "receipt salvage.json. Other files of the store are copied, saved in lost+found, or named "
         "as "
         "left behind. All of it appears at the end or not at all.\n\n"
-        "STORE is never written to, and not locked. The exit code is that of what was found in "
+        "With --replace the new store takes the place of STORE, with its owner and mode, and the "
+        "original stays beside it as STORE.before-salvage-TIME. This is refused while a writer has "
+        "the store.\n\n"
+        "The files of STORE are never written to. The exit code is that of what was found in "
         "STORE (0 clean, 1 torn, 2 damaged, 3 cannot tell), also where all went well, and 2 where "
         "something of a clean one is set aside: so a script does not take a store with gaps for a "
         "whole one.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"salvage broken.jss", "what could be got back; nothing is written"},
                  {"salvage broken.jss -o whole.jss", "write the new store and its lost+found"},
+                 {"salvage --replace jobs/",
+                  "put the salvaged store in its place; keep the original"},
                  {"salvage --max-loss 1% broken.jss -o whole.jss",
                   "refuse if more than a hundredth of the bytes would be missing"}},
     .options = {{"output", "NEW", "the new store; nothing may be there", 'o', false, "", false,
                  true},
+                {"replace", "",
+                 "put the new store in the place of STORE, and keep the original beside it"},
                 {"max-loss", "SIZE|N%", "refuse (exit code 2) when more bytes would be missing"}},
     .shared = k_json_option | k_open_options | k_findings_option,
     .run = run_salvage,

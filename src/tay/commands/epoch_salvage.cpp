@@ -1,0 +1,439 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/commands/epoch_salvage.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "engine/salvage_output.hpp"
+#include "engine/tree_copy.hpp"
+#include "tay/payload/v2_records.hpp"
+#include "tay/read/job_values.hpp"
+#include "tay/read/log_collector.hpp"
+#include "tay/state/replay.hpp"
+#include "tay/write/segment_series.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+constexpr std::size_t k_max_noted_faults = 100'000;
+
+// What the examination says about the source.
+struct EpochSurvey {
+  Examination found;
+  std::vector<SegmentPlace> applied;                                    // sorted
+  std::map<std::pair<std::string, std::uint64_t>, std::string> faults;  // by file and offset
+  bool rebuild = false;
+
+  // The word for the first fault in [begin, end) of a file.
+  std::string fault_in(const std::string& file, std::uint64_t begin, std::uint64_t end,
+                       const char* fallback) const {
+    const auto first = faults.lower_bound({file, begin});
+    return first != faults.end() && first->first < std::pair(file, end) ? first->second : fallback;
+  }
+};
+
+// Whether the fault rules out a copy of the manifest, the base and the index.
+bool is_below_tail(const Snapshot& snapshot, const Refusal& refusal) {
+  if (refusal.kind == RefusalKind::discovery) {
+    return false;
+  }
+  if (!refusal.file.starts_with(snapshot.segments_prefix)) {
+    return refusal.file.empty() || refusal.file.starts_with(k_epochs_name);
+  }
+  const auto id =
+      segment_id_of(std::string_view(refusal.file).substr(snapshot.segments_prefix.size()));
+  return id && *id <= snapshot.v2->base_segments().size();
+}
+
+Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest& request,
+                                 const LogWriterOptions& options, FindingSink& findings) {
+  EpochSurvey out;
+  out.rebuild = request.options.contains("renumber") || !snapshot.v2->manifest;
+  std::optional<Refusal> newer;
+  ExamineRequest examine_with;
+  examine_with.threads = request.threads;
+  examine_with.budgets = options.budgets;
+  examine_with.refused = [&](const Refusal& refusal) {
+    findings.add(to_finding(refusal));
+    out.rebuild = out.rebuild || is_below_tail(snapshot, refusal);
+    if (refusal.word.ends_with("_not_understood")) {
+      newer = refusal;
+    }
+    if (out.faults.size() < k_max_noted_faults) {
+      out.faults.try_emplace({refusal.file, refusal.offset.value_or(0)}, refusal.word);
+    }
+  };
+  examine_with.applied = [&out](std::size_t segment, std::uint64_t offset) {
+    out.applied.push_back(
+        {static_cast<std::uint32_t>(segment), static_cast<std::uint32_t>(offset)});
+  };
+  tell_surroundings(snapshot, true, findings);
+  VARVE_ASSIGN(out.found, examine(snapshot, examine_with));
+  tell_surroundings(snapshot, false, findings);
+  if (newer) {
+    return fail(ErrorCode::unsupported, newer->word,
+                "a later release wrote this store; `varve cat` prints its intact records",
+                snapshot.path);
+  }
+  if (!snapshot.segments_directory) {
+    return fail(ErrorCode::damaged, "missing_epoch",
+                "the current epoch cannot be found; restore CURRENT and its epoch from a backup",
+                snapshot.path);
+  }
+  std::ranges::sort(out.applied);
+  return out;
+}
+
+// The new store gets the files that the format ignores. It would refuse everything else.
+model::Treatment epoch_treatment(const Snapshot& snapshot, const model::TreeEntry& entry) {
+  using model::Treatment;
+  const auto is_in = [&entry](const std::vector<std::string>& paths) {
+    return std::ranges::find(paths, entry.path) != paths.end();
+  };
+  if (is_in(snapshot.listing.staging)) {
+    return {Treatment::leave, "temporary"};
+  }
+  const bool in_epochs = entry.path.substr(0, entry.path.find('/')) == k_epochs_name;
+  if (entry.is_directory() ? in_epochs : entry.path == k_lock_name) {
+    return {Treatment::handled};
+  }
+  return {entry.is_file() && !in_epochs && is_in(snapshot.listing.ignored) ? Treatment::foreign
+                                                                           : Treatment::aside};
+}
+
+// One pass: decides what becomes of each byte and, with an output, puts it there.
+class EpochSalvage {
+ public:
+  EpochSalvage(const Snapshot& snapshot, const EpochSurvey& survey, const LogWriterOptions& options,
+               model::SalvageOutput* output)
+      : snapshot_(snapshot),
+        survey_(survey),
+        found_(survey.found),
+        options_(options),
+        output_(output),
+        manifest_(snapshot.v2->manifest.value_or(Manifest())),
+        meaning_{2, options.budgets.event},
+        wanted_(log_schema().fields.size(), true) {}
+
+  Result<SalvageReport> run(io::FileSystem& files) {
+    report_.path = snapshot_.path;
+    report_.format = "tay";
+    report_.verdict = found_.verdict();
+    report_.unknown_records = found_.totals.unknown;
+    if (survey_.rebuild) {
+      begin_new_manifest();
+    }
+    next_sequence_ = manifest_.tail_first_sequence;
+    if (output_ != nullptr) {
+      VARVE_TRY(begin_store(files));
+    }
+    VARVE_TRY(take_markers());
+    VARVE_TRY(survey_.rebuild ? rebuild() : copy());
+    report_.lost.records = found_.totals.lost;
+    report_.detail.set("store_id", base::to_hex(manifest_.store_id))
+        .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
+    if (output_ != nullptr) {
+      VARVE_TRY(end_store(files));
+    }
+    return std::move(report_);
+  }
+
+ private:
+  void begin_new_manifest() {
+    io::Environment& environment =
+        options_.environment != nullptr ? *options_.environment : io::system_environment();
+    const Manifest old = std::exchange(manifest_, Manifest());
+    manifest_.store_id = is_zero(old.store_id) ? snapshot_.store_id.value_or(Id{}) : old.store_id;
+    for (const Segment& segment : found_.segments) {
+      if (is_zero(manifest_.store_id) && segment.header) {
+        manifest_.store_id = segment.header->store_id;
+      }
+    }
+    for (Id* id : {&manifest_.store_id, &manifest_.epoch_id}) {
+      while (is_zero(*id)) {
+        environment.random(*id);
+      }
+    }
+    manifest_.captured_at =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(environment.now_us(), 0)) / 1000;
+    manifest_.retention_hours = old.retention_hours;
+    manifest_.retention_minutes = old.retention_minutes;
+    // The engine obeys a manifest's retention only if the epoch has a source.
+    if (old.source_frontier != 0 || old.source_segments != 0) {
+      manifest_.source_frontier = std::max<std::uint64_t>(found_.totals.records, 1);
+    }
+    manifest_.tail_segment_id = manifest_.tail_first_sequence = 1;
+  }
+
+  Result<void> begin_store(io::FileSystem& files) {
+    VARVE_ASSIGN(root_, files.make_directories(output_->store_path()));
+    tree_.emplace(*root_, omissions_);
+    const std::string segments = epoch_path(manifest_.epoch_id) + "/segments";
+    VARVE_TRY(tree_->make_directories(segments));
+    VARVE_ASSIGN(segments_, model::open_directory_below(*root_, segments));
+    series_.emplace(
+        *segments_,
+        SegmentHeader{manifest_.tail_segment_id, manifest_.tail_first_sequence, manifest_.store_id},
+        options_.rotation_bytes);
+    return {};
+  }
+
+  std::string manifest_path() const { return epoch_path(manifest_.epoch_id) + "/MANIFEST"; }
+
+  Result<void> take_markers() {
+    for (const Snapshot::Marker& marker : snapshot_.markers) {
+      const std::string name = io::split_path(marker.name).name;
+      const std::uint64_t size = marker.identity.size_bytes;
+      SalvageRange range = model::make_range(marker.name, 0, size, name, Fate::rebuilt,
+                                             survey_.fault_in(marker.name, 0, size + 1, ""));
+      if (range.reason.empty()) {
+        report_.add(std::move(range));
+        continue;
+      }
+      VARVE_ASSIGN(const auto file, open_listed(*snapshot_.root, marker.name));
+      VARVE_TRY(model::save_range(output_, report_, model::reader_of(*file), name, range));
+    }
+    return {};
+  }
+
+  Result<void> copy_file(const std::string& path, const io::FileIdentity& identity,
+                         std::uint64_t records) {
+    if (tree_) {
+      VARVE_TRY(tree_->copy(open_listed(*snapshot_.root, path),
+                            {path, identity.size_bytes, std::nullopt, identity}, path));
+    }
+    SalvageRange range = model::make_range(path, 0, identity.size_bytes, "file");
+    range.records = records;
+    report_.add(std::move(range));
+    return {};
+  }
+
+  Result<void> copy() {
+    for (const auto& [path, identity] : snapshot_.v2->index_files) {
+      VARVE_TRY(copy_file(path, identity, 0));
+    }
+    for (std::size_t i = 0; i < found_.segments.size(); ++i) {
+      const Segment& segment = found_.segments[i];
+      VARVE_TRY(
+          segment.id < manifest_.tail_segment_id
+              ? copy_file(segment_path_at(snapshot_, found_, i), segment.identity, segment.records)
+              : take_segment(i));
+    }
+    return {};
+  }
+
+  Result<void> rebuild() {
+    for (std::size_t i = 0; i < found_.segments.size() + found_.older.size(); ++i) {
+      VARVE_TRY(take_segment(i));
+    }
+    if (!series_) {
+      return {};
+    }
+    VARVE_TRY(write_base(*series_));
+    manifest_.base_segments = series_->sealed();
+    manifest_.tail_segment_id = series_->header().segment_id;
+    manifest_.tail_first_sequence = series_->header().first_sequence;
+    return {};
+  }
+
+  // Snapshots by id, with the available jobs numbered from 1; then schedules; then results.
+  Result<void> write_base(SegmentSeries& out) const {
+    const JobList& jobs = found_.jobs.jobs();
+    std::vector<std::uint32_t> order = found_.jobs.sorted();
+    std::vector<std::pair<std::uint64_t, std::uint32_t>> available;
+    for (const std::uint32_t index : order) {
+      if (jobs[index].available_sequence != 0) {
+        available.emplace_back(jobs[index].available_sequence, index);
+      }
+    }
+    std::ranges::sort(available);
+    Bytes payload;
+    const auto add = [&](std::uint8_t type, std::uint8_t schema) -> Result<bool> {
+      VARVE_TRY(out.add(type, schema, payload));
+      payload.clear();
+      return true;
+    };
+    const auto add_job = [&](std::uint32_t index, const JobValues& values) {
+      Job job = jobs[index];
+      if (job.available_sequence != 0) {
+        const auto rank =
+            std::ranges::upper_bound(available, std::pair(job.available_sequence, index));
+        job.available_sequence = static_cast<std::uint64_t>(rank - available.begin());
+      }
+      encode_snapshot(job, values.definition.bytes, payload);
+      return add(k_type_snapshot, k_event_schema);
+    };
+    VARVE_TRY(for_each_job(snapshot_, found_, order, add_job));
+    for (const auto& [id, schedule] : found_.epoch.schedules()) {
+      encode_schedule_membership(id, schedule, payload);
+      VARVE_TRY(add(static_cast<std::uint8_t>(Schema2Type::schedule_membership), k_schema2));
+    }
+    std::erase_if(order,
+                  [&](std::uint32_t index) { return found_.epoch.result(index).length == 0; });
+    const auto add_result = [&](std::uint32_t index, const JobValues& values) {
+      encode_job_result(jobs[index].id, jobs[index].revision, found_.epoch.result(index).at,
+                        values.result, payload);
+      return add(static_cast<std::uint8_t>(Schema2Type::result), k_schema2);
+    };
+    VARVE_TRY(for_each_job(snapshot_, found_, order, add_result));
+    return out.seal();
+  }
+
+  Result<void> take_segment(std::size_t index) {
+    const Segment& segment = segment_at(found_, index);
+    const std::string path = segment_path_at(snapshot_, found_, index);
+    VARVE_ASSIGN(const auto file, open_segment(snapshot_, found_, index));
+    const std::string stem = (index < found_.segments.size() ? "segment-" : "older-segment-") +
+                             std::to_string(index < found_.segments.size() ? segment.id : index);
+    std::uint64_t at = 0;
+    std::optional<std::uint64_t> before;
+    const auto lose_to = [&](std::uint64_t end,
+                             std::optional<std::uint64_t> after) -> Result<void> {
+      if (at >= end) {
+        return {};
+      }
+      SalvageRange range = model::make_range(path, at, end - at, "bytes", Fate::lost,
+                                             survey_.fault_in(path, at, end, "not_understood"));
+      range.first_seq = before;
+      range.last_seq = after;
+      return model::save_sparse_range(output_, report_, *file, model::reader_of(*file), stem,
+                                      range);
+    };
+    if (segment.header) {
+      at = k_header_bytes;
+      report_.add(model::make_range(path, 0, at, "header", Fate::rebuilt));
+    }
+    for (const LogRun& run : segment.runs) {
+      VARVE_TRY(lose_to(run.begin, run.first_sequence));
+      VARVE_TRY(take_run(*file, index, path, run));
+      at = run.end;
+      before = run.first_sequence + run.count - 1;
+    }
+    if (segment.footer && segment.bytes() - at == k_footer_bytes) {
+      report_.add(model::make_range(path, at, k_footer_bytes, "footer", Fate::rebuilt));
+      return {};
+    }
+    return lose_to(segment.bytes(), std::nullopt);
+  }
+
+  Result<void> take_run(const io::File& file, std::size_t index, const std::string& path,
+                        const LogRun& run) {
+    VARVE_TRY(read_run(file, run, bytes_));
+    LogCollector aside(filter_, meaning_, segment_at(found_, index).id, wanted_, k_u64_max,
+                       nullptr);
+    Result<void> done;
+    for_each_record(
+        bytes_, run.begin, [&](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
+          const bool applied = std::ranges::binary_search(
+              survey_.applied,
+              SegmentPlace{static_cast<std::uint32_t>(index), static_cast<std::uint32_t>(offset)});
+          prefix_ended_ = prefix_ended_ || !applied || header.sequence != next_sequence_++;
+          SalvageRange range = model::make_range(path, offset, header.frame_bytes(), "records");
+          range.records = 1;
+          range.first_seq = range.last_seq = header.sequence;
+          if (survey_.rebuild ? !applied : prefix_ended_) {
+            range.fate = Fate::set_aside;
+            range.reason = survey_.fault_in(path, offset, offset + 1,
+                                            survey_.rebuild ? "not_in_state" : "behind_gap");
+            if (output_ != nullptr) {
+              range.saved_as = aside_.name();
+              aside.record(header, offset, payload);
+            }
+          } else if (series_ && !survey_.rebuild) {
+            done = series_->add(header.type, header.schema, payload);
+          }
+          report_.add(std::move(range));
+          return done.has_value();
+        });
+    VARVE_TRY(done);
+    if (output_ == nullptr) {
+      return {};
+    }
+    aside.finish();
+    render_log(aside.batch(), {}, aside_.text());
+    return aside_.flush(*output_);
+  }
+
+  Result<void> end_store(io::FileSystem& files) {
+    VARVE_TRY(series_->finish());
+    VARVE_TRY(segments_->sync());
+    VARVE_TRY(aside_.finish(*output_));
+    Bytes manifest;
+    if (survey_.rebuild) {
+      encode_manifest(manifest_, manifest);
+    } else {
+      manifest = snapshot_.marker(manifest_path())->bytes;
+    }
+    std::map<std::string, Bytes> small = {{std::string(k_lock_name), {}}};
+    if (snapshot_.listing.store) {
+      encode_store(manifest_.store_id, small[std::string(k_store_name)]);
+    }
+    encode_marker(k_store_v2_magic, manifest_.store_id, small[std::string(k_store_v2_name)]);
+    encode_current({manifest_.store_id, manifest_.epoch_id, base::sha256(manifest)},
+                   small[std::string(k_current_name)]);
+    small[manifest_path()] = std::move(manifest);
+    for (const auto& [path, bytes] : small) {
+      VARVE_TRY(tree_->write(path, base::as_text(bytes)));
+    }
+    VARVE_TRY(tree_->sync());
+    VARVE_TRY(root_->sync());
+    return check_new_store(files);
+  }
+
+  Result<void> check_new_store(io::FileSystem& files) const {
+    VARVE_ASSIGN(const Snapshot written, take_snapshot(files, output_->store_path(), k_no_limit));
+    ExamineRequest request;
+    request.threads = options_.threads;
+    request.budgets = options_.budgets;
+    VARVE_ASSIGN(const Examination again, examine(written, request));
+    const bool same = survey_.rebuild
+                          ? again.jobs.states() == found_.jobs.states() &&
+                                again.epoch.schedules().size() == found_.epoch.schedules().size()
+                          : again.totals.records == report_.kept.records;
+    if (again.first || !same) {
+      return fail(ErrorCode::damaged, "salvage_check",
+                  "the new store does not hold what was written", output_->store_path());
+    }
+    return {};
+  }
+
+  const Snapshot& snapshot_;
+  const EpochSurvey& survey_;
+  const Examination& found_;
+  const LogWriterOptions& options_;
+  model::SalvageOutput* output_;  // null in a dry run
+  Manifest manifest_;             // of the new store
+  RecordMeaning meaning_;
+  std::vector<bool> wanted_;
+  LogFilter filter_;
+  SalvageReport report_;
+  std::uint64_t next_sequence_ = 0;
+  bool prefix_ended_ = false;
+  Bytes bytes_;
+
+  std::unique_ptr<io::Directory> root_;
+  std::unique_ptr<io::Directory> segments_;
+  model::Omissions omissions_;
+  std::optional<model::TreeCopy> tree_;
+  std::optional<SegmentSeries> series_;
+  model::LineFile aside_{"records.jsonl"};
+};
+
+}  // namespace
+
+Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
+                                    const SalvageRequest& request, const LogWriterOptions& options,
+                                    FindingSink& findings) {
+  VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(snapshot, request, options, findings));
+  const auto rule = [&](const model::TreeEntry& entry) { return epoch_treatment(snapshot, entry); };
+  VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
+  return model::salvage_with(files, request, model::LostAndFound::beside, others, findings,
+                             [&](model::SalvageOutput* output, FindingSink&) {
+                               return EpochSalvage(snapshot, survey, options, output).run(files);
+                             });
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Salvage of a Store v2, in one of two ways.
+//
+//   copied    Manifest, base and index are intact. They are copied with the older epochs, and the
+//             tail keeps its longest prefix that replays, as in version 1.
+//   rebuilt   One of them is damaged, or the option `renumber` is given. Every record that fits the
+//             state of its own job or schedule is applied, and the result becomes the base of a new
+//             epoch without an index.
+#pragma once
+
+#include "tay/read/snapshot.hpp"
+#include "tay/write/log_writer.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::tay {
+
+// Errors besides those of Format::salvage(): ErrorCode::unsupported for a manifest or index of a
+// later release; ErrorCode::damaged if there is no epoch to read.
+Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
+                                    const SalvageRequest& request, const LogWriterOptions& options,
+                                    FindingSink& findings);
+
+}  // namespace varve::tay

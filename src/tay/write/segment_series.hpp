@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Writes consecutive segments into a directory that no reader or writer can see yet.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "tay/read/v2_root.hpp"
+
+namespace varve::tay {
+
+// Every finished file is synced; the directory is the caller's to sync. After an error the files
+// are worthless.
+class SegmentSeries {
+ public:
+  // `first` is the header of the first segment. `directory` outlives the object.
+  SegmentSeries(io::Directory& directory, const SegmentHeader& first, std::uint64_t rotation_bytes)
+      : directory_(directory), header_(first), rotation_bytes_(rotation_bytes) {}
+
+  // Adds a record with the next sequence, in a new segment if the current one is full.
+  Result<void> add(std::uint8_t type, std::uint8_t schema, ByteSpan payload);
+  // Seals the current segment, unless it has no record.
+  Result<void> seal();
+  // Finishes the current segment as the active one, even if it has no record.
+  Result<void> finish();
+
+  // The sealed segments, as a manifest lists them.
+  const std::vector<BaseSegment>& sealed() const { return sealed_; }
+  // Of the current segment.
+  const SegmentHeader& header() const { return header_; }
+
+ private:
+  Result<void> open();
+  Result<void> flush();
+
+  io::Directory& directory_;
+  SegmentHeader header_;
+  std::uint64_t rotation_bytes_;
+  std::vector<BaseSegment> sealed_;
+
+  std::unique_ptr<io::File> file_;
+  std::unique_ptr<base::Sha256Stream> digest_;
+  Bytes pending_;
+  std::uint64_t written_ = 0;
+  std::uint64_t records_ = 0;
+  std::uint32_t crc_ = 0;  // of what is written
+};
+
+}  // namespace varve::tay

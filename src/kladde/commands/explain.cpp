@@ -10,6 +10,7 @@
 #include "kladde/commands/explain_journal.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/owners.hpp"
+#include "kladde/state/span_world.hpp"
 
 namespace varve::kladde {
 
@@ -72,6 +73,8 @@ class Explainer {
     }
     return {};
   }
+  // Explains the pages as those of this world instead.
+  void set_spans(const SpanWorld& spans) { spans_ = &spans; }
   bool refused() const { return refused_; }  // a page that the current state needs
 
  private:
@@ -96,16 +99,21 @@ class Explainer {
   }
 
   void explain_page(std::uint64_t page, const PageOwners* owners) {
-    const PageRole use = owners != nullptr     ? owners->use(page)
-                         : page < k_slot_count ? PageRole::slot
-                                               : PageRole::free;
+    PageRole use = owners != nullptr     ? owners->use(page)
+                   : page < k_slot_count ? PageRole::slot
+                                         : PageRole::free;
+    if (spans_ != nullptr && spans_->pages.contains(page)) {
+      use = spans_->pages.at(page);
+    }
     ExplainRow row;
     row.offset = base_;
     row.length = k_page_bytes;
     row.container = true;
     row.field = "page " + std::to_string(page);
     row.value = to_text(use);
-    row.meaning = owners != nullptr ? "owner: " + owners->words(page) : "no header is valid";
+    row.meaning = owners != nullptr   ? "owner: " + owners->words(page)
+                  : spans_ != nullptr ? "span revision"
+                                      : "no header is valid";
     switch (use) {
       case PageRole::slot:
         return slot(static_cast<unsigned>(page), std::move(row));
@@ -148,7 +156,8 @@ class Explainer {
 
   void slot(unsigned index, ExplainRow row) {
     const Slot slot = decode_slot(index, bytes_);
-    const bool governs = world_ != nullptr && world_->slot == index;
+    const bool governs = spans_ != nullptr ? spans_->header && spans_->slot == index
+                                           : world_ != nullptr && world_->slot == index;
     row.meaning = governs ? "the governing header" : "the other header slot, not looked at";
     row.check = slot.valid() ? Check::holds : Check::fails;
     if (!slot.valid()) {
@@ -181,7 +190,8 @@ class Explainer {
 
   void framed(PageNumber page, PageRole use, ExplainRow row, const PageOwners* owners) {
     const bool table = use == PageRole::table;
-    const auto view = expect_page(bytes_, table ? k_kind_table : k_kind_data, world_->header.epoch);
+    const auto view = expect_page(bytes_, table ? k_kind_table : k_kind_data,
+                                  spans_ != nullptr ? spans_->journal_epoch : world_->header.epoch);
     row.check = view ? Check::holds : Check::fails;
     if (!view) {
       refused_ = true;
@@ -198,13 +208,15 @@ class Explainer {
     const std::uint32_t stored = base::u32le(bytes_.data() + k_content_offset + content);
     const auto decoded = decode_page(bytes_);
     content_and_rest(k_content_offset, content, stored, decoded ? stored : ~stored, table,
-                     table ? nullptr : &owners->data(page));
+                     table || owners == nullptr ? nullptr : &owners->data(page));
   }
 
   void content_and_rest(std::size_t at, std::size_t content, std::uint32_t stored,
                         std::uint32_t calculated, bool table,
                         const std::vector<DataOwner>* owners) {
-    if (table) {
+    if (spans_ != nullptr) {
+      span_content(at, content, table);
+    } else if (table) {
       table_content(at, content);
     } else if (owners == nullptr) {
       field(at, content, "content", "", "whose it was, only the address table said",
@@ -218,6 +230,26 @@ class Explainer {
           stored == calculated ? Check::holds : Check::fails);
     const std::uint32_t padding = end + k_page_crc_bytes;
     field(padding, k_page_bytes - padding, "padding", "", "not covered, not read", Class::padding);
+  }
+
+  void span_content(std::size_t at, std::size_t content, bool table) {
+    const auto decoded =
+        table ? decode_span_table(bytes_.subspan(at, content), base_ + at) : std::nullopt;
+    if (!decoded) {
+      return field(at, content, "content", "", table ? "malformed span table" : "bytes of spans",
+                   table ? Class::gap : Class::payload);
+    }
+    std::string children;
+    for (const std::uint64_t child : decoded->children) {
+      children += (children.empty() ? "" : ", ") + std::to_string(child);
+    }
+    field(at, decoded->child_list_bytes, "children", children.empty() ? "none" : children,
+          "ends with a zero byte");
+    at += decoded->child_list_bytes;
+    for (const SpanEntry& entry : decoded->entries) {
+      field(at, entry.encoded_bytes, "span", to_text(entry), "");
+      at += entry.encoded_bytes;
+    }
   }
 
   void table_content(std::size_t at, std::size_t content) {
@@ -288,6 +320,7 @@ class Explainer {
 
   const io::File& file_;
   const World* world_;
+  const SpanWorld* spans_ = nullptr;
   const JournalLayout& journal_;
   Dialect dialect_;
   bool whole_world_;  // nothing in it is hurt: what it does not reach is not part of it
@@ -298,6 +331,36 @@ class Explainer {
 };
 
 }  // namespace
+
+Result<ScanSummary> View::explain_spans(const ExplainRequest& request, ExplainSink& sink,
+                                        FindingSink& findings) const {
+  JournalLayout layout;
+  SpanObserver observer;
+  observer.transaction = [&](std::uint64_t, const JournalTransaction& transaction,
+                             std::span<const SpanEdit> edits) -> Result<void> {
+    JournalLayout::RecordTexts texts;
+    for (const auto& [record, position] : edits) {
+      const std::string fields =
+          record.kind == SpanRecord::Kind::seal
+              ? "page " + std::to_string(record.number)
+              : std::to_string(position) + ", " + std::to_string(record.length) + " bytes";
+      texts.emplace_back(record.encoded_bytes, to_text(record.kind) + ("(" + fields + ")"));
+    }
+    layout.add_texts(transaction, std::move(texts));
+    return {};
+  };
+  observer.segment_end = [&](std::span<const PageNumber> reached) { layout.finish(reached); };
+  SpanWorld world;
+  ScanSummary summary;
+  VARVE_ASSIGN(summary.verdict, check_spans(observer, world, findings));
+  VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
+  model::ExplainRows rows("", request.offset, sink);
+  Explainer explainer(*file_, nullptr, layout, dialect_, summary.verdict == Verdict::clean, rows);
+  explainer.set_spans(world);
+  VARVE_TRY(explainer.run(identity.size_bytes, request.offset, nullptr));
+  summary.rows = rows.count();
+  return summary;
+}
 
 Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSink& sink,
                                        FindingSink& out) {
@@ -310,6 +373,11 @@ Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSin
   const LoadRequest load_options = load_request(false);
   VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
   VARVE_TRY(model::check_offset(request, identity.size_bytes, path_));
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  if (spans) {
+    return explain_spans(request, sink, findings);
+  }
+  VARVE_TRY(refuse_span_revision(*file_, dialect_));
   auto loaded = load(load_options, policy);
   if (!loaded && loaded.error().code != ErrorCode::damaged &&
       loaded.error().code != ErrorCode::unsupported && loaded.error().code != ErrorCode::limit) {
@@ -332,7 +400,7 @@ Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSin
                        return true;
                      },
                      [&](const JournalTransaction& transaction) { layout.add(transaction, {}); }));
-    layout.finish(journal);
+    layout.finish(journal.reached);
     verdict = journal.went_on ? Verdict::torn : Verdict::clean;
     owners.emplace(*world, journal);
   }

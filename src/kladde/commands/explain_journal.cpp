@@ -2,6 +2,7 @@
 #include "kladde/commands/explain_journal.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "kladde/codec/fields.hpp"
 
@@ -27,6 +28,16 @@ std::string record_text(const Record& record) {
 }
 
 void JournalLayout::add(const JournalTransaction& transaction, std::span<const Record> records) {
+  RecordTexts texts;
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    const std::uint64_t end =
+        i + 1 < records.size() ? records[i + 1].position : transaction.records.size();
+    texts.emplace_back(end - records[i].position, record_text(records[i]));
+  }
+  add_texts(transaction, std::move(texts));
+}
+
+void JournalLayout::add_texts(const JournalTransaction& transaction, RecordTexts records) {
   const std::string name = "transaction " + std::to_string(transaction.index);
   // The prefix may carry redundant groups: its length is what lies before the first record byte.
   std::uint64_t prefix = 0;
@@ -44,11 +55,8 @@ void JournalLayout::add(const JournalTransaction& transaction, std::span<const R
   fields_.push_back({prefix,
                      {0, 0, "length", std::to_string(transaction.records.size()),
                       name + ": bytes of its records", false}});
-  for (std::size_t i = 0; i < records.size(); ++i) {
-    const std::uint64_t end =
-        i + 1 < records.size() ? records[i + 1].position : transaction.records.size();
-    fields_.push_back(
-        {end - records[i].position, {0, 0, "record", record_text(records[i]), name, false}});
+  for (auto& [length, text] : records) {
+    fields_.push_back({length, {0, 0, "record", std::move(text), name, false}});
   }
   if (records.empty()) {
     fields_.push_back(
@@ -59,13 +67,12 @@ void JournalLayout::add(const JournalTransaction& transaction, std::span<const R
                       name + ": the chain value behind its last record", true}});
 }
 
-void JournalLayout::finish(const Journal& journal) {
+void JournalLayout::finish(std::span<const PageNumber> reached) {
   std::size_t page = 0;
   std::uint32_t offset = 0;
   const auto cross = [&] {
-    const std::string next =
-        page + 1 < journal.reached.size() ? std::to_string(journal.reached[page + 1]) : "";
-    auto& parts = by_page_[journal.reached[page]];
+    const std::string next = page + 1 < reached.size() ? std::to_string(reached[page + 1]) : "";
+    auto& parts = by_page_[reached[page]];
     for (const FieldSpec& spec : k_journal_trailer_fields) {
       const bool check = spec.type == FieldType::hex32;
       parts.push_back({static_cast<std::uint32_t>(k_next_offset + spec.offset),
@@ -75,12 +82,12 @@ void JournalLayout::finish(const Journal& journal) {
     ++page;
     offset = 0;
   };
-  for (Field& field : fields_) {
+  for (Field& field : std::exchange(fields_, {})) {
     while (field.length > 0) {
       if (offset == k_stream_bytes) {
         cross();
       }
-      if (page >= journal.reached.size()) {
+      if (page >= reached.size()) {
         return;
       }
       const auto here = static_cast<std::uint32_t>(
@@ -88,7 +95,7 @@ void JournalLayout::finish(const Journal& journal) {
       JournalPart part = field.part;
       part.offset = offset;
       part.length = here;
-      by_page_[journal.reached[page]].push_back(std::move(part));
+      by_page_[reached[page]].push_back(std::move(part));
       offset += here;
       field.length -= here;
     }

@@ -24,8 +24,11 @@ class JournalLayout {
  public:
   // In the journal's order; a malformed transaction without its records.
   void add(const JournalTransaction& transaction, std::span<const Record> records);
+  // The same for records of any revision: the length and the text of each.
+  using RecordTexts = std::vector<std::pair<std::uint64_t, std::string>>;
+  void add_texts(const JournalTransaction& transaction, RecordTexts records);
   // After the last transaction: places the trailers, and sorts what add() could not place.
-  void finish(const Journal& journal);
+  void finish(std::span<const PageNumber> reached);
   // Ascending by offset.
   const std::vector<JournalPart>& parts(PageNumber page) const;
 

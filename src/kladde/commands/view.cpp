@@ -113,14 +113,20 @@ Result<StoreInfo> View::info() {
   return read_settled(*file_, none, [&](Epoch, FindingSink&) { return info_once(); });
 }
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
-  return read_settled(*file_, findings,
-                      [&](Epoch, FindingSink& held) { return verify_once(request, held); });
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  return read_settled(*file_, findings, [&](Epoch, FindingSink& held) {
+    return spans ? verify_spans(held) : verify_once(request, held);
+  });
 }
 Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, FindingSink& findings) {
+  VARVE_ASSIGN(const bool spans, reads_spans());
   return read_settled(
       *file_, findings,
       [&](Epoch epoch, HeldFindings& held) {
         SettledSink settled(*file_, epoch, held, sink);
+        if (spans && request.face == Face::log) {
+          return scan_spans(request, settled, held);
+        }
         return request.face == Face::log ? scan_log(request, settled, held)
                                          : scan_state(request, settled, held);
       },
@@ -132,10 +138,16 @@ Result<Json> View::plan(const ScanRequest& request) {
 }
 Result<GetResult> View::get(const std::string& key, const RenderOptions& options,
                             FindingSink& findings) {
-  return read_settled(*file_, findings,
-                      [&](Epoch, FindingSink& held) { return get_once(key, options, held); });
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  return read_settled(*file_, findings, [&](Epoch, FindingSink& held) {
+    return spans ? get_spans(key, options, held) : get_once(key, options, held);
+  });
 }
 Result<StatsReport> View::stats(FindingSink& findings) {
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  if (spans) {
+    VARVE_TRY(load(load_request(false), Policy::strict(path_)));  // gives the refusal
+  }
   VARVE_TRY(refuse_span_revision(*file_, dialect_));
   return read_settled(*file_, findings, [&](Epoch, FindingSink& held) { return stats_once(held); });
 }
@@ -154,7 +166,6 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
     HeldFindings& findings_;
     ExplainSink& next_;
   };
-  VARVE_TRY(refuse_span_revision(*file_, dialect_));
   return read_settled(*file_, findings, [&](Epoch, HeldFindings& held) {
     Rows rows(held, sink);
     return explain_once(request, rows, held);
@@ -182,6 +193,11 @@ Result<StoreInfo> View::info_once() {
   const Header& header = slots.slot[*slot].header;
   out.version = header.format_version;
   out.detail = header_json(header);
+  VARVE_ASSIGN(const bool spans, reads_spans());
+  if (spans) {
+    VARVE_TRY(describe_spans(out));
+    return out;
+  }
   out.detail.set("dialect", dialect_ == Dialect::a ? "a" : "b");
   out.detail.set("governing_slot", *slot);
   const Slot& other = slots.slot[1 - *slot];

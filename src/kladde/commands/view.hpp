@@ -24,6 +24,9 @@ model::SqlNames sql_names();
 Result<Dialect> dialect_option(const std::map<std::string, std::string>& options);
 Result<Generation> generation_option(const std::map<std::string, std::string>& options);
 
+struct SpanObserver;
+struct SpanWorld;
+
 class View final : public StoreView {
  public:
   static Result<std::unique_ptr<View>> open(io::FileSystem& files, const std::string& path,
@@ -88,6 +91,21 @@ class View final : public StoreView {
   Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings);
   Result<ScanSummary> scan_state(const ScanRequest& request, BatchSink& sink,
                                  FindingSink& findings);
+
+  // The same for typed files of the span revision (span_view.cpp). A caller of keep_world() needs
+  // allocations, so it gets the refusal instead.
+  Result<bool> reads_spans() const;
+  // Loads and validates `world`; a fault of the file becomes a finding.
+  Result<Verdict> check_spans(const SpanObserver& observer, SpanWorld& world,
+                              FindingSink& findings) const;
+  Result<void> describe_spans(StoreInfo& info) const;
+  Result<VerifyReport> verify_spans(FindingSink& findings) const;
+  Result<ScanSummary> scan_spans(const ScanRequest& request, BatchSink& sink,
+                                 FindingSink& findings) const;
+  Result<GetResult> get_spans(const std::string& key, const RenderOptions& options,
+                              FindingSink& findings) const;
+  Result<ScanSummary> explain_spans(const ExplainRequest& request, ExplainSink& sink,
+                                    FindingSink& findings) const;
 
   std::unique_ptr<io::File> file_;
   std::string path_;

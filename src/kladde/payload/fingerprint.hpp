@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "base/bytes.hpp"
@@ -23,8 +22,5 @@ struct HashInput {
 
 // The fingerprint of type 0. There must be at least one input, and every token must name one.
 Fingerprint fingerprint_of(const std::vector<HashInput>& inputs);
-
-// The fingerprint of a descriptor table of the span revision; nullopt if `table` is not one.
-std::optional<Fingerprint> span_fingerprint(base::ByteSpan table);
 
 }  // namespace varve::kladde

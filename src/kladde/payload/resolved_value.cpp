@@ -14,27 +14,7 @@ namespace varve::kladde {
 
 namespace {
 
-constexpr std::uint64_t k_json_node_bytes = 96;  // charged per value, in addition to its text
-
 using ValuePath = std::span<const std::string>;
-
-std::vector<std::string> split_value_path(std::string_view path) {
-  if (path.starts_with('/')) {
-    path.remove_prefix(1);
-  }
-  std::vector<std::string> steps(path.empty() ? 0 : 1);
-  for (std::size_t i = 0; i < path.size(); ++i) {
-    const std::string_view pair = path.substr(i, 2);
-    if (path[i] == '/') {
-      steps.emplace_back();
-    } else if (pair == "~0" || pair == "~1") {
-      steps.back() += path[++i] == '0' ? '~' : '/';
-    } else {
-      steps.back() += path[i];
-    }
-  }
-  return steps;
-}
 
 class ValueResolver {
  public:
@@ -327,6 +307,24 @@ class ValueResolver {
 };
 
 }  // namespace
+
+std::vector<std::string> split_value_path(std::string_view path) {
+  if (path.starts_with('/')) {
+    path.remove_prefix(1);
+  }
+  std::vector<std::string> steps(path.empty() ? 0 : 1);
+  for (std::size_t i = 0; i < path.size(); ++i) {
+    const std::string_view pair = path.substr(i, 2);
+    if (path[i] == '/') {
+      steps.emplace_back();
+    } else if (pair == "~0" || pair == "~1") {
+      steps.back() += path[++i] == '0' ? '~' : '/';
+    } else {
+      steps.back() += path[i];
+    }
+  }
+  return steps;
+}
 
 Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSource& source,
                            std::string_view path, std::uint64_t max_memory_bytes,

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kladde/payload/value.hpp"
 #include "varve/finding.hpp"
@@ -16,6 +17,12 @@ namespace varve::kladde {
 
 // Pointers nested deeper than this many levels are not followed.
 inline constexpr unsigned k_max_resolved_depth = 256;
+
+// The memory that is charged per value, in addition to its text.
+inline constexpr std::uint64_t k_json_node_bytes = 96;
+
+// The steps of a path as resolve_value() takes it.
+std::vector<std::string> split_value_path(std::string_view path);
 
 // Returns the bytes of an allocation, or nullopt if it does not exist.
 using AllocationSource = std::function<Result<std::optional<std::string>>(Id id)>;

@@ -77,12 +77,12 @@ class Reading {
     return std::move(out_);
   }
 
-  // Reads the value that the bytes begin with; `length` is set to the bytes that it takes.
-  Json run_prefix(std::uint32_t type, Encoding encoding, std::size_t& length) {
+  // Takes the value that `cursor` is at; it must have the same bytes left as this reading.
+  std::optional<Json> take_prefix(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor) {
     Json json;
-    read(type, encoding, json);
-    length = cursor_.position();
-    return json;
+    const bool valid = read(type, encoding, json);
+    cursor.skip(cursor_.position());
+    return valid ? std::optional(std::move(json)) : std::nullopt;
   }
 
  private:
@@ -441,11 +441,24 @@ std::expected<ValueRead, ValueFault> ValueReader::read_target(std::uint32_t type
 Json ValueReader::take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor,
                        bool want_json) const {
   std::uint64_t empty_parts = k_empty_parts;
-  std::size_t length = 0;
-  Json json = Reading(table_, sizes_, cursor.rest(), want_json, empty_parts)
-                  .run_prefix(type, encoding, length);
-  cursor.skip(length);
-  return json;
+  return Reading(table_, sizes_, cursor.rest(), want_json, empty_parts)
+      .take_prefix(type, encoding, cursor)
+      .value_or(Json());
+}
+
+std::optional<Json> read_primitive(Primitive primitive, Encoding encoding,
+                                   base::ByteCursor& cursor) {
+  static const TypeTable k_table = [] {
+    TypeTable all(static_cast<std::size_t>(Primitive::character) + 1);
+    for (std::size_t code = 0; code < all.size(); ++code) {
+      all[code].primitive = static_cast<Primitive>(code);
+    }
+    return all;
+  }();
+  static const auto k_sizes = fixed_sizes(k_table);
+  std::uint64_t empty_parts = 0;
+  return Reading(k_table, k_sizes, cursor.rest(), true, empty_parts)
+      .take_prefix(static_cast<std::uint32_t>(primitive), encoding, cursor);
 }
 
 bool ValueReader::may_point(std::uint32_t type) const {

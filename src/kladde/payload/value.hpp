@@ -32,6 +32,10 @@ struct ValueFault {
   const char* what = "";
 };
 
+// Takes one primitive; nullopt if the bytes are not a valid one.
+std::optional<Json> read_primitive(Primitive primitive, Encoding encoding,
+                                   base::ByteCursor& cursor);
+
 // Reads values of a table that breaks no rule.
 class ValueReader {
  public:

@@ -14,6 +14,15 @@ namespace {
 
 constexpr std::size_t k_max_journal_repairs = 4096;
 
+bool records_decode(base::ByteSpan records) {
+  RecordDecoder decoder(records);
+  auto record = decoder.next();
+  while (record && *record) {
+    record = decoder.next();
+  }
+  return record.has_value();
+}
+
 // Whether the rest of the page behind a place is zero.
 Result<bool> rest_is_zero(PageReader& pages, Place place) {
   if (place.page < k_first_free_page || place.page >= pages.page_count()) {
@@ -72,7 +81,7 @@ class JournalRead {
       return false;
     }
     VARVE_ASSIGN(const auto corrupt, find_corrupt_byte(pages_, out_.epoch, walker_.checkpoint(),
-                                                       request_.max_memory_bytes));
+                                                       request_.max_memory_bytes, records_decode));
     if (!corrupt) {
       return false;
     }

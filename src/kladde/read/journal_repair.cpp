@@ -6,7 +6,6 @@
 
 #include "base/cursor.hpp"
 #include "kladde/codec/crc_unwinder.hpp"
-#include "kladde/codec/record.hpp"
 
 namespace varve::kladde {
 
@@ -15,15 +14,6 @@ namespace {
 constexpr std::uint32_t k_sector_bytes = 512;
 // The proof looks past this many further corrupt transactions for an intact successor.
 constexpr unsigned k_max_corrupt_successors = 8;
-
-bool records_decode(base::ByteSpan records) {
-  RecordDecoder decoder(records);
-  auto record = decoder.next();
-  while (record && *record) {
-    record = decoder.next();
-  }
-  return record.has_value();
-}
 
 // Whether the first checksum after `start` matches. `page` must contain the whole length prefix.
 // True also where only a walk into the next page can decide.
@@ -46,8 +36,8 @@ bool first_checksum_may_match(base::ByteSpan page, const Checkpoint& start) {
 
 class RepairSearch {
  public:
-  RepairSearch(PageReader& pages, std::uint64_t epoch, std::uint64_t max_bytes)
-      : pages_(pages), epoch_(epoch), max_bytes_(max_bytes) {}
+  RepairSearch(PageReader& pages, std::uint64_t epoch, std::uint64_t max_bytes, RecordCheck decodes)
+      : pages_(pages), epoch_(epoch), max_bytes_(max_bytes), decodes_(decodes) {}
 
   // The transaction at `start` as a walk finds it.
   struct Outcome {
@@ -68,7 +58,7 @@ class RepairSearch {
       JournalWalker trial(pages_, start, max_bytes_);
       trial.resume_with(repair);
       VARVE_ASSIGN(const auto transaction, trial.next());
-      if (!transaction || !records_decode(transaction->records)) {
+      if (!transaction || !decodes_(transaction->records)) {
         continue;
       }
       VARVE_ASSIGN(const bool lost, is_lost_sector(repair, start.place, transaction->end));
@@ -181,14 +171,16 @@ class RepairSearch {
   PageReader& pages_;
   std::uint64_t epoch_;
   std::uint64_t max_bytes_;
+  RecordCheck decodes_;
 };
 
 }  // namespace
 
 Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uint64_t epoch,
                                                      const Checkpoint& start,
-                                                     std::uint64_t max_bytes) {
-  VARVE_ASSIGN(const auto outcome, RepairSearch(pages, epoch, max_bytes).examine(start, 0));
+                                                     std::uint64_t max_bytes, RecordCheck decodes) {
+  VARVE_ASSIGN(const auto outcome,
+               RepairSearch(pages, epoch, max_bytes, decodes).examine(start, 0));
   return outcome.corrupt;
 }
 

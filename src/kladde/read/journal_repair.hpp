@@ -18,11 +18,14 @@ struct CorruptByte {
   std::byte found{0};
 };
 
+// Whether the record bytes of a transaction are well formed.
+using RecordCheck = bool (*)(base::ByteSpan records);
+
 // Looks for that proof at `start`, where the walk of segment `epoch` stopped. Returns nullopt for
 // a journal of another epoch, for a sector lost in a power cut, and for a transaction that a live
 // writer has completed since. Errors are those of reading.
 Result<std::optional<CorruptByte>> find_corrupt_byte(PageReader& pages, std::uint64_t epoch,
                                                      const Checkpoint& start,
-                                                     std::uint64_t max_bytes);
+                                                     std::uint64_t max_bytes, RecordCheck decodes);
 
 }  // namespace varve::kladde

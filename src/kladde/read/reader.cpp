@@ -110,10 +110,13 @@ class WorldLoad {
     finding.offset = world_.slots.governing.value_or(0) * k_page_bytes;
     finding.length = k_page_bytes;
     finding.unit = "header";
-    finding.message = std::string("the file ") +
-                      (evidence == SpanEvidence::proven ? "is" : "appears to be") +
-                      " of the span revision of kladde, which this build neither reads nor "
-                      "writes; open it with the program that wrote it";
+    finding.message =
+        evidence == SpanEvidence::proven
+            ? "the file is of the span revision of kladde, for which this build supports only "
+              "info, "
+              "verify, cat, get --root, explain and backup"
+            : "the file appears to be of the span revision of kladde and has no schema that this "
+              "build knows; open it with the program that wrote it";
     VARVE_TRY(policy_.complain(std::move(finding)));
     return true;
   }
@@ -256,8 +259,20 @@ Result<std::optional<World>> load_world(const io::File& file, const LoadRequest&
   return load.run();
 }
 
+Result<bool> is_typed_span_file(const io::File& file, std::uint64_t max_memory_bytes) {
+  VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+  VARVE_ASSIGN(const Slots slots, read_slots(file));
+  PageReader pages(file, std::min(identity.size_bytes / k_page_bytes, k_max_pages));
+  VARVE_ASSIGN(const SpanEvidence evidence, find_span_evidence(pages, slots, max_memory_bytes));
+  return evidence == SpanEvidence::proven;
+}
+
 Result<void> refuse_span_revision(const io::File& file, Dialect dialect) {
   LoadRequest request;
+  VARVE_ASSIGN(const bool readable, is_typed_span_file(file, request.max_memory_bytes));
+  if (readable) {
+    return {};
+  }
   request.dialect = dialect;
   const Policy strict = Policy::strict(file.path());
   WorldLoad load(file, request, strict);

@@ -71,8 +71,10 @@ std::optional<Id> find_unsized(const World& world, Dialect dialect);
 // with the next flush.
 Result<void> check_writable(const World& world, Dialect dialect, const std::string& path);
 
-// Fails with ErrorCode::unsupported if the file is of the span revision; any other fault is
-// ignored. For callers that do not load a world.
+// Whether the file is of the span revision and has a schema, so that load_span_world() applies.
+Result<bool> is_typed_span_file(const io::File& file, std::uint64_t max_memory_bytes);
+// Fails with ErrorCode::unsupported for any other file of the span revision, which nothing reads.
+// For callers that do not load a world.
 Result<void> refuse_span_revision(const io::File& file, Dialect dialect);
 // Whether a file that was loaded as dialect A is also a writable store of dialect B with other
 // contents.

@@ -2,12 +2,11 @@
 #include "kladde/read/span_revision.hpp"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 #include <vector>
 
 #include "base/cursor.hpp"
-#include "kladde/payload/fingerprint.hpp"
+#include "kladde/payload/span_types.hpp"
 #include "kladde/read/reader.hpp"
 
 namespace varve::kladde {
@@ -17,21 +16,11 @@ namespace {
 constexpr std::size_t k_max_span_schema_bytes = std::size_t{1} << 20;
 constexpr std::uint64_t k_bytes_per_span = 96;  // in memory
 
-// Undoes the zigzag encoding, modulo 2^64.
-std::uint64_t signed_delta(std::uint64_t zigzag) { return (zigzag >> 1) ^ (~(zigzag & 1) + 1); }
-
-struct Span {
-  std::uint64_t epoch = 0;
-  std::uint64_t address = 0;  // 0 for a span of zeros
-  std::uint64_t length = 0;
-  std::uint64_t next = 0;
-  bool reached = false;
-};
-
 class SpanProbe {
  public:
   SpanProbe(PageReader& pages, const Slots& slots, unsigned slot, std::uint64_t max_memory_bytes)
       : pages_(pages),
+        slots_(slots),
         slot_(slot),
         slot_bytes_(slots.bytes[slot]),
         header_(slots.slot[slot].header),
@@ -43,18 +32,19 @@ class SpanProbe {
     if (!has_chains) {
       return content_bytes_ == 1 ? first_record() : SpanEvidence::none;
     }
-    VARVE_ASSIGN(const bool decodes, read_tree());
-    if (!decodes) {
+    VARVE_ASSIGN(SpanTree tree, SpanTree::read(pages_, slots_, slot_, max_memory_bytes_));
+    if (!tree.decodes()) {
       return SpanEvidence::none;
     }
-    const auto schema = follow(header_.schema_table);
+    const auto schema = tree.follow(header_.schema_table);
     if (schema) {
       VARVE_ASSIGN(const base::Bytes table, bytes_of(*schema));
-      if (span_fingerprint(table) == header_.root_fingerprint) {
+      const auto types = decode_span_types(table);
+      if (types && types->fingerprint == header_.root_fingerprint) {
         return SpanEvidence::proven;
       }
     }
-    return schema && follow(header_.root_allocation) && follow(header_.consolidator_state)
+    return schema && tree.follow(header_.root_allocation) && tree.follow(header_.consolidator_state)
                ? SpanEvidence::parses
                : SpanEvidence::none;
   }
@@ -83,123 +73,21 @@ class SpanProbe {
     return matches ? SpanEvidence::parses : SpanEvidence::none;
   }
 
-  // False if a valid page has no span table. Corrupt pages are skipped: the rest may still prove
-  // the revision.
-  Result<bool> read_tree() {
-    if (!take(slot_, header_.epoch, slot_bytes_.subspan(k_slot_content_offset, content_bytes_))) {
-      return false;
-    }
-    PageSet seen;
-    while (!waiting_.empty() && spans_.size() * k_bytes_per_span <= max_memory_bytes_) {
-      const std::uint64_t number = waiting_.back();
-      waiting_.pop_back();
-      if (number < k_first_free_page || number >= pages_.page_count() || !seen.insert(number)) {
-        continue;
-      }
-      VARVE_ASSIGN(const base::ByteSpan page, pages_.page(number));
-      const auto view = expect_page(page, k_kind_table, header_.epoch);
-      if (view && !take(static_cast<PageNumber>(number), view->epoch, view->content)) {
-        return false;
-      }
-    }
-    return true;
-  }
-
-  bool take(PageNumber page, std::uint64_t epoch, base::ByteSpan content) {
-    base::ByteCursor cursor(content);
-    for (std::uint64_t child = 0;;) {
-      const auto delta = cursor.varint();
-      if (!delta) {
-        return false;
-      }
-      if (*delta == 0) {
-        break;
-      }
-      waiting_.push_back(child += *delta);
-    }
-    std::uint64_t id = 0;
-    std::uint64_t end = 0;
-    while (!cursor.at_end()) {
-      const std::uint64_t delta = cursor.varint().value_or(0);
-      if (delta == 0 || delta >= k_max_u32 - id) {
-        return false;
-      }
-      id += delta;
-      auto span = entry(cursor, content_address(page), id, end);
-      if (!span) {
-        return false;
-      }
-      span->epoch = epoch;
-      const auto [found, fresh] = spans_.try_emplace(id, *span);
-      if (!fresh && found->second.epoch < epoch) {
-        found->second = *span;
-      }
-    }
-    return true;
-  }
-
-  // An entry after its id. `end` is where the page's previous Ref ended.
-  static std::optional<Span> entry(base::ByteCursor& cursor, std::uint64_t content_at,
-                                   std::uint64_t id, std::uint64_t& end) {
-    const auto tag = cursor.u8();
-    if (!tag) {
-      return std::nullopt;
-    }
-    const unsigned form = *tag >> 1U;
-    Span span;
-    span.length = form >= 2 ? form - 1 : cursor.varint().value_or(0);
-    if (span.length == 0 || span.length > (form == 0 ? k_max_page_content : k_max_u32)) {
-      return std::nullopt;
-    }
-    if (form == 0) {
-      const auto delta = cursor.varint();
-      span.address = end + signed_delta(delta.value_or(0));
-      end = span.address + span.length;
-      const std::uint64_t in_page = span.address % k_page_bytes;
-      if (!delta || span.address < k_first_free_page * k_page_bytes || in_page < k_content_offset ||
-          in_page + span.length > k_content_offset + k_max_page_content) {
-        return std::nullopt;
-      }
-    } else if (form >= 2) {
-      span.address = content_at + cursor.position();
-      if (!cursor.skip(span.length)) {
-        return std::nullopt;
-      }
-    }
-    const auto next = (*tag & 1U) != 0 ? std::optional<std::uint64_t>(2) : cursor.varint();
-    if (!next) {
-      return std::nullopt;
-    }
-    span.next = *next == 0 ? 0 : id + signed_delta(*next);
-    return span;
-  }
-
-  // The spans of a chain; nullopt if one is missing or was reached before.
-  std::optional<std::vector<Span>> follow(std::uint64_t id) {
-    std::vector<Span> chain;
-    while (id != 0) {
-      const auto found = spans_.find(id);
-      if (found == spans_.end() || std::exchange(found->second.reached, true)) {
-        return std::nullopt;
-      }
-      chain.push_back(found->second);
-      id = found->second.next;
-    }
-    return chain;
-  }
-
   // Empty if the chain is too long for a schema or lies outside the file.
-  Result<base::Bytes> bytes_of(const std::vector<Span>& chain) {
+  Result<base::Bytes> bytes_of(const std::vector<SpanEntry>& chain) {
     base::Bytes bytes;
     base::ByteWriter out(bytes);
-    for (const Span& span : chain) {
+    for (const SpanEntry& span : chain) {
       const std::uint64_t number = span.address / k_page_bytes;
       if (bytes.size() + span.length > k_max_span_schema_bytes || number >= pages_.page_count()) {
         return base::Bytes();
       }
-      if (span.address == 0) {
+      if (span.form == SpanEntry::Form::zero) {
         out.zeros(span.length);
         continue;
+      }
+      if (span.address % k_page_bytes + span.length > k_page_bytes) {
+        return base::Bytes();
       }
       VARVE_ASSIGN(const base::ByteSpan page,
                    number == slot_ ? Result<base::ByteSpan>(slot_bytes_) : pages_.page(number));
@@ -209,16 +97,104 @@ class SpanProbe {
   }
 
   PageReader& pages_;
+  const Slots& slots_;
   unsigned slot_;
   base::ByteSpan slot_bytes_;
   const Header& header_;
   std::size_t content_bytes_;
   std::uint64_t max_memory_bytes_;
-  std::vector<std::uint64_t> waiting_;  // table pages
-  std::map<std::uint64_t, Span> spans_;
 };
 
 }  // namespace
+
+std::unexpected<Error> unknown_in_span_file(const io::File& file, std::uint64_t offset,
+                                            const std::string& what) {
+  auto error = fail(ErrorCode::unsupported, word::revision,
+                    what + "; the file may be of a later form of the span revision", file.path());
+  error.error().offset = offset;
+  return error;
+}
+
+std::unexpected<Error> bad_span_page(const io::File& file, std::uint64_t page, const Fault& fault) {
+  auto error =
+      fail(ErrorCode::damaged, fault.word,
+           "page " + std::to_string(page) + ", which the header reaches, is corrupt or missing",
+           file.path());
+  error.error().offset = page * k_page_bytes;
+  error.error().length = k_page_bytes;
+  error.error().unit = "page";
+  error.error().expected = fault.expected;
+  error.error().actual = fault.actual;
+  return error;
+}
+
+Result<SpanTree> SpanTree::read(PageReader& pages, const Slots& slots, unsigned slot,
+                                std::uint64_t max_memory_bytes) {
+  const io::File& file = pages.file();
+  const std::uint64_t epoch = slots.slot[slot].header.epoch;
+  SpanTree tree;
+  tree.take(file, slot, epoch,
+            base::ByteSpan(slots.bytes[slot])
+                .subspan(k_slot_content_offset, slots.slot[slot].content_bytes));
+  while (tree.decodes_ && !tree.waiting_.empty()) {
+    const std::uint64_t number = tree.waiting_.back();
+    tree.waiting_.pop_back();
+    if ((tree.spans_.size() + tree.waiting_.size()) * k_bytes_per_span > max_memory_bytes) {
+      tree.note(
+          fail(ErrorCode::limit, word::limit, "the span table exceeds --max-memory", file.path()));
+      break;
+    }
+    if (number < k_first_free_page || number >= pages.page_count() || !tree.pages_.insert(number)) {
+      tree.note(bad_span_page(file, number, {word::not_a_tree, 0, {}, {}}));
+      continue;
+    }
+    VARVE_ASSIGN(const base::ByteSpan page, pages.page(number));
+    if (const auto view = expect_page(page, k_kind_table, epoch)) {
+      tree.take(file, static_cast<PageNumber>(number), view->epoch, view->content);
+    } else {
+      tree.note(bad_span_page(file, number, view.error()));
+    }
+  }
+  return tree;
+}
+
+void SpanTree::note(std::unexpected<Error> fault) {
+  if (!fault_) {
+    fault_ = std::move(fault).error();
+  }
+}
+
+void SpanTree::take(const io::File& file, PageNumber page, std::uint64_t epoch,
+                    base::ByteSpan content) {
+  const auto table = decode_span_table(content, content_address(page));
+  if (!table) {
+    decodes_ = false;
+    return note(unknown_in_span_file(file, content_address(page), "a table page does not decode"));
+  }
+  waiting_.insert(waiting_.end(), table->children.begin(), table->children.end());
+  for (const SpanEntry& entry : table->entries) {
+    const auto [found, fresh] = spans_.try_emplace(entry.id, Newest{entry, epoch, false});
+    if (!fresh && found->second.epoch == epoch) {
+      note(
+          unknown_in_span_file(file, content_address(page), "a span has two entries in one epoch"));
+    } else if (found->second.epoch < epoch) {
+      found->second = {entry, epoch, false};
+    }
+  }
+}
+
+std::optional<std::vector<SpanEntry>> SpanTree::follow(std::uint64_t id) {
+  std::vector<SpanEntry> chain;
+  while (id != 0) {
+    const auto found = spans_.find(id);
+    if (found == spans_.end() || std::exchange(found->second.reached, true)) {
+      return std::nullopt;
+    }
+    chain.push_back(found->second.entry);
+    id = chain.back().next;
+  }
+  return chain;
+}
 
 Result<SpanEvidence> find_span_evidence(PageReader& pages, const Slots& slots,
                                         std::uint64_t max_memory_bytes) {

@@ -3,6 +3,8 @@
 // acknowledged roots.
 #include <gmock/gmock.h>
 
+#include <fstream>
+
 #include "tests/kladde/foreign.hpp"
 #include "tests/kladde/load.hpp"
 #include "varve/store.hpp"
@@ -93,34 +95,38 @@ TEST(SpanRevision, IsRecognisedBeforeItsFirstFlush) {
   expect_span_revision(files->get(k_path).value());
 }
 
-TEST(SpanRevision, EveryCommandExitsWithThree) {
+TEST(SpanRevision, CommandsThatNeedAllocationsExitWithThree) {
   VARVE_REQUIRE_SHARED();
   const varve::test::ScratchDirectory scratch;
-  for (const std::string name : {"derived-counter", "derived-shop"}) {
-    const auto sample = varve::test::shared_path("samples/kladde/" + name + ".kladde");
-    const std::string path = varve::test::copy_tree(sample, scratch / name).string();
-    const std::string out = (scratch / "out").string();
-    for (std::vector<std::string> command :
-         std::vector<std::vector<std::string>>{{"info"},
-                                               {"verify"},
-                                               {"cat"},
-                                               {"state"},
-                                               {"state", "--partial"},
-                                               {"stats"},
-                                               {"explain"},
-                                               {"get", "--root"},
-                                               {"diff", path},
-                                               {"append"},
-                                               {"recover"},
-                                               {"append", "--dialect", "a"},
-                                               {"compact"},
-                                               {"salvage", "-o", out}}) {
-      command.push_back(path);
-      EXPECT_EQ(run_tool(command).exit_code, 3) << name << " " << command.front();
-    }
-    EXPECT_EQ(varve::test::read_file(path), varve::test::read_file(sample));
-    EXPECT_FALSE(std::filesystem::exists(out));
+  const auto sample = varve::test::shared_path("samples/kladde/derived-counter.kladde");
+  const std::string path = varve::test::copy_tree(sample, scratch / "counter").string();
+  const std::string out = (scratch / "out").string();
+  using Commands = std::vector<std::vector<std::string>>;
+  for (auto command : Commands{{"state"},
+                               {"state", "--partial"},
+                               {"stats"},
+                               {"diff", path},
+                               {"append"},
+                               {"recover"},
+                               {"append", "--dialect", "a"},
+                               {"compact"},
+                               {"salvage", "-o", out}}) {
+    command.push_back(path);
+    EXPECT_EQ(run_tool(command).exit_code, 3) << command.front();
   }
+  EXPECT_EQ(varve::test::read_file(path), varve::test::read_file(sample));
+  EXPECT_FALSE(std::filesystem::exists(out));
+}
+
+TEST(SpanRevision, WithoutASchemaReadingCommandsExitWithThree) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string path = (scratch / "untyped").string();
+  std::ofstream(path, std::ios::binary)
+      << base::as_text(file_with_table("00 01 0a 74 65 61 ff 00", 0));
+  for (const char* verb : {"info", "verify", "cat", "state", "stats", "explain"}) {
+    EXPECT_EQ(run_tool({verb, path}).exit_code, 3) << verb;
+  }
+  EXPECT_EQ(run_tool({"get", "--root", path}).exit_code, 3);
 }
 
 TEST(CorruptPages, AreNeitherReturnedNorCopied) {

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reading typed files of the span revision: samples, seals, external bytes, faults, values.
+#include <gmock/gmock.h>
+
+#include "kladde/commands/view.hpp"
+#include "kladde/state/span_world.hpp"
+#include "tests/kladde/foreign.hpp"
+
+namespace varve::kladde::test {
+namespace {
+
+using testing::HasSubstr;
+using varve::test::run_tool;
+
+std::string span_sample(const std::string& name) {
+  return varve::test::shared_path("samples/kladde/derived-" + name + ".kladde").string();
+}
+
+TEST(SpanFile, SamplesResolveToTheirValues) {
+  VARVE_REQUIRE_SHARED();
+  const varve::test::ScratchDirectory scratch;
+  for (const auto& [name, value] :
+       std::map<std::string, std::string>{{"counter", "300"},
+                                          {"notes", R"({"title":"today","lines":["wrote a doc"]})"},
+                                          {"shop", R"({"name":"Tea","items":["lid","cup","pot"],)"
+                                                   R"("stock":{"pot":300},"tax":{"Some":19}})"}}) {
+    const std::string path = span_sample(name);
+    EXPECT_THAT(run_tool({"get", "--root", path}).out, HasSubstr("\"resolved\":" + value + "}"));
+    for (const char* verb : {"info", "verify", "cat", "explain"}) {
+      const auto result = run_tool({verb, path});
+      EXPECT_EQ(result.exit_code, 0) << name << " " << verb << result.err;
+    }
+    EXPECT_EQ(run_tool({"backup", path, "-o", (scratch / name).string()}).exit_code, 0);
+  }
+  const std::string shop = span_sample("shop");
+  EXPECT_THAT(run_tool({"get", shop, "/items/2"}).out, HasSubstr(R"("resolved":"pot")"));
+  EXPECT_THAT(run_tool({"cat", shop}).out,
+              HasSubstr(R"("op":"move","src_offset":13,"len":4,"dst_offset":5,)"));
+  EXPECT_THAT(run_tool({"explain", shop}).out, HasSubstr("paste(13, 4 bytes)"));
+}
+
+// The text "tea" of epoch 1: "te" in data page 3, the rest in table page 2. The journal is at 4.
+class SpanText : public ::testing::Test {
+ protected:
+  SpanText() {
+    Header header;
+    base::ByteWriter out(bytes_);
+    out.bytes(slot_page(header, hex("00")));
+    header.epoch = 1;
+    header.root_allocation = 1;
+    header.schema_table = 3;
+    header.journal_pointer = 4;
+    header.root_fingerprint = decode_span_types(hex("01 86")).value().fingerprint;
+    out.bytes(slot_page(header, hex("02 00  01 01 02 96c001  02 06 0186 00")));
+    out.bytes(framed_page(k_kind_table, 0, hex("00  01 04 78 00  01 06 61ff 00")));
+    out.bytes(framed_page(k_kind_data, 1, bytes_of("te")));
+    out.zeros(3 * k_page_bytes);
+  }
+  void journal(std::uint64_t epoch, PageNumber page, const std::vector<std::string>& transactions) {
+    const auto files = memory(bytes_);
+    const auto file = must(files->open_file(k_path, io::OpenMode::read_write));
+    JournalWriter writer;
+    writer.begin(epoch, page);
+    std::vector<Extent> extents;
+    for (const std::string& records : transactions) {
+      must(writer.append(*file, hex(records), {}, extents));
+    }
+    bytes_ = files->get(k_path).value();
+  }
+  // The verdict, the first finding's code, and the value if it can be read.
+  std::string outcome() const {
+    const auto files = memory(bytes_);
+    const auto view = must(format().open(*files, k_path, {}));
+    FindingList findings;
+    std::string out(to_text(must(view->verify({}, findings)).verdict));
+    if (findings.total() > 0) {
+      out += " " + findings.findings().front().code;
+    }
+    const auto root = view->get("/", {}, findings);
+    return root ? out + " " + root->document.find("resolved")->text() : out;
+  }
+  base::Bytes bytes_;
+};
+
+TEST_F(SpanText, TheNewestEntryOfASpanCounts) { EXPECT_EQ(outcome(), R"(clean "tea")"); }
+
+TEST_F(SpanText, ASealContinuesInTheNextEpochWithANewCursor) {
+  journal(2, 4, {"00 01 73", "00 00 00 05"});
+  journal(3, 5, {"02 00 01 61"});
+  EXPECT_EQ(outcome(), R"(clean "asea")");
+}
+
+TEST_F(SpanText, ExternalBytesThatDidNotReachTheDiskAreATornTail) {
+  journal(2, 4, {"00 00 01 02 00 03 8bc001 b73f4b36", "00 01 73"});  // "abc" from page 6
+  EXPECT_EQ(outcome(), R"(torn torn-tail "tea")");
+  std::ranges::copy(framed_page(k_kind_data, 2, bytes_of("abc")),
+                    bytes_.begin() + 6 * k_page_bytes);
+  EXPECT_EQ(outcome(), R"(clean "abcsea")");
+}
+
+TEST_F(SpanText, ChecksumMismatchesAreDamage) {
+  journal(2, 4, {"00 01 73", "00 01 69"});
+  bytes_[4 * k_page_bytes + 3] ^= std::byte{1};
+  EXPECT_EQ(outcome(), "damaged corrupt-transaction");
+  bytes_[3 * k_page_bytes + k_content_offset] ^= std::byte{1};
+  EXPECT_EQ(outcome(), "damaged page-check");
+}
+
+TEST_F(SpanText, WhatThisBuildDoesNotKnowIsNotDamage) {
+  // An unknown escape, a range past the end, a cut that is pasted twice, a seal that is not alone.
+  for (const char* records :
+       {"00 00 02 00", "02 09 00", "02 01 00 06 00 00 06 00 00", "00 00 00 05 00 01 73"}) {
+    journal(2, 4, {records});
+    EXPECT_EQ(outcome(), "unknown unsupported-revision") << records;
+  }
+  journal(2, 4, {"00 01 ff"});
+  EXPECT_EQ(outcome(), "unknown value-not-of-its-type");
+}
+
+std::string span_json(std::string_view types, std::string_view bytes, std::string_view path = "") {
+  const auto json =
+      read_span_value(decode_span_types(hex(types)).value(), hex(bytes), path, 1 << 20);
+  return json ? json->text() : json.error().reason;
+}
+
+// enum, width 2: 0 "N" (empty struct), 1 "S" (u16); as types 1 to 3.
+constexpr const char* k_span_option = " 81 00 02 02 00 01 4e 02 01 01 53 03  80 00 00  01";
+
+TEST(SpanValue, FixedFormsArraysOpaquesAndMaps) {
+  const std::string fixed = std::string("04 87 01") + k_span_option;
+  EXPECT_EQ(span_json(fixed, "0100 2c01"), R"({"S":300})");
+  EXPECT_EQ(span_json(fixed, "0000 0000"), R"("N")");
+  EXPECT_EQ(span_json(fixed, "0000 0100"), word::value);
+  EXPECT_EQ(span_json(std::string("04 83 01 02") + k_span_option, "00 01 ac02", "/1/S"), "300");
+  EXPECT_EQ(span_json("01 82 01 6c 01 54 01 02 03 00 00", "02 abcd"),
+            R"({"$opaque":"l::T","bytes":"abcd"})");
+  EXPECT_EQ(span_json("02 84 01 01 06", "01 01 04"), R"({"-1":2})");
+  EXPECT_EQ(span_json("03 84 01 02 85 02 00", "01 01 07 09"), R"([{"key":[7],"value":9}])");
+  EXPECT_EQ(span_json("03 84 01 02 85 02 00", "01 01 07 09", "0/value"), "9");
+}
+
+TEST(SpanValue, RefusesOtherEncodingsAndEndlessValues) {
+  EXPECT_EQ(span_json("01 02", "8000"), word::value);
+  EXPECT_EQ(span_json("01 02", "0000"), word::value);
+  EXPECT_EQ(span_json("01 86", "61"), word::value);
+  EXPECT_EQ(span_json("02 87 01 86", "ff"), word::value);
+  EXPECT_EQ(span_json("02 85 01 80 00 01 00 01", "00"), word::value);
+  EXPECT_EQ(span_json("02 85 01 80 00 00", "ffffffffff7f"), word::limit);
+  std::string nested;
+  for (int level = 0; level < 300; ++level) {
+    nested += "01";
+  }
+  EXPECT_EQ(span_json("01 85 00", nested + "00"), word::limit);
+}
+
+TEST(SpanSchema, HaveUpstreamsFingerprints) {
+  const auto fingerprint = [](std::string_view types) {
+    return base::to_hex(decode_span_types(hex(types)).value().fingerprint);
+  };
+  EXPECT_EQ(fingerprint("02 80 01 50 02 01 78 01 01 79 01 06"), "0d91791f5827efadfa8150af9812fad6");
+  EXPECT_EQ(fingerprint("04 81 00 04 02 00 03 4e696c 01 01 04 436f6e73 02  80 00 00  80 00 02 01 "
+                        "30 03 01 31 00  06"),
+            "abdbb8e6f2b104819c9b608dd77aaedf");
+  EXPECT_EQ(fingerprint("01 82 03 6c6962 01 54 01 02 03 09 00"),
+            "81a2a3d8b939f4f216a344cf10758953");
+}
+
+}  // namespace
+}  // namespace varve::kladde::test

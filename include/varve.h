@@ -2,10 +2,10 @@
  * The C interface of Varve: reading, checking, salvaging, writing and keeping up stores of every
  * format.
  *
- * Handles (varve_store, varve_writer) are opaque. The call that gives one says which call ends it;
- * ending NULL does nothing. A handle serves one thread at a time; different handles may be used by
- * different threads at once. Text is UTF-8 or raw bytes of paths, ended by a zero byte.
- * A path may also name a directory that a backup wrote: it stands for the store in it.
+ * Handles (varve_store, varve_writer, varve_log...) are opaque. The call that gives one says which
+ * call ends it; ending NULL does nothing. A handle serves one thread at a time; different handles
+ * may be used by different threads at once. Text is UTF-8 or raw bytes of paths, ended by a zero
+ * byte. A path may also name a directory that a backup wrote: it stands for the store in it.
  *
  * Option structs begin with their size. Zero the struct, set `size` to its sizeof, then the members
  * you need: zero means the default everywhere. A NULL pointer to options means all defaults. A
@@ -315,6 +315,71 @@ varve_code varve_writer_close(varve_writer* writer, varve_error** error);
 
 /* Lets go of the lock without making durable what was not synced. The handle is gone. Since 0.1. */
 void varve_writer_abandon(varve_writer* writer);
+
+/* An arena as a write-ahead log of raw bytes. Create one with varve_create("arena", ...) and the
+ * setting "bare". A varve_log may be used by several threads at once. */
+typedef struct varve_log varve_log;
+typedef struct varve_log_reader varve_log_reader;
+
+/* Names a record, or the end of the log. After varve_log_drop_before() or a compaction, using an
+ * earlier position is VARVE_INVALID_ARGUMENT with the reason "stale-position". */
+typedef struct varve_position {
+  uint64_t generation;
+  uint64_t offset;
+} varve_position;
+
+typedef struct varve_bytes {
+  const void* data;
+  size_t size;
+} varve_bytes;
+
+typedef struct varve_log_record {
+  varve_position position;
+  varve_position next; /* where to continue */
+  varve_bytes payload; /* valid until the reader's next call */
+} varve_log_record;
+
+/* Takes the arena's lock and recovers it. End the handle with varve_log_close(). Since 0.2. */
+varve_code varve_log_open(const char* path, varve_log** log, varve_error** error);
+
+/* Appends `count` consecutive records of 1 to 52428800 bytes. If `sync` is not 0 they are durable
+ * on return. `positions`, unless NULL, receives `count` positions. Since 0.2. */
+varve_code varve_log_append(varve_log* log, const varve_bytes* records, size_t count, int sync,
+                            varve_position* positions, varve_error** error);
+
+/* Makes all appended records durable. Since 0.2. */
+varve_code varve_log_sync(varve_log* log, varve_error** error);
+
+/* Returns the position after the last record. Since 0.2. */
+varve_code varve_log_end(varve_log* log, varve_position* end, varve_error** error);
+
+/* Drops the records before `position` atomically. The others are copied and get new positions;
+ * `first`, unless NULL, receives that of the first. Since 0.2. */
+varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_position* first,
+                                 varve_error** error);
+
+/* Syncs and releases the lock. The handle is gone afterwards, also if the call fails. Since 0.2. */
+varve_code varve_log_close(varve_log* log, varve_error** error);
+
+/* Opens an arena for reading by position, without a lock. End the handle with
+ * varve_log_reader_close(). Since 0.2. */
+varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, varve_error** error);
+
+/* Returns the position at which the log starts. Since 0.2. */
+varve_code varve_log_reader_first(varve_log_reader* reader, varve_position* first,
+                                  varve_error** error);
+
+/* Reads and verifies the record at `position`, without a scan. Since 0.2. */
+varve_code varve_log_reader_read(varve_log_reader* reader, varve_position position,
+                                 varve_log_record* record, varve_error** error);
+
+/* Reads the first record at or after `position`, waiting up to `wait_ms` at the end of the log. If
+ * none arrives, the payload's data is NULL and `next` is `position`. Since 0.2. */
+varve_code varve_log_reader_next(varve_log_reader* reader, varve_position position,
+                                 uint32_t wait_ms, varve_log_record* record, varve_error** error);
+
+/* Frees the reader. Since 0.2. */
+void varve_log_reader_close(varve_log_reader* reader);
 
 #ifdef __cplusplus
 }

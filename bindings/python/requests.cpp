@@ -135,4 +135,5 @@ PYBIND11_MODULE(_varve, module) {
   });
   define_reading(module);
   define_writing(module);
+  define_log(module);
 }

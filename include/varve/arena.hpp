@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Writing the arena journal: create, append, recover, compact. For readers see store.hpp.
+// Writing the arena journal: create, append, recover, compact. For readers see store.hpp,
+// and arena_reader.hpp for reading by position.
 //
 // A store is a directory that holds `vectors_data.bin`, or such a directory alone (a bare arena, in
 // which payloads may be any bytes). Section numbers are those of the format description.
@@ -12,6 +13,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
@@ -66,17 +68,35 @@ struct OpeningReport {
   bool frames_behind_end = false;
 };
 
+// Names a record, or the place where the next one will be appended. Compaction and drop_before()
+// begin a new generation, after which every earlier position is an error (stale-position). The
+// position of a record that was never made durable must not be used after a power failure.
+struct Position {
+  std::uint64_t generation = 0;  // a hash of the generation's name
+  std::uint64_t offset = 0;      // segment * segment size + offset in the segment
+
+  // "<16 hex digits>@<offset>".
+  std::string text() const;
+  // Accepts text(), and "<generation name>@<offset>".
+  static std::optional<Position> parse(std::string_view text);
+  friend bool operator==(const Position&, const Position&) = default;
+};
+
+enum class Durability : std::uint8_t { written, synced };
+
 struct JournalEnd {
   std::uint32_t segment = 0;
   std::uint64_t offset = 0;         // in the segment, of the next frame
   std::uint64_t global_offset = 0;  // segment * segment size + offset
   std::uint32_t next_seq = 0;
   std::string generation;  // "vectors_data.bin", or "gen-..."
+  Position position = {};
 };
 
 struct Appended {
   std::uint64_t global_offset = 0;  // of the frame: segment * segment size + offset
   std::uint32_t seq = 0;
+  Position position = {};
 };
 
 // Takes the payloads of a new generation, in order.
@@ -141,6 +161,9 @@ class Journal {
   Result<Appended> append(std::span<const std::byte> payload);
   // Appends several with one write and, if `durable`, one sync. They follow each other.
   Result<void> append_all(std::span<const std::span<const std::byte>> payloads, bool durable);
+  // The same, returning the position of each record.
+  Result<std::vector<Position>> append_all(std::span<const std::span<const std::byte>> payloads,
+                                           Durability durability);
   // Writes what waits in memory (JournalOptions::buffer_bytes), without making it durable.
   Result<void> flush();
   // Makes all that was appended durable.
@@ -160,6 +183,11 @@ class Journal {
   // in the store's payload form. Refuses mutations that it cannot interpret, and encrypted stores
   // without a master key. Both forms refuse a generation that contains files other than its log.
   Result<CompactionReport> compact(const ChunkText& chunk_text = {});
+
+  // Drops all records before `position`, atomically, while other threads keep appending. The format
+  // has no gaps, so the remaining records are copied into a new generation: the cost is their size,
+  // and their positions change. Returns the new position of what was at `position`.
+  Result<Position> drop_before(Position position);
 
   class Impl;
 

@@ -56,6 +56,22 @@ class Examples(unittest.TestCase):
         self.assertIn(f'"record":{{"text":"text 299 {"x" * 299}"}}', rows[-1])
         self.verify()
 
+    def test_map_keeps_what_it_acknowledged_through_kills(self):
+        acknowledged = set()
+        # Every hundredth record starts a snapshot and a drop.
+        for turn, kill_after in enumerate([1, 100, 150, 200, 200, 330]):
+            command = [f"{EXAMPLES}/example_arena_map", self.store, "set"]
+            with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                  text=True) as child:
+                child.stdin.write("".join(f"k{turn}.{n} {n}\n" for n in range(500)))
+                child.stdin.flush()
+                acknowledged.update(child.stdout.readline().split()[1] for _ in range(kill_after))
+                child.kill()
+            shown = dict(map(str.split, example("arena_map", self.store, "show").splitlines()))
+            self.assertLessEqual(acknowledged, set(shown))
+            self.assertTrue(all(key.endswith(f".{value}") for key, value in shown.items()))
+        self.assertLess(len(run(VARVE, "cat", f"{self.store}/log").splitlines()), len(shown))
+
     def test_audit_log(self):
         example("arena_audit", self.store, "record", "ada", "opened the door")
         example("arena_audit", self.store, "record", "bob", "closed it")

@@ -399,5 +399,32 @@ class Package(unittest.TestCase):
         self.assertEqual(stubbed, set(varve.__all__))
 
 
+class WriteAheadLog(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.path = pathlib.Path(scratch.name, "log")
+        varve.create(self.path, "arena", bare=True)
+
+    def test_positions_name_records_until_a_drop(self):
+        with varve.Log(self.path) as log, varve.LogReader(self.path) as reader:
+            first, second = log.append_all([b"\0\xff", bytearray(b"two")], sync=False)
+            self.assertEqual(reader.read(first), (first, second, b"\0\xff"))
+            self.assertEqual(list(reader.records(second)), [(second, log.end(), b"two")])
+            self.assertEqual(log.drop_before(second), reader.first())
+            self.assertEqual([record.payload for record in reader.records()], [b"two"])
+            with self.assertRaises(varve.Error) as caught:
+                reader.read(first)
+            self.assertEqual(caught.exception.reason, "stale-position")
+
+    def test_iteration_waits_for_a_new_record(self):
+        with varve.Log(self.path) as log, varve.LogReader(self.path) as reader:
+            records = reader.records(log.end(), wait=None)
+            later = threading.Timer(0.05, log.append, [b"late"])
+            later.start()
+            self.assertEqual(next(records).payload, b"late")
+            later.join()
+
+
 if __name__ == "__main__":
     unittest.main(argv=sys.argv[:1] + sys.argv[4:])

@@ -4,11 +4,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
+#include "arena/read/header_walk.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/read/position.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
 
@@ -99,8 +102,13 @@ class LogWalkBase {
 
   void segment(const SegmentContext& context) {
     context_ = &context;
-    index_ = 0;
+    index_ = std::exchange(skipped_in_segment_, 0);
     run_first_ = number_;
+  }
+  // The walk begins after so many frames of the log, and of its segment.
+  void skip(std::uint64_t in_log, std::uint64_t in_segment) {
+    number_ = in_log;
+    skipped_in_segment_ = in_segment;
   }
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     Finding finding = damage_finding(context, damage, index_);
@@ -134,6 +142,7 @@ class LogWalkBase {
   std::uint64_t number_ = 0;     // frames of the log so far
   std::uint64_t index_ = 0;      // frames of this segment so far
   std::uint64_t run_first_ = 0;  // number of the first frame of this run
+  std::uint64_t skipped_in_segment_ = 0;
 };
 
 class ForwardScan final : public LogWalkBase {
@@ -223,6 +232,49 @@ class Surveyor final : public LogWalkBase {
   std::vector<base::Buffer> scratch_;
 };
 
+// Walks the log, from the option `from` if there is one. The frames before it are not verified;
+// their headers are read to number the rows.
+template <class Handler>
+Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
+                            const WalkOptions& options, Handler& handler) {
+  const auto from = request.options.find("from");
+  if (from == request.options.end()) {
+    return walk_log(map, options, handler);
+  }
+  const auto position = Position::parse(from->second);
+  if (!position) {
+    return fail(ErrorCode::invalid_argument, "from",
+                "--from takes a position GENERATION@OFFSET, such as " + map.live_name + "@0");
+  }
+  VARVE_ASSIGN(const LogPlace place, place_of(*position, map.live_name, map.geometry, map.path));
+  std::uint64_t skipped = 0;
+  bool begun = false;
+  for (std::size_t i = 0; i < map.segments.size(); ++i) {
+    VARVE_ASSIGN(const auto image, open_for_walk(map, i));
+    if (map.segments[i].number < place.segment) {
+      VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+      skipped += headers.frames;
+      continue;
+    }
+    const std::uint64_t start = begun ? 0 : place.offset;
+    if (!std::exchange(begun, true)) {
+      VARVE_ASSIGN(const auto frames, frames_before(*image, start));
+      if (!frames || map.segments[i].number != place.segment) {
+        return no_record_at(*position, map.path);
+      }
+      handler.skip(skipped + *frames, *frames);
+    }
+    VARVE_ASSIGN(const bool go_on, walk_image(map, i, *image, start, options, handler));
+    if (!go_on) {
+      return false;
+    }
+  }
+  if (!begun && place != LogPlace{static_cast<std::uint32_t>(map.segments.size()), 0}) {
+    return no_record_at(*position, map.path);
+  }
+  return true;
+}
+
 }  // namespace
 
 Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& sink,
@@ -233,7 +285,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   const LogRequest wanted = log_request(request);
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
-  VARVE_TRY(walk_log(map_, options, scan));
+  VARVE_TRY(walk_requested(map_, request, options, scan));
   report_unfiltered(scan.unfiltered(), map_, summary, findings);
   return summary;
 }
@@ -244,7 +296,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
   const WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
   Surveyor surveyor(options.threads, request.strict, summary, findings);
-  VARVE_TRY(walk_log(map_, options, surveyor));
+  VARVE_TRY(walk_requested(map_, request, options, surveyor));
 
   struct Item {
     const Stretch* stretch = nullptr;

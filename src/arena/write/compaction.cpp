@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "arena/read/log_frames.hpp"
+#include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
@@ -21,9 +22,23 @@ namespace {
 constexpr std::uint64_t k_last_batch_bytes = std::uint64_t{256} << 10;
 constexpr int k_max_rounds = 32;
 
+// The state of a log that is only trimmed: none.
+class NoState final : public LiveStateSource {
+ public:
+  Result<void> freeze(const JournalEnd&) override { return {}; }
+  Result<void> write(PayloadSink&) override { return {}; }
+  Result<std::optional<std::string>> carry(std::span<const std::byte>) override {
+    return std::nullopt;
+  }
+  Result<void> confirm(std::span<const std::byte>) override { return {}; }
+  Result<void> confirmed() override { return {}; }
+};
+
 class Compactor {
  public:
-  Compactor(Journal::Impl& journal, LiveStateSource& source) : journal_(journal), source_(source) {}
+  Compactor(Journal::Impl& journal, LiveStateSource& source,
+            const std::optional<Position>& keep_from)
+      : journal_(journal), source_(source), keep_from_(keep_from) {}
   ~Compactor() {
     if (!name_.empty() && !published_) {
       writer_.reset();
@@ -37,6 +52,9 @@ class Compactor {
   Result<CompactionReport> run() {
     VARVE_TRY(look_behind_ends());
     VARVE_TRY(freeze());
+    if (keep_from_) {
+      VARVE_TRY(rewind_to(*keep_from_));
+    }
     VARVE_TRY(make_generation());
     VARVE_TRY(write_state());
     VARVE_TRY(catch_up());
@@ -108,6 +126,28 @@ class Compactor {
     VARVE_TRY(check_old_directory());
     report_.bytes_before = global(carried_);
     return source_.freeze(journal_.end_locked());
+  }
+
+  // Carries over from `position` instead of from the frozen end.
+  Result<void> rewind_to(Position position) {
+    VARVE_ASSIGN(const LogPlace place,
+                 place_of(position, report_.old_generation, geometry(), journal_.path));
+    if (position.offset == global(carried_)) {
+      return {};
+    }
+    if (place > carried_) {
+      return no_record_at(position, journal_.path);
+    }
+    VARVE_ASSIGN(auto file, old_->open_file(segment_name(place.segment), io::OpenMode::read));
+    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+    const SegmentImage image(std::move(file), place.segment, identity.size_bytes,
+                             geometry().segment_bytes);
+    VARVE_ASSIGN(const auto frames, frames_before(image, place.offset));
+    if (!frames) {
+      return no_record_at(position, journal_.path);
+    }
+    carried_ = place;
+    return {};
   }
 
   // Step 2.
@@ -250,7 +290,7 @@ class Compactor {
     report_.bytes_after = global(writer_->end());
     writer_->set_zero_ahead(journal_.zero_ahead_bytes());
     journal_.writer = std::move(writer_);
-    journal_.generation = name_;
+    journal_.set_generation(name_);
     report_.written.actions.push_back(
         {in_store(name_), "write generation", 0, report_.bytes_after});
     report_.written.actions.push_back(
@@ -288,6 +328,7 @@ class Compactor {
 
   Journal::Impl& journal_;
   LiveStateSource& source_;
+  std::optional<Position> keep_from_;
   CompactionReport report_;
   std::vector<EarlierRemains> remains_;
   std::unique_ptr<io::Directory> old_;
@@ -301,16 +342,23 @@ class Compactor {
 
 }  // namespace
 
-Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source) {
+Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source,
+                                                const std::optional<Position>& keep_from) {
   const std::unique_lock one_at_a_time(compaction_mutex, std::try_to_lock);
   if (!one_at_a_time.owns_lock()) {
     return fail(ErrorCode::locked, "locked", "a compaction is running", path);
   }
-  return Compactor(*this, source).run();
+  return Compactor(*this, source, keep_from).run();
 }
 
 Result<CompactionReport> Journal::compact(LiveStateSource& source) {
   return impl_->compact(source);
+}
+
+Result<Position> Journal::drop_before(Position position) {
+  NoState source;
+  VARVE_ASSIGN(const CompactionReport report, impl_->compact(source, position));
+  return Position{generation_id(report.new_generation), 0};
 }
 
 }  // namespace varve::arena

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/write/journal.hpp"
 
+#include <algorithm>
 #include <utility>
 
+#include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
 
 namespace varve::arena {
@@ -134,9 +136,14 @@ Result<void> Journal::Impl::open() {
       opening.written.actions.push_back(*update);
     }
   }
-  generation = map.live_name;
+  set_generation(map.live_name);
   payloads = PayloadContext::of(map.schema, map.key);
   return {};
+}
+
+void Journal::Impl::set_generation(std::string name) {
+  generation = std::move(name);
+  generation_hash = generation_id(generation);
 }
 
 Result<void> Journal::Impl::refuse_if_dead() const {
@@ -199,7 +206,8 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
   bool durable = false;
   for (Item* item : batch) {
     item->seq = writer->next_seq();
-    VARVE_ASSIGN(item->place, writer->add(item->frame));
+    VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
+    item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
     durable = durable || item->durable;
   }
   if (durable) {
@@ -230,10 +238,11 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
   } else {
     VARVE_TRY(submit(std::span(&item, 1)));
   }
-  return Appended{map.geometry.global_offset(item.place.segment, item.place.offset), item.seq};
+  return Appended{item.position.offset, item.seq, item.position};
 }
 
-Result<void> Journal::Impl::append_all(std::span<const base::ByteSpan> payload_list, bool durable) {
+Result<std::vector<Position>> Journal::Impl::append_all(
+    std::span<const base::ByteSpan> payload_list, bool durable) {
   std::vector<base::Bytes> frames(payload_list.size());
   for (std::size_t i = 0; i < payload_list.size(); ++i) {
     VARVE_TRY(make_frame(payload_list[i], frames[i]));
@@ -241,13 +250,17 @@ Result<void> Journal::Impl::append_all(std::span<const base::ByteSpan> payload_l
   return append_frames(frames, durable);
 }
 
-Result<void> Journal::Impl::append_frames(std::span<const base::Bytes> frames, bool durable) {
+Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base::Bytes> frames,
+                                                           bool durable) {
   std::vector<Item> items;
   items.reserve(frames.size());
   for (const base::Bytes& frame : frames) {
     items.push_back({frame, durable, {}, 0});
   }
-  return submit(items);
+  VARVE_TRY(submit(items));
+  std::vector<Position> positions(items.size());
+  std::ranges::transform(items, positions.begin(), &Item::position);
+  return positions;
 }
 
 Result<void> Journal::Impl::flush() {
@@ -279,8 +292,9 @@ JournalEnd Journal::Impl::end_locked() const {
     return {};
   }
   const LogPlace place = writer->end();
-  return {place.segment, place.offset, map.geometry.global_offset(place.segment, place.offset),
-          writer->next_seq(), generation};
+  const std::uint64_t global = map.geometry.global_offset(place.segment, place.offset);
+  return {place.segment,      place.offset, global,
+          writer->next_seq(), generation,   {generation_hash, global}};
 }
 
 Result<std::unique_ptr<Journal>> open_journal(io::FileSystem& files, const std::string& path,
@@ -303,7 +317,13 @@ Result<Appended> Journal::append(std::span<const std::byte> payload) {
 }
 Result<void> Journal::append_all(std::span<const std::span<const std::byte>> payloads,
                                  bool durable) {
-  return impl_->append_all(payloads, durable);
+  VARVE_TRY(impl_->append_all(payloads, durable));
+  return {};
+}
+
+Result<std::vector<Position>> Journal::append_all(
+    std::span<const std::span<const std::byte>> payloads, Durability durability) {
+  return impl_->append_all(payloads, durability == Durability::synced);
 }
 Result<void> Journal::flush() { return impl_->flush(); }
 Result<void> Journal::sync() { return impl_->sync(); }

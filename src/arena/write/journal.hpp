@@ -39,7 +39,7 @@ class Journal::Impl {
   struct Item {
     base::ByteSpan frame;  // as append_frame() makes it
     bool durable = false;
-    LogPlace place;
+    Position position;
     std::uint32_t seq = 0;
   };
 
@@ -58,16 +58,20 @@ class Journal::Impl {
   // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
   Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
   Result<Appended> append(base::ByteSpan payload);
-  Result<void> append_all(std::span<const base::ByteSpan> payloads, bool durable);
+  Result<std::vector<Position>> append_all(std::span<const base::ByteSpan> payloads, bool durable);
   // The same for frames from make_frame().
-  Result<void> append_frames(std::span<const base::Bytes> frames, bool durable);
+  Result<std::vector<Position>> append_frames(std::span<const base::Bytes> frames, bool durable);
   Result<void> flush();
   Result<void> sync();
   Result<void> close();
-  Result<CompactionReport> compact(LiveStateSource& source);
+  // With `keep_from` the records from there on are carried over, instead of those appended
+  // meanwhile.
+  Result<CompactionReport> compact(LiveStateSource& source,
+                                   const std::optional<Position>& keep_from = std::nullopt);
 
   // The caller holds tail_mutex.
   JournalEnd end_locked() const;
+  void set_generation(std::string name);
   Result<void> refuse_if_dead() const;
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
   std::uint64_t zero_ahead_bytes() const {
@@ -91,7 +95,8 @@ class Journal::Impl {
   mutable std::mutex tail_mutex;  // what follows
   std::unique_ptr<LogWriter> writer;
   std::string generation;  // the name of the live directory
-  bool dead = false;       // closed, or a failed publication left it open what is live
+  std::uint64_t generation_hash = 0;
+  bool dead = false;  // closed, or a failed publication left it open what is live
 
   io::GroupCommit<Item> queue;
   std::mutex compaction_mutex;

@@ -193,6 +193,18 @@ TEST_F(ArenaVerbs, FramesBehindTheEndAreKeptUntilDiscarded) {
   EXPECT_NE(saved.find("valid and behind"), std::string::npos);
 }
 
+TEST_F(ArenaVerbs, CatAndFollowBeginAtAPosition) {
+  ASSERT_TRUE(init("store", {{"bare", "1"}}));
+  ASSERT_TRUE(append("store", {R"({"hex":"01"})", R"({"hex":"02"})"}));
+  for (const char* verb : {"cat", "follow"}) {
+    const auto from = [&](const char* position) {
+      return varve::test::run_tool({verb, "--limit", "1", "--from", position, path("store")});
+    };
+    EXPECT_EQ(from("vectors_data.bin@17").out, log(path("store")).at(1) + "\n") << verb;
+    EXPECT_EQ(from("gen-1-2@17").exit_code, 64) << verb;
+  }
+}
+
 TEST_F(ArenaVerbs, ManySegmentsNeedFewDescriptors) {
   ASSERT_TRUE(init("store", {{"format-version", "3"}}));
   for (std::uint32_t i = 0; i < 48; ++i) {

@@ -154,5 +154,68 @@ TEST(ArenaCompactionCrashes, EveryFailingCall) {
   EXPECT_TRUE(table.publish("arena-compaction-call"));
 }
 
+// Drops the first records of a log of two segments, then appends one.
+struct Drop {
+  static constexpr std::uint64_t k_records = 8;
+  static constexpr std::uint64_t k_dropped = 3;
+  Position keep_from;
+
+  io::simulated::Image image() {
+    io::SimulatedFileSystem files;
+    put_bare_arena(files, k_small_growing);
+    const auto journal = must_open(files, "/arena", k_small_growing);
+    for (std::uint64_t i = 0; i < k_records; ++i) {
+      const Position position = append(*journal, crash_payload(i)).value().position;
+      keep_from = i == k_dropped ? position : keep_from;
+    }
+    EXPECT_GT(journal->end().segment, 0U);
+    EXPECT_TRUE(journal->close());
+    files.settle();
+    return files.image();
+  }
+
+  // Acknowledges 1 for the drop, 2 for the append after it.
+  void operator()(io::SimulatedFileSystem& files, Promises& promises) const {
+    const auto journal = open_journal(files, "/arena", quiet_options(), k_small_growing);
+    if (journal && (*journal)->drop_before(keep_from)) {
+      promises.acknowledge(1);
+      if (append(**journal, "after")) {
+        promises.acknowledge(2);
+      }
+    }
+  }
+
+  std::string check(io::SimulatedFileSystem& files, const Claim& claim) const {
+    const auto journal = open_journal(files, "/arena", quiet_options(), k_small_growing);
+    if (!journal) {
+      return "refused: " + journal.error().text();
+    }
+    const bool dropped = (*journal)->end().position.generation != keep_from.generation;
+    const auto found = payloads_in(read_log(files, "/arena", k_small_growing));
+    std::vector<std::string> expected;
+    for (std::uint64_t i = dropped ? k_dropped : 0; i < k_records; ++i) {
+      expected.push_back(crash_payload(i));
+    }
+    if (claim.owed() == 2 || found.size() > expected.size()) {
+      expected.emplace_back("after");
+    }
+    return found == expected && (dropped || claim.owed() == 0) ? ""
+                                                               : "neither the old nor the new log";
+  }
+};
+
+TEST(ArenaDropCrashes, LeaveTheOldLogOrExactlyTheKeptRecords) {
+  Drop run;
+  const auto image = run.image();
+  const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) {
+    return run.check(files, claim);
+  };
+  const CrashOutcome crashes = every_crash(image, run, check, crash_options());
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_GT(crashes.report.states, 20U);
+  const CallOutcome calls = every_call(image, run, check, call_options());
+  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+}
+
 }  // namespace
 }  // namespace varve::arena

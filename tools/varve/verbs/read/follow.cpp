@@ -2,6 +2,7 @@
 // `varve follow`: the log, and then what is appended to it.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "cli/exit_codes.hpp"
@@ -36,7 +37,11 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
       target.path, open_options(target), {}, render_options(session, target), {}};
   VARVE_ASSIGN(request.scan, scan_request(session, target, Face::log));
   const Arguments& arguments = session.arguments();
-  if (arguments.has("from")) {
+  const auto options = target.format->options();
+  if (arguments.has("from") &&
+      std::ranges::find(options, "from", &OptionSpec::name) != options.end()) {
+    request.scan.options["from"] = arguments.value("from");  // a position of the format's own
+  } else if (arguments.has("from")) {
     if (!target.format->has_seq()) {
       return fail(
           ErrorCode::invalid_argument, "from",
@@ -86,7 +91,7 @@ const Registration k_follow({
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"follow archive/ | jq .did", "all records, then each new one"},
                  {"follow --from 1000 archive/", "go on where an earlier run ended"}},
-    .options = {{"from", "SEQ", "begin with this sequence number"},
+    .options = {{"from", "SEQ", "begin with this sequence number; arena: at this position"},
                 {"limit", "N", "end after so many records"},
                 {"idle-exit", "SECONDS", "end when nothing came for so long"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The C interface's write-ahead log.
+#include <memory>
+#include <vector>
+
+#include "handles.hpp"
+#include "varve/arena_reader.hpp"
+
+using namespace varve;
+
+struct varve_log {
+  std::unique_ptr<arena::Journal> journal;
+};
+
+struct varve_log_reader {
+  std::unique_ptr<arena::LogReader> reader;
+};
+
+namespace {
+
+varve_position c_position(arena::Position position) {
+  return {position.generation, position.offset};
+}
+
+arena::Position native_position(varve_position position) {
+  return {position.generation, position.offset};
+}
+
+varve_log_record c_log_record(const arena::Record& record) {
+  return {c_position(record.position),
+          c_position(record.next),
+          {record.payload.data(), record.payload.size()}};
+}
+
+}  // namespace
+
+extern "C" {
+
+varve_code varve_log_open(const char* path, varve_log** log, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
+    *log = nullptr;
+    VARVE_ASSIGN(auto journal, arena::Journal::open(io::posix_file_system(), path));
+    *log = new varve_log{std::move(journal)};
+    return {};
+  });
+}
+
+varve_code varve_log_append(varve_log* log, const varve_bytes* records, size_t count, int sync,
+                            varve_position* positions, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr && (records != nullptr || count == 0), "log and records"));
+    std::vector<std::span<const std::byte>> payloads(count);
+    for (std::size_t i = 0; i < count; ++i) {
+      VARVE_TRY(c::require(records[i].data != nullptr, "a record's data"));
+      payloads[i] = {static_cast<const std::byte*>(records[i].data), records[i].size};
+    }
+    VARVE_ASSIGN(const auto appended,
+                 log->journal->append_all(
+                     payloads, sync != 0 ? arena::Durability::synced : arena::Durability::written));
+    if (positions != nullptr) {
+      std::ranges::transform(appended, positions, c_position);
+    }
+    return {};
+  });
+}
+
+varve_code varve_log_sync(varve_log* log, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    return log->journal->sync();
+  });
+}
+
+varve_code varve_log_end(varve_log* log, varve_position* end, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr && end != nullptr, "log and end"));
+    *end = c_position(log->journal->end().position);
+    return {};
+  });
+}
+
+varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_position* first,
+                                 varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    VARVE_ASSIGN(const arena::Position moved, log->journal->drop_before(native_position(position)));
+    if (first != nullptr) {
+      *first = c_position(moved);
+    }
+    return {};
+  });
+}
+
+varve_code varve_log_close(varve_log* log, varve_error** error) {
+  const std::unique_ptr<varve_log> owned(log);
+  return c::guarded(error, [&] { return owned ? owned->journal->close() : Result<void>(); });
+}
+
+varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && reader != nullptr, "path and reader"));
+    *reader = nullptr;
+    VARVE_ASSIGN(auto opened, arena::LogReader::open(io::posix_file_system(), path));
+    *reader = new varve_log_reader{std::move(opened)};
+    return {};
+  });
+}
+
+varve_code varve_log_reader_first(varve_log_reader* reader, varve_position* first,
+                                  varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && first != nullptr, "reader and first"));
+    VARVE_ASSIGN(const arena::Position position, reader->reader->first());
+    *first = c_position(position);
+    return {};
+  });
+}
+
+varve_code varve_log_reader_read(varve_log_reader* reader, varve_position position,
+                                 varve_log_record* record, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && record != nullptr, "reader and record"));
+    VARVE_ASSIGN(const arena::Record found, reader->reader->read(native_position(position)));
+    *record = c_log_record(found);
+    return {};
+  });
+}
+
+varve_code varve_log_reader_next(varve_log_reader* reader, varve_position position,
+                                 uint32_t wait_ms, varve_log_record* record, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && record != nullptr, "reader and record"));
+    VARVE_ASSIGN(const auto found, reader->reader->next(native_position(position),
+                                                        std::chrono::milliseconds(wait_ms)));
+    *record = found ? c_log_record(*found) : varve_log_record{position, position, {nullptr, 0}};
+    return {};
+  });
+}
+
+void varve_log_reader_close(varve_log_reader* reader) { delete reader; }
+
+}  // extern "C"

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The write-ahead log. A position is a pair of generation and offset.
+#include <memory>
+#include <tuple>
+
+#include "base/bytes.hpp"
+#include "requests.hpp"
+#include "varve/arena_reader.hpp"
+
+namespace varve::python {
+
+namespace {
+
+using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
+
+PositionPair pair_of(arena::Position position) { return {position.generation, position.offset}; }
+
+std::vector<PositionPair> append_records(arena::Journal& journal,
+                                         const std::vector<std::string>& records, bool sync) {
+  std::vector<base::ByteSpan> payloads;
+  payloads.reserve(records.size());
+  for (const std::string& record : records) {
+    payloads.push_back(base::as_bytes(record));
+  }
+  const auto positions = unwrap(
+      journal.append_all(payloads, sync ? arena::Durability::synced : arena::Durability::written));
+  std::vector<PositionPair> out(positions.size());
+  std::ranges::transform(positions, out.begin(), pair_of);
+  return out;
+}
+
+// Calls take turns, since a payload is valid only until the next one.
+class SharedLogReader {
+ public:
+  explicit SharedLogReader(const std::string& path)
+      : reader_(unwrap(arena::LogReader::open(io::posix_file_system(), path))) {}
+
+  PositionPair first() {
+    const std::scoped_lock lock(mutex_);
+    return pair_of(unwrap(reader().first()));
+  }
+
+  // (position, next, payload), or None. Without `wait_ms` the record must be at the position.
+  py::object record(PositionPair at, std::optional<std::uint32_t> wait_ms) {
+    std::optional<arena::Record> found;
+    std::string payload;
+    {
+      const py::gil_scoped_release away;
+      const std::scoped_lock lock(mutex_);
+      const arena::Position position{at.first, at.second};
+      found = wait_ms ? unwrap(reader().next(position, std::chrono::milliseconds(*wait_ms)))
+                      : unwrap(reader().read(position));
+      if (found) {
+        payload = base::as_text(found->payload);
+      }
+    }
+    if (!found) {
+      return py::none();
+    }
+    return py::make_tuple(pair_of(found->position), pair_of(found->next), py::bytes(payload));
+  }
+
+  void close() {
+    const std::scoped_lock lock(mutex_);
+    reader_.reset();
+  }
+
+ private:
+  arena::LogReader& reader() {
+    if (!reader_) {
+      refuse("closed", "the reader is closed");
+    }
+    return *reader_;
+  }
+
+  std::unique_ptr<arena::LogReader> reader_;
+  std::mutex mutex_;
+};
+
+}  // namespace
+
+void define_log(py::module_& module) {
+  const py::call_guard<py::gil_scoped_release> without_gil;
+  py::class_<arena::Journal>(module, "Log")
+      .def(py::init([](const std::string& path) {
+        const py::gil_scoped_release away;
+        return unwrap(arena::Journal::open(io::posix_file_system(), path));
+      }))
+      .def("append_all", &append_records, without_gil)
+      .def(
+          "sync", [](arena::Journal& journal) { unwrap(journal.sync()); }, without_gil)
+      .def(
+          "end", [](const arena::Journal& journal) { return pair_of(journal.end().position); },
+          without_gil)
+      .def(
+          "drop_before",
+          [](arena::Journal& journal, PositionPair at) {
+            return pair_of(unwrap(journal.drop_before({at.first, at.second})));
+          },
+          without_gil)
+      .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
+  py::class_<SharedLogReader>(module, "LogReader")
+      .def(py::init<const std::string&>(), without_gil)
+      .def("first", &SharedLogReader::first, without_gil)
+      .def("record", &SharedLogReader::record)
+      .def("close", &SharedLogReader::close, without_gil);
+}
+
+}  // namespace varve::python

@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// LogReader. A read first tries the position as given: one read of a cached file, the frame's
+// checks, and an fstat that shows whether a compaction has deleted the file. Only if that fails is
+// the store mapped again to find out why: a stale position, the end of a segment or of the log, an
+// append in progress, or damage.
+#include <algorithm>
+#include <array>
+#include <thread>
+
+#include "arena/payload/payload.hpp"
+#include "arena/read/findings.hpp"
+#include "arena/read/position.hpp"
+#include "varve/arena_reader.hpp"
+
+namespace varve::arena {
+
+class LogReader::Impl {
+ public:
+  Impl(io::FileSystem& files, std::string path, const ReaderOptions& options)
+      : files_(files), path_(std::move(path)), options_{"", std::nullopt, options.key_file} {}
+
+  Result<void> remap() {
+    VARVE_ASSIGN(StoreMap map, map_store(files_, path_, options_));
+    if (map.refusal) {
+      return std::unexpected(in_store(*map.refusal));
+    }
+    if (generation_id(map.live_name) != generation_) {
+      generation_ = generation_id(map.live_name);
+      open_ = {};
+      checked_end_.reset();
+      checked_boundary_.reset();
+    }
+    map_ = std::move(map);
+    return {};
+  }
+
+  Position first() const { return {generation_, 0}; }
+  const std::string& path() const { return path_; }
+
+  // The record at the position; with `cross_segments` also the first one after a segment's end.
+  Result<std::optional<Record>> find(Position position, bool cross_segments) {
+    std::optional<Record> record = read_directly(position);
+    if (!record) {
+      auto found = investigate(position, cross_segments);
+      if (!found && is_missing(found.error())) {  // a compaction removed the segment meanwhile
+        found = investigate(position, cross_segments);
+      }
+      VARVE_ASSIGN(record, std::move(found));
+    }
+    if (record && map_.key && form_of(record->payload) == TransactionForm::unknown) {
+      if (!open_envelope(*map_.key, record->payload, plain_)) {
+        return fail(
+            ErrorCode::damaged, "bad-payload",
+            "the record at " + record->position.text() + " does not open with the store's key",
+            path_);
+      }
+      record->payload = plain_;
+    }
+    return record;
+  }
+
+ private:
+  struct OpenSegment {
+    std::uint64_t number = 0;
+    std::unique_ptr<io::File> file;
+  };
+
+  Error in_store(Error error) const {
+    error.path = path_ + "/" + error.path;
+    return error;
+  }
+
+  static Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload) {
+    return {position, {position.generation, position.offset + header.frame_bytes()}, payload};
+  }
+
+  const io::File* segment_file(std::uint64_t number) {
+    OpenSegment& slot = open_[number % open_.size()];
+    if (number < map_.segments.size() && (!slot.file || slot.number != number)) {
+      auto file = map_.live->open_file(map_.segments[number].name, io::OpenMode::read);
+      slot = {number, file ? *std::move(file) : nullptr};
+    }
+    return slot.number == number ? slot.file.get() : nullptr;
+  }
+
+  // Every failure, also of a system call, is left for investigate() to report.
+  std::optional<Record> read_directly(Position position) {
+    const std::uint64_t segment_bytes = map_.geometry.segment_bytes;
+    const std::uint64_t offset = position.offset % segment_bytes;
+    const io::File* const file = position.generation == generation_
+                                     ? segment_file(position.offset / segment_bytes)
+                                     : nullptr;
+    if (file == nullptr) {
+      return std::nullopt;
+    }
+    std::size_t size = file->read_at({data_.reserve(read_bytes_), read_bytes_}, offset).value_or(0);
+    if (size < k_header_bytes) {
+      return std::nullopt;
+    }
+    const FrameHeader header = decode_header(data_.data());
+    if (!is_frame_header(header, segment_bytes - offset)) {
+      return std::nullopt;
+    }
+    const std::size_t frame_bytes = header.frame_bytes();
+    if (size < frame_bytes) {
+      data_.set_size(size);
+      size += file->read_at({data_.reserve(frame_bytes) + size, frame_bytes - size}, offset + size)
+                  .value_or(0);
+      data_.set_size(0);
+    }
+    base::ByteSpan payload;
+    if (size < frame_bytes || check_planned(
+                                  header, {data_.data() + k_header_bytes, header.comp_len},
+                                  [&] { return room_.reserve(header.raw_len); }, payload)) {
+      return std::nullopt;
+    }
+    const auto identity = file->identity();
+    if (!identity || identity->links == 0) {
+      open_ = {};
+      return std::nullopt;
+    }
+    read_bytes_ = std::clamp(frame_bytes + frame_bytes / 4, k_min_read_bytes, k_max_read_bytes);
+    return record_at(position, header, payload);
+  }
+
+  Result<std::optional<Record>> investigate(Position position, bool cross_segments) {
+    VARVE_TRY(remap());
+    VARVE_ASSIGN(LogPlace place, place_of(position, map_.live_name, map_.geometry, path_));
+    for (; place.segment < map_.segments.size(); place = {place.segment + 1, 0}) {
+      position.offset = map_.geometry.global_offset(place.segment, place.offset);
+      VARVE_ASSIGN(const auto image, map_.open_segment(place.segment));
+      VARVE_ASSIGN(const UnitCheck unit, check_at(*image, place.offset, data_, room_));
+      if (unit.kind == UnitKind::frame) {
+        return record_at(position, unit.header, unit.payload);
+      }
+      const SegmentContext segment{map_, place.segment, *image};
+      const RunEnd at{unit.kind, place.offset, unit.header, unit.fault};
+      if (unit.kind != UnitKind::marker) {
+        VARVE_TRY(require_boundary(*image, position, place));
+      }
+      VARVE_TRY(unit.kind == UnitKind::invalid ? require_torn(segment, at)
+                                               : require_true_end(segment, at));
+      if (!cross_segments || segment.is_final()) {
+        return std::optional<Record>();
+      }
+    }
+    // A frame that fills its segment ends where the next segment will begin.
+    if (place != LogPlace{static_cast<std::uint32_t>(map_.segments.size()), 0}) {
+      return no_record_at(position, path_);
+    }
+    return std::optional<Record>();
+  }
+
+  // Bytes inside a payload look like a corrupt frame, and those past the log like its end.
+  Result<void> require_boundary(const SegmentImage& image, Position position, LogPlace place) {
+    if (checked_boundary_ != place) {
+      VARVE_ASSIGN(const auto frames, frames_before(image, place.offset));
+      if (!frames) {
+        return no_record_at(position, path_);
+      }
+      checked_boundary_ = place;
+    }
+    return {};
+  }
+
+  Result<void> require_torn(const SegmentContext& segment, const RunEnd& at) const {
+    TailScanner scanner(segment.image);
+    VARVE_ASSIGN(const Damage damage, judge(segment.image, segment.is_final(), at, {}, scanner));
+    if (damage.kind == Damage::Kind::torn || damage.kind == Damage::Kind::in_progress) {
+      return {};
+    }
+    return std::unexpected(in_store(to_error(damage_finding(segment, damage, 0))));
+  }
+
+  // Once a segment's end is known to hide nothing, what follows it later is newly appended.
+  Result<void> require_true_end(const SegmentContext& segment, const RunEnd& at) {
+    if (checked_end_ && checked_end_->segment == segment.position &&
+        checked_end_->offset <= at.offset) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto findings, end_findings(segment, end_of_run(at), {}));
+    for (const Finding& finding : findings) {
+      if (finding.severity == Severity::error && finding.verdict != Verdict::torn) {
+        return std::unexpected(in_store(to_error(finding)));
+      }
+    }
+    checked_end_ = LogPlace{segment.file().number, at.offset};
+    return {};
+  }
+
+  static constexpr std::size_t k_min_read_bytes = 512;
+  static constexpr std::size_t k_max_read_bytes = std::size_t{16} << 10;
+
+  io::FileSystem& files_;
+  const std::string path_;
+  const MapOptions options_;
+  StoreMap map_;
+  std::uint64_t generation_ = 0;
+  std::array<OpenSegment, 16> open_;
+  std::size_t read_bytes_ = k_min_read_bytes;  // a guess at the next frame's size
+  std::optional<LogPlace> checked_end_;
+  std::optional<LogPlace> checked_boundary_;
+  base::Buffer data_;
+  base::Buffer room_;
+  base::Bytes plain_;
+};
+
+LogReader::LogReader(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+LogReader::~LogReader() = default;
+
+Result<std::unique_ptr<LogReader>> LogReader::open(io::FileSystem& files, const std::string& path,
+                                                   const ReaderOptions& options) {
+  auto impl = std::make_unique<Impl>(files, path, options);
+  VARVE_TRY(impl->remap());
+  return std::unique_ptr<LogReader>(new LogReader(std::move(impl)));
+}
+
+Result<Position> LogReader::first() {
+  VARVE_TRY(impl_->remap());
+  return impl_->first();
+}
+
+Result<Record> LogReader::read(Position position) {
+  VARVE_ASSIGN(const auto record, impl_->find(position, false));
+  if (!record) {
+    return no_record_at(position, impl_->path());
+  }
+  return *record;
+}
+
+Result<std::optional<Record>> LogReader::next(Position position, std::chrono::milliseconds wait) {
+  using std::chrono::microseconds;
+  constexpr microseconds k_max_pause{10'000};
+  std::optional<std::chrono::steady_clock::time_point> began;
+  for (microseconds pause{100};; pause = std::min(pause * 2, k_max_pause)) {
+    auto record = impl_->find(position, true);
+    if (!record || *record) {
+      return record;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    began = began.value_or(now);
+    if (std::chrono::duration_cast<std::chrono::milliseconds>(now - *began) >= wait) {
+      return record;
+    }
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+}  // namespace varve::arena

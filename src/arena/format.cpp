@@ -7,6 +7,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/commands/explain_member.hpp"
 #include "arena/commands/salvage.hpp"
+#include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
 #include "engine/writable_format.hpp"
 
@@ -128,8 +129,10 @@ class ArenaFormat final : public model::WritableFormat<init_store, open_store_ap
     if (!arena) {
       // A link is not followed; opening says so.
       const auto other = (*root)->identity_of(k_arena_directory);
-      return other && other->type == io::FileType::symlink ? Confidence::by_name
-                                                           : detect_arena(**root);
+      const Confidence here = other && other->type == io::FileType::symlink ? Confidence::by_name
+                                                                            : detect_arena(**root);
+      return here == Confidence::none && !find_tenants(files, path).empty() ? Confidence::by_name
+                                                                            : here;
     }
     const Confidence inside = detect_arena(**arena);
     return inside == Confidence::none ? Confidence::by_name : inside;
@@ -137,7 +140,13 @@ class ArenaFormat final : public model::WritableFormat<init_store, open_store_ap
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
                                           const OpenOptions& options) const override {
-    return ArenaView::open(files, path, options);
+    auto view = ArenaView::open(files, path, options);
+    if (!view && view.error().code == ErrorCode::not_a_store) {
+      if (auto tenants = find_tenants(files, path); !tenants.empty()) {
+        return open_tenants(files, path, std::move(tenants), options);
+      }
+    }
+    return view;
   }
 
   Confidence detect_member(io::FileSystem& files, const std::string& path) const override {

@@ -100,6 +100,7 @@ inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
 // Section 1.1: what schema versions exist and which payload form they write.
 inline constexpr std::uint32_t k_oldest_schema = 2;
 inline constexpr std::uint32_t k_newest_schema = 7;
+inline constexpr std::uint32_t k_first_checkpoint_schema = 4;
 inline constexpr std::uint64_t k_max_dimensions = 1'000'000;
 inline constexpr std::uint64_t k_salt_bytes = 16;
 

@@ -8,6 +8,7 @@
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/prove_run.hpp"
+#include "arena/state/checkpoint.hpp"
 #include "arena/state/state_source.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
@@ -130,6 +131,16 @@ void tell_tail(Json& detail, std::string_view tail, std::string_view torn_reason
 // the store is sound afterwards.
 Result<void> refuse_earlier_damage(const StoreMap& map, unsigned threads) {
   const std::uint64_t most = WalkOptions().max_unit_bytes;
+  if (map.starts_with_checkpoint()) {
+    VARVE_ASSIGN(const auto outcome,
+                 check_checkpoint(map, PayloadContext::of(map.schema, map.key), most));
+    // One that is too large or too new to check does not stand in the way of the log's recovery.
+    if (outcome.fault && outcome.fault->verdict == Verdict::damaged) {
+      Error error = to_error(*outcome.fault);
+      error.path = map.path + "/" + error.path;
+      return std::unexpected(std::move(error));
+    }
+  }
   for (std::size_t i = 0; i + 1 < map.segments.size(); ++i) {
     const std::uint32_t number = map.segments[i].number;
     VARVE_ASSIGN(const auto image, map.open_segment(i));

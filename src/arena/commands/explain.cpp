@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "arena/codec/fields.hpp"
+#include "arena/commands/explain_checkpoint.hpp"
 #include "arena/commands/explain_member.hpp"
 #include "arena/commands/view.hpp"
 
@@ -336,6 +337,17 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
     stopped = rows.stopped();
   }
   WalkOptions options = walk_options(Policy::report, 1);
+  if (map_.starts_with_checkpoint()) {
+    VARVE_ASSIGN(const io::FileIdentity file, map_.live->identity_of(k_document_checkpoint_name));
+    if (wanted(map_.checkpoint_path(), file.size_bytes)) {
+      ExplainRows rows(map_.checkpoint_path(), request.offset, sink, file.size_bytes);
+      VARVE_ASSIGN(const Verdict verdict,
+                   explain_checkpoint(map_, payloads_, options.max_unit_bytes, rows, findings));
+      summary.verdict = worse(summary.verdict, verdict);
+      summary.rows += rows.count();
+      stopped = rows.stopped();
+    }
+  }
   for (std::size_t i = 0; map_.live && i < map_.segments.size(); ++i) {
     const std::string path = map_.segment_path(map_.segments[i]);
     if (!wanted(path, map_.segments[i].file_bytes)) {

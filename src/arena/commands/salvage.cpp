@@ -11,9 +11,11 @@
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/state/checkpoint.hpp"
 #include "arena/write/log_writer.hpp"
 #include "base/whole_number.hpp"
 #include "engine/salvage_output.hpp"
+#include "io/publish.hpp"
 
 namespace varve::arena {
 
@@ -23,11 +25,63 @@ namespace {
 constexpr std::string_view k_bad_pointer = "bad-pointer";
 constexpr std::string_view k_segments_missing = "segments-missing";
 
+// A checkpoint is tied to its generation's name, so the new store gets a generation of that name.
+// Returns the directory for the segments.
+Result<std::unique_ptr<io::Directory>> place_checkpoint(const StoreMap& map,
+                                                        base::ByteSpan checkpoint,
+                                                        std::unique_ptr<io::Directory> directory) {
+  const auto write = [&](std::string_view name, base::ByteSpan bytes) {
+    return io::publish_bytes(*directory, name, bytes, io::Replace::no, io::system_environment());
+  };
+  if (!map.live_sub.empty()) {
+    VARVE_TRY(directory->make_directory(map.live_sub, 0700));
+    VARVE_TRY(write(k_pointer_name, base::as_bytes(map.live_sub)));
+    VARVE_ASSIGN(directory, directory->open_directory(map.live_sub));
+    VARVE_TRY(write_salvaged_manifest(map, *directory));
+  }
+  VARVE_TRY(write(k_document_checkpoint_name, checkpoint));
+  return directory;
+}
+
+// Accounts for the live generation's checkpoint, which is kept or saved aside as a whole. Returns
+// its bytes if the new store keeps it, and none otherwise.
+Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_bytes,
+                                       model::SalvageOutput* output, SalvageReport& report,
+                                       FindingSink& findings) {
+  if (!map.document_checkpoint) {
+    return base::Bytes();
+  }
+  VARVE_ASSIGN(base::Bytes bytes, read_checkpoint_file(map, max_bytes));
+  SalvageRange range = model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint",
+                                         Fate::set_aside, "schema-mismatch");
+  if (map.starts_with_checkpoint()) {
+    VARVE_ASSIGN(const CheckpointOutcome outcome,
+                 check_checkpoint(map, PayloadContext::of(map.schema, map.key), max_bytes));
+    if (!outcome.fault) {
+      report.add(model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint"));
+      return bytes;
+    }
+    if (outcome.fault->verdict == Verdict::unknown) {
+      return std::unexpected(to_error(*outcome.fault));
+    }
+    range.fate = Fate::lost;
+    range.reason = outcome.fault->code;
+    report.verdict = Verdict::damaged;
+    findings.add(*outcome.fault);
+  }
+  VARVE_ASSIGN(const auto file,
+               map.live->open_file(k_document_checkpoint_name, io::OpenMode::read));
+  VARVE_TRY(model::save_range(output, report, model::reader_of(*file),
+                              std::string(k_document_checkpoint_name), std::move(range)));
+  return base::Bytes();
+}
+
 // The new store: its manifest, then frames one after the other.
 class NewStore {
  public:
   static Result<std::unique_ptr<NewStore>> create(io::FileSystem& files, const StoreMap& map,
-                                                  const std::string& path) {
+                                                  const std::string& path,
+                                                  base::ByteSpan checkpoint) {
     VARVE_ASSIGN(auto root, files.make_directories(path));
     std::unique_ptr<io::Directory> arena = std::move(root);
     if (map.schema) {
@@ -36,6 +90,9 @@ class NewStore {
       VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
     }
     VARVE_TRY(write_salvaged_manifest(map, *arena));
+    if (!checkpoint.empty()) {
+      VARVE_ASSIGN(arena, place_checkpoint(map, checkpoint, std::move(arena)));
+    }
     VARVE_TRY(arena->sync());
     VARVE_ASSIGN(auto writer, LogWriter::begin(std::move(arena), map.geometry));
     return std::make_unique<NewStore>(std::move(writer));
@@ -386,9 +443,11 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           }
           sink.add(finding);
         }
+        VARVE_ASSIGN(const base::Bytes checkpoint,
+                     salvage_checkpoint(map, request.max_memory_bytes, output, report, sink));
         std::unique_ptr<NewStore> store;
         if (output != nullptr) {
-          VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path()));
+          VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path(), checkpoint));
         }
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
         VARVE_TRY(walk_log(map, walk, handler));

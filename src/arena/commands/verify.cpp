@@ -11,6 +11,7 @@
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
+#include "arena/state/checkpoint.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
@@ -269,6 +270,26 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
   return {};
 }
 
+Result<void> verify_checkpoint(const StoreMap& map, const PayloadContext& payloads,
+                               std::uint64_t max_bytes, VerifyReport& report,
+                               FindingSink& findings) {
+  VARVE_ASSIGN(CheckpointOutcome outcome, check_checkpoint(map, payloads, max_bytes));
+  ++report.counts.files;
+  ++report.counts.units;
+  report.counts.bytes += outcome.file_bytes;
+  if (outcome.fault) {
+    report.verdict = worse(report.verdict, outcome.fault->verdict);
+    findings.add(*std::move(outcome.fault));
+  } else if (outcome.locked) {
+    Finding finding = note_finding(
+        "encrypted", map.checkpoint_path(),
+        "the checkpoint is encrypted, and only its header can be verified without the key");
+    finding.severity = Severity::warning;
+    findings.add(std::move(finding));
+  }
+  return {};
+}
+
 // Informational: sidecars that newer releases write (section 1.1).
 Result<void> note_sidecars(const StoreMap& map, FindingSink& findings) {
   const auto missing = [&](const io::Directory& directory, std::string_view name,
@@ -312,6 +333,9 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     return report;
   }
 
+  if (map_.starts_with_checkpoint()) {
+    VARVE_TRY(verify_checkpoint(map_, payloads_, options.max_unit_bytes, report, findings));
+  }
   options.search_past_end = false;  // the verifier does, and also reports remains without a frame
   std::uint64_t total = 0;
   for (const SegmentFile& segment : map_.segments) {

@@ -314,14 +314,25 @@ class Mapper {
                         : geometry_of(version).value_or(Geometry{});
   }
 
+  void note_checkpoint() {
+    map_.document_checkpoint = true;
+    if (map_.starts_with_checkpoint()) {
+      note("checkpoint", map_.checkpoint_path(),
+           "the documents in this file are part of the state, but not of the log");
+    } else if (map_.schema) {
+      damaged("bad-checkpoint", map_.checkpoint_path(),
+              "a store of a schema below 4 cannot have a checkpoint");
+    } else {
+      add(Severity::error, Verdict::unknown, "checkpoint-unsupported", map_.checkpoint_path(),
+          "the state begins in this checkpoint, which cannot be read without a valid store.json");
+    }
+  }
+
   Result<void> list_segments() {
     VARVE_ASSIGN(const auto entries, map_.live->list());
     for (const io::DirectoryEntry& entry : entries) {
       if (entry.name == k_document_checkpoint_name) {
-        map_.document_checkpoint = true;
-        add(Severity::error, Verdict::unknown, "checkpoint-unsupported",
-            map_.live_prefix + entry.name,
-            "the state begins in documents.ckpt, which this build does not understand");
+        note_checkpoint();
       }
       const auto number = segment_number(entry.name);
       if (!number) {

@@ -76,6 +76,13 @@ struct StoreMap {
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
   bool is_final(std::size_t position) const { return position + 1 == segments.size(); }
   std::string segment_path(const SegmentFile& segment) const { return live_prefix + segment.name; }
+  std::string checkpoint_path() const {
+    return live_prefix + std::string(k_document_checkpoint_name);
+  }
+  // Whether there is a checkpoint that the schema allows; any other is a finding of the map.
+  bool starts_with_checkpoint() const {
+    return document_checkpoint && schema && schema->version >= k_first_checkpoint_schema;
+  }
   // From `path` to a file of the store directory, which is outside if `path` is the arena.
   std::string store_file(std::string_view name) const {
     return (arena_prefix.empty() && !store_is_arena ? "../" : "") + std::string(name);

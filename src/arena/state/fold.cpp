@@ -2,6 +2,7 @@
 #include "arena/state/fold.hpp"
 
 #include "arena/read/findings.hpp"
+#include "arena/state/checkpoint.hpp"
 
 namespace varve::arena {
 
@@ -143,6 +144,35 @@ class Folder {
     findings_.add(std::move(finding));
   }
 
+  // Applies the documents of the generation's checkpoint.
+  Result<void> start_from_checkpoint(const StoreMap& map) {
+    VARVE_ASSIGN(CheckpointOutcome outcome,
+                 check_checkpoint(map, payloads_, request_.walk.max_unit_bytes,
+                                  [&](const Mutation& document) { state_.apply(document); }));
+    if (outcome.fault) {
+      return refuse(*std::move(outcome.fault));
+    }
+    const auto gap = [&](Severity severity, const char* code, const char* message) {
+      Finding finding = note_finding(code, map.checkpoint_path(), message);
+      finding.severity = severity;
+      finding.verdict = Verdict::unknown;
+      return finding;
+    };
+    if (outcome.locked) {
+      return refuse(gap(Severity::error, "decrypt-failed",
+                        "the checkpoint is encrypted; pass --key-file or --passphrase-file"));
+    }
+    if (!outcome.summary.has_terms) {
+      findings_.add(gap(Severity::warning, "checkpoint-terms-omitted",
+                        "the term index of this checkpoint version is not decoded; its chunks have "
+                        "\"terms\":null"));
+    }
+    return outcome.summary.has_text ? Result<void>()
+                                    : refuse(gap(Severity::error, "checkpoint-unsupported",
+                                                 "the checkpoint's compressed text is not decoded; "
+                                                 "--partial shows its documents without text"));
+  }
+
   Verdict verdict = Verdict::clean;
   std::optional<Error> refusal;
 
@@ -171,6 +201,9 @@ class Folder {
 Result<Verdict> fold_log(const StoreMap& map, const PayloadContext& payloads,
                          const FoldRequest& request, LiveState& state, FindingSink& findings) {
   Folder folder(payloads, request, state, findings);
+  if (map.starts_with_checkpoint()) {
+    VARVE_TRY(folder.start_from_checkpoint(map));
+  }
   WalkOptions options = request.walk;
   options.policy = request.partial ? Policy::report : Policy::strict;
   VARVE_TRY(walk_log(map, options, folder));

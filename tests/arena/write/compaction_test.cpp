@@ -201,7 +201,7 @@ TEST(ArenaCompaction, RefusesWhatItDoesNotUnderstand) {
   put(files, "/store/vectors_data.bin/seg_0.bin", "");
   put(files, checkpoint, "x");
   EXPECT_EQ(open_journal(files, "/store", quiet_options(), k_compacted).error().reason,
-            "checkpoint-unsupported");
+            "bad-checkpoint");
 }
 
 TEST(ArenaCompaction, OneAtATimeAndNotOnAClosedJournal) {

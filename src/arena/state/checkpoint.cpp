@@ -1,0 +1,449 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/state/checkpoint.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "arena/payload/record_reader.hpp"
+#include "arena/payload/value_rules.hpp"
+#include "base/checksum.hpp"
+#include "base/json_writer.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+constexpr std::string_view k_checkpoint_magic{"HMSCKP\0", 7};
+constexpr std::string_view k_sealed_checkpoint_magic = "HMSCKPE";
+constexpr unsigned k_newest_checkpoint = 4;
+
+// Offsets of the header's words.
+constexpr std::size_t k_checksum_word = 8;
+constexpr std::size_t k_generation_word = 16;
+constexpr std::size_t k_dimensions_word = 24;
+constexpr std::size_t k_features_word = 32;
+constexpr std::size_t k_slots_word = 72;
+constexpr std::size_t k_chunks_word = 80;
+constexpr std::size_t k_documents_word = 96;
+constexpr std::size_t k_terms_word = 104;  // unstemmed, then stemmed
+constexpr std::size_t k_section_table = 120;
+
+// Section numbers. The dictionaries are 0 and 2.
+constexpr std::size_t k_postings_section = 4;
+constexpr std::size_t k_slots_section = 5;
+constexpr std::size_t k_ids_section = 7;      // after its offsets
+constexpr std::size_t k_records_section = 9;  // after its offsets
+constexpr std::size_t k_slot_bytes = 12;
+constexpr std::uint32_t k_free_slot = UINT32_MAX;
+
+std::unexpected<Error> bad_checkpoint(std::uint64_t offset, const std::string& what,
+                                      Number expected = {}, Number actual = {}) {
+  auto error = fail(ErrorCode::damaged, "bad-checkpoint",
+                    "the document checkpoint has " + what + "; restore it from a backup");
+  error.error().offset = offset;
+  error.error().expected = expected;
+  error.error().actual = actual;
+  return error;
+}
+
+std::unexpected<Error> newer_checkpoint(std::uint64_t offset) {
+  auto error = fail(ErrorCode::unsupported, "checkpoint-unsupported",
+                    "the document checkpoint is newer than this version supports");
+  error.error().offset = offset;
+  return error;
+}
+
+std::uint64_t header_word(base::ByteSpan file, std::size_t offset) {
+  return base::u64le(file.data() + offset);
+}
+
+Result<void> require_word(base::ByteSpan file, std::size_t offset, std::uint64_t computed,
+                          const char* what) {
+  const std::uint64_t stored = header_word(file, offset);
+  if (stored != computed) {
+    return bad_checkpoint(offset, what, Number::hex64(stored), Number::hex64(computed));
+  }
+  return {};
+}
+
+Result<void> check_binding(base::ByteSpan file, std::string_view generation,
+                           const PayloadRules& rules) {
+  VARVE_TRY(require_word(file, k_generation_word, base::crc32(base::as_bytes(generation)),
+                         "the checksum of another generation's name (was the directory renamed?)"));
+  return require_word(file, k_dimensions_word,
+                      rules.dimensions.value_or(header_word(file, k_dimensions_word)),
+                      "other dimensions than the store");
+}
+
+// The sections of the table, which must cover the rest of the file.
+Result<std::vector<Checkpoint::Section>> read_section_table(base::ByteSpan file) {
+  std::vector<Checkpoint::Section> sections;
+  for (std::size_t at = k_section_table; at < k_checkpoint_header_bytes; at += 16) {
+    if (sections.size() > k_records_section && header_word(file, at) == 0) {
+      break;
+    }
+    sections.push_back({header_word(file, at), header_word(file, at + 8)});
+  }
+  std::vector<Checkpoint::Section> ordered = sections;
+  std::ranges::sort(ordered, {}, [](const Checkpoint::Section& section) {
+    return std::pair(section.offset, section.length);
+  });
+  std::uint64_t end = k_checkpoint_header_bytes;
+  for (const Checkpoint::Section& section : ordered) {
+    if (section.offset != end || section.length > file.size() - end) {
+      return bad_checkpoint(k_section_table,
+                            "sections that overlap, leave a gap or exceed the file");
+    }
+    end += section.length;
+  }
+  if (end != file.size()) {
+    return bad_checkpoint(end, "bytes after its last section");
+  }
+  return sections;
+}
+
+class CheckpointDocuments {
+ public:
+  CheckpointDocuments(const Checkpoint& checkpoint, const PayloadRules& rules,
+                      std::uint64_t max_bytes)
+      : checkpoint_(checkpoint), rules_(rules), bytes_left_(max_bytes) {}
+
+  Result<CheckpointSummary> run(const std::function<void(const Mutation&)>& visit) {
+    summary_.documents = word(k_documents_word);
+    summary_.has_terms = checkpoint_.version == 1;
+    for (const std::size_t offsets : {k_ids_section - 1, k_records_section - 1}) {
+      const std::size_t size = section(offsets).size();
+      if (size == 0 || size % 4 != 0 || size / 4 - 1 != summary_.documents) {
+        return bad_checkpoint(start(offsets),
+                              "an offset table that does not fit its number of documents");
+      }
+    }
+    VARVE_TRY(read_slots());
+    if (summary_.has_terms) {
+      VARVE_TRY(read_terms());
+    }
+    std::string_view previous;
+    for (std::uint64_t i = 0; i < summary_.documents; ++i) {
+      VARVE_ASSIGN(const base::ByteSpan id_bytes, entry(k_ids_section, i));
+      const std::string_view id = base::as_text(id_bytes);
+      if (id_fault(id) != nullptr || !base::is_utf8(id) || id <= previous) {
+        return bad_checkpoint(offset_of(id_bytes), "a document id that is invalid or out of order");
+      }
+      previous = id;
+      VARVE_TRY(document(i, id, visit));
+    }
+    if (next_slot_ != slots_.size()) {
+      return bad_checkpoint(start(k_slots_section), "a slot that belongs to no chunk");
+    }
+    return summary_;
+  }
+
+ private:
+  struct Slot {
+    std::uint32_t document = 0;
+    std::uint32_t chunk = 0;
+    std::uint32_t words = 0;
+    std::size_t number = 0;
+  };
+
+  std::uint64_t word(std::size_t offset) const { return header_word(checkpoint_.bytes, offset); }
+  std::uint64_t start(std::size_t number) const { return checkpoint_.sections[number].offset; }
+  base::ByteSpan section(std::size_t number) const {
+    return base::ByteSpan(checkpoint_.bytes)
+        .subspan(start(number), checkpoint_.sections[number].length);
+  }
+  std::uint64_t offset_of(base::ByteSpan part) const {
+    return static_cast<std::uint64_t>(part.data() - checkpoint_.bytes.data());
+  }
+
+  Result<void> outcome(const RecordReader& reader, base::ByteSpan input) const {
+    if (!reader.good()) {
+      return bad_checkpoint(offset_of(input) + reader.fault_offset(), reader.fault_text());
+    }
+    return {};
+  }
+
+  Result<void> spend(std::uint64_t bytes) {
+    if (bytes > bytes_left_) {
+      return fail(ErrorCode::limit, "limit",
+                  "the decoded checkpoint exceeds the memory limit; raise --max-memory");
+    }
+    bytes_left_ -= bytes;
+    return {};
+  }
+
+  // An entry of a section that follows a table of u32 offsets.
+  Result<base::ByteSpan> entry(std::size_t number, std::uint64_t index) const {
+    const base::ByteSpan pair = section(number - 1).subspan(index * 4, 8);
+    const std::uint32_t begin = base::u32le(pair.data());
+    const std::uint32_t end = base::u32le(pair.data() + 4);
+    if (begin > end || end > section(number).size()) {
+      return bad_checkpoint(offset_of(pair), "an offset outside its section");
+    }
+    return section(number).subspan(begin, end - begin);
+  }
+
+  // Keeps the slots in use, in the order of their chunks.
+  Result<void> read_slots() {
+    const base::ByteSpan table = section(k_slots_section);
+    if (table.size() % k_slot_bytes != 0 || table.size() / k_slot_bytes != word(k_slots_word)) {
+      return bad_checkpoint(k_slots_word, "a slot table that does not fit its number of slots");
+    }
+    for (std::size_t i = 0; i < table.size() / k_slot_bytes; ++i) {
+      const std::byte* const slot = table.data() + i * k_slot_bytes;
+      if (base::u32le(slot + 4) != k_free_slot) {
+        slots_.push_back({base::u32le(slot + 4), base::u32le(slot + 8), base::u32le(slot), i});
+      }
+    }
+    std::ranges::sort(slots_, {},
+                      [](const Slot& slot) { return std::pair(slot.document, slot.chunk); });
+    return require_word(checkpoint_.bytes, k_chunks_word, slots_.size(),
+                        "another number of chunks than of used slots");
+  }
+
+  // Inverts the postings of version 1 into each slot's terms.
+  Result<void> read_terms() {
+    terms_.resize(word(k_slots_word));
+    RecordReader postings(section(k_postings_section));
+    for (const std::size_t form : {std::size_t{0}, std::size_t{1}}) {
+      RecordReader dictionary(section(2 * form));
+      std::string term;
+      for (std::uint64_t i = 0; i < word(k_terms_word + 8 * form) && dictionary.good(); ++i) {
+        dictionary.next_term(term, i == 0);
+        const std::uint64_t count = dictionary.number();
+        const base::ByteSpan list = postings.bytes(dictionary.number());
+        VARVE_TRY(outcome(dictionary, section(2 * form)));
+        VARVE_TRY(outcome(postings, section(k_postings_section)));
+        VARVE_TRY(add_postings(term, count, list));
+      }
+      dictionary.check(dictionary.at_end(), "more terms than its header says");
+      VARVE_TRY(outcome(dictionary, section(2 * form)));
+    }
+    postings.check(postings.at_end(), "postings that belong to no term");
+    return outcome(postings, section(k_postings_section));
+  }
+
+  Result<void> add_postings(const std::string& term, std::uint64_t count, base::ByteSpan list) {
+    std::string key;
+    base::append_json_text(key, term);
+    VARVE_TRY(spend(key.size()));
+    RecordReader reader(list);
+    std::uint64_t slot = 0;
+    for (std::uint64_t i = 0; i < count; ++i) {
+      const std::uint64_t code = reader.number();
+      if (!reader.check((i == 0 || code / 2 > 0) && code / 2 < terms_.size() - slot,
+                        "postings that do not ascend within the slots")) {
+        break;
+      }
+      slot += code / 2;
+      VARVE_TRY(spend(key.size()));
+      std::string& members = terms_[slot];
+      members.append(members.empty() ? "" : ",").append(key).append(":");
+      base::append_integer(members, code % 2 == 0 ? 1 : reader.number());
+    }
+    reader.check(reader.at_end(), "a posting list longer than its count");
+    return outcome(reader, list);
+  }
+
+  Result<void> document(std::uint64_t number, std::string_view id,
+                        const std::function<void(const Mutation&)>& visit) {
+    VARVE_ASSIGN(const base::ByteSpan record, entry(k_records_section, number));
+    RecordReader reader(record);
+    std::array<std::string, 5> values = {"", "null", "", "", "["};
+    base::append_json_text(values[0], id);
+    base::append_json_text(values[2], reader.utf8());
+    const std::uint8_t has_source = reader.byte();
+    if (reader.check(has_source <= 1, "an invalid source flag") && has_source == 1) {
+      values[1].clear();
+      base::append_json_text(values[1], reader.utf8());
+    }
+    values[3] = reader.json_value();
+    const std::uint64_t chunks = reader.number();
+    reader.check(chunks >= 1 && chunks <= k_max_chunks, "a document without 1 to 4096 chunks");
+    for (std::uint64_t i = 0; i < chunks && reader.good(); ++i) {
+      if (next_slot_ == slots_.size() || slots_[next_slot_].document != number ||
+          slots_[next_slot_].chunk != i) {
+        return bad_checkpoint(offset_of(record) + reader.position(),
+                              "a chunk without exactly one slot");
+      }
+      VARVE_TRY(spend(id.size()));  // repeated in the chunk's id
+      chunk(reader, id, slots_[next_slot_++], values[4]);
+      values[4] += i + 1 < chunks ? ',' : ']';
+    }
+    reader.check(reader.at_end(), "bytes after a document's last chunk");
+    VARVE_TRY(outcome(reader, record));
+    if (visit) {
+      visit({MutationKind::document, {values[0], values[1], values[2], values[3], values[4]}});
+    }
+    return {};
+  }
+
+  void chunk(RecordReader& reader, std::string_view document_id, const Slot& slot,
+             std::string& json) {
+    constexpr unsigned k_own_id = 1;
+    constexpr unsigned k_is_stemmed = 2;
+    constexpr unsigned k_is_analyzed = 4;
+    constexpr unsigned k_is_whole = 8;
+    constexpr std::uint8_t k_no_text = 0;
+    constexpr std::uint8_t k_inline_text = 2;
+    constexpr std::uint8_t k_block_text = 3;
+    const std::size_t begin = reader.position();
+    const unsigned flags = reader.byte();
+    reader.check(flags < 2 * k_is_whole, "unknown chunk flags");
+    const std::string id = (flags & k_own_id) != 0 ? std::string(reader.utf8())
+                                                   : default_chunk_id(document_id, slot.chunk);
+    reader.check(id_fault(id) == nullptr, "an invalid chunk id");
+    ChunkFacts facts;
+    facts.state = VectorState::lexical;
+    facts.analyzed = (flags & k_is_analyzed) != 0;
+    if ((flags & k_is_whole) != 0) {
+      facts.positions = PositionFacts{PositionFacts::k_whole_document, 1, 0, 0};
+    }
+    facts.begin = reader.number();
+    facts.end = reader.number();
+    json += "{\"id\":";
+    base::append_json_text(json, id);
+    json += ",\"text\":";
+    const std::uint8_t text_form = reader.byte();
+    if (text_form == k_inline_text) {
+      const std::string_view text = reader.utf8();
+      facts.text_bytes = text.size();
+      base::append_json_text(json, text);
+    } else {
+      json += "null";
+      if (text_form != k_no_text &&
+          reader.check(text_form == k_block_text, "an unknown form of text")) {
+        reader.number();  // the block
+        reader.number();  // the offset in it
+        summary_.has_text = false;
+      }
+    }
+    if (const char* broken_rule = chunk_fault(facts, false, rules_)) {
+      reader.fail_at(begin, broken_rule);
+    }
+    json += fmt::format(
+        R"(,"start_byte":{},"end_byte":{},"vector":{{"dim":{},"indices":[]}},"embedding":null,)"
+        R"("terms":{},"word_count":{},"stemmed":{}{},"vector_state":"lexical"}})",
+        facts.begin, facts.end, word(k_dimensions_word),
+        summary_.has_terms ? "{" + std::exchange(terms_[slot.number], {}) + "}" : "null",
+        slot.words, (flags & k_is_stemmed) != 0, facts.analyzed ? ",\"analyzed\":true" : "");
+  }
+
+  const Checkpoint& checkpoint_;
+  const PayloadRules& rules_;
+  std::uint64_t bytes_left_;
+  CheckpointSummary summary_;
+  std::vector<Slot> slots_;
+  std::size_t next_slot_ = 0;
+  std::vector<std::string> terms_;  // by slot number: the members of a JSON object
+};
+
+}  // namespace
+
+Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,
+                                     const PayloadContext& payloads) {
+  Checkpoint out;
+  if (base::as_text(file).starts_with(k_sealed_checkpoint_magic) &&
+      file.size() >= k_sealed_checkpoint_header_bytes && payloads.encrypted) {
+    if (base::u8(file[k_sealed_checkpoint_magic.size()]) != 1) {
+      return newer_checkpoint(k_sealed_checkpoint_magic.size());
+    }
+    VARVE_TRY(check_binding(file, generation, payloads.rules));
+    out.encrypted = true;
+    if (!payloads.key) {
+      return out;
+    }
+    const base::ByteSpan sealed = file;
+    if (!open_envelope(*payloads.key, sealed.subspan(k_sealed_checkpoint_header_bytes), out.bytes,
+                       sealed.first(k_sealed_checkpoint_header_bytes))) {
+      return payloads.key_verified
+                 ? bad_checkpoint(k_sealed_checkpoint_header_bytes,
+                                  "an envelope that the store's key does not open")
+                 : fail(ErrorCode::unsupported, "decrypt-failed",
+                        "the checkpoint does not open with this passphrase");
+    }
+  } else {
+    out.bytes = std::move(file);
+  }
+  const base::ByteSpan bytes = out.bytes;
+  if (bytes.size() <= k_checkpoint_magic.size() ||
+      !base::as_text(bytes).starts_with(k_checkpoint_magic)) {
+    return bad_checkpoint(0, "a wrong magic");
+  }
+  out.version = base::u8(bytes[k_checkpoint_magic.size()]);
+  if (out.version > k_newest_checkpoint) {
+    return newer_checkpoint(k_checkpoint_magic.size());
+  }
+  if (out.version == 0 || bytes.size() < k_checkpoint_header_bytes) {
+    return bad_checkpoint(0, "an invalid or truncated header");
+  }
+  // The tag covers an encrypted file, whose plain form need not carry a checksum.
+  if (!out.encrypted) {
+    VARVE_TRY(require_word(bytes, k_checksum_word, base::crc32(bytes.subspan(k_generation_word)),
+                           "a checksum mismatch"));
+  }
+  VARVE_TRY(check_binding(bytes, generation, payloads.rules));
+  // Bit 0: compressed text. Some writers of version 4 also put a flag of the postings in bit 1.
+  if (header_word(bytes, k_features_word) > (out.version == k_newest_checkpoint ? 3U : 1U)) {
+    return newer_checkpoint(k_features_word);
+  }
+  VARVE_ASSIGN(out.sections, read_section_table(bytes));
+  return out;
+}
+
+Result<CheckpointSummary> read_checkpoint_documents(
+    const Checkpoint& checkpoint, const PayloadRules& rules, std::uint64_t max_bytes,
+    const std::function<void(const Mutation&)>& visit) {
+  return CheckpointDocuments(checkpoint, rules, max_bytes).run(visit);
+}
+
+Result<base::Bytes> read_checkpoint_file(const StoreMap& map, std::uint64_t max_bytes) {
+  auto file = map.live->open_file(k_document_checkpoint_name, io::OpenMode::read);
+  if (!file) {
+    return is_missing(file.error())
+               ? fail(ErrorCode::locked, "changing",
+                      "a compaction removed the checkpoint meanwhile", map.path)
+               : std::unexpected(std::move(file).error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
+  if (identity.size_bytes > max_bytes) {
+    return fail(ErrorCode::limit, "limit",
+                "the checkpoint exceeds the memory limit; raise --max-memory", (*file)->path());
+  }
+  base::Bytes bytes(identity.size_bytes);
+  VARVE_ASSIGN(const std::size_t size, (*file)->read_at(bytes, 0));
+  bytes.resize(size);
+  return bytes;
+}
+
+Result<CheckpointOutcome> check_checkpoint(const StoreMap& map, const PayloadContext& payloads,
+                                           std::uint64_t max_bytes,
+                                           const std::function<void(const Mutation&)>& visit) {
+  CheckpointOutcome out;
+  auto checked = [&]() -> Result<void> {
+    VARVE_ASSIGN(base::Bytes file, read_checkpoint_file(map, max_bytes));
+    out.file_bytes = file.size();
+    VARVE_ASSIGN(const Checkpoint checkpoint,
+                 decode_checkpoint(std::move(file), map.live_name, payloads));
+    out.locked = checkpoint.bytes.empty();
+    if (!out.locked) {
+      VARVE_ASSIGN(out.summary,
+                   read_checkpoint_documents(checkpoint, payloads.rules, max_bytes, visit));
+    }
+    return {};
+  }();
+  if (!checked) {
+    const ErrorCode code = checked.error().code;
+    if (code != ErrorCode::damaged && code != ErrorCode::unsupported && code != ErrorCode::limit) {
+      return std::unexpected(std::move(checked).error());
+    }
+    out.fault = to_finding(checked.error());
+    out.fault->file = map.checkpoint_path();
+    out.fault->unit = "checkpoint";
+  }
+  return out;
+}
+
+}  // namespace varve::arena

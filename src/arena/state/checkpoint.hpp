@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// documents.ckpt: the documents that a generation starts with. It is their only copy.
+//
+//   0    "HMSCKP\0" and a version byte
+//   8    u64 words: CRC-32 of bytes 16 to the end, CRC-32 of the generation's name, dimensions,
+//        feature bits; from 72 the numbers of slots, chunks, words, documents and terms
+//   120  offset and length of each section
+//   328  the sections, without gaps: two term dictionaries with their block tables, postings,
+//   slots,
+//        id offsets, ids, record offsets, records, and those of later versions
+//
+// An encrypted one is "HMSCKPE\1" and 32 more bytes of header, then an envelope of the plain file.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "arena/payload/payload.hpp"
+#include "arena/read/store_map.hpp"
+
+namespace varve::arena {
+
+inline constexpr std::size_t k_checkpoint_header_bytes = 328;
+inline constexpr std::size_t k_sealed_checkpoint_header_bytes = 40;
+
+struct Checkpoint {
+  struct Section {
+    std::uint64_t offset = 0;
+    std::uint64_t length = 0;
+  };
+  base::Bytes bytes;  // the plain file; empty if it is encrypted and there is no key
+  bool encrypted = false;
+  unsigned version = 0;
+  std::vector<Section> sections;
+};
+
+struct CheckpointSummary {
+  std::uint64_t documents = 0;
+  bool has_terms = true;  // only the postings of version 1 are decoded; else `terms` is null
+  bool has_text = true;   // text in compressed blocks is not decoded, and is null
+};
+
+// Errors have an offset and no path: bad-checkpoint (damaged), checkpoint-unsupported and
+// decrypt-failed (unsupported), limit.
+
+// Decrypts the file and checks its checksum, its tie to the generation and its section table.
+Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,
+                                     const PayloadContext& payloads);
+
+// Checks all documents, and calls `visit` with each as a Document mutation, in order of id. The
+// decoded terms may take `max_bytes`.
+Result<CheckpointSummary> read_checkpoint_documents(
+    const Checkpoint& checkpoint, const PayloadRules& rules, std::uint64_t max_bytes,
+    const std::function<void(const Mutation&)>& visit);
+
+// The whole file of the live generation; ErrorCode::limit if it exceeds `max_bytes`.
+Result<base::Bytes> read_checkpoint_file(const StoreMap& map, std::uint64_t max_bytes);
+
+struct CheckpointOutcome {
+  std::optional<Finding> fault;  // an error finding; some documents may have been visited
+  bool locked = false;           // encrypted, and there is no key: only its header was checked
+  CheckpointSummary summary;
+  std::uint64_t file_bytes = 0;
+};
+
+// All three steps, for a map that has a checkpoint. Fails only if the file cannot be read. `visit`
+// may be empty.
+Result<CheckpointOutcome> check_checkpoint(const StoreMap& map, const PayloadContext& payloads,
+                                           std::uint64_t max_bytes,
+                                           const std::function<void(const Mutation&)>& visit = {});
+
+}  // namespace varve::arena

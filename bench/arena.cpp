@@ -7,6 +7,7 @@
 
 #include "bench/arena_logs.hpp"
 #include "bench/arena_peers.hpp"
+#include "bench/arena_positions.hpp"
 #include "bench/arena_reads.hpp"
 #include "bench/harness.hpp"
 #include "bench/kladde_peers.hpp"
@@ -192,6 +193,9 @@ int main(int argc, char** argv) {
   bench::open_ten_gib(runner, directory);
   bench::open_after_crash(runner, directory);
   bench::get_one(runner, directory);
+  bench::read_at_positions(runner, directory, 100'000);
+  bench::read_at_positions(runner, directory, 10'000'000);
+  bench::state_of_both_forms(runner, directory);
   runner.note("peak resident memory", static_cast<double>(bench::peak_resident_bytes()), "bytes");
   std::filesystem::remove_all(directory);
   return runner.finish();

@@ -200,7 +200,8 @@ TEST(ArenaWriter, ABatchIsOneWriteAndOneSync) {
   for (const io::Call& call : files.trace()) {
     calls += std::string(io::to_text(call.kind)) + " ";
   }
-  EXPECT_EQ(calls, "write sync ");
+  // The first write checks that nobody has replaced the file.
+  EXPECT_EQ(calls, "identity write sync ");
   EXPECT_EQ(payloads_in(read_log(files, "/arena", k_version_3)), texts);
 }
 

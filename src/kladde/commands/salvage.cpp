@@ -313,6 +313,14 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
                 path);
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
+  if (const auto version = source.taken.world.header.format_version; version != k_format_version) {
+    Finding finding;
+    finding.severity = Severity::warning;
+    finding.code = word::version_not_kept;
+    finding.message = "the file has format_version " + std::to_string(version) +
+                      "; the salvaged file gets " + std::to_string(k_format_version);
+    findings.add(std::move(finding));
+  }
   return model::salvage_with(
       files, request, model::LostAndFound::beside, {}, findings,
       [&](model::SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {

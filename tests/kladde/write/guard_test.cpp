@@ -231,6 +231,15 @@ TEST(HeaderFields, AFlushKeepsANewerFormatVersion) {
   EXPECT_EQ(must(open_strictly(*files, k_path)).world.header.format_version, 5U);
 }
 
+TEST(HeaderFields, SalvageReportsANewerFormatVersionThatItDoesNotKeep) {
+  Header header;
+  header.format_version = 5;
+  const auto files = memory(slot_page(header, hex("00")));
+  FindingList findings;
+  must(find_format("kladde")->salvage(*files, k_path, {}, findings));
+  EXPECT_EQ(std::ranges::count(findings.findings(), "version-not-kept", &Finding::code), 1);
+}
+
 TEST(ReadOnlyStore, ReadsBesideAWriterAndChangesNothing) {
   const auto files = memory_store();
   const auto writer = must(Store::open(*files, k_path));

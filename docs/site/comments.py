@@ -11,6 +11,7 @@ import sys
 def plain(text):
     """Nothing in a comment is a command, a tag or a link; `this` is code."""
     text = re.sub(r"([\\@<>#%&$])", r"\\\1", text)
+    text = text.replace("::", "\\::")
     return re.sub(r"`([^`]+)`", r"<code>\1</code>", text)
 
 

@@ -30,13 +30,13 @@ std::optional<KindMask> kinds_of_name(std::string_view name) {
 }
 
 bool CollectionMatcher::add(std::string_view text, WildcardRule rule) {
-  constexpr std::string_view k_wildcard = ".*";
+  constexpr std::string_view k_any_suffix = ".*";
   if (is_nsid(text)) {
     names_.emplace(text);
     return true;
   }
   const bool taken = rule == WildcardRule::any_prefix
-                         ? text.size() > k_wildcard.size() && text.ends_with(k_wildcard)
+                         ? text.size() > k_any_suffix.size() && text.ends_with(k_any_suffix)
                          : is_collection_wildcard(text);
   if (!taken) {
     return false;

@@ -218,7 +218,15 @@ class SalvageWalk {
     }
     VARVE_ASSIGN(const auto behind, look_behind(image, end, scanner));
     if (behind) {
-      tell(behind_finding(context, *behind));
+      Finding finding = behind_finding(context, *behind);
+      if (finding.severity == Severity::error && end.kind != Kind::damaged) {
+        VARVE_ASSIGN(const auto settled, settled_remains(image, end, WalkOptions().settle_ms));
+        if (!settled) {
+          finding.severity = Severity::warning;
+          finding.message = "a writer appended frames during the salvage; they are set aside";
+        }
+      }
+      tell(std::move(finding));
       VARVE_TRY(take_behind(*behind, scanner));
     } else {
       VARVE_ASSIGN(const auto last, image.last_nonzero(at_));

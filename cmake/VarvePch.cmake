@@ -3,6 +3,11 @@
 # reading those. For clang, where it halves a compile; g++ 12 gains nothing from its own. Sources still
 # include what they use: the other presets build without.
 option(VARVE_PCH "Precompile the standard headers" OFF)
+if(VARVE_PCH AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  # With timestamps in it, a precompiled header differs in each clone and defeats the compiler cache.
+  target_compile_options(varve_settings INTERFACE
+    "$<$<COMPILE_LANGUAGE:CXX>:SHELL:-Xclang -fno-pch-timestamp>")
+endif()
 
 set(varve_standard_headers <algorithm> <array> <cstdint> <expected> <filesystem> <functional> <map>
     <memory> <mutex> <optional> <span> <string> <string_view> <thread> <unordered_map> <variant>

@@ -245,9 +245,12 @@ Result<std::string_view> TextDecoder::transcode() {
     if (high < 0xD800 || high > 0xDFFF) {
       append_code_point(text_, high);
       at += 2;
-    } else if (at + 4 > encoded_.size()) {
+      continue;
+    }
+    if (at + 4 > encoded_.size()) {
       break;
-    } else if (const std::uint32_t low = unit(at + 2); high < 0xDC00 && low >> 10 == 0xDC00 >> 10) {
+    }
+    if (const std::uint32_t low = unit(at + 2); high < 0xDC00 && low >> 10 == 0xDC00 >> 10) {
       append_code_point(text_, 0x10000 + ((high & 0x3FFU) << 10) + (low & 0x3FFU));
       at += 4;
     } else if (at == 0) {

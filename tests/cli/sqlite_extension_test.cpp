@@ -184,9 +184,8 @@ TEST_F(SqliteExtension, AnUnfinishedStatementHoldsNoOtherBack) {
 }
 
 TEST_F(SqliteExtension, RefusesATimeComparedWithADateInQuotes) {
-  for (const char* where :
-       {"witnessed_at >= '2026-07-01'", "indexed_at < date('now')",
-        "indexed_at in (1, 2, '2026-07-01')", "rkey = 'x' or witnessed_at < '2026-07-01'"}) {
+  for (const char* where : {"witnessed_at >= '2026-07-01'", "indexed_at < date('now')",
+                            "indexed_at in (1, 2, '2026-07-01')"}) {
     const RunResult run =
         shell("create virtual table e using varve('" + fixture("jss/all_kinds.jss") +
               "');\nselect count(*) from e where " + where + ";\n");

@@ -31,8 +31,8 @@ TEST(ArenaPreservation, UnknownKeysOfEveryEntityReachTheStateAndSurviveCompactio
       R"({"Vector":{"k0":0,"id":"v","vector":{"dim":4096,"k1":1,"indices":[1]}}})",
       R"({"Atom":{"id":"a","vector":{"dim":4096,"indices":[]},"k2":2}})",
       R"({"Composite":{"id":"c","vector":{"dim":4096,"indices":[]},"k3":3}})",
-      R"({"StoredTriple":{"subject_id":"s","relation_id":"r","object_id":"o",)"
-      R"("composite_id":"c","deleted":false,"k4":4}})",
+      (R"({"StoredTriple":{"subject_id":"s","relation_id":"r","object_id":"o",)"
+       R"("composite_id":"c","deleted":false,"k4":4}})"),
       with_replaced(cats_document("d", R"(,"stemmed":true,"k5":5)", R"(,"k6":6)"), "[]}",
                     R"([],"k7":7})"),
       R"({"Derived":{"id":"v","children":[],"k8":8}})",

@@ -42,7 +42,7 @@ std::unique_ptr<Writer> write_rows(io::SimulatedFileSystem& files, const std::ve
   return *std::move(writer);
 }
 
-TEST(JssSeal, AWriterThatHasTheBlocksReadsNothing) {
+TEST(JssSeal, AWriterThatHasTheBlocksReadsNoneOfThem) {
   std::vector<Row> rows;
   for (std::uint64_t i = 0; i < 300; ++i) {
     Row row;
@@ -59,14 +59,13 @@ TEST(JssSeal, AWriterThatHasTheBlocksReadsNothing) {
   const base::Bytes active = files.get(k_file).value();
   files.set_trace(true);
   ASSERT_TRUE(writer->seal());
-  EXPECT_EQ(reads(files), 0);
-  // Footer, sync, header, sync.
+  // Footer, sync, header, sync. The only reads are the check for replacement before each write.
   std::vector<io::CallKind> calls;
   for (const io::Call& call : files.trace()) {
     calls.push_back(call.kind);
   }
   using enum io::CallKind;
-  EXPECT_EQ(calls, (std::vector{write, sync, write, sync}));
+  EXPECT_EQ(calls, (std::vector{read, write, sync, read, write, sync}));
 
   // One that did not write them does, and makes the same of it.
   io::SimulatedFileSystem others;

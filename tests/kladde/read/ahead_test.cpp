@@ -17,6 +17,7 @@ struct Seen {
   StopReason stop = StopReason::none;
   std::uint64_t stop_offset = 0;
   bool went_on = false;
+  std::uint64_t errors = 0;
   Contents contents;
   friend bool operator==(const Seen&, const Seen&) = default;
 };
@@ -24,7 +25,8 @@ struct Seen {
 Seen look(const io::File& file, unsigned threads) {
   LoadRequest request;
   request.threads = threads;
-  const Policy policy = Policy::strict(k_path);
+  FindingList findings;
+  const Policy policy = Policy::report(findings);
   const auto world = must(load_world(file, request, policy));
   Seen out;
   const Journal journal = must(read_journal(
@@ -34,6 +36,7 @@ Seen look(const io::File& file, unsigned threads) {
         out.crcs.push_back(transaction.crc);
         return true;
       }));
+  out.errors = findings.errors();
   out.pages = journal.pages;
   out.reached = journal.reached;
   out.stop = journal.stop;
@@ -95,6 +98,7 @@ TEST(JournalReadAhead, SeesWhatOneThreadSees) {
   const auto file = must(files->open_file(k_path, io::OpenMode::read));
   const Seen expected = look(*file, 1);
   ASSERT_GT(expected.pages.size(), 900U);  // far more than is read before the second thread starts
+  EXPECT_EQ(expected.errors, 0U);
   EXPECT_EQ(look(*file, 2), expected);
 
   const std::size_t step = expected.pages.size() / varve::test::scaled(48);

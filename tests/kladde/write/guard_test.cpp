@@ -7,6 +7,7 @@
 
 #include "tests/kladde/foreign.hpp"
 #include "tests/kladde/load.hpp"
+#include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
 namespace varve::kladde::test {
@@ -190,11 +191,13 @@ TEST(CorruptPages, AHeaderOrJournalInMemoryIsWrittenFromMemory) {
   const auto store = must(Store::open(*files, k_path));
   commit_write(*store, 1, 0, "rot in the header");
   must(store->flush());
-  commit_write(*store, 2, 0, "rot in the journal");
+  // Past the bytes that the check for a replaced file compares.
+  const std::string journal = std::string(100, '.') + "rot in the journal";
+  commit_write(*store, 2, 0, journal);
   corrupt_text(*files, "rot");
   must(store->flush());
   EXPECT_EQ(must(open_strictly(*files, k_path)).recovered,
-            (Contents{{1, "rot in the header"}, {2, "rot in the journal"}}));
+            (Contents{{1, "rot in the header"}, {2, journal}}));
 }
 
 TEST(CorruptPages, AJournalPageThatLeftMemoryIsVerified) {

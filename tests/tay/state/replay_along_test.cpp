@@ -10,7 +10,7 @@
 namespace varve::tay::test {
 namespace {
 
-constexpr int k_jobs = 6000;  // three pieces' worth of records in each of two segments
+constexpr int k_replayed_jobs = 6000;  // three pieces' worth of records in each of two segments
 
 LogWriterOptions options(io::Environment& environment) {
   LogWriterOptions out;
@@ -22,7 +22,7 @@ LogWriterOptions options(io::Environment& environment) {
 
 // Three queues, some jobs run, some cancelled.
 void fill(JobEngine& engine, io::Environment& environment) {
-  for (int i = 0; i < k_jobs; ++i) {
+  for (int i = 0; i < k_replayed_jobs; ++i) {
     JobDefinition work;
     work.worker_key = "worker " + std::to_string(i % 7);
     work.queue_key = "queue " + std::to_string(i % 3);

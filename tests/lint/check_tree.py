@@ -152,6 +152,7 @@ def main():
             print(f"{path}: {breach}")
             breaches += 1
     shared = private_names.shared_names(collections.ChainMap(*folders.values()))
+    sizes = collections.Counter(path.parent for path in tracked(root))
     components = {}
     for folder, texts in folders.items():
         if folder.parts[0] in {"src", "tools", "tests", "bindings"}:
@@ -166,8 +167,8 @@ def main():
         if folder.parts[0] in {"src", "tools"} and not described:
             print(f"{folder}: no README.md")
             breaches += 1
-        if folder.parts[0] != "fuzz" and len(texts) > MAX_FILES:
-            print(f"{folder}: {len(texts)} files")
+        if sizes[folder] > MAX_FILES:
+            print(f"{folder}: {sizes[folder]} files")
             breaches += 1
     for breach in check_formats(root):
         print(breach)

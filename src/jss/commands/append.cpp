@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/skipping_appender.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
@@ -15,6 +14,7 @@
 #include "jss/write/segment_directory.hpp"
 #include "model/line_warnings.hpp"
 #include "model/options.hpp"
+#include "model/skipping_appender.hpp"
 
 namespace varve::jss {
 

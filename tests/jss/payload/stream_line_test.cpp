@@ -2,7 +2,7 @@
 // `append` with the lines that the streams print.
 #include <gmock/gmock.h>
 
-#include "engine/skipping_appender.hpp"
+#include "model/skipping_appender.hpp"
 #include "tests/jss/fixture_rows.hpp"
 #include "tests/jss/view_support.hpp"
 

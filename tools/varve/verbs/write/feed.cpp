@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "cli/interrupt.hpp"
-#include "engine/skipping_appender.hpp"
+#include "model/skipping_appender.hpp"
 
 namespace varve::cli {
 

@@ -37,8 +37,8 @@ TEST(ArenaPreservation, UnknownKeysOfEveryEntityReachTheStateAndSurviveCompactio
                     R"([],"k7":7})"),
       R"({"Derived":{"id":"v","children":[],"k8":8}})",
       R"({"Triplet":{"id":"t","subject":"s","relation":"r","object":"o","k9":9}})",
-      R"({"Relation":{"sourceId":"a","relationType":"b","targetId":"c",)"
-      R"("validFrom":0.0,"validTo":0.0,"k10":10}})",
+      (R"({"Relation":{"sourceId":"a","relationType":"b","targetId":"c",)"
+       R"("validFrom":0.0,"validTo":0.0,"k10":10}})"),
       R"({"RelationType":{"name":"n","transitive":true,"symmetric":false,"k11":11}})",
       R"({"Rule":{"name":"n","input_relations":[],"output_relation":"c","k12":12}})",
   };

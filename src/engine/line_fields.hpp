@@ -32,7 +32,8 @@ std::optional<Integer> line_integer(simdjson::dom::element value) {
   if (value.get(text) == simdjson::SUCCESS) {
     return base::whole_number<Integer>(text);
   }
-  if (value.is_double()) {
+  // Not is_double(), which is true for integers too.
+  if (value.type() == simdjson::dom::element_type::DOUBLE) {
     // From 2^53 on, the parser may have rounded what was written.
     const double real = value.get_double().value_unsafe();
     const auto whole = static_cast<std::int64_t>(std::abs(real) < 0x1p53 ? real : 0.5);

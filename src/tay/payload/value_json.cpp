@@ -173,7 +173,13 @@ Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element va
   if (!in_event_ || in_args_) {
     return element(value, false);
   }
-  if ((value.is_string() || value.is_double()) && std::ranges::binary_search(k_integer_keys, key)) {
+  using simdjson::dom::element_type;
+  const element_type type = value.type();
+  const bool convertible =
+      type == element_type::DOUBLE ||
+      (type == element_type::STRING &&
+       (key.ends_with("at") || spells_integer(value.get_string().value_unsafe())));
+  if (convertible && std::ranges::binary_search(k_integer_keys, key)) {
     if (const auto number = model::line_integer<std::uint64_t>(value)) {
       quoted_integers_ = quoted_integers_ || value.is_string();
       writer_.integer(*number);

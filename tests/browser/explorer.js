@@ -143,9 +143,9 @@ async function filtered(page) {
   await settled(page);
   const kinds = await page.locator("table.rows tbody tr td:nth-child(3)").allTextContents();
   assert(kinds.length > 0 && kinds.every((kind) => kind === "identity"), kinds.join());
-  await page.fill('input[name="since"]', "yesterday");
+  await page.fill('input[name="since"]', "soon");
   await page.keyboard.press("Enter");
-  assert.match(await page.textContent('.form [role="alert"]'), /is no time/);
+  assert.match(await page.textContent('#panel [role="alert"]'), /not a time/);
 }
 
 async function findings(page, shot, damaged) {

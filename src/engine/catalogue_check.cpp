@@ -161,8 +161,9 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   const auto text = catalogue_bytes(files, directory);
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
-  if (!text || parser.iterate(*text).get(document) != simdjson::SUCCESS ||
-      catalogue_string(document["schema"]) != "varve.backup/1") {
+  // Not rewind(): a syntax error abandons the document, and rewinding it then crashes.
+  const auto restart = [&] { return parser.iterate(*text).get(document) == simdjson::SUCCESS; };
+  if (!text || !restart() || catalogue_string(document["schema"]) != "varve.backup/1") {
     return std::nullopt;
   }
   Catalogue out;
@@ -170,10 +171,10 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   if (!leads_downwards(out.store) || out.store.contains('/')) {
     return std::nullopt;
   }
-  document.rewind();
-  out.format = catalogue_string(document["format"]);
-  document.rewind();
-  out.valid = read_listed_files(document["files"], out);
+  if (restart()) {
+    out.format = catalogue_string(document["format"]);
+  }
+  out.valid = restart() && read_listed_files(document["files"], out);
   if (std::uint64_t epoch = 0;
       out.valid && document["detail"]["epoch"].get_uint64().get(epoch) == simdjson::SUCCESS) {
     out.epoch = epoch;

@@ -14,9 +14,4 @@ class SkippingAppender : public Appender {
   virtual std::uint64_t skipped() const = 0;
 };
 
-inline std::uint64_t lines_skipped(const Appender& appender) {
-  const auto* const skipping = dynamic_cast<const SkippingAppender*>(&appender);
-  return skipping != nullptr ? skipping->skipped() : 0;
-}
-
 }  // namespace varve::model

@@ -75,11 +75,11 @@ TEST_F(JssStreamLines, RepeatsAndNoticesAreSkippedButAnotherServerIsRefused) {
   append_all(
       {deletion(5, 50), deletion(6, 60), deletion(6, 60), R"({"$type":"error","error":"X"})",
        R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#info"}})"});
-  EXPECT_EQ(model::lines_skipped(*appender), 3U);
+  EXPECT_EQ(dynamic_cast<model::SkippingAppender&>(*appender).skipped(), 3U);
   reopen();
   EXPECT_FALSE(appender->append_line(deletion(2, 61)));
   append_all({deletion(5, 50), deletion(6, 60), deletion(7, 70), R"({"kind":"delete","did":"d"})"});
-  EXPECT_EQ(model::lines_skipped(*appender), 2U);
+  EXPECT_EQ(dynamic_cast<model::SkippingAppender&>(*appender).skipped(), 2U);
   EXPECT_EQ(printed(path, "").size(), 4U);
 }
 

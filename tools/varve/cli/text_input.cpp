@@ -12,7 +12,6 @@ namespace varve::cli {
 
 namespace {
 
-constexpr std::size_t k_received_piece_bytes = std::size_t{256} << 10;
 constexpr std::size_t k_max_text_bytes = std::size_t{16} << 20;
 // A signal that arrives just before a wait begins is noticed after this long.
 constexpr std::chrono::milliseconds k_max_wait(1000);
@@ -47,15 +46,14 @@ Result<bool> TextInput::receive(Deadline deadline) {
   if (ready <= 0) {
     return false;
   }
-  received_.resize(k_received_piece_bytes);
-  const ssize_t count = ::read(descriptor_, received_.data(), received_.size());
+  const ssize_t count = ::read(descriptor_, received_->bytes.data(), received_->bytes.size());
   if (count < 0) {
     if (errno == EINTR || errno == EAGAIN) {
       return false;
     }
     return fail_errno(errno, "read", name_);
   }
-  decoder_.feed(std::string_view(received_).substr(0, static_cast<std::size_t>(count)));
+  decoder_.feed({received_->bytes.data(), static_cast<std::size_t>(count)});
   if (count == 0) {
     ended_ = true;
     decoder_.finish();

@@ -2,7 +2,9 @@
 // A file or stdin as UTF-8 text, whatever base::TextDecoder can make of it.
 #pragma once
 
+#include <array>
 #include <chrono>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -43,7 +45,11 @@ class TextInput {
   int descriptor_;
   io::Descriptor owned_;
   base::TextDecoder decoder_;
-  std::string received_;
+  // Aligned, because the kernel's copy into an unaligned buffer is four times slower on some CPUs.
+  struct alignas(64) Piece {
+    std::array<char, std::size_t{64} << 10> bytes;
+  };
+  std::unique_ptr<Piece> received_ = std::make_unique<Piece>();
   bool ended_ = false;
 };
 

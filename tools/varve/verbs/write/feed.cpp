@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "cli/interrupt.hpp"
-#include "model/skipping_appender.hpp"
 
 namespace varve::cli {
 
@@ -16,6 +15,9 @@ namespace {
 
 // Half of the promised second; the other half is left for the sync.
 constexpr std::chrono::milliseconds k_max_batch_age(500);
+// While input keeps coming, the clock is read once per this many bytes. A pause in the input is
+// covered by the deadline of the read.
+constexpr std::size_t k_clock_bytes = 8192;
 
 std::unexpected<Error> out_of_memory() {
   return fail(ErrorCode::limit, "memory",
@@ -59,8 +61,8 @@ Result<void> Feed::take(std::string_view document) {
   auto accepted = appender_.append_line(document);
   within_appender_ = false;
   VARVE_TRY(accepted);
-  if (const std::uint64_t skipped = model::lines_skipped(appender_); skipped != skipped_) {
-    skipped_ = skipped;
+  if (skipping_ != nullptr && skipping_->skipped() != skipped_) {
+    skipped_ = skipping_->skipped();
     return std::chrono::steady_clock::now() >= deadline_ ? settle() : Result<void>();
   }
   ++taken_;
@@ -83,8 +85,9 @@ Result<void> Feed::take(std::string_view document) {
     if (has_complete_records()) {
       deadline_ = std::chrono::steady_clock::now() + k_max_batch_age;
     }
-  } else if (!settings_.batch_given && std::chrono::steady_clock::now() >= deadline_) {
-    return settle();
+  } else if (!settings_.batch_given && (unclocked_bytes_ += document.size()) >= k_clock_bytes) {
+    unclocked_bytes_ = 0;
+    return std::chrono::steady_clock::now() >= deadline_ ? settle() : Result<void>();
   }
   return {};
 }

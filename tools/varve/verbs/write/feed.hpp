@@ -10,6 +10,7 @@
 #include "cli/json_input.hpp"
 #include "cli/session.hpp"
 #include "model/line_warnings.hpp"
+#include "model/skipping_appender.hpp"
 #include "verbs/write/memory_reserve.hpp"
 
 namespace varve::cli {
@@ -35,7 +36,8 @@ class Feed {
       : session_(session),
         appender_(appender),
         settings_(settings),
-        warnings_(dynamic_cast<const model::LineWarnings*>(&appender)) {}
+        warnings_(dynamic_cast<const model::LineWarnings*>(&appender)),
+        skipping_(dynamic_cast<const model::SkippingAppender*>(&appender)) {}
 
   // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
   Result<void> read(const std::string& path);
@@ -61,12 +63,14 @@ class Feed {
   Session& session_;
   Appender& appender_;
   FeedSettings settings_;
-  const model::LineWarnings* warnings_;  // null if the format has none
+  const model::LineWarnings* warnings_;      // null if the format has none
+  const model::SkippingAppender* skipping_;  // likewise
   std::set<std::string_view> warned_;
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records
   std::uint64_t taken_ = 0;
   std::uint64_t skipped_ = 0;
+  std::size_t unclocked_bytes_ = 0;
   std::uint64_t pending_ = 0;  // taken since the last settle(), or held
   std::uint64_t appended_ = 0;
   std::uint64_t durable_ = 0;

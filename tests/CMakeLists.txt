@@ -20,16 +20,15 @@ target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
   VARVE_TEST_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${PROJECT_BINARY_DIR}/tools/varve/varve,>")
-# Only what they test needs to be fast, and clang compiles tests in half the time so. Not those of
+# Only what they test needs to be fast, and tests compile much sooner unoptimised. Not those of
 # kladde: the linker takes templates of the library from them, and they do most of the work there.
-set(unoptimised "$<IF:$<CXX_COMPILER_ID:Clang>,-O0,-O1>")
 if(VARVE_PCH)
   file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
   # A program, since the headers must be compiled as those of programs are (-fPIE).
   add_executable(test_precompiled "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp")
   target_link_libraries(test_precompiled PRIVATE test_settings)
   set_target_properties(test_precompiled PROPERTIES VARVE_TEST_PROGRAM ON)
-  target_compile_options(test_precompiled PRIVATE ${unoptimised})
+  target_compile_options(test_precompiled PRIVATE -O0)
   varve_precompile(test_precompiled <gmock/gmock.h> <gtest/gtest.h>)
 endif()
 
@@ -54,7 +53,7 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
     target_compile_options(${target} PRIVATE -O1)
     varve_precompile(${target} <gmock/gmock.h> <gtest/gtest.h>)
   else()
-    target_compile_options(${target} PRIVATE ${unoptimised})
+    target_compile_options(${target} PRIVATE -O0)
     if(VARVE_PCH)
       target_precompile_headers(${target} REUSE_FROM test_precompiled)
     endif()

@@ -120,14 +120,7 @@ add_test(NAME lint.damage_table
 # Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
 add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 
-# The output pasted in the documents is what the program prints.
 if(TARGET varve_tool)
-  add_test(NAME docs.console
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/docs/check_console.py"
-                   $<TARGET_FILE:varve_tool> "${PROJECT_SOURCE_DIR}" README.md docs/quickstart.md)
-  add_test(NAME docs.corruption
-           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/docs/check_console.py"
-                   $<TARGET_FILE:varve_tool> "${PROJECT_SOURCE_DIR}" docs/corruption.md)
   add_test(NAME docs.cookbook
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/cookbook.py"
                    $<TARGET_FILE:varve_tool> "${PROJECT_SOURCE_DIR}")
@@ -135,21 +128,16 @@ if(TARGET varve_tool)
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/serve/curl.py"
                    $<TARGET_FILE:varve_tool>)
   set_tests_properties(docs.cookbook serve.curl PROPERTIES SKIP_RETURN_CODE 77)
-  foreach(format arena kladde tay jss)
-    add_test(NAME docs.recovery-${format}
-             COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/docs/check_console.py"
-                     $<TARGET_FILE:varve_tool> "${PROJECT_SOURCE_DIR}" docs/recovery-${format}.md)
-  endforeach()
 endif()
 
-# The code of the guide, all of it in one program.
+# The C and C++ blocks of the manual, all in one program (docs/README.md).
 set(guide_dir "${CMAKE_CURRENT_BINARY_DIR}/guide")
 file(MAKE_DIRECTORY "${guide_dir}")
-file(GLOB guide_pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/guide/*.md")
+file(GLOB guide_pages CONFIGURE_DEPENDS ../*.md ../docs/*.md ../docs/guide/*.md
+     ../bindings/*/README.md)
 add_custom_command(OUTPUT "${guide_dir}/guide.cpp" "${guide_dir}/guide.c"
-  COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/guide.py" extract
-          "${PROJECT_SOURCE_DIR}" "${guide_dir}"
-  DEPENDS ${guide_pages} docs/guide.py VERBATIM)
+  COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/programs.py" "${guide_dir}"
+  DEPENDS ${guide_pages} docs/programs.py docs/pages.py VERBATIM)
 add_executable(test_guide "${guide_dir}/guide.cpp" "${guide_dir}/guide.c")
 set_target_properties(test_guide PROPERTIES C_STANDARD 11 C_STANDARD_REQUIRED ON)
 target_link_libraries(test_guide PRIVATE varve)
@@ -157,10 +145,22 @@ target_compile_options(test_guide PRIVATE -Wall -Wextra -Werror)
 if(VARVE_SANITIZE)
   target_link_options(test_guide PRIVATE -fsanitize=${VARVE_SANITIZE})
 endif()
-add_test(NAME docs.guide
-         COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/guide.py" run
-                 "${PROJECT_SOURCE_DIR}" $<TARGET_FILE:test_guide>
-                 $<$<TARGET_EXISTS:varve_python>:${PROJECT_BINARY_DIR}/bindings/python>)
+if(TARGET varve_tool)
+  set(example_options --guide $<TARGET_FILE:test_guide>)
+  if(TARGET varve_python)
+    list(APPEND example_options --path "${PROJECT_BINARY_DIR}/bindings/python")
+  endif()
+  if(TARGET varve_sqlite AND NOT VARVE_SANITIZE)
+    list(APPEND example_options --path $<TARGET_FILE_DIR:varve_sqlite>)
+  endif()
+  function(varve_docs_test name)
+    add_test(NAME docs.${name}
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/${name}.py"
+                     $<TARGET_FILE:varve_tool> ${ARGN})
+  endfunction()
+  varve_docs_test(examples ${example_options})
+  varve_docs_test(runner_test)
+endif()
 
 # Misuse that must not compile does not.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the recipes of docs/cookbook.md on loopback: the nginx configurations in front of servers,
-with an archive mirrored through them, and the script that pulls segments, with a stand-in for the
-export. Says so and ends with 77 where nginx is absent.
+"""Runs the nginx configurations of docs/cookbook.md on loopback, and mirrors an archive through
+them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
 import filecmp
@@ -16,6 +15,8 @@ import sys
 import tempfile
 import time
 import urllib.request
+
+import pages
 
 VARVE, ROOT = os.path.realpath(sys.argv[1]), pathlib.Path(sys.argv[2]).resolve()
 # Longer than --cache-age 1, which nginx counts in whole seconds: up to two.
@@ -33,8 +34,7 @@ http {{
 
 
 def block(heading, language="nginx"):
-    text = (ROOT / "docs" / "cookbook.md").read_text(encoding="utf-8")
-    return re.search(rf"^## {heading}$.*?^```{language}\n(.*?)^```$", text, re.M | re.S)[1]
+    return pages.block("docs/cookbook.md", heading, language)
 
 
 def segment_name(number):
@@ -183,40 +183,15 @@ def check_cache(scratch, archive, origin):
     varve("verify", scratch / "third")
 
 
-def check_pulling(scratch, archive, origin):
-    """Each node runs the script with its own number, and then again."""
-    stand_in = scratch / "bin" / "varve"
-    stand_in.parent.mkdir()
-    stand_in.write_text('#!/bin/sh\necho "${2##*/}"\n', encoding="utf-8")
-    stand_in.chmod(0o755)
-    environment = os.environ | {"PATH": f"{stand_in.parent}:{os.environ['PATH']}"}
-    loaded = []
-    for node in (0, 1):
-        home = scratch / f"node{node}"
-        home.mkdir()
-        script = block("ClickHouse nodes that pull", "sh")
-        script = script.replace("http://origin:8480", f"http://127.0.0.1:{origin.port}")
-        for _ in range(2):
-            run = subprocess.run(["sh", "-c", script.replace("node=0", f"node={node}")], cwd=home,
-                                 capture_output=True, text=True, check=False, timeout=60,
-                                 env=environment)
-            loaded.append(run.stdout.split())
-    expect(sorted(loaded[0] + loaded[2]) == sorted(path.name for path in archive.glob("seg_*.jss")),
-           "the nodes load each segment once")
-    expect(len(loaded[0]) == len(loaded[2]) and not loaded[1] + loaded[3],
-           "half of them each, and nothing again")
-
-
 def main():
+    if shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin") is None:
+        print("skipped: the recipes need nginx")
+        sys.exit(77)
     scratch = pathlib.Path(tempfile.mkdtemp())
     try:
         archive = scratch / "archive"
         make_archive(archive)
         origin = Served(archive, scratch / "origin.log")
-        check_pulling(scratch, archive, origin)
-        if shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin") is None:
-            print("skipped: the other recipes need nginx to be tested")
-            sys.exit(77)
         check_shards(scratch, archive, origin)
         check_cache(scratch, archive, origin)
     finally:

@@ -128,13 +128,13 @@ bool is_subsequence(const std::vector<std::string>& some, const std::vector<std:
   return true;
 }
 
-// Writes the table if asked to; else the documents must hold it as it is.
+// Writes the table if asked to, and compares it with the expected one.
 void publish(const varve::test::Table& table, const char* name) {
   EXPECT_TRUE(table.publish(name));
   if (!varve::test::small_run()) {
-    const fs::path docs = fs::path(VARVE_TEST_SOURCE_DIR) / "docs";
-    EXPECT_NE(varve::test::read_file(docs / "jss.md").find(table.markdown()), std::string::npos)
-        << "docs/jss.md has another table than this:\n"
+    const auto expected = fs::path(VARVE_TEST_SOURCE_DIR) / "tests/jss/read/every_cut_and_bit.md";
+    EXPECT_NE(varve::test::read_file(expected).find(table.markdown()), std::string::npos)
+        << "every_cut_and_bit.md does not have this table:\n"
         << table.markdown();
   }
 }

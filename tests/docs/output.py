@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Compares printed lines with those a page shows, and rewrites the page's when they differ."""
+import difflib
+import re
+
+GAP = "..."
+# Counts that are the same on every machine. Other numbers are sizes, offsets, times or ids.
+COUNT = re.compile(r"(?<![\d.,])\d[\d,]*(?= (?:records?|intact|lost|rows?)\b)|(?<=exit code )\d+")
+
+
+def masked(line):
+    """The line without what differs between machines and runs."""
+    if re.fullmatch(r"\s*\d+\s*", line):
+        return line.strip()
+    line = COUNT.sub(lambda count: count[0].translate(str.maketrans("0123456789", "OIZEASGTBN")),
+                     line)
+    line = re.sub(r"\d([\d,]|\.(?=\d))*(e-\d+)?", "#", line.strip())
+    line = re.sub(r"[a-f#]*#[a-f#]*", "#", line)
+    line = re.sub(r"\b[kMG]?B/s", "B/s", line)
+    return re.sub(r"\s+", " ", line)
+
+
+def exact(line):
+    return line
+
+
+def matches(expected, printed, normal):
+    """Whether the lines agree. A line "..." stands for any lines, "..." in a line for any text."""
+    def trimmed(lines):
+        return "\n".join(lines).rstrip("\n").splitlines()
+
+    pattern = "".join(
+        r"(?:.*\n)*?" if line.strip() == GAP
+        else ".*".join(map(re.escape, normal(line).split(GAP))) + r"\n"
+        for line in trimmed(expected))
+    return bool(re.fullmatch(pattern, "".join(normal(line) + "\n" for line in trimmed(printed))))
+
+
+def most_similar(line, printed, start, normal):
+    def similarity(index):
+        return difflib.SequenceMatcher(None, normal(line), normal(printed[index])).ratio()
+
+    return max(range(start, len(printed)), key=similarity)
+
+
+def rewritten(expected, printed, normal):
+    """The printed lines, cut where `expected` has gaps. Lines that still match are kept."""
+    runs = [[]]
+    for line in expected:
+        if line.strip() == GAP:
+            runs.append([])
+        else:
+            runs[-1].append(line)
+    result, at = [], 0
+    for number, run in enumerate(runs):
+        if number > 0:
+            result.append(GAP)
+        if (run or len(runs) == 1) and at < len(printed):
+            first = at if number == 0 else most_similar(run[0], printed, at, normal)
+            is_last = number == len(runs) - 1
+            at = len(printed) if is_last else most_similar(run[-1], printed, first, normal) + 1
+            for line in printed[first:at]:
+                result.append(next((old for old in run if matches([old], [line], normal)), line))
+    return [line.rstrip() for line in result]

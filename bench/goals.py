@@ -67,6 +67,11 @@ RATIOS = [
     ("kladde: recovery of 1 GiB in writes of 1 KiB, beside CRC-32C and the copy", 0.7,
      KLADDE_SMALL, JOURNAL, COPY),
     ("kladde: the same in writes of 16 KiB", 0.7, KLADDE_LARGE, JOURNAL, COPY),
+    *((f"kladde: map {work} at one million keys, compared with {other}", goal,
+       ("kladde_map", f"map {work}, {kind}", ""), "varve", other)
+      for work in ("inserts", "lookups")
+      for kind, other, goal in (("peers", "LMDB", 1), ("peers", "SQLite", 2),
+                                ("growth", "varve, 100,000 keys", 0.67))),
 ]
 
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A durable map of 32-bit keys to 8-byte values, compared with LMDB and SQLite at two sizes. Keys
-// come in random order, 1,000 inserts per transaction. No contender syncs: in each of them a
-// committed transaction survives the death of the process.
+// A durable map of 32-bit keys to 8-byte values, compared with LMDB and SQLite at one million keys
+// and with itself at 100,000. Keys come in random order, 1,000 inserts per transaction. In every
+// contender a commit survives the death of the process, the timed inserts end with a sync, and all
+// data fits in its cache.
 #include <algorithm>
 #include <numeric>
 #include <optional>
@@ -16,6 +17,7 @@ using namespace varve;
 using Keys = std::span<const std::uint32_t>;
 using MapFile = kladde::Document<std::unordered_map<std::uint32_t, std::uint64_t>>;
 
+constexpr std::uint32_t k_keys = 1'000'000;
 constexpr std::size_t k_inserts_per_transaction = 1000;
 constexpr std::uint64_t k_value = 42;
 
@@ -36,6 +38,7 @@ class KladdeMap {
     });
     bench::must(done.has_value(), "transact");
   }
+  void sync() { bench::must(document_->flush().has_value(), "flush"); }
   void find(Keys keys) {
     const auto map = document_->root();
     for (const std::uint32_t key : keys) {
@@ -47,41 +50,65 @@ class KladdeMap {
   Result<MapFile> document_;
 };
 
+struct LmdbMap : bench::Lmdb {
+  explicit LmdbMap(const std::string& path) : Lmdb(path, false) {}
+};
+
+struct SqliteMap : bench::Sqlite {
+  explicit SqliteMap(const std::string& path) : Sqlite(path, "OFF") { cache_everything(); }
+};
+
 // One contender's store, in a directory of its own.
-template <class Map, class... Settings>
+template <class Map>
 class Subject {
  public:
-  explicit Subject(std::string directory, Settings... settings)
-      : directory_(std::move(directory)), settings_(settings...) {}
+  Subject(const char* name, bench::Role role, const std::string& directory, std::uint32_t count)
+      : name_(name), role_(role), directory_(directory + "/" + name), keys_(count) {
+    std::mt19937 random(count);
+    std::iota(keys_.begin(), keys_.end(), 1U);
+    std::ranges::shuffle(keys_, random);
+    wanted_ = keys_;
+    std::ranges::shuffle(wanted_, random);
+  }
 
+  bench::Contender inserting() {
+    return {name_, role_, [this] { insert(); }, share(), [this] { clear(); }};
+  }
+  bench::Contender finding() {
+    const auto fill = [this] {
+      if (!map_) {
+        clear();
+        insert();
+      }
+    };
+    return {name_, role_, [this] { map_->find(wanted_); }, share(), fill};
+  }
+
+ private:
+  double share() const { return static_cast<double>(keys_.size()) / k_keys; }
   void clear() {
     map_.reset();
     std::filesystem::remove_all(directory_);
     std::filesystem::create_directory(directory_);
-    std::apply([&](const auto&... all) { map_.emplace(directory_ + "/map", all...); }, settings_);
+    map_.emplace(directory_ + "/map");
   }
-  void insert(Keys keys) {
+  void insert() {
     std::vector<bench::Put> puts;
-    for (const std::uint32_t key : keys) {
+    for (const std::uint32_t key : keys_) {
       puts.push_back({key, std::as_bytes(std::span(&k_value, 1))});
       if (puts.size() == k_inserts_per_transaction) {
         map_->commit(puts);
         puts.clear();
       }
     }
-  }
-  bench::Contender inserting(const char* name, bench::Role role, Keys keys) {
-    return {name, role, [this, keys] { insert(keys); }, 1, [this] { clear(); }};
-  }
-  bench::Contender finding(const char* name, bench::Role role, Keys keys, Keys wanted) {
-    clear();
-    insert(keys);
-    return {name, role, [this, wanted] { map_->find(wanted); }};
+    map_->sync();
   }
 
- private:
+  const char* name_;
+  bench::Role role_;
   std::string directory_;
-  std::tuple<Settings...> settings_;
+  std::vector<std::uint32_t> keys_;
+  std::vector<std::uint32_t> wanted_;
   std::optional<Map> map_;
 };
 
@@ -90,28 +117,17 @@ class Subject {
 int main(int argc, char** argv) {
   bench::Runner runner("kladde_map", argc, argv);
   const std::string directory = bench::scratch_directory();
-  for (const std::uint32_t count : {100'000U, 1'000'000U}) {
-    std::mt19937 random(count);
-    std::vector<std::uint32_t> keys(count);
-    std::iota(keys.begin(), keys.end(), 1U);
-    std::ranges::shuffle(keys, random);
-    std::vector<std::uint32_t> wanted = keys;
-    std::ranges::shuffle(wanted, random);
-    Subject<KladdeMap> ours(directory + "/varve");
-    Subject<bench::Lmdb, bool> lmdb(directory + "/lmdb", false);
-    Subject<bench::Sqlite, const char*> sqlite(directory + "/sqlite", "OFF");
-    const std::string size = std::to_string(count) + " keys";
-    runner.compare(
-        {"map inserts, " + size, "inserts", count},
-        {ours.inserting("varve", bench::k_ours, keys), lmdb.inserting("LMDB", bench::k_peer, keys),
-         sqlite.inserting("SQLite", bench::k_peer, keys)});
-    if (const std::string name = "map lookups, " + size; runner.wants(name)) {
-      runner.compare({name, "lookups", count},
-                     {ours.finding("varve", bench::k_ours, keys, wanted),
-                      lmdb.finding("LMDB", bench::k_peer, keys, wanted),
-                      sqlite.finding("SQLite", bench::k_peer, keys, wanted)});
-    }
-  }
+  Subject<KladdeMap> ours("varve", bench::k_ours, directory, k_keys);
+  Subject<KladdeMap> small("varve, 100,000 keys", bench::k_limit, directory, k_keys / 10);
+  Subject<LmdbMap> lmdb("LMDB", bench::k_peer, directory, k_keys);
+  Subject<SqliteMap> sqlite("SQLite", bench::k_peer, directory, k_keys);
+  runner.compare({"map inserts, growth", "inserts", k_keys}, {small.inserting(), ours.inserting()});
+  runner.compare({"map lookups, growth", "lookups", k_keys, bench::Timing::cpu},
+                 {small.finding(), ours.finding()});
+  runner.compare({"map inserts, peers", "inserts", k_keys},
+                 {ours.inserting(), lmdb.inserting(), sqlite.inserting()});
+  runner.compare({"map lookups, peers", "lookups", k_keys, bench::Timing::cpu},
+                 {ours.finding(), lmdb.finding(), sqlite.finding()});
   std::filesystem::remove_all(directory);
   return runner.finish();
 }

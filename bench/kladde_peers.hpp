@@ -54,6 +54,12 @@ class Sqlite {
     }
     step(commit_);
   }
+  void cache_everything() { run("PRAGMA cache_size=-1048576"); }
+  // Makes all commits durable, in the database file itself.
+  void sync() {
+    run("PRAGMA synchronous=FULL");
+    run("PRAGMA wal_checkpoint(FULL)");
+  }
   // Looks up ids that exist, in one transaction.
   void find(std::span<const std::uint32_t> ids) {
     step(begin_);
@@ -112,6 +118,7 @@ class Lmdb {
     }
     must(mdb_txn_commit(transaction) == 0, "mdb_txn_commit");
   }
+  void sync() { must(mdb_env_sync(environment_, 1) == 0, "mdb_env_sync"); }
   // Looks up ids that exist, in one transaction.
   void find(std::span<const std::uint32_t> ids) {
     MDB_txn* transaction = nullptr;

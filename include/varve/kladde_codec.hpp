@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// How C++ types are stored in a kladde document (kladde_document.hpp). Programs need only
-// VARVE_KLADDE_STRUCT from this header; the namespace `detail` is not a stable interface.
+// How C++ types are stored in a kladde document (kladde_document.hpp). The namespace `detail` is
+// not a stable interface.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,6 +19,7 @@
 #include <type_traits>
 #include <unordered_map>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "varve/kladde.hpp"
@@ -37,6 +41,44 @@
   auto kladde_fields() { return std::tie(__VA_ARGS__); }          \
   auto kladde_fields() const { return std::tie(__VA_ARGS__); }
 
+// Makes an enum storable. Write it in the enum's namespace:
+//
+//   enum class Color : std::uint8_t { red, green };
+//   VARVE_KLADDE_ENUM(Color, red, green)
+//
+// The enum's size and the names and values that are listed determine the file's fingerprint.
+#define VARVE_KLADDE_ENUM(Name, ...)                                           \
+  [[maybe_unused]] constexpr auto kladde_enumerators(Name) {                   \
+    using enum Name;                                                           \
+    return std::tuple(std::string_view(#Name), std::string_view(#__VA_ARGS__), \
+                      std::array{__VA_ARGS__});                                \
+  }
+
+namespace varve::kladde {
+
+// A vector whose elements are stored without padding and with integers as varints. A change of an
+// element's size moves those after it, and the first access to an element reads those before it.
+template <class T>
+struct PackedVector : std::vector<T> {
+  using std::vector<T>::vector;
+};
+
+// A packed vector that is stored in place up to 128 bytes, and again below 64. Its size varies, so
+// it may be part of the root, a PackedVector or a SmallVector, but not of a std::vector or a map.
+template <class T>
+struct SmallVector : std::vector<T> {
+  using std::vector<T>::vector;
+};
+
+// A string that is stored as a SmallVector is.
+struct SmallString : std::string {
+  using std::string::string;
+  SmallString() = default;
+  SmallString(std::string text) : std::string(std::move(text)) {}
+};
+
+}  // namespace varve::kladde
+
 namespace varve::kladde::detail {
 
 static_assert(std::endian::native == std::endian::little);
@@ -44,27 +86,36 @@ static_assert(std::endian::native == std::endian::little);
 // The allocations of an open document.
 class Heap;
 
-// Makes an allocation in the open transaction and stores its id at `pointer`; 0 for no bytes.
-Result<void> allocate(Heap& heap, std::vector<std::byte> bytes, std::byte* pointer);
-// As allocate(); fails if the text is not UTF-8.
-Result<void> allocate_text(Heap& heap, std::string_view text, std::byte* pointer);
-// The bytes that the pointer stored at `pointer` leads to.
-std::span<const std::byte> target(const Heap& heap, const std::byte* pointer);
-// Appends a descriptor that has one reference; returns its index.
-std::uint32_t add_wrapper(TypeTable& table, TypeKind kind, std::uint32_t inner);
-// Splits "a, b" into fields of these types.
-std::vector<TypeField> name_fields(std::string_view names, std::span<const std::uint32_t> types);
+// Where a value is encoded to: the end of `bytes`. What it owns is allocated in `heap`.
+struct Output {
+  Heap& heap;
+  std::vector<std::byte>& bytes;
+  bool packed;
+};
+
+// Where a value is decoded from. The bytes were validated when the document was opened.
+struct Input {
+  const Heap* heap;
+  const std::byte* at;
+  bool packed;
+  unsigned depth;  // the number of containers around the value
+};
 
 // Containers nested deeper than this are reached through references, not read in one piece.
 inline constexpr unsigned k_max_decoded_depth = 256;
 
-// A specialisation has:
-//   size                       bytes of the fixed encoding
-//   describe(Descriptors&)     the type's descriptor
-//   encode(heap, value, out)   writes `size` bytes and allocates what the value owns
-//   decode(heap, in, value, depth)   false if the value nests too deeply
-template <class T>
-struct Codec;
+// How a container stores its elements.
+enum class Layout : std::uint8_t { slotted, packed, small };
+
+// An unsigned number: `width` bytes, or a varint in a packed place.
+void put_number(Output& out, std::uint64_t value, std::size_t width);
+std::uint64_t take_number(Input& in, std::size_t width);
+// A container with these encoded elements.
+Result<void> put_content(Output& out, Layout layout, std::span<const std::byte> content);
+std::span<const std::byte> take_content(Input& in, Layout layout);
+// As put_content(); fails if the text is not UTF-8.
+Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
+std::unexpected<Error> unlisted_enumerator();
 
 // Collects the descriptor table of a type, which may contain itself.
 struct Descriptors {
@@ -72,35 +123,65 @@ struct Descriptors {
   std::map<const void*, std::uint32_t> known;
 
   template <class T>
-  std::uint32_t index_of() {
-    static char tag = 0;
-    const auto index = static_cast<std::uint32_t>(table.size());
-    if (const auto [entry, fresh] = known.try_emplace(&tag, index); !fresh) {
-      return entry->second;
-    }
-    table.emplace_back();
-    Type type = Codec<T>::describe(*this);
-    table[index] = std::move(type);
-    return index;
-  }
-  static Type pointer_to(std::uint32_t content) {
-    Type type;
-    type.kind = TypeKind::pointer;
-    type.references = {content};
-    return type;
-  }
+  std::uint32_t index_of();
+  std::uint32_t add(Type type);
+  Type container_of(std::uint32_t element, Layout layout);
+  // `names` are separated by commas.
+  static Type struct_of(std::string_view name, std::string_view names,
+                        std::span<const std::uint32_t> types);
+  static Type enum_of(std::string_view name, std::size_t width, std::string_view names,
+                      std::span<const std::uint64_t> values);
+  // An enum with one variant per struct, numbered from 0.
+  static Type union_of(std::string_view name, std::size_t width, std::span<const Type> structs);
 };
+
+// A specialisation has:
+//   fixed                    whether the type has a fixed encoding
+//   size                     the bytes of that encoding
+//   describe(Descriptors&)   the type's descriptor
+//   encode(out, value)
+//   decode(in, value)        false if the value nests too deeply
+template <class T>
+struct Codec;
+
+template <class T>
+std::uint32_t Descriptors::index_of() {
+  static char tag = 0;
+  const auto index = static_cast<std::uint32_t>(table.size());
+  if (const auto [entry, fresh] = known.try_emplace(&tag, index); !fresh) {
+    return entry->second;
+  }
+  table.emplace_back();
+  Type type = Codec<T>::describe(*this);
+  table[index] = std::move(type);
+  return index;
+}
 
 template <class T>
 concept Scalar = std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, char>;
 template <class T>
+concept Enum = std::is_enum_v<T> && requires(T value) { kladde_enumerators(value); };
+template <class T>
 concept Struct = requires { T::kladde_field_names; };
+template <class T>
+concept Text = std::same_as<T, std::string> || std::same_as<T, SmallString>;
+template <class T>
+concept Vector = std::derived_from<T, std::vector<typename T::value_type>>;
 template <class T>
 concept Map = requires { typename T::mapped_type; };
 
+template <class T>
+inline constexpr Layout layout_of = Layout::slotted;
+template <class T>
+inline constexpr Layout layout_of<PackedVector<T>> = Layout::packed;
+template <class T>
+inline constexpr Layout layout_of<SmallVector<T>> = Layout::small;
+
 template <Scalar T>
 struct Codec<T> {
+  static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(T);
+  static constexpr bool has_varint = std::is_integral_v<T> && size > 1;
   static Type describe(Descriptors&) {
     Type type;
     if constexpr (std::is_same_v<T, bool>) {
@@ -113,31 +194,70 @@ struct Codec<T> {
     }
     return type;
   }
-  static Result<void> encode(Heap&, const T& value, std::byte* out) {
-    std::memcpy(out, &value, size);
+  static Result<void> encode(Output& out, const T& value) {
+    if constexpr (has_varint) {
+      auto number = static_cast<std::uint64_t>(value);
+      if (std::is_signed_v<T> && out.packed) {
+        number = (number << 1) ^ (0 - (number >> 63));
+      }
+      put_number(out, number, size);
+    } else {
+      const auto bytes = std::as_bytes(std::span(&value, 1));
+      out.bytes.insert(out.bytes.end(), bytes.begin(), bytes.end());
+    }
     return {};
   }
-  static bool decode(const Heap&, const std::byte* in, T& value, unsigned) {
-    std::memcpy(&value, in, size);
+  static bool decode(Input& in, T& value) {
+    if constexpr (has_varint) {
+      if (in.packed) {
+        const std::uint64_t number = take_number(in, size);
+        value = static_cast<T>(std::is_signed_v<T> ? (number >> 1) ^ (0 - (number & 1)) : number);
+        return true;
+      }
+    }
+    std::memcpy(&value, std::exchange(in.at, in.at + size), size);
     return true;
   }
 };
 
-template <>
-struct Codec<std::string> {
+template <Enum T>
+struct Codec<T> {
+  static constexpr bool fixed = true;
+  static constexpr std::size_t size = sizeof(T);
+  static constexpr auto listed = kladde_enumerators(T{});
+  static std::uint64_t number_of(T value) { return static_cast<std::make_unsigned_t<T>>(value); }
+  static Type describe(Descriptors&) {
+    std::vector<std::uint64_t> numbers(std::get<2>(listed).size());
+    std::ranges::transform(std::get<2>(listed), numbers.begin(), number_of);
+    return Descriptors::enum_of(std::get<0>(listed), size, std::get<1>(listed), numbers);
+  }
+  static Result<void> encode(Output& out, const T& value) {
+    if (std::ranges::count(std::get<2>(listed), value) == 0) {
+      return unlisted_enumerator();
+    }
+    put_number(out, number_of(value), size);
+    return {};
+  }
+  static bool decode(Input& in, T& value) {
+    value = static_cast<T>(static_cast<std::underlying_type_t<T>>(take_number(in, size)));
+    return true;
+  }
+};
+
+template <Text T>
+struct Codec<T> {
+  static constexpr bool fixed = std::same_as<T, std::string>;
   static constexpr std::size_t size = sizeof(Id);
+  static constexpr Layout layout = fixed ? Layout::packed : Layout::small;
   static Type describe(Descriptors& all) {
-    const auto character = static_cast<std::uint32_t>(all.table.size());
-    all.table.emplace_back().primitive = Primitive::character;
-    const std::uint32_t text = add_wrapper(all.table, TypeKind::sequence, character);
-    return Descriptors::pointer_to(add_wrapper(all.table, TypeKind::packed, text));
+    Type character;
+    character.primitive = Primitive::character;
+    return all.container_of(all.add(std::move(character)), layout);
   }
-  static Result<void> encode(Heap& heap, const std::string& value, std::byte* out) {
-    return allocate_text(heap, value, out);
-  }
-  static bool decode(const Heap& heap, const std::byte* in, std::string& value, unsigned) {
-    const auto bytes = target(heap, in);
-    value = std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  static Result<void> encode(Output& out, const T& value) { return put_utf8(out, layout, value); }
+  static bool decode(Input& in, T& value) {
+    const auto bytes = take_content(in, layout);
+    value.assign(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
     return true;
   }
 };
@@ -159,29 +279,34 @@ constexpr bool looks_like_slot() {
   }
 }
 
-template <class T>
-struct Codec<std::vector<T>> {
+template <Vector V>
+struct Codec<V> {
+  using T = typename V::value_type;
+  static constexpr Layout layout = layout_of<V>;
+  static constexpr bool fixed = layout != Layout::small;
   static constexpr std::size_t size = sizeof(Id);
   static Type describe(Descriptors& all) {
     static_assert(!looks_like_slot<T>(), "the fields live, key, value are reserved for maps");
-    const std::uint32_t element = all.index_of<T>();
-    return Descriptors::pointer_to(add_wrapper(all.table, TypeKind::sequence, element));
+    static_assert(Codec<T>::size > 0, "a vector cannot count elements that have no bytes");
+    static_assert(Codec<T>::fixed || layout != Layout::slotted,
+                  "elements that contain small strings or small vectors need a PackedVector");
+    return all.container_of(all.index_of<T>(), layout);
   }
-  static Result<void> encode(Heap& heap, const std::vector<T>& value, std::byte* out) {
-    std::vector<std::byte> bytes(value.size() * Codec<T>::size);
+  static Result<void> encode(Output& out, const V& value) {
+    std::vector<std::byte> content;
+    Output inner{out.heap, content, layout != Layout::slotted};
     for (std::size_t i = 0; i < value.size(); ++i) {
-      VARVE_TRY(Codec<T>::encode(heap, value[i], bytes.data() + i * Codec<T>::size));
+      VARVE_TRY(Codec<T>::encode(inner, value[i]));
     }
-    return allocate(heap, std::move(bytes), out);
+    return put_content(out, layout, content);
   }
-  static bool decode(const Heap& heap, const std::byte* in, std::vector<T>& value, unsigned depth) {
-    const auto bytes = target(heap, in);
+  static bool decode(Input& in, V& value) {
+    const auto content = take_content(in, layout);
+    Input inner{in.heap, content.data(), layout != Layout::slotted, in.depth + 1};
     value.clear();
-    value.reserve(bytes.size() / Codec<T>::size);
-    for (std::size_t at = 0; at < bytes.size(); at += Codec<T>::size) {
+    while (inner.at != content.data() + content.size()) {
       T element{};
-      if (depth == k_max_decoded_depth ||
-          !Codec<T>::decode(heap, bytes.data() + at, element, depth + 1)) {
+      if (in.depth == k_max_decoded_depth || !Codec<T>::decode(inner, element)) {
         return false;
       }
       value.push_back(std::move(element));
@@ -190,54 +315,40 @@ struct Codec<std::vector<T>> {
   }
 };
 
-// One slot of a map: the live flag, the key, the value.
-template <class K, class V>
-struct SlotCodec {
-  static_assert((Scalar<K> && std::is_integral_v<K>) || std::is_same_v<K, std::string>,
-                "the key of a map is an integer or a string");
-  static constexpr std::size_t value_offset = 1 + Codec<K>::size;
-  static constexpr std::size_t size = value_offset + Codec<V>::size;
-  static Result<void> encode(Heap& heap, const K& key, const V& value, std::byte* out) {
-    out[0] = std::byte{1};
-    VARVE_TRY(Codec<K>::encode(heap, key, out + 1));
-    return Codec<V>::encode(heap, value, out + value_offset);
-  }
-};
-
+// A map is a vector of slots: the live flag, the key, the value.
 template <Map M>
 struct Codec<M> {
   using K = typename M::key_type;
   using V = typename M::mapped_type;
+  static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(Id);
   static Type describe(Descriptors& all) {
-    Type slot;
-    slot.kind = TypeKind::structure;
-    slot.name = "Slot";
-    slot.fields = name_fields(
-        "live, key, value", std::array{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()});
-    const auto element = static_cast<std::uint32_t>(all.table.size());
-    all.table.push_back(std::move(slot));
-    return Descriptors::pointer_to(add_wrapper(all.table, TypeKind::sequence, element));
+    static_assert((Scalar<K> && std::is_integral_v<K>) || std::is_same_v<K, std::string>,
+                  "the key of a map is an integer or a std::string");
+    static_assert(Codec<V>::fixed, "the value of a map cannot contain small strings or vectors");
+    const std::array types{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()};
+    return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),
+                            Layout::slotted);
   }
-  static Result<void> encode(Heap& heap, const M& value, std::byte* out) {
-    using Slot = SlotCodec<K, V>;
-    std::vector<std::byte> bytes(value.size() * Slot::size);
-    std::byte* next = bytes.data();
+  static Result<void> encode(Output& out, const M& value) {
+    std::vector<std::byte> content;
+    Output inner{out.heap, content, false};
     for (const auto& [key, mapped] : value) {
-      VARVE_TRY(Slot::encode(heap, key, mapped, next));
-      next += Slot::size;
+      content.push_back(std::byte{1});
+      VARVE_TRY(Codec<K>::encode(inner, key));
+      VARVE_TRY(Codec<V>::encode(inner, mapped));
     }
-    return allocate(heap, std::move(bytes), out);
+    return put_content(out, Layout::slotted, content);
   }
-  static bool decode(const Heap& heap, const std::byte* in, M& value, unsigned depth) {
-    using Slot = SlotCodec<K, V>;
-    const auto bytes = target(heap, in);
+  static bool decode(Input& in, M& value) {
+    const auto content = take_content(in, Layout::slotted);
     value.clear();
-    for (std::size_t at = 0; at < bytes.size(); at += Slot::size) {
+    for (std::size_t at = 0; at < content.size(); at += 1 + Codec<K>::size + Codec<V>::size) {
+      Input inner{in.heap, content.data() + at + 1, false, in.depth + 1};
       K key{};
-      if (bytes[at] != std::byte{0} &&
-          (depth == k_max_decoded_depth || !Codec<K>::decode(heap, &bytes[at + 1], key, depth) ||
-           !Codec<V>::decode(heap, &bytes[at + Slot::value_offset], value[key], depth + 1))) {
+      if (content[at] != std::byte{0} &&
+          (in.depth == k_max_decoded_depth || !Codec<K>::decode(inner, key) ||
+           !Codec<V>::decode(inner, value[key]))) {
         return false;
       }
     }
@@ -249,35 +360,35 @@ template <class Tuple>
 struct FieldList;
 template <class... F>
 struct FieldList<std::tuple<F&...>> {
-  static constexpr std::size_t size = (Codec<F>::size + ...);
-  static auto indices(Descriptors& all) { return std::array{all.index_of<F>()...}; }
-  static Result<void> encode(Heap& heap, std::byte* out, const F&... fields) {
+  static constexpr bool fixed = (Codec<F>::fixed && ...);
+  static constexpr std::size_t size = (Codec<F>::size + ... + 0);
+  static std::array<std::uint32_t, sizeof...(F)> indices([[maybe_unused]] Descriptors& all) {
+    return {all.index_of<F>()...};
+  }
+  static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
     Result<void> done;
-    ((done = done ? Codec<F>::encode(heap, fields, out) : done, out += Codec<F>::size), ...);
+    (void)((done = Codec<F>::encode(out, fields)).has_value() && ...);
     return done;
   }
-  static bool decode(const Heap& heap, const std::byte* in, unsigned depth, F&... fields) {
-    return (Codec<F>::decode(heap, std::exchange(in, in + Codec<F>::size), fields, depth) && ...);
+  static bool decode([[maybe_unused]] Input& in, F&... fields) {
+    return (Codec<F>::decode(in, fields) && ...);
   }
 };
 
 template <Struct T>
 struct Codec<T> {
   using Fields = FieldList<decltype(std::declval<T&>().kladde_fields())>;
+  static constexpr bool fixed = Fields::fixed;
   static constexpr std::size_t size = Fields::size;
   static Type describe(Descriptors& all) {
-    Type type;
-    type.kind = TypeKind::structure;
-    type.name = T::kladde_name;
-    type.fields = name_fields(T::kladde_field_names, Fields::indices(all));
-    return type;
+    return Descriptors::struct_of(T::kladde_name, T::kladde_field_names, Fields::indices(all));
   }
-  static Result<void> encode(Heap& heap, const T& value, std::byte* out) {
-    return std::apply([&](const auto&... fields) { return Fields::encode(heap, out, fields...); },
+  static Result<void> encode(Output& out, const T& value) {
+    return std::apply([&](const auto&... fields) { return Fields::encode(out, fields...); },
                       value.kladde_fields());
   }
-  static bool decode(const Heap& heap, const std::byte* in, T& value, unsigned depth) {
-    return std::apply([&](auto&... fields) { return Fields::decode(heap, in, depth, fields...); },
+  static bool decode(Input& in, T& value) {
+    return std::apply([&](auto&... fields) { return Fields::decode(in, fields...); },
                       value.kladde_fields());
   }
   // The position of a member among the stored fields; their number if it is not stored.
@@ -290,6 +401,69 @@ struct Codec<T> {
         [&](const auto&... fields) { (void)((&fields == wanted || ++position == 0) || ...); },
         sample.kladde_fields());
     return position;
+  }
+};
+
+// An enum of `Width` bytes whose variants have these payloads. In a slotted place all variants are
+// padded to the size of the largest.
+template <std::size_t Width, class... Payload>
+struct UnionCodec {
+  static constexpr bool fixed = (Codec<Payload>::fixed && ...);
+  static constexpr std::size_t size = Width + std::max({Codec<Payload>::size...});
+  template <class EncodePayload>
+  static Result<void> encode_variant(Output& out, std::size_t index, EncodePayload payload) {
+    const std::size_t begin = out.bytes.size();
+    put_number(out, index, Width);
+    VARVE_TRY(payload());
+    if (!out.packed) {
+      out.bytes.resize(begin + size);
+    }
+    return {};
+  }
+  template <class DecodePayload>
+  static bool decode_variant(Input& in, DecodePayload payload) {
+    const std::byte* const begin = in.at;
+    const bool decoded = payload(take_number(in, Width));
+    in.at = in.packed ? in.at : begin + size;
+    return decoded;
+  }
+};
+
+template <class T>
+struct Codec<std::optional<T>> : UnionCodec<1, T> {
+  static Type describe(Descriptors& all) {
+    const std::array some{all.index_of<T>()};
+    const std::array variants{Descriptors::struct_of("None", "", {}),
+                              Descriptors::struct_of("Some", "0", some)};
+    return Descriptors::union_of("Option", 1, variants);
+  }
+  static Result<void> encode(Output& out, const std::optional<T>& value) {
+    return Codec::encode_variant(
+        out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
+  }
+  static bool decode(Input& in, std::optional<T>& value) {
+    value.reset();
+    return Codec::decode_variant(in, [&](std::uint64_t index) {
+      return index == 0 || Codec<T>::decode(in, value.emplace());
+    });
+  }
+};
+
+// Each struct is a variant, with its name and fields.
+template <Struct... A>
+struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
+  static Type describe(Descriptors& all) {
+    const std::array<Type, sizeof...(A)> variants{Codec<A>::describe(all)...};
+    return Descriptors::union_of("Variant", 4, variants);
+  }
+  static Result<void> encode(Output& out, const std::variant<A...>& value) {
+    const auto payload = [&]<class T>(const T& chosen) { return Codec<T>::encode(out, chosen); };
+    return Codec::encode_variant(out, value.index(), [&] { return std::visit(payload, value); });
+  }
+  static bool decode(Input& in, std::variant<A...>& value) {
+    return Codec::decode_variant(in, [&](std::uint64_t index) {
+      return ((index-- == 0 && Codec<A>::decode(in, value.template emplace<A>())) || ...);
+    });
   }
 };
 

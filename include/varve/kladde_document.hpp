@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Durable C++ values in a kladde file: integers, floats, bool, std::string, std::vector, std::map,
-// std::unordered_map and structs that use VARVE_KLADDE_STRUCT, nested freely.
+// std::unordered_map, std::optional, std::variant of structs, and the structs, enums and compact
+// containers of kladde_codec.hpp, nested freely.
 //
 //   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_or_create(files, "note.kladde"));
 //   VARVE_TRY(note.root().field(&Note::lines).push_back("water the beans"));
@@ -20,25 +21,32 @@ namespace varve::kladde {
 
 namespace detail {
 
-// Where a value is stored. `fault` is set instead if the way there failed.
+// Where a value is stored: a place of fixed offset, and the steps from there through enums and
+// packed values, whose contents move. `fault` is set instead if the way there failed.
 struct Location {
+  struct Step {
+    std::size_t index = 0;         // of a field, a variant or an element
+    std::uint64_t generation = 0;  // of a packed vector's allocation
+  };
   Heap* heap = nullptr;
   Id id = 0;
   std::uint32_t offset = 0;
-  std::uint32_t type = 0;
+  std::uint32_t first_type = 0;  // of the value at the offset
+  std::uint32_t type = 0;        // of the value after the steps
   std::uint64_t generation = 0;
   const char* fault = nullptr;
+  std::vector<Step> steps = {};
 };
 
 // A borrowed value together with the function that encodes it.
 struct Encoder {
   const void* value;
-  Result<void> (*encode)(Heap& heap, const void* value, std::byte* out);
+  Result<void> (*encode)(Output& out, const void* value);
 };
 template <class T>
 Encoder encoder_of(const T& value) {
-  return {&value, [](Heap& heap, const void* erased, std::byte* out) {
-            return Codec<T>::encode(heap, *static_cast<const T*>(erased), out);
+  return {&value, [](Output& out, const void* erased) {
+            return Codec<T>::encode(out, *static_cast<const T*>(erased));
           }};
 }
 template <class K>
@@ -53,10 +61,14 @@ std::span<const std::byte> key_bytes(const K& key) {
 Location field_of(const Location& record, std::size_t position);
 Location element_of(const Location& vector, std::size_t index);
 Location entry_of(const Location& map, std::span<const std::byte> key);
-Result<const std::byte*> bytes_at(const Location& location);
+// The fields of one variant of an enum, as a struct.
+Location variant_of(const Location& choice, std::size_t index);
+Result<Input> input_at(const Location& location);
+Result<std::size_t> variant_index(const Location& choice);
 // The bytes of the value of `key`; null if the map does not have it.
 Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key);
-Result<std::size_t> count_of(const Location& container, bool map = false);
+enum class Counted : std::uint8_t { bytes, elements, entries };
+Result<std::size_t> count_of(const Location& container, Counted what);
 Result<void> assign(const Location& location, Encoder value);
 // Without an index or offset, these two append.
 Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
@@ -99,21 +111,21 @@ class Scope {
 template <class T>
 class RefBase {
  public:
-  explicit RefBase(const Location& location) : location_(location) {}
+  explicit RefBase(Location location) : location_(std::move(location)) {}
 
   // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
   Result<T> get() const {
-    VARVE_ASSIGN(const std::byte* bytes, bytes_at(location_));
-    return decode<T>(bytes);
+    VARVE_ASSIGN(const Input in, input_at(location_));
+    return decode<T>(in);
   }
   // Replaces the value and frees all that the old one owned.
   Result<void> set(const T& value) const { return assign(location_, encoder_of(value)); }
 
  protected:
   template <class U>
-  Result<U> decode(const std::byte* bytes) const {
+  static Result<U> decode(Input in) {
     U value{};
-    if (!Codec<U>::decode(*location_.heap, bytes, value, 0)) {
+    if (!Codec<U>::decode(in, value)) {
       return nested_too_deeply();
     }
     return value;
@@ -130,7 +142,7 @@ class RefBase {
 // an index out of range or a missing key is reported (ErrorCode::invalid_argument) by the first
 // call that reads or writes. So is a reference that has become stale: one into a container that has
 // since been replaced, lost an element, had one inserted before its end, or had a change rolled
-// back.
+// back. A reference into a SmallVector names a position, and does not become stale.
 template <class T>
 class Ref : public detail::RefBase<T> {
  public:
@@ -148,24 +160,59 @@ class Ref<T> : public detail::RefBase<T> {
 };
 
 // Text is UTF-8. Sizes and offsets count bytes, and a range may not split a character.
-template <>
-class Ref<std::string> : public detail::RefBase<std::string> {
+template <detail::Text T>
+class Ref<T> : public detail::RefBase<T> {
  public:
-  using RefBase::RefBase;
-  Result<std::size_t> size() const { return detail::count_of(location()); }
+  using detail::RefBase<T>::RefBase;
+  Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::bytes);
+  }
   Result<void> append(std::string_view text) const {
-    return detail::replace_text(location(), std::nullopt, 0, text);
+    return detail::replace_text(this->location(), std::nullopt, 0, text);
   }
   Result<void> replace(std::size_t offset, std::size_t length, std::string_view text) const {
-    return detail::replace_text(location(), offset, length, text);
+    return detail::replace_text(this->location(), offset, length, text);
   }
 };
 
 template <class T>
-class Ref<std::vector<T>> : public detail::RefBase<std::vector<T>> {
+class Ref<std::optional<T>> : public detail::RefBase<std::optional<T>> {
  public:
-  using detail::RefBase<std::vector<T>>::RefBase;
-  Result<std::size_t> size() const { return detail::count_of(this->location()); }
+  using detail::RefBase<std::optional<T>>::RefBase;
+  Result<bool> has_value() const {
+    VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
+    return index == 1;
+  }
+  // Its calls fail while the optional is empty.
+  Ref<T> value() const {
+    return Ref<T>(detail::field_of(detail::variant_of(this->location(), 1), 0));
+  }
+};
+
+template <class... A>
+class Ref<std::variant<A...>> : public detail::RefBase<std::variant<A...>> {
+ public:
+  using detail::RefBase<std::variant<A...>>::RefBase;
+  Result<std::size_t> index() const { return detail::variant_index(this->location()); }
+  // Its calls fail while the variant has another alternative.
+  template <class T>
+    requires(std::same_as<T, A> || ...)
+  Ref<T> as() const {
+    constexpr std::array matches{std::same_as<T, A>...};
+    const auto position = std::ranges::find(matches, true) - matches.begin();
+    return Ref<T>(detail::variant_of(this->location(), static_cast<std::size_t>(position)));
+  }
+};
+
+template <detail::Vector V>
+class Ref<V> : public detail::RefBase<V> {
+  using T = typename V::value_type;
+
+ public:
+  using detail::RefBase<V>::RefBase;
+  Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::elements);
+  }
   Ref<T> at(std::size_t index) const { return Ref<T>(detail::element_of(this->location(), index)); }
   Result<void> push_back(const T& value) const {
     return detail::insert_element(this->location(), std::nullopt, detail::encoder_of(value));
@@ -190,7 +237,9 @@ class Ref<M> : public detail::RefBase<M> {
 
  public:
   using detail::RefBase<M>::RefBase;
-  Result<std::size_t> size() const { return detail::count_of(this->location(), true); }
+  Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::entries);
+  }
   Ref<V> at(const K& key) const {
     return Ref<V>(detail::entry_of(this->location(), detail::key_bytes(key)));
   }
@@ -203,10 +252,11 @@ class Ref<M> : public detail::RefBase<M> {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
     if (bytes == nullptr) {
-      return std::nullopt;
+      return std::optional<V>();
     }
-    VARVE_ASSIGN(V value, this->template decode<V>(bytes));
-    return std::optional<V>(std::move(value));
+    const detail::Input in{this->location().heap, bytes, false, 0};
+    VARVE_ASSIGN(V value, this->template decode<V>(in));
+    return std::optional<V>(std::in_place, std::move(value));
   }
   // Inserts the key or replaces its value.
   Result<void> put(const K& key, const V& value) const {

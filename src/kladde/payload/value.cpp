@@ -164,7 +164,7 @@ class Reading {
       case TypeKind::small:
         return read_small(type, json);
       default:
-        return fault("the type cannot stand here");
+        return fault("the type is not allowed here");
     }
   }
 
@@ -335,7 +335,7 @@ class Reading {
           return false;
         }
         if (!is_character(static_cast<std::uint32_t>(raw))) {
-          return fault("no character has this number");
+          return fault("the number is not a Unicode character");
         }
         json = Json(utf8_of(static_cast<std::uint32_t>(raw)));
         return true;
@@ -362,7 +362,7 @@ class Reading {
         return true;
       case Primitive::boolean:
         if (raw > 1) {
-          return fault("a bool is 0 or 1");
+          return fault("a bool must be 0 or 1");
         }
         json = Json(raw == 1);
         return true;
@@ -424,18 +424,10 @@ class Reading {
 
 }  // namespace
 
-std::expected<ValueRead, ValueFault> ValueReader::read_root(base::ByteSpan bytes,
-                                                            bool want_json) const {
+std::expected<ValueRead, ValueFault> ValueReader::read(std::uint32_t type, Encoding encoding,
+                                                       base::ByteSpan bytes, bool want_json) const {
   std::uint64_t empty_parts = k_empty_parts + k_empty_parts_a_byte * bytes.size();
-  return Reading(table_, sizes_, bytes, want_json, empty_parts)
-      .run(0, sizes_.front() ? Encoding::slotted : Encoding::packed);
-}
-
-std::expected<ValueRead, ValueFault> ValueReader::read_target(std::uint32_t type,
-                                                              base::ByteSpan bytes,
-                                                              bool want_json) const {
-  std::uint64_t empty_parts = k_empty_parts + k_empty_parts_a_byte * bytes.size();
-  return Reading(table_, sizes_, bytes, want_json, empty_parts).run(type, Encoding::slotted);
+  return Reading(table_, sizes_, bytes, want_json, empty_parts).run(type, encoding);
 }
 
 Json ValueReader::take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor,

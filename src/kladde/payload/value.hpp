@@ -42,10 +42,17 @@ class ValueReader {
   explicit ValueReader(const TypeTable& table) : table_(table), sizes_(fixed_sizes(table)) {}
 
   // The root value: `bytes` are all of its allocation.
-  std::expected<ValueRead, ValueFault> read_root(base::ByteSpan bytes, bool want_json) const;
+  std::expected<ValueRead, ValueFault> read_root(base::ByteSpan bytes, bool want_json) const {
+    return read(0, sizes_.front() ? Encoding::slotted : Encoding::packed, bytes, want_json);
+  }
   // What a pointer leads to: `bytes` are all of the target, `type` is PointerUse::type.
   std::expected<ValueRead, ValueFault> read_target(std::uint32_t type, base::ByteSpan bytes,
-                                                   bool want_json) const;
+                                                   bool want_json) const {
+    return read(type, Encoding::slotted, bytes, want_json);
+  }
+  // A value that takes all of `bytes`.
+  std::expected<ValueRead, ValueFault> read(std::uint32_t type, Encoding encoding,
+                                            base::ByteSpan bytes, bool want_json) const;
   // Takes one value from bytes that read_root() or read_target() accepted.
   Json take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor, bool want_json) const;
   std::optional<std::uint64_t> fixed_size(std::uint32_t type) const { return sizes_[type]; }

@@ -2,6 +2,7 @@
 // The in-memory index of one map: the file stores its slots without hashing.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -9,48 +10,56 @@
 #include <utility>
 #include <vector>
 
+#include "kladde/state/large_vector.hpp"
+
 namespace varve::kladde {
 
-// Open addressing with linear probing. Keys stay in the slots; a cell has only their hash.
+// Open addressing with linear probing, at most half full. Keys stay in the slots. A cell is 0, or
+// has its slot's number plus 1 in the bits of the mask and a part of the key's hash in the others.
+// The index does not grow: its owner builds a new one when a slot does not fit.
 class SlotIndex {
  public:
+  explicit SlotIndex(std::size_t slots)
+      : cells_(std::bit_ceil(2 * slots + 8)),
+        mask_(static_cast<std::uint32_t>(cells_.size() - 1)) {}
+
   std::size_t size() const { return size_; }
+  bool fits(std::uint32_t slot) const { return slot <= mask_ / 2; }
 
   // The slot with this hash for which has_key(slot) is true.
   template <class HasKey>
-  std::optional<std::uint32_t> find(std::uint32_t hash, HasKey has_key) const {
-    for (std::size_t at = hash & mask(); cells_[at].slot != k_vacant; at = (at + 1) & mask()) {
-      if (cells_[at].hash == hash && has_key(cells_[at].slot)) {
-        return cells_[at].slot;
+  std::optional<std::uint32_t> find(std::uint64_t hash, HasKey has_key) const {
+    for (std::uint32_t at = home(hash); cells_[at] != 0; at = (at + 1) & mask_) {
+      if ((cells_[at] & ~mask_) == tag(hash) && has_key(slot_at(at))) {
+        return slot_at(at);
       }
     }
     return std::nullopt;
   }
 
-  void insert(std::uint32_t hash, std::uint32_t slot) {
-    if (++size_ * 2 > cells_.size()) {
-      for (const Cell& cell : std::exchange(cells_, std::vector<Cell>(cells_.size() * 2))) {
-        if (cell.slot != k_vacant) {
-          place(cell);
-        }
-      }
+  void insert(std::uint64_t hash, std::uint32_t slot) {
+    std::uint32_t at = home(hash);
+    while (cells_[at] != 0) {
+      at = (at + 1) & mask_;
     }
-    place({hash, slot});
+    cells_[at] = tag(hash) | (slot + 1);
+    ++size_;
   }
 
-  // The slot must be in the index; it becomes dead.
-  void erase(std::uint32_t hash, std::uint32_t slot) {
-    std::size_t gap = hash & mask();
-    while (cells_[gap].slot != slot) {
-      gap = (gap + 1) & mask();
+  // The slot must be in the index; it becomes dead. hash_of(slot) is the hash of a live slot's key.
+  template <class HashOf>
+  void erase(std::uint32_t slot, HashOf hash_of) {
+    std::uint32_t gap = home(hash_of(slot));
+    while (slot_at(gap) != slot) {
+      gap = (gap + 1) & mask_;
     }
     // Moves back every following cell that the gap would cut off from its home.
-    for (std::size_t at = (gap + 1) & mask(); cells_[at].slot != k_vacant; at = (at + 1) & mask()) {
-      if (((at - cells_[at].hash) & mask()) >= ((at - gap) & mask())) {
+    for (std::uint32_t at = (gap + 1) & mask_; cells_[at] != 0; at = (at + 1) & mask_) {
+      if (((at - home(hash_of(slot_at(at)))) & mask_) >= ((at - gap) & mask_)) {
         cells_[std::exchange(gap, at)] = cells_[at];
       }
     }
-    cells_[gap] = {};
+    cells_[gap] = 0;
     --size_;
     add_dead(slot);
   }
@@ -67,21 +76,14 @@ class SlotIndex {
   }
 
  private:
-  static constexpr std::uint32_t k_vacant = UINT32_MAX;
-  struct Cell {
-    std::uint32_t hash = 0;
-    std::uint32_t slot = k_vacant;
-  };
-  std::size_t mask() const { return cells_.size() - 1; }
-  void place(const Cell& cell) {
-    std::size_t at = cell.hash & mask();
-    while (cells_[at].slot != k_vacant) {
-      at = (at + 1) & mask();
-    }
-    cells_[at] = cell;
+  std::uint32_t home(std::uint64_t hash) const { return static_cast<std::uint32_t>(hash) & mask_; }
+  std::uint32_t tag(std::uint64_t hash) const {
+    return static_cast<std::uint32_t>(hash >> 32) & ~mask_;
   }
+  std::uint32_t slot_at(std::uint32_t at) const { return (cells_[at] & mask_) - 1; }
 
-  std::vector<Cell> cells_ = std::vector<Cell>(8);
+  LargeVector<std::uint32_t> cells_;
+  std::uint32_t mask_;
   std::size_t size_ = 0;
   std::priority_queue<std::uint32_t, std::vector<std::uint32_t>, std::greater<>> dead_;
 };

@@ -171,7 +171,7 @@ class SpanLoad {
     const auto spans = tree.follow(head);
     if (!spans) {
       return unknown(world_.slot * k_page_bytes,
-                     "a chain names a span twice, or one without entry");
+                     "a chain names a span twice, or one that has no entry");
     }
     std::string out;
     for (const SpanEntry& span : *spans) {

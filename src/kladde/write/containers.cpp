@@ -1,24 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The operations of Ref, on bytes and descriptors. A container is a pointer, 0 while it is empty:
-//
-//   string   UTF-8
-//   vector   element i at i * size
-//   map      slots {live, key, value}; an insert takes the lowest dead slot, a removal clears the
-//   flag
+// The operations of Ref, on bytes and descriptors. A map is a vector of slots {live, key, value}:
+// an insert takes the lowest dead slot, and a removal clears the flag.
 #include <algorithm>
 #include <array>
 
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
-#include "kladde/write/heap.hpp"
+#include "kladde/write/value_place.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
-
-constexpr const char* k_stale_reference = "the reference is stale: its container has changed";
-constexpr const char* k_out_of_range = "the index is out of range";
 
 std::unexpected<Error> misuse(const Heap& heap, const char* message) {
   return fail(ErrorCode::invalid_argument, "reference", message, heap.path());
@@ -29,114 +22,112 @@ Location faulty(Location location, const char* fault) {
   return location;
 }
 
-// Null if the location has a fault or is stale.
-const std::byte* stored_at(const Location& location) {
-  const Image* image = location.fault == nullptr ? location.heap->find(location.id) : nullptr;
-  return image != nullptr && image->generation == location.generation
-             ? image->bytes.data() + location.offset
-             : nullptr;
+Location with_step(Location location, Location::Step step, std::uint32_t type) {
+  location.steps.push_back(step);
+  location.type = type;
+  return location;
 }
 
-// The allocation that a container's pointer leads to.
-class Container {
- public:
-  explicit Container(const Location& location) : location_(location), heap_(*location.heap) {
-    const std::byte* pointer = stored_at(location);
-    if (pointer == nullptr) {
-      location_ = faulty(location, k_stale_reference);
-      return;
-    }
-    id_ = base::u32le(pointer);
-    image_ = heap_.find(id_);
-    const std::uint32_t content = heap_.table()[location.type].references.front();
-    element_ = heap_.table()[content].references.front();
+Result<ValuePlace> place_of(const Location& location) {
+  auto place = locate(location);
+  if (!place) {
+    return misuse(*location.heap, place.error());
   }
+  return *std::move(place);
+}
 
-  bool valid() const { return location_.fault == nullptr; }
-  Result<void> check() const { return valid() ? Result<void>() : misuse(heap_, location_.fault); }
-  Location failed(const char* fault) const { return faulty(location_, fault); }
-  base::ByteSpan bytes() const {
-    return image_ != nullptr ? base::ByteSpan(image_->bytes) : base::ByteSpan();
-  }
-  Image* image() const { return image_; }
-  std::uint32_t element() const { return element_; }
-  std::size_t element_bytes() const { return std::max(heap_.size_of(element_), 1U); }
-  std::size_t count() const { return bytes().size() / element_bytes(); }
-  Location inside(std::size_t offset, std::uint32_t type) const {
-    return {&heap_, id_, static_cast<std::uint32_t>(offset), type, image_->generation, nullptr};
-  }
-
-  // Makes the allocation if the container has none yet.
-  Result<void> splice(std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
-    if (removed == 0 && inserted.empty()) {
-      return {};
-    }
-    if (image_ != nullptr) {
-      return heap_.splice(id_, offset, removed, inserted);
-    }
-    VARVE_ASSIGN(id_, heap_.create({inserted.begin(), inserted.end()}));
-    image_ = heap_.find(id_);
-    return heap_.splice(location_.id, location_.offset, sizeof id_,
-                        std::as_bytes(std::span(&id_, 1)));
-  }
-
- private:
-  Location location_;
-  Heap& heap_;
-  Id id_ = 0;
-  Image* image_ = nullptr;
-  std::uint32_t element_ = 0;
-};
-
-// The slots of a valid map, by key.
+// The slots of a map, by key.
 class MapSlots {
  public:
-  MapSlots(Heap& heap, const Container& map)
-      : heap_(heap), map_(map), fields_(heap.table()[map.element()].fields) {}
+  MapSlots(Heap& heap, ValuePlace place)
+      : heap_(heap),
+        map_(heap, std::move(place)),
+        fields_(heap.table()[map_.element()].fields),
+        slot_bytes_(heap.size_of(map_.element())),
+        key_bytes_(heap.size_of(fields_[1].type)),
+        has_text_keys_(heap.table()[fields_[1].type].kind == TypeKind::pointer) {}
 
-  std::uint32_t value_type() const { return fields_[2].type; }
-  bool has_text_keys() const { return heap_.table()[fields_[1].type].kind == TypeKind::pointer; }
-  std::size_t value_offset() const { return 1 + std::size_t{heap_.size_of(fields_[1].type)}; }
+  std::size_t size() const { return map_.image() != nullptr ? index().size() : 0; }
   Location value_in(std::uint32_t slot) const {
-    return map_.inside(slot * map_.element_bytes() + value_offset(), value_type());
+    return map_.location_at(slot * slot_bytes_ + 1 + key_bytes_, fields_[2].type);
   }
-  static std::uint32_t hash_of(base::ByteSpan key) {
-    return static_cast<std::uint32_t>(base::xxh3_64(key));
-  }
+  const std::byte* value_bytes(std::uint32_t slot) const { return bytes_in(slot) + 1 + key_bytes_; }
 
-  // The map must have an allocation.
-  SlotIndex& index() const {
-    auto& built = map_.image()->index;
-    if (!built) {
-      built = std::make_unique<SlotIndex>();
-      for (std::uint32_t slot = 0; slot < map_.count(); ++slot) {
-        if (map_.bytes()[slot * map_.element_bytes()] == std::byte{0}) {
-          built->add_dead(slot);
-        } else {
-          built->insert(hash_of(key_in(slot)), slot);
-        }
-      }
-    }
-    return *built;
-  }
   std::optional<std::uint32_t> find(base::ByteSpan key) const {
     if (map_.image() == nullptr) {
       return std::nullopt;
     }
-    return index().find(hash_of(key), [&](std::uint32_t slot) {
+    return index().find(base::xxh3_64(key), [&](std::uint32_t slot) {
       return base::as_text(key_in(slot)) == base::as_text(key);
     });
   }
 
+  // The map must not have the key. Needs an open scope, as erase() does.
+  Result<void> insert(base::ByteSpan key, Encoder value) const {
+    Output out{heap_, heap_.scratch(), false};
+    out.bytes.push_back(std::byte{1});
+    if (has_text_keys_) {
+      VARVE_TRY(put_utf8(out, Layout::packed, base::as_text(key)));
+    } else {
+      out.bytes.insert(out.bytes.end(), key.begin(), key.end());
+    }
+    VARVE_TRY(value.encode(out, value.value));
+    if (map_.image() == nullptr) {
+      return map_.splice(0, 0, out.bytes);
+    }
+    SlotIndex& slots = index();
+    const auto dead = slots.take_dead();
+    const std::uint32_t slot = dead.value_or(static_cast<std::uint32_t>(slots.size()));
+    VARVE_TRY(map_.splice(slot * slot_bytes_, dead ? slot_bytes_ : 0, out.bytes));
+    if (slots.fits(slot)) {
+      slots.insert(base::xxh3_64(key), slot);
+    } else {
+      map_.image()->index.reset();
+    }
+    return {};
+  }
+
+  Result<void> erase(std::uint32_t slot) const {
+    index().erase(slot, [&](std::uint32_t live) { return base::xxh3_64(key_in(live)); });
+    heap_.release(map_.element(), false, {bytes_in(slot), slot_bytes_});
+    map_.invalidate();
+    return map_.splice(slot * slot_bytes_, 1, std::array{std::byte{0}});
+  }
+
  private:
+  const std::byte* bytes_in(std::uint32_t slot) const {
+    return map_.bytes().data() + slot * slot_bytes_;
+  }
   base::ByteSpan key_in(std::uint32_t slot) const {
-    const auto key = map_.bytes().subspan(slot * map_.element_bytes() + 1, value_offset() - 1);
-    return has_text_keys() ? target(heap_, key.data()) : key;
+    Input in{&heap_, bytes_in(slot) + 1, false, 0};
+    return has_text_keys_ ? take_content(in, Layout::packed) : base::ByteSpan(in.at, key_bytes_);
+  }
+  // The map must have an allocation.
+  SlotIndex& index() const {
+    if (!map_.image()->index) {
+      build_index();
+    }
+    return *map_.image()->index;
+  }
+  void build_index() const {
+    const std::size_t count = map_.count();
+    auto built = std::make_unique<SlotIndex>(count);
+    for (std::uint32_t slot = 0; slot < count; ++slot) {
+      if (*bytes_in(slot) == std::byte{0}) {
+        built->add_dead(slot);
+      } else {
+        built->insert(base::xxh3_64(key_in(slot)), slot);
+      }
+    }
+    map_.image()->index = std::move(built);
   }
 
   Heap& heap_;
-  const Container& map_;
+  Container map_;
   const std::vector<TypeField>& fields_;
+  std::size_t slot_bytes_;
+  std::size_t key_bytes_;
+  bool has_text_keys_;
 };
 
 Result<void> check_text(const Heap& heap, std::string_view text) {
@@ -149,42 +140,13 @@ Result<void> check_text(const Heap& heap, std::string_view text) {
 
 }  // namespace
 
-Result<void> allocate(Heap& heap, std::vector<std::byte> bytes, std::byte* pointer) {
-  Id id = 0;
-  if (!bytes.empty()) {
-    VARVE_ASSIGN(id, heap.create(std::move(bytes)));
-  }
-  base::store_le(pointer, id);
-  return {};
+Result<void> put_utf8(Output& out, Layout layout, std::string_view text) {
+  VARVE_TRY(check_text(out.heap, text));
+  return put_content(out, layout, base::as_bytes(text));
 }
 
-Result<void> allocate_text(Heap& heap, std::string_view text, std::byte* pointer) {
-  VARVE_TRY(check_text(heap, text));
-  const base::ByteSpan bytes = base::as_bytes(text);
-  return allocate(heap, {bytes.begin(), bytes.end()}, pointer);
-}
-
-std::span<const std::byte> target(const Heap& heap, const std::byte* pointer) {
-  const Id id = base::u32le(pointer);
-  return id != 0 ? base::ByteSpan(heap.at(id).bytes) : base::ByteSpan();
-}
-
-std::uint32_t add_wrapper(TypeTable& table, TypeKind kind, std::uint32_t inner) {
-  Type& type = table.emplace_back();
-  type.kind = kind;
-  type.references = {inner};
-  return static_cast<std::uint32_t>(table.size() - 1);
-}
-
-std::vector<TypeField> name_fields(std::string_view names, std::span<const std::uint32_t> types) {
-  std::vector<TypeField> fields;
-  for (const std::uint32_t type : types) {
-    names.remove_prefix(std::min(names.find_first_not_of(", "), names.size()));
-    const std::string_view name = names.substr(0, names.find_first_of(", "));
-    fields.push_back({std::string(name), type});
-    names.remove_prefix(name.size());
-  }
-  return fields;
+std::unexpected<Error> unlisted_enumerator() {
+  return fail(ErrorCode::invalid_argument, "enum", "the value is not listed in VARVE_KLADDE_ENUM");
 }
 
 std::unexpected<Error> nested_too_deeply() {
@@ -193,118 +155,142 @@ std::unexpected<Error> nested_too_deeply() {
 }
 
 Location root_of(Heap& heap) {
-  return {&heap, heap.root(), 0, 0, heap.at(heap.root()).generation, nullptr};
+  return {&heap, heap.root(), 0, 0, 0, heap.at(heap.root()).generation};
 }
 
 Location field_of(const Location& record, std::size_t position) {
-  const std::vector<TypeField>& fields = record.heap->table()[record.type].fields;
+  const Heap& heap = *record.heap;
+  const std::vector<TypeField>& fields = heap.table()[record.type].fields;
   if (record.fault != nullptr || position >= fields.size()) {
     return faulty(record, "the member is not listed in VARVE_KLADDE_STRUCT");
   }
+  if (!record.steps.empty() || !heap.is_fixed(record.type)) {
+    return with_step(record, {position, 0}, fields[position].type);
+  }
   Location field = record;
-  field.type = fields[position].type;
+  field.first_type = field.type = fields[position].type;
   for (std::size_t i = 0; i < position; ++i) {
-    field.offset += record.heap->size_of(fields[i].type);
+    field.offset += heap.size_of(fields[i].type);
   }
   return field;
 }
 
+Location variant_of(const Location& choice, std::size_t index) {
+  return choice.fault != nullptr
+             ? choice
+             : with_step(choice, {index, 0}, choice.heap->table()[choice.type].references[index]);
+}
+
 Location element_of(const Location& vector, std::size_t index) {
-  const Container elements(vector);
-  return elements.valid() && index < elements.count()
-             ? elements.inside(index * elements.element_bytes(), elements.element())
-             : elements.failed(k_out_of_range);
+  auto place = locate(vector);
+  if (!place) {
+    return faulty(vector, place.error());
+  }
+  const Container elements(*vector.heap, *std::move(place));
+  const auto offset = elements.offset_of(index);
+  if (!offset || *offset == elements.bytes().size()) {
+    return faulty(vector, k_out_of_range);
+  }
+  return elements.packed() ? with_step(vector, {index, elements.generation()}, elements.element())
+                           : elements.location_at(*offset, elements.element());
 }
 
 Location entry_of(const Location& map, std::span<const std::byte> key) {
-  const Container entries(map);
-  if (entries.valid()) {
-    const MapSlots slots(*map.heap, entries);
-    if (const auto slot = slots.find(key)) {
-      return slots.value_in(*slot);
-    }
+  auto place = locate(map);
+  if (!place) {
+    return faulty(map, place.error());
   }
-  return entries.failed("the map does not have the key");
+  const MapSlots slots(*map.heap, *std::move(place));
+  const auto slot = slots.find(key);
+  return slot ? slots.value_in(*slot) : faulty(map, "the map does not have the key");
 }
 
-Result<const std::byte*> bytes_at(const Location& location) {
-  if (const std::byte* bytes = stored_at(location)) {
-    return bytes;
-  }
-  return misuse(*location.heap, faulty(location, k_stale_reference).fault);
+Result<Input> input_at(const Location& location) {
+  VARVE_ASSIGN(const ValuePlace place, place_of(location));
+  return Input{location.heap, place.bytes, place.packed, 0};
+}
+
+Result<std::size_t> variant_index(const Location& choice) {
+  VARVE_ASSIGN(Input in, input_at(choice));
+  return take_number(in, choice.heap->table()[choice.type].width);
 }
 
 Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key) {
-  const Container entries(map);
-  VARVE_TRY(entries.check());
-  const MapSlots slots(*map.heap, entries);
+  VARVE_ASSIGN(ValuePlace place, place_of(map));
+  const MapSlots slots(*map.heap, std::move(place));
   const auto slot = slots.find(key);
-  return slot ? entries.bytes().data() + slots.value_in(*slot).offset : nullptr;
+  return slot ? slots.value_bytes(*slot) : nullptr;
 }
 
-Result<std::size_t> count_of(const Location& container, bool map) {
-  const Container counted(container);
-  VARVE_TRY(counted.check());
-  return map && counted.image() != nullptr ? MapSlots(*container.heap, counted).index().size()
-                                           : counted.count();
+Result<std::size_t> count_of(const Location& container, Counted what) {
+  VARVE_ASSIGN(ValuePlace place, place_of(container));
+  if (what == Counted::entries) {
+    return MapSlots(*container.heap, std::move(place)).size();
+  }
+  const Container counted(*container.heap, std::move(place));
+  return what == Counted::bytes ? counted.bytes().size() : counted.count();
 }
 
 Result<void> assign(const Location& location, Encoder value) {
   Heap& heap = *location.heap;
-  VARVE_ASSIGN(const std::byte* stored, bytes_at(location));
+  VARVE_ASSIGN(const ValuePlace place, place_of(location));
   Scope scope(heap);
-  base::Bytes bytes(heap.size_of(location.type));
-  VARVE_TRY(value.encode(heap, value.value, bytes.data()));
-  heap.release(location.type, {stored, bytes.size()});
-  VARVE_TRY(heap.splice(location.id, location.offset, bytes.size(), bytes));
+  Output out{heap, heap.scratch(), place.packed};
+  VARVE_TRY(value.encode(out, value.value));
+  const base::ByteSpan old = bytes_of(heap, place);
+  heap.release(place.type, place.packed, old);
+  VARVE_TRY(splice_within(heap, place.spot, old.size(), out.bytes, place.smalls));
   return scope.commit();
 }
 
 Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
                             Encoder value) {
   Heap& heap = *vector.heap;
-  Container elements(vector);
-  VARVE_TRY(elements.check());
-  const std::size_t count = elements.count();
-  const std::size_t at = index.value_or(count);
-  if (at > count) {
+  VARVE_ASSIGN(ValuePlace place, place_of(vector));
+  const Container elements(heap, std::move(place));
+  const std::size_t end = elements.bytes().size();
+  const auto offset = index ? elements.offset_of(*index) : end;
+  if (!offset) {
     return misuse(heap, k_out_of_range);
   }
   Scope scope(heap);
-  base::Bytes bytes(elements.element_bytes());
-  VARVE_TRY(value.encode(heap, value.value, bytes.data()));
-  VARVE_TRY(elements.splice(at * bytes.size(), 0, bytes));
-  if (at < count) {
-    heap.invalidate(*elements.image());
+  Output out{heap, heap.scratch(), elements.packed()};
+  VARVE_TRY(value.encode(out, value.value));
+  if (*offset < end) {
+    elements.invalidate();
   }
+  VARVE_TRY(elements.splice(*offset, 0, out.bytes));
   return scope.commit();
 }
 
 Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count) {
   Heap& heap = *vector.heap;
-  Container elements(vector);
-  VARVE_TRY(elements.check());
-  if (index > elements.count() || count > elements.count() - index) {
+  VARVE_ASSIGN(ValuePlace place, place_of(vector));
+  const Container elements(heap, std::move(place));
+  const auto begin = elements.offset_of(index);
+  const auto end = count <= SIZE_MAX - index ? elements.offset_of(index + count) : std::nullopt;
+  if (!begin || !end) {
     return misuse(heap, k_out_of_range);
   }
   if (count == 0) {
     return {};
   }
   Scope scope(heap);
-  const std::size_t size = elements.element_bytes();
-  for (std::size_t i = index; i < index + count; ++i) {
-    heap.release(elements.element(), elements.bytes().subspan(i * size, size));
+  for (std::size_t at = *begin; at < *end;) {
+    const base::ByteSpan element = bytes_of(heap, elements.place_at(at));
+    heap.release(elements.element(), elements.packed(), element);
+    at += element.size();
   }
-  VARVE_TRY(elements.splice(index * size, count * size, {}));
-  heap.invalidate(*elements.image());
+  elements.invalidate();
+  VARVE_TRY(elements.splice(*begin, *end - *begin, {}));
   return scope.commit();
 }
 
 Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
                           std::size_t length, std::string_view replacement) {
   Heap& heap = *text.heap;
-  Container characters(text);
-  VARVE_TRY(characters.check());
+  VARVE_ASSIGN(ValuePlace place, place_of(text));
+  const Container characters(heap, std::move(place));
   const base::ByteSpan bytes = characters.bytes();
   const std::size_t from = offset.value_or(bytes.size());
   if (from > bytes.size() || length > bytes.size() - from) {
@@ -323,48 +309,25 @@ Result<void> replace_text(const Location& text, std::optional<std::size_t> offse
 }
 
 Result<void> put_entry(const Location& map, std::span<const std::byte> key, Encoder value) {
-  Heap& heap = *map.heap;
-  Container entries(map);
-  VARVE_TRY(entries.check());
-  const MapSlots slots(heap, entries);
+  VARVE_ASSIGN(ValuePlace place, place_of(map));
+  const MapSlots slots(*map.heap, std::move(place));
   if (const auto slot = slots.find(key)) {
     return assign(slots.value_in(*slot), value);
   }
-  Scope scope(heap);
-  base::Bytes bytes(entries.element_bytes());
-  bytes[0] = std::byte{1};
-  if (slots.has_text_keys()) {
-    VARVE_TRY(allocate_text(heap, base::as_text(key), &bytes[1]));
-  } else {
-    std::ranges::copy(key, bytes.begin() + 1);
-  }
-  VARVE_TRY(value.encode(heap, value.value, &bytes[slots.value_offset()]));
-  // A new allocation gets its index with the next lookup.
-  SlotIndex* const index = entries.image() != nullptr ? &slots.index() : nullptr;
-  const auto dead = index != nullptr ? index->take_dead() : std::nullopt;
-  const std::uint32_t slot = dead.value_or(static_cast<std::uint32_t>(entries.count()));
-  VARVE_TRY(entries.splice(slot * bytes.size(), dead ? bytes.size() : 0, bytes));
-  if (index != nullptr) {
-    index->insert(MapSlots::hash_of(key), slot);
-  }
+  Scope scope(*map.heap);
+  VARVE_TRY(slots.insert(key, value));
   return scope.commit();
 }
 
 Result<bool> erase_entry(const Location& map, std::span<const std::byte> key) {
-  Heap& heap = *map.heap;
-  Container entries(map);
-  VARVE_TRY(entries.check());
-  const MapSlots slots(heap, entries);
+  VARVE_ASSIGN(ValuePlace place, place_of(map));
+  const MapSlots slots(*map.heap, std::move(place));
   const auto slot = slots.find(key);
   if (!slot) {
     return false;
   }
-  Scope scope(heap);
-  const std::size_t offset = *slot * entries.element_bytes();
-  heap.release(entries.element(), entries.bytes().subspan(offset, entries.element_bytes()));
-  VARVE_TRY(entries.splice(offset, 1, std::array{std::byte{0}}));
-  slots.index().erase(MapSlots::hash_of(key), *slot);
-  heap.invalidate(*entries.image());
+  Scope scope(*map.heap);
+  VARVE_TRY(slots.erase(*slot));
   VARVE_TRY(scope.commit());
   return true;
 }

@@ -15,11 +15,11 @@ namespace varve::kladde::detail {
 
 namespace {
 
-constexpr std::uint64_t k_image_overhead_bytes = 96;
+constexpr std::uint64_t k_image_overhead_bytes = 128;
 constexpr unsigned k_snapshot_attempts = 5;
 
-void splice_bytes(base::Bytes& bytes, std::size_t offset, std::size_t removed,
-                  base::ByteSpan inserted) {
+void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
+  auto& bytes = image.bytes;
   const auto at = bytes.begin() + static_cast<std::ptrdiff_t>(offset);
   if (removed == inserted.size()) {
     std::ranges::copy(inserted, at);
@@ -27,6 +27,30 @@ void splice_bytes(base::Bytes& bytes, std::size_t offset, std::size_t removed,
   }
   bytes.insert(bytes.erase(at, at + static_cast<std::ptrdiff_t>(removed)), inserted.begin(),
                inserted.end());
+  while (!image.ends.empty() && image.ends.back() >= offset) {
+    image.ends.pop_back();
+  }
+}
+
+TypeTable with_variant_structs(TypeTable table) {
+  for (std::size_t type = table.size(); type-- > 0;) {
+    for (std::size_t variant = 0; variant < table[type].variants.size(); ++variant) {
+      Type fields;
+      fields.kind = TypeKind::structure;
+      fields.fields = table[type].variants[variant].fields;
+      table[type].references.push_back(static_cast<std::uint32_t>(table.size()));
+      table.push_back(std::move(fields));
+    }
+  }
+  return table;
+}
+
+bool is_packed_text(const TypeTable& table, std::uint32_t type) {
+  if (table[type].kind != TypeKind::packed) {
+    return false;
+  }
+  const Type& element = table[table[table[type].references.front()].references.front()];
+  return element.kind == TypeKind::primitive && element.primitive == Primitive::character;
 }
 
 std::unexpected<Error> allocation_too_large(const std::string& path) {
@@ -47,9 +71,13 @@ Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted
 }  // namespace
 
 Heap::Heap(TypeTable table, std::string path, std::unique_ptr<Store> store)
-    : table_(std::move(table)), reader_(table_), path_(std::move(path)), store_(std::move(store)) {
+    : table_(with_variant_structs(std::move(table))),
+      reader_(table_),
+      path_(std::move(path)),
+      store_(std::move(store)) {
   for (std::uint32_t type = 0; type < table_.size(); ++type) {
     sizes_.push_back(static_cast<std::uint32_t>(reader_.fixed_size(type).value_or(0)));
+    fixed_.push_back(reader_.fixed_size(type) ? 1 : 0);
     owns_.push_back(reader_.may_point(type));
   }
 }
@@ -81,12 +109,12 @@ Result<void> Heap::load(std::uint64_t max_bytes) {
                   "the value exceeds the memory limit; raise StoreOptions::max_memory_bytes",
                   path_);
     }
-    base::Bytes& bytes = entry->second.bytes;
+    auto& bytes = entry->second.bytes;
     bytes.resize(size);
     VARVE_TRY(store_->read(next.target, 0, bytes));
-    const auto value = reader_.read_target(next.type, bytes, false);
-    const bool text = table_[next.type].kind == TypeKind::packed;
-    if (!value || (text && !base::is_utf8(base::as_text(bytes)))) {
+    const auto value = next.target == root_ ? reader_.read_root(bytes, false)
+                                            : reader_.read_target(next.type, bytes, false);
+    if (!value || (is_packed_text(table_, next.type) && !base::is_utf8(base::as_text(bytes)))) {
       return invalid(word::value, "does not match its type");
     }
     waiting.insert(waiting.end(), value->pointers.rbegin(), value->pointers.rend());
@@ -95,15 +123,16 @@ Result<void> Heap::load(std::uint64_t max_bytes) {
 }
 
 // The file is a header that names the roots and a journal of one transaction, published by rename.
-Result<void> Heap::write_new_file(io::FileSystem& files, Encoder initial) {
+Result<void> Heap::write_new_file(io::FileSystem& files, const TypeTable& schema, Encoder initial) {
   VARVE_TRY(io::refuse_existing(files, path_));
-  base::Bytes value(size_of(0));
-  VARVE_TRY(initial.encode(*this, initial.value, value.data()));
+  base::Bytes value;
+  Output out{*this, value, !is_fixed(0)};
+  VARVE_TRY(initial.encode(out, initial.value));
   Header header;
-  header.root_fingerprint = type_fingerprint(table_);
-  VARVE_ASSIGN(header.root_allocation, create(std::move(value)));
-  VARVE_ASSIGN(base::Bytes schema, encode_type_table(table_));
-  VARVE_ASSIGN(header.schema_table, create(std::move(schema)));
+  header.root_fingerprint = type_fingerprint(schema);
+  VARVE_ASSIGN(header.root_allocation, create(value));
+  VARVE_ASSIGN(const base::Bytes descriptors, encode_type_table(schema));
+  VARVE_ASSIGN(header.schema_table, create(descriptors));
   TransactionBody body;
   for (const Edit& edit : edits_) {
     Record record;
@@ -130,6 +159,12 @@ Result<void> Heap::write_new_file(io::FileSystem& files, Encoder initial) {
   return staged.publish(split.name, io::Replace::no_under_lock);
 }
 
+std::size_t Heap::packed_length(std::uint32_t type, base::ByteSpan bytes) const {
+  base::ByteCursor cursor(bytes);
+  reader_.take(type, Encoding::packed, cursor, false);
+  return cursor.position();
+}
+
 Image* Heap::find(Id id) {
   const auto found = images_.find(id);
   return found == images_.end() ? nullptr : &found->second;
@@ -144,7 +179,7 @@ void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
   logged_.insert(logged_.end(), inserted.begin(), inserted.end());
 }
 
-Result<Id> Heap::create(base::Bytes bytes) {
+Result<Id> Heap::create(base::ByteSpan bytes) {
   if (bytes.size() > k_max_u32) {
     return allocation_too_large(path_);
   }
@@ -157,13 +192,19 @@ Result<Id> Heap::create(base::Bytes bytes) {
   }
   log(EditKind::create, id, 0, {}, bytes);
   Image& image = images_[id];
-  image.bytes = std::move(bytes);
+  image.bytes.assign(bytes.begin(), bytes.end());
   invalidate(image);
   return id;
 }
 
+void Heap::free(Id id) {
+  log(EditKind::free, id, 0, at(id).bytes, {});
+  images_.erase(id);
+}
+
 Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
-  base::Bytes& bytes = images_.at(id).bytes;
+  Image& image = images_.at(id);
+  const base::ByteSpan bytes = image.bytes;
   if (bytes.size() - removed + inserted.size() > k_max_u32) {
     return allocation_too_large(path_);
   }
@@ -171,26 +212,25 @@ Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::
   const EditKind kind = at_end && removed == 0       ? EditKind::append
                         : at_end && inserted.empty() ? EditKind::truncate
                                                      : EditKind::splice;
-  log(kind, id, offset, base::ByteSpan(bytes).subspan(offset, removed), inserted);
-  splice_bytes(bytes, offset, removed, inserted);
+  log(kind, id, offset, bytes.subspan(offset, removed), inserted);
+  splice_bytes(image, offset, removed, inserted);
   return {};
 }
 
-void Heap::release(std::uint32_t type, base::ByteSpan bytes) {
+void Heap::release(std::uint32_t type, bool packed, base::ByteSpan bytes) {
   std::vector<PointerUse> owned;
-  const auto collect = [&](std::uint32_t of, base::ByteSpan value) {
+  const auto collect = [&](std::uint32_t of, Encoding encoding, base::ByteSpan value) {
     if (owns_[of]) {
-      const auto read = reader_.read_target(of, value, false);  // valid since load()
+      const auto read = reader_.read(of, encoding, value, false);  // valid since load()
       owned.insert(owned.end(), read->pointers.begin(), read->pointers.end());
     }
   };
-  collect(type, bytes);
+  collect(type, packed ? Encoding::packed : Encoding::slotted, bytes);
   while (!owned.empty()) {
     const PointerUse next = owned.back();
     owned.pop_back();
-    collect(next.type, at(next.target).bytes);
-    log(EditKind::free, next.target, 0, at(next.target).bytes, {});
-    images_.erase(next.target);
+    collect(next.type, Encoding::slotted, at(next.target).bytes);
+    free(next.target);
   }
 }
 
@@ -216,7 +256,13 @@ void Heap::add_record(const Edit& edit) {
 Result<void> Heap::commit() {
   if (open_scopes_ == 1 && !edits_.empty()) {
     transaction_.clear();
-    for (const Edit& edit : edits_) {
+    for (auto next = edits_.begin(); next != edits_.end();) {
+      // Consecutive appends to one allocation become one record; their bytes are adjacent.
+      Edit edit = *next++;
+      while (edit.kind == EditKind::append && next != edits_.end() &&
+             next->kind == EditKind::append && next->id == edit.id) {
+        edit.inserted += next++->inserted;
+      }
       add_record(edit);
     }
     VARVE_TRY(store_->commit(transaction_));
@@ -235,7 +281,7 @@ void Heap::roll_back(std::size_t mark) {
       spare_ids_.push_back(edit.id);
     } else {
       Image& image = images_[edit.id];
-      splice_bytes(image.bytes, edit.offset, edit.inserted,
+      splice_bytes(image, edit.offset, edit.inserted,
                    base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
       image.index.reset();
       if (edit.id != root_) {
@@ -265,11 +311,13 @@ void HeapDeleter::operator()(Heap* heap) const { delete heap; }
 
 Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
                          Encoder initial) {
-  return Heap(table, path, nullptr).write_new_file(files, initial);
+  VARVE_TRY(encode_type_table(table));  // refuses a type that cannot be stored
+  return Heap(table, path, nullptr).write_new_file(files, table, initial);
 }
 
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                               const TypeTable& table, const StoreOptions& options) {
+  VARVE_TRY(encode_type_table(table));
   const Fingerprint wanted = type_fingerprint(table);
   // Opening for writing folds the journal, so the type is compared first.
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));

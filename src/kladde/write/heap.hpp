@@ -19,9 +19,10 @@
 namespace varve::kladde::detail {
 
 struct Image {
-  base::Bytes bytes;
+  LargeVector<std::byte> bytes;
   std::uint64_t generation = 0;      // changes when references into it become stale
   std::unique_ptr<SlotIndex> index;  // of a map, once it is needed
+  std::vector<std::uint32_t> ends;   // of a packed vector's first elements, as far as known
 };
 
 class Heap {
@@ -31,11 +32,20 @@ class Heap {
 
   // Reads and validates everything that the store's root reaches.
   Result<void> load(std::uint64_t max_bytes);
-  Result<void> write_new_file(io::FileSystem& files, Encoder initial);
+  Result<void> write_new_file(io::FileSystem& files, const TypeTable& schema, Encoder initial);
 
+  // The document's types, then one struct per variant of an enum, named by the enum's references.
   const TypeTable& table() const { return table_; }
   const std::string& path() const { return path_; }
   std::uint32_t size_of(std::uint32_t type) const { return sizes_[type]; }
+  bool is_fixed(std::uint32_t type) const { return fixed_[type] != 0; }
+  // The length of the packed value that `bytes` begin with.
+  std::size_t packed_length(std::uint32_t type, base::ByteSpan bytes) const;
+  // An empty buffer, which the next call takes back.
+  base::Bytes& scratch() {
+    scratch_.clear();
+    return scratch_;
+  }
   Id root() const { return root_; }
   Store* idle_store() const { return open_scopes_ == 0 ? store_.get() : nullptr; }
   // Null if there is no such allocation. Valid until the allocation is freed.
@@ -45,10 +55,11 @@ class Heap {
   void invalidate(Image& image) { image.generation = ++generations_; }
 
   // Changes; they need an open scope. `inserted` must not point into the image.
-  Result<Id> create(base::Bytes bytes);
+  Result<Id> create(base::ByteSpan bytes);
+  void free(Id id);
   Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted);
   // Frees everything that `bytes`, a value of that type, owns.
-  void release(std::uint32_t type, base::ByteSpan bytes);
+  void release(std::uint32_t type, bool packed, base::ByteSpan bytes);
 
   // Scopes nest. begin() returns the mark that roll_back() takes; either end closes the scope.
   std::size_t begin();
@@ -72,6 +83,7 @@ class Heap {
   TypeTable table_;
   ValueReader reader_;
   std::vector<std::uint32_t> sizes_;  // by type; 0 without a fixed encoding
+  std::vector<std::uint8_t> fixed_;   // by type: whether it has a fixed encoding
   std::vector<bool> owns_;            // by type: whether its values can have pointers
   std::string path_;
   std::unique_ptr<Store> store_;
@@ -82,6 +94,7 @@ class Heap {
   unsigned open_scopes_ = 0;
   std::vector<Edit> edits_;
   base::Bytes logged_;
+  base::Bytes scratch_;
   std::vector<Id> spare_ids_;  // taken from the store by a transaction that was rolled back
   Transaction transaction_;
 };

@@ -30,6 +30,48 @@ struct Garden {
 
 using GardenFile = Document<Garden>;
 
+enum class Soil : std::int16_t { clay = 300, sand = -1, loam = 0 };
+VARVE_KLADDE_ENUM(Soil, clay, sand, loam)
+
+struct Fallow {
+  VARVE_KLADDE_STRUCT(Fallow)
+  bool operator==(const Fallow&) const = default;
+};
+
+struct Planted {
+  std::int64_t day = 0;
+  std::string crop;
+  VARVE_KLADDE_STRUCT(Planted, day, crop)
+  bool operator==(const Planted&) const = default;
+};
+
+// Stored in both slotted and packed places.
+struct Bed {
+  Soil soil = Soil::loam;
+  std::variant<Fallow, Planted> use;
+  std::optional<std::vector<std::uint16_t>> yields;
+  VARVE_KLADDE_STRUCT(Bed, soil, use, yields)
+  bool operator==(const Bed&) const = default;
+};
+
+struct Shelf {
+  SmallVector<SmallString> labels;
+  Bed bed;
+  VARVE_KLADDE_STRUCT(Shelf, labels, bed)
+  bool operator==(const Shelf&) const = default;
+};
+
+// A packed root.
+struct Shed {
+  SmallString name;
+  SmallVector<Shelf> near;
+  PackedVector<Shelf> far;
+  std::vector<Bed> beds;
+  std::map<std::uint8_t, PackedVector<std::int32_t>> rain;
+  VARVE_KLADDE_STRUCT(Shed, name, near, far, beds, rain)
+  bool operator==(const Shed&) const = default;
+};
+
 // Applies the same random mutations to a document and to a plain value.
 class Gardener {
  public:
@@ -49,25 +91,78 @@ class Gardener {
         return mutate_tree(root.field(&Garden::tree), model.tree);
     }
   }
+  void mutate(const Ref<Shed>& root, Shed& model) {
+    const Shelf shelf{{word(50), word(50)}, bed()};
+    switch (below(6)) {
+      case 0:
+        return mutate_string(root.field(&Shed::name), model.name, 100);
+      case 1:
+      case 2:
+        return mutate_inside(root.field(&Shed::near), model.near, shelf);
+      case 3:
+        return mutate_inside(root.field(&Shed::far), model.far, shelf);
+      case 4:
+        return mutate_inside(root.field(&Shed::beds), model.beds, bed());
+      default:
+        return mutate_map(root.field(&Shed::rain), model.rain, static_cast<std::uint8_t>(below(4)),
+                          {-1, INT32_MIN, static_cast<std::int32_t>(below(200))});
+    }
+  }
   std::size_t below(std::size_t bound) { return random_() % bound; }
 
  private:
-  std::string word() {
-    const std::size_t length = below(4);
+  std::string word(std::size_t bound = 4) {
+    const std::size_t length = below(bound);
     return std::string(length, static_cast<char>('a' + below(4)));
   }
-  void mutate_string(const Ref<std::string>& ref, std::string& model) {
-    const std::string text = word();
-    const std::size_t at = below(model.size() + 1);
-    const std::size_t length = below(model.size() - at + 1) / 2;
+  Bed bed() {
+    return below(2) == 0 ? Bed{Soil::sand, Fallow{}, std::nullopt}
+                         : Bed{Soil::clay, Planted{-70, word()}, std::vector<std::uint16_t>()};
+  }
+  void mutate(const Ref<Bed>& ref, Bed& model) {
+    const auto use = ref.field(&Bed::use);
+    const auto yields = ref.field(&Bed::yields);
+    EXPECT_EQ(must(use.index()), model.use.index());
+    EXPECT_EQ(must(yields.has_value()), model.yields.has_value());
+    if (auto* planted = std::get_if<Planted>(&model.use); planted != nullptr && below(2) == 0) {
+      planted->day = static_cast<std::int64_t>(random_()) >> below(64);
+      must(use.as<Planted>().field(&Planted::day).set(planted->day));
+      mutate_string(use.as<Planted>().field(&Planted::crop), planted->crop);
+    } else if (model.yields && below(3) != 0) {
+      mutate_vector(yields.value(), *model.yields, std::uint16_t{500});
+    } else {
+      must(ref.set(model = bed()));
+    }
+  }
+  void mutate(const Ref<SmallString>& ref, SmallString& model) { mutate_string(ref, model, 80); }
+  void mutate(const Ref<Shelf>& ref, Shelf& model) {
+    if (below(3) == 0) {
+      return mutate(ref.field(&Shelf::bed), model.bed);
+    }
+    mutate_inside(ref.field(&Shelf::labels), model.labels, word(70));
+  }
+  template <class V>
+  void mutate_inside(const Ref<V>& ref, V& model, const typename V::value_type& value) {
+    if (model.empty() || below(3) == 0) {
+      return mutate_vector(ref, model, value);
+    }
+    const std::size_t at = below(model.size());
+    mutate(ref.at(at), model[at]);
+    EXPECT_TRUE(must(ref.at(model.size() - 1).get()) == model.back());
+  }
+  template <class S>
+  void mutate_string(const Ref<S>& ref, S& model, std::size_t bound = 4) {
+    const std::string text = word(below(2) == 0 ? bound : 2);
+    const std::size_t at = below(model.size() + 1) / (1 + below(8));
+    const std::size_t length = below(model.size() - at + 1);
     must(ref.replace(at, length, text));
     model.replace(at, length, text);
     must(ref.append(text));
     model += text;
     EXPECT_EQ(must(ref.size()), model.size());
   }
-  template <class T>
-  void mutate_vector(const Ref<std::vector<T>>& ref, std::vector<T>& model, const T& value) {
+  template <class V>
+  void mutate_vector(const Ref<V>& ref, V& model, const typename V::value_type& value) {
     const std::size_t at = below(model.size() + 1);
     const auto position = model.begin() + static_cast<std::ptrdiff_t>(at);
     const std::size_t choice = below(at == model.size() ? 2 : 5);
@@ -127,25 +222,33 @@ std::string value_findings(io::FileSystem& files) {
   return out;
 }
 
-Result<Garden> read_garden(io::FileSystem& files) {
+template <class T>
+Result<T> read_document(io::FileSystem& files) {
   StoreOptions options;
   options.read_only = true;
-  VARVE_ASSIGN(auto document, GardenFile::open(files, k_path, options));
+  VARVE_ASSIGN(auto document, Document<T>::open(files, k_path, options));
   return document.root().get();
+}
+
+std::string root_as_json(io::FileSystem& files) {
+  FindingList findings;
+  return must(must(format().open(files, k_path, {}))->get("/", {}, findings))
+      .document.find("resolved")
+      ->text();
 }
 
 std::unexpected<Error> abandoned() { return fail(ErrorCode::io, "test", "abandoned"); }
 
-TEST(Containers, AgreeWithTheStandardLibraryAndLeakNothing) {
+template <class T>
+void compare_with_the_standard_library(T model) {
   io::SimulatedFileSystem files({nullptr, false});
-  Garden model{"plot", {"beans"}, {{"k", {1.5}}}, {{7, 8}}, {}};
-  must(must(GardenFile::create(files, k_path, model)).close());
+  must(must(Document<T>::create(files, k_path, model)).close());
   Gardener gardener;
   for (int run = 0; run < 12; ++run) {
-    auto document = must(GardenFile::open(files, k_path));
+    auto document = must(Document<T>::open(files, k_path));
     for (int step = 0; step < 60; ++step) {
       gardener.mutate(document.root(), model);
-      Garden changed = model;
+      T changed = model;
       const bool keep = gardener.below(3) != 0;
       const auto done = document.transact([&]() -> Result<void> {
         for (int i = 0; i < 4; ++i) {
@@ -159,19 +262,20 @@ TEST(Containers, AgreeWithTheStandardLibraryAndLeakNothing) {
       ASSERT_TRUE(must(document.root().get()) == model) << run << " " << step;
     }
     must(run % 2 == 0 ? document.close() : document.sync());
-    ASSERT_TRUE(must(read_garden(files)) == model);
+    ASSERT_TRUE(must(read_document<T>(files)) == model);
     ASSERT_EQ(value_findings(files), "");
   }
-  must(must(GardenFile::open(files, k_path)).root().set({}));
+  must(must(Document<T>::open(files, k_path)).root().set({}));
   EXPECT_EQ(must(Store::open(files, k_path))->ids().size(), 2U) << "the root and the schema";
 }
 
-TEST(Containers, AJournalCutAtAnyByteGivesAValueOfTheHistory) {
+template <class T>
+void cut_the_journal_at_every_byte(int steps) {
   io::SimulatedFileSystem files({nullptr, false});
-  auto document = must(GardenFile::create(files, k_path));
-  std::vector<Garden> history(1);
+  auto document = must(Document<T>::create(files, k_path));
+  std::vector<T> history(1);
   Gardener gardener;
-  for (int step = 0; step < 30; ++step) {
+  for (int step = 0; step < steps; ++step) {
     history.push_back(history.back());
     must(document.transact([&]() -> Result<void> {
       gardener.mutate(document.root(), history.back());
@@ -185,12 +289,73 @@ TEST(Containers, AJournalCutAtAnyByteGivesAValueOfTheHistory) {
   for (std::uint64_t cut = journal.stop_place.offset; cut-- > 0;) {
     bytes[journal.pages[0] * k_page_bytes + cut] = std::byte{0};
     const auto cut_files = memory(bytes);
-    const Garden value = must(read_garden(*cut_files));  // fails on a dangling pointer
+    const T value = must(read_document<T>(*cut_files));  // fails on a dangling pointer
     while (history[position] != value) {
       ASSERT_GT(position--, 0U) << cut;
     }
   }
-  EXPECT_TRUE(history[position] == Garden{});
+  EXPECT_TRUE(history[position] == T{});
+}
+
+TEST(Containers, AgreeWithTheStandardLibraryAndLeakNothing) {
+  compare_with_the_standard_library(Garden{"plot", {"beans"}, {{"k", {1.5}}}, {{7, 8}}, {}});
+}
+
+TEST(Containers, PackedValuesAndEnumsAgreeWithTheStandardLibraryAndLeakNothing) {
+  compare_with_the_standard_library(Shed{std::string(200, 's'), {}, {{{"hoe"}, {}}}, {}, {}});
+}
+
+TEST(Containers, AJournalCutAtAnyByteGivesAValueOfTheHistory) {
+  cut_the_journal_at_every_byte<Garden>(30);
+  cut_the_journal_at_every_byte<Shed>(20);
+}
+
+TEST(Containers, ASmallStringSpillsAbove128BytesAndReturnsBelow64) {
+  io::SimulatedFileSystem files({nullptr, false});
+  auto document = must(Document<SmallString>::create(files, k_path, std::string(128, 'a')));
+  const auto text = document.root();
+  const auto root = [&] { return bytes_of(must(open_strictly(files, k_path)).recovered.at(1)); };
+  EXPECT_EQ(root().size(), 129U);
+  must(text.append("b"));
+  EXPECT_EQ(root(), hex("ff 03"));
+  must(text.replace(0, 65, ""));
+  EXPECT_EQ(root(), hex("ff 03"));
+  must(text.replace(0, 1, ""));
+  EXPECT_EQ(root().size(), 64U);
+  EXPECT_EQ(value_findings(files), "");
+}
+
+TEST(Containers, EnumsHaveTheirFixedAndPackedEncodings) {
+  io::SimulatedFileSystem files({nullptr, false});
+  const Bed bed{Soil::clay, Planted{-2, ""}, std::nullopt};
+  using Both = std::map<bool, PackedVector<Bed>>;
+  must(Document<Both>::create(files, k_path, {{true, {bed}}}));
+  EXPECT_EQ(bytes_of(must(open_strictly(files, k_path)).recovered.at(1)), hex("ac02 01 03 00 00"));
+  EXPECT_EQ(root_as_json(files),
+            R"({"true":[{"soil":"clay","use":{"Planted":{"day":-2,"crop":""}},)"
+            R"("yields":"None"}]})");
+  must(files.erase(k_path));
+  must(Document<Bed>::create(files, k_path));
+  EXPECT_EQ(bytes_of(must(open_strictly(files, k_path)).recovered.at(1)), base::Bytes(2 + 16 + 5));
+}
+
+TEST(Containers, ReferencesThroughEnumsAndPackedVectorsAreChecked) {
+  io::SimulatedFileSystem files({nullptr, false});
+  const Shelf shelf{{}, {Soil::sand, Planted{1, "kale"}, std::nullopt}};
+  auto document = must(Document<Shed>::create(files, k_path, {"", {}, {shelf, shelf}, {}, {}}));
+  const auto far = document.root().field(&Shed::far);
+  const auto bed = far.at(1).field(&Shelf::bed);
+  const auto crop = bed.field(&Bed::use).as<Planted>().field(&Planted::crop);
+  must(document.root().field(&Shed::name).set("moves the pointer"));
+  must(far.at(0).field(&Shelf::labels).push_back("moves the element"));
+  EXPECT_EQ(must(crop.get()), "kale");
+  EXPECT_FALSE(bed.field(&Bed::yields).value().push_back(1));
+  EXPECT_EQ(bed.field(&Bed::soil).set(static_cast<Soil>(7)).error().reason, "enum");
+  must(bed.field(&Bed::use).set(Fallow{}));
+  EXPECT_FALSE(crop.append("!"));
+  must(far.insert(0, shelf));
+  EXPECT_FALSE(bed.get());
+  EXPECT_FALSE(far.at(3).get() || far.erase(1, SIZE_MAX));
 }
 
 TEST(Containers, CreationIsAtomic) {
@@ -251,7 +416,7 @@ TEST(Containers, FailedMutationsChangeNothing) {
   must(rows.erase(0));
   EXPECT_FALSE(second.set("stale"));
   must(document.close());
-  EXPECT_EQ(must(read_garden(files)).rows, std::vector<std::string>{"b"});
+  EXPECT_EQ(must(read_document<Garden>(files)).rows, std::vector<std::string>{"b"});
   EXPECT_EQ(value_findings(files), "");
 }
 

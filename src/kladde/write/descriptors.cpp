@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The descriptors of C++ types, with upstream's layouts for containers.
+#include <algorithm>
+
+#include "varve/kladde_codec.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+Type wrapper_of(TypeKind kind, std::uint32_t inner) {
+  Type type;
+  type.kind = kind;
+  type.references = {inner};
+  return type;
+}
+
+// Removes the first name from a list such as "a, b".
+std::string take_name(std::string_view& names) {
+  names.remove_prefix(std::min(names.find_first_not_of(", "), names.size()));
+  const std::string_view name = names.substr(0, names.find_first_of(", "));
+  names.remove_prefix(name.size());
+  return std::string(name);
+}
+
+}  // namespace
+
+std::uint32_t Descriptors::add(Type type) {
+  table.push_back(std::move(type));
+  return static_cast<std::uint32_t>(table.size() - 1);
+}
+
+Type Descriptors::container_of(std::uint32_t element, Layout layout) {
+  const std::uint32_t sequence = add(wrapper_of(TypeKind::sequence, element));
+  const std::uint32_t target =
+      layout == Layout::slotted ? sequence : add(wrapper_of(TypeKind::packed, sequence));
+  Type pointer = wrapper_of(TypeKind::pointer, target);
+  if (layout != Layout::small) {
+    return pointer;
+  }
+  Type small = wrapper_of(TypeKind::small, sequence);
+  small.references.push_back(add(std::move(pointer)));
+  return small;
+}
+
+Type Descriptors::struct_of(std::string_view name, std::string_view names,
+                            std::span<const std::uint32_t> types) {
+  Type type;
+  type.kind = TypeKind::structure;
+  type.name = name;
+  for (const std::uint32_t field : types) {
+    type.fields.push_back({take_name(names), field});
+  }
+  return type;
+}
+
+Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_view names,
+                          std::span<const std::uint64_t> values) {
+  Type type = union_of(name, width, {});
+  for (const std::uint64_t value : values) {
+    type.variants.push_back({value, take_name(names), {}});
+  }
+  std::ranges::sort(type.variants, {}, &TypeVariant::discriminant);
+  return type;
+}
+
+Type Descriptors::union_of(std::string_view name, std::size_t width,
+                           std::span<const Type> structs) {
+  Type type;
+  type.kind = TypeKind::enumeration;
+  type.name = name;
+  type.width = static_cast<std::uint8_t>(width);
+  for (const Type& variant : structs) {
+    type.variants.push_back({type.variants.size(), variant.name, variant.fields});
+  }
+  return type;
+}
+
+}  // namespace varve::kladde::detail

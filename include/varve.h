@@ -342,6 +342,11 @@ typedef struct varve_log_record {
 /* Takes the arena's lock and recovers it. End the handle with varve_log_close(). Since 0.2. */
 varve_code varve_log_open(const char* path, varve_log** log, varve_error** error);
 
+/* As varve_log_open(), for an encrypted store whose master key is in `key_file`. NULL names the
+ * store's own master.key. Since 0.2. */
+varve_code varve_log_open_with_key(const char* path, const char* key_file, varve_log** log,
+                                   varve_error** error);
+
 /* Appends `count` consecutive records of 1 to 52428800 bytes. If `sync` is not 0 they are durable
  * on return. `positions`, unless NULL, receives `count` positions. Since 0.2. */
 varve_code varve_log_append(varve_log* log, const varve_bytes* records, size_t count, int sync,
@@ -364,6 +369,10 @@ varve_code varve_log_close(varve_log* log, varve_error** error);
 /* Opens an arena for reading by position, without a lock. End the handle with
  * varve_log_reader_close(). Since 0.2. */
 varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, varve_error** error);
+
+/* As varve_log_reader_open(), with `key_file` as in varve_log_open_with_key(). Since 0.2. */
+varve_code varve_log_reader_open_with_key(const char* path, const char* key_file,
+                                          varve_log_reader** reader, varve_error** error);
 
 /* Returns the position at which the log starts. Since 0.2. */
 varve_code varve_log_reader_first(varve_log_reader* reader, varve_position* first,

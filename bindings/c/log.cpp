@@ -37,10 +37,17 @@ varve_log_record c_log_record(const arena::Record& record) {
 extern "C" {
 
 varve_code varve_log_open(const char* path, varve_log** log, varve_error** error) {
+  return varve_log_open_with_key(path, nullptr, log, error);
+}
+
+varve_code varve_log_open_with_key(const char* path, const char* key_file, varve_log** log,
+                                   varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
     *log = nullptr;
-    VARVE_ASSIGN(auto journal, arena::Journal::open(io::posix_file_system(), path));
+    arena::JournalOptions options;
+    options.key_file = key_file != nullptr ? key_file : "";
+    VARVE_ASSIGN(auto journal, arena::Journal::open(io::posix_file_system(), path, options));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -98,10 +105,16 @@ varve_code varve_log_close(varve_log* log, varve_error** error) {
 }
 
 varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, varve_error** error) {
+  return varve_log_reader_open_with_key(path, nullptr, reader, error);
+}
+
+varve_code varve_log_reader_open_with_key(const char* path, const char* key_file,
+                                          varve_log_reader** reader, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && reader != nullptr, "path and reader"));
     *reader = nullptr;
-    VARVE_ASSIGN(auto opened, arena::LogReader::open(io::posix_file_system(), path));
+    const arena::ReaderOptions options{key_file != nullptr ? key_file : ""};
+    VARVE_ASSIGN(auto opened, arena::LogReader::open(io::posix_file_system(), path, options));
     *reader = new varve_log_reader{std::move(opened)};
     return {};
   });

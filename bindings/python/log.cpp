@@ -32,8 +32,8 @@ std::vector<PositionPair> append_records(arena::Journal& journal,
 // Calls take turns, since a payload is valid only until the next one.
 class SharedLogReader {
  public:
-  explicit SharedLogReader(const std::string& path)
-      : reader_(unwrap(arena::LogReader::open(io::posix_file_system(), path))) {}
+  SharedLogReader(const std::string& path, const std::string& key_file)
+      : reader_(unwrap(arena::LogReader::open(io::posix_file_system(), path, {key_file}))) {}
 
   PositionPair first() {
     const std::scoped_lock lock(mutex_);
@@ -82,9 +82,11 @@ class SharedLogReader {
 void define_log(py::module_& module) {
   const py::call_guard<py::gil_scoped_release> without_gil;
   py::class_<arena::Journal>(module, "Log")
-      .def(py::init([](const std::string& path) {
+      .def(py::init([](const std::string& path, const std::string& key_file) {
         const py::gil_scoped_release away;
-        return unwrap(arena::Journal::open(io::posix_file_system(), path));
+        arena::JournalOptions options;
+        options.key_file = key_file;
+        return unwrap(arena::Journal::open(io::posix_file_system(), path, options));
       }))
       .def("append_all", &append_records, without_gil)
       .def(
@@ -100,7 +102,7 @@ void define_log(py::module_& module) {
           without_gil)
       .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
   py::class_<SharedLogReader>(module, "LogReader")
-      .def(py::init<const std::string&>(), without_gil)
+      .def(py::init<const std::string&, const std::string&>(), without_gil)
       .def("first", &SharedLogReader::first, without_gil)
       .def("record", &SharedLogReader::record)
       .def("close", &SharedLogReader::close, without_gil);

@@ -2,6 +2,7 @@
  * The write-ahead log from C11: append, read by position, iterate, drop.
  *
  *   capi_log EMPTY_DIRECTORY */
+#include <stdio.h>
 #include <string.h>
 
 #include "checks.h"
@@ -10,6 +11,49 @@
 static int has_text(varve_log_record record, const char* text) {
   return record.payload.size == strlen(text) &&
          memcmp(record.payload.data, text, strlen(text)) == 0;
+}
+
+static void write_file(const char* path, const char* bytes, size_t size) {
+  FILE* file = fopen(path, "wb");
+  CHECK(file != NULL && fwrite(bytes, 1, size, file) == size && fclose(file) == 0);
+}
+
+/* A store whose key is kept elsewhere. */
+static void use_a_key_file(const char* directory) {
+  static const char schema[] =
+      "{\"version\":6,\"dimensions\":64,\"encrypted\":true,\"meaning_enabled\":true,"
+      "\"key_scheme\":\"master-key\"}";
+  static const char key_check[] =
+      "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x1d\xbc\x86\x43\x24\xbd\xe7\x06\x37\xfe"
+      "\x21\xaa\x0f\xa0\x71\x78\x9b\x86\xdf\x07\xf7\x46\xea\xb4\xcc\xf4\xb1\xea\x10\x42\x03\x0a"
+      "\xaf\x24\x2e\x9a\x81\xd7\x08\x98";
+  static const char transaction[] = "HMS-TXN-2\0[{\"Delete\":{\"id\":\"v\"}}]";
+  char store[4096];
+  char path[4200];
+  varve_error* error = NULL;
+  snprintf(store, sizeof store, "%s/encrypted", directory);
+  check_ok(varve_create("arena", store, NULL, &error), &error, "create a store");
+  snprintf(path, sizeof path, "%s/store.json", store);
+  write_file(path, schema, sizeof schema - 1);
+  snprintf(path, sizeof path, "%s/key.check", store);
+  write_file(path, key_check, sizeof key_check - 1);
+  snprintf(path, sizeof path, "%s.key", store);
+  write_file(path, "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk", 32);
+
+  varve_log* log = NULL;
+  varve_log_reader* reader = NULL;
+  CHECK(varve_log_open(store, &log, NULL) == VARVE_DAMAGED);
+  check_ok(varve_log_open_with_key(store, path, &log, &error), &error, "open with a key");
+  check_ok(varve_log_reader_open_with_key(store, path, &reader, &error), &error, "read with a key");
+  const varve_bytes payload = {transaction, sizeof transaction - 1};
+  varve_position position = {0, 0};
+  varve_log_record record = {{0, 0}, {0, 0}, {NULL, 0}};
+  check_ok(varve_log_append(log, &payload, 1, 1, &position, &error), &error, "encrypt");
+  check_ok(varve_log_reader_read(reader, position, &record, &error), &error, "decrypt");
+  CHECK(record.payload.size == payload.size &&
+        memcmp(record.payload.data, transaction, payload.size) == 0);
+  varve_log_reader_close(reader);
+  check_ok(varve_log_close(log, &error), &error, "close");
 }
 
 int main(int argc, char** argv) {
@@ -54,5 +98,6 @@ int main(int argc, char** argv) {
   CHECK(varve_log_append(NULL, records, 1, 0, NULL, NULL) == VARVE_INVALID_ARGUMENT);
   varve_log_reader_close(reader);
   check_ok(varve_log_close(log, &error), &error, "close");
+  use_a_key_file(argv[1]);
   return failures == 0 ? 0 : 1;
 }

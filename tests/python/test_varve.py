@@ -417,6 +417,14 @@ class WriteAheadLog(unittest.TestCase):
                 reader.read(first)
             self.assertEqual(caught.exception.reason, "stale-position")
 
+    def test_a_key_file_is_passed_on(self):
+        store = f"{self.path}-plain"
+        varve.create(store, "arena")
+        for opener in (varve.Log, varve.LogReader):
+            with self.assertRaises(varve.Error) as caught:
+                opener(store, key_file="master.key")
+            self.assertEqual(caught.exception.reason, "key-file")
+
     def test_iteration_waits_for_a_new_record(self):
         with varve.Log(self.path) as log, varve.LogReader(self.path) as reader:
             records = reader.records(log.end(), wait=None)

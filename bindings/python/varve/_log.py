@@ -6,9 +6,12 @@ import math
 import os
 import time
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from . import _varve
+
+if TYPE_CHECKING:
+    _Path = str | bytes | os.PathLike[str]
 
 _POLL_SECONDS = 0.1  # between two chances for Python to handle a signal
 
@@ -39,10 +42,11 @@ def _record(found: tuple[tuple[int, int], tuple[int, int], bytes]) -> Record:
 
 class Log:
     """The writer of an arena made by `varve.create(path, "arena", bare=True)`. It takes the lock
-    and recovers the log. Threads may share it."""
+    and recovers the log. Threads may share it. `key_file` is the master key of an encrypted store,
+    if that is not the store's own master.key."""
 
-    def __init__(self, path: str | bytes | os.PathLike[str]) -> None:
-        self._native = _varve.Log(os.fsencode(path))
+    def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
+        self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""))
 
     def append(self, payload: bytes, sync: bool = True) -> Position:
         """Appends one record of 1 to 52,428,800 bytes; with `sync` it is durable on return."""
@@ -80,8 +84,8 @@ class Log:
 class LogReader:
     """Reads an arena by position, without a lock, concurrently with a writer in any process."""
 
-    def __init__(self, path: str | bytes | os.PathLike[str]) -> None:
-        self._native = _varve.LogReader(os.fsencode(path))
+    def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
+        self._native = _varve.LogReader(os.fsencode(path), os.fsencode(key_file or ""))
 
     def first(self) -> Position:
         """The position at which the log starts."""

@@ -70,6 +70,25 @@ TEST_F(TypedFile, DiffShowsThePartsThatDiffer) {
 log:)"));
 }
 
+TEST_F(TypedFile, DiffSeesADifferenceInTheHeaderAlone) {
+  const std::string a = make("a", {{"pot"}, {}});
+  const std::string b = make("b", {{"pot"}, {}});
+  EXPECT_EQ(run_tool({"diff", a, b}).exit_code, 0);
+  const auto store = must(Store::open(io::posix_file_system(), b));
+  Roots roots = store->roots();
+  roots.root_allocation = 2;
+  store->set_roots(roots);
+  must(store->close());
+  const auto diff = run_tool({"diff", a, b});
+  EXPECT_EQ(diff.exit_code, 4);
+  EXPECT_THAT(diff.out, HasSubstr(R"(header
+- {"path":"/root_allocation","value":3}
++ {"path":"/root_allocation","value":2}
+)"));
+  EXPECT_EQ(run_tool({"diff", "--brief", "--only", "state", a, b}).exit_code, 4);
+  EXPECT_EQ(run_tool({"diff", "--only", "log", a, b}).exit_code, 0);
+}
+
 TEST_F(TypedFile, AppendRefusesKeysThatItWouldDrop) {
   const std::string path = make("s", {});
   const std::string before = varve::test::read_file(path);

@@ -54,11 +54,40 @@ Result<store::DiffSummary> compare_face(Session& session, const Target& a, const
                      session.has("brief") ? nullptr : begin_face(session, name));
 }
 
+bool has_root(const Target& target) {
+  return std::ranges::any_of(target.format->options(),
+                             [](const OptionSpec& spec) { return spec.name == "root"; });
+}
+
+// The header fields that give a store's allocations their meaning. They are in no row.
+Result<Json> header_roots(Session& session, const Target& target) {
+  VARVE_ASSIGN(const auto view, open_view(session, target));
+  VARVE_ASSIGN(const StoreInfo info, view->info());
+  Json roots = Json::object();
+  for (const char* key : {"root_allocation", "schema_table", "root_fingerprint"}) {
+    if (const Json* value = info.detail.find(key)) {
+      roots.set(key, *value);
+    }
+  }
+  return roots;
+}
+
+// Returns whether they differ.
+Result<bool> compare_headers(Session& session, const Target& a, const Target& b) {
+  VARVE_ASSIGN(const Json roots_a, header_roots(session, a));
+  VARVE_ASSIGN(const Json roots_b, header_roots(session, b));
+  const bool differ = roots_a.text() != roots_b.text();
+  if (differ && !session.has("brief")) {
+    VARVE_TRY(store::diff_values(roots_a, roots_b, render_options(session, a),
+                                 begin_face(session, "header")));
+  }
+  return differ;
+}
+
 // What `get --root` prints; nullopt if the store has no typed root value, or none that can be read
 // within the limits. The rows have shown the differences then.
 std::optional<Json> root_document(Session& session, const Target& target) {
-  const auto options = target.format->options();
-  if (std::ranges::none_of(options, [](const OptionSpec& spec) { return spec.name == "root"; })) {
+  if (!has_root(target)) {
     return std::nullopt;
   }
   const auto view = open_view(session, target);
@@ -132,6 +161,11 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
     verdict = worse(verdict, outcome.verdict);
     summary.set(name, counts_json(outcome));
     text += face_text(name, outcome);
+  }
+  if (has_root(a) && session.arguments().value("only") != "log") {
+    VARVE_ASSIGN(const bool other_roots, compare_headers(session, a, b));
+    differs = differs || other_roots;
+    text += other_roots ? "header: the roots differ\n" : "";
   }
   if (differs && !session.has("only") && !session.has("brief") &&
       render_options(session, a).payload == RenderOptions().payload) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A key-value map on a write-ahead log, with snapshots. It may be killed at any moment.
 //
-//   example_arena_map DIRECTORY set     reads "KEY VALUE" lines; prints "ok KEY" once each is
-//   durable example_arena_map DIRECTORY show    prints the map
+//   example_arena_map DIRECTORY set    reads "KEY VALUE" lines; prints "ok KEY" once it is durable
+//   example_arena_map DIRECTORY show   prints the map
 //
 // DIRECTORY/snapshot has a position on its first line, then the map as of that position.
 #include <filesystem>

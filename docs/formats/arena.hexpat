@@ -9,7 +9,7 @@ struct Frame {
     u32 crc32 [[comment("CRC-32 of the payload after decompression")]];
     u32 raw_len [[comment("bytes of the payload after decompression")]];
     u32 comp_len [[comment("bytes stored; less than raw_len: LZ4")]];
-    u32 seq [[comment("advisory counter, covered by nothing")]];
+    u32 seq [[comment("advisory counter, not checksummed")]];
     // end of frame
     bool is_end = raw_len == 0 && comp_len == 0;
     if (!is_end)

@@ -29,7 +29,7 @@ types:
         doc: "bytes stored; less than raw_len: LZ4"
       - id: seq
         type: u4
-        doc: "advisory counter, covered by nothing"
+        doc: "advisory counter, not checksummed"
       # end of frame
       - id: data
         size: "is_end ? 0 : comp_len"

@@ -7,14 +7,14 @@ import std.mem;
 struct Header {
     // fields of header
     u8 magic[11] [[comment("8B \"KLADDE\" 0D 0A 1A 0A")]];
-    u8 log2_page_size [[comment("12 is the only size")]];
+    u8 log2_page_size [[comment("always 12")]];
     u16 format_version [[comment("informational")]];
-    u16 min_reader_version [[comment("0 today")]];
+    u16 min_reader_version [[comment("currently 0")]];
     u32 root_allocation [[comment("0: none")]];
     u32 schema_table [[comment("0: none")]];
     u32 consolidator_state [[comment("0: none")]];
     u8 root_fingerprint[16] [[comment("of the root's type; zeros: none")]];
-    u32 journal_pointer [[comment("a page")]];
+    u32 journal_pointer [[comment("the journal's first page")]];
     // end of header
 };
 
@@ -25,7 +25,7 @@ struct PageFrame {
     u16 content_size [[comment("bytes of the content")]];
     // end of page_frame
     u8 content[content_size];
-    u32 crc [[comment("CRC-32C of what stands before content_size, and of the content")]];
+    u32 crc [[comment("CRC-32C of the bytes before content_size and of the content")]];
 };
 
 struct Slot {
@@ -36,8 +36,8 @@ struct Slot {
 
 struct JournalTrailer {
     // fields of journal_trailer
-    u32 next [[comment("the page the stream continues on")]];
-    u32 crc [[comment("the chain value behind next")]];
+    u32 next [[comment("the journal's next page")]];
+    u32 crc [[comment("the chain value after `next`")]];
     // end of journal_trailer
 };
 

@@ -31,13 +31,13 @@ types:
         doc: "8B \"KLADDE\" 0D 0A 1A 0A"
       - id: log2_page_size
         type: u1
-        doc: "12 is the only size"
+        doc: "always 12"
       - id: format_version
         type: u2
         doc: "informational"
       - id: min_reader_version
         type: u2
-        doc: "0 today"
+        doc: "currently 0"
       - id: root_allocation
         type: u4
         doc: "0: none"
@@ -52,7 +52,7 @@ types:
         doc: "of the root's type; zeros: none"
       - id: journal_pointer
         type: u4
-        doc: "a page"
+        doc: "the journal's first page"
       # end of header
   page_frame:
     seq:
@@ -71,7 +71,7 @@ types:
         size: content_size
       - id: crc
         type: u4
-        doc: "CRC-32C of what stands before content_size, and of the content"
+        doc: "CRC-32C of the bytes before content_size and of the content"
   slot:
     seq:
       - id: header
@@ -104,10 +104,10 @@ types:
       # fields of journal_trailer
       - id: next
         type: u4
-        doc: "the page the stream continues on"
+        doc: "the journal's next page"
       - id: crc
         type: u4
-        doc: "the chain value behind next"
+        doc: "the chain value after `next`"
       # end of journal_trailer
   journal_page:
     seq:

@@ -34,29 +34,36 @@ constexpr OptionSpec k_options[] = {
     {"passphrase-file",
      "FILE",
      "decrypt payloads of an encrypted store with the passphrase in FILE",
-     "verify cat state get explain stats export sql",
+     "verify cat state get explain stats export sql diff",
      {}},
     {"key-file",
      "FILE",
      "the master key of an encrypted store, if it is not the store's own master.key",
-     "info verify cat state get explain stats export plan sql follow map append recover compact",
+     "info verify cat state get explain stats export plan sql follow map diff append recover "
+     "compact "
+     "backup salvage",
      {}},
     {"from",
      "POSITION",
-     "begin at this position: GENERATION@OFFSET, as `info` and a row's at.global give them",
+     "start at this position: GENERATION@OFFSET, from `info` and a row's at.global",
      "cat",
      {}},
     {"format-version",
      "N",
-     "of the new store: 2 (segments of 1 GiB), 3 (of 64 MiB) or 4 (growing to 1 GiB; the default)",
+     "format of the new store: 2 (segments of 1 GiB), 3 (64 MiB) or 4 (growing to 1 GiB; the "
+     "default)",
      "init",
      {}},
-    {"bare", "", "an arena alone, without store.json: payloads may be any bytes", "init", {}},
-    {"dimensions", "N", "of the store's vectors, 1 to 1000000 (default 4096)", "init", {}},
-    {"no-meaning", "", "a store without atoms, composites, triples and rules", "init", {}},
+    {"bare", "", "create an arena without store.json, whose payloads may be any bytes", "init", {}},
+    {"dimensions",
+     "N",
+     "dimensions of the store's vectors, 1 to 1000000 (default 4096)",
+     "init",
+     {}},
+    {"no-meaning", "", "create a store without atoms, composites, triples and rules", "init", {}},
     {"discard-frames-behind-end",
      "",
-     "save aside and clear valid frames that follow the end of the log",
+     "clear valid frames past the end of the log, after saving a copy",
      "append recover compact",
      {}},
     {"exit-codes", "SET",
@@ -104,8 +111,27 @@ Confidence detect_arena(io::Directory& arena) {
 
 constexpr std::uint64_t k_probe_dimensions = 4096;
 
-class ArenaFormat final : public model::WritableFormat<init_store, open_store_appender,
-                                                       recover_store, backup_store, salvage_store> {
+Result<std::unique_ptr<Appender>> append_to_one_store(io::FileSystem& files,
+                                                      const std::string& path,
+                                                      const WriteRequest& request) {
+  VARVE_TRY(refuse_tenants(files, path));
+  return open_store_appender(files, path, request);
+}
+
+Result<SalvageReport> salvage_one_store(io::FileSystem& files, const std::string& path,
+                                        const SalvageRequest& request, FindingSink& findings) {
+  VARVE_TRY(refuse_tenants(files, path));
+  return salvage_store(files, path, request, findings);
+}
+
+Result<WriteReport> recover_each_store(io::FileSystem& files, const std::string& path,
+                                       const WriteRequest& request) {
+  return write_each_tenant(files, path, request, recover_store);
+}
+
+class ArenaFormat final
+    : public model::WritableFormat<init_store, append_to_one_store, recover_each_store,
+                                   backup_store, salvage_one_store> {
  public:
   std::string_view name() const override { return "arena"; }
   std::string_view summary() const override {
@@ -116,7 +142,7 @@ class ArenaFormat final : public model::WritableFormat<init_store, open_store_ap
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
   std::string_view key_help() const override {
-    return "ID of the state, FRAME number, or @OFFSET (global)";
+    return "an ID in the state, a FRAME number, or @OFFSET (global)";
   }
   std::string_view advice(Verdict verdict) const override;
 
@@ -169,7 +195,7 @@ class ArenaFormat final : public model::WritableFormat<init_store, open_store_ap
 
   Result<WriteReport> compact(io::FileSystem& files, const std::string& path,
                               const WriteRequest& request) const override {
-    return compact_store(files, path, request);
+    return write_each_tenant(files, path, request, compact_store);
   }
 
   std::optional<int> verify_exit_code(
@@ -197,10 +223,10 @@ std::string_view ArenaFormat::advice(Verdict verdict) const {
   switch (verdict) {
     case Verdict::torn:
       return "The format's own engine opens this store and drops the torn tail; `varve recover` "
-             "does the same and keeps the dropped bytes aside.";
+             "does the same and saves a copy of the dropped bytes.";
     case Verdict::damaged:
-      return "The format's own engine refuses this store. Work on a copy (cp -a), and let "
-             "nothing write to the store meanwhile.";
+      return "The format's own engine refuses this store. Stop all writers and work on a copy (cp "
+             "-a).";
     case Verdict::clean:
     case Verdict::unknown:
       break;

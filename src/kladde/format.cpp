@@ -25,15 +25,18 @@ constexpr FilterSpec k_filters[] = {
 };
 
 constexpr OptionSpec k_options[] = {
-    {"dialect", "D",
-     "the revision of the address table (default a); no file says which one it uses",
+    {"dialect", "D", "the revision of the address table (default a); the file does not record it",
      "info verify cat state get explain stats export plan sql init append recover compact backup "
      "salvage diff follow",
      "a b"},
-    {"world", "W", "which header's world to look at (default newer)",
+    {"world", "W", "read the state that the newer or the older header describes (default newer)",
      "info verify cat state get explain stats export plan sql salvage diff follow", "newer older"},
-    {"full", "", "first the header fields and the flushed state as transaction -1", "cat", {}},
-    {"root", "", "the root value, shown by its type descriptor", "get", {}},
+    {"full",
+     "",
+     "first print the header fields and the flushed state, as transaction -1",
+     "cat",
+     {}},
+    {"root", "", "print the root value, decoded by its type descriptor", "get", {}},
 };
 
 bool begins_with_magic(const io::File& file, std::uint64_t offset) {
@@ -60,8 +63,8 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   std::string_view advice(Verdict verdict) const override {
     return verdict == Verdict::damaged
                ? "The format refuses this file as a whole. `varve state --partial` prints the "
-                 "allocations whose pages hold; `--world older` looks at the world before the last "
-                 "flush."
+                 "allocations whose pages are intact; `--world older` reads the state before the "
+                 "last flush."
                : std::string_view();
   }
 
@@ -105,7 +108,7 @@ Result<Dialect> dialect_option(const std::map<std::string, std::string>& options
     return Dialect::a;
   }
   if (found->second != "b") {
-    return fail(ErrorCode::invalid_argument, "dialect", "the dialect is a or b");
+    return fail(ErrorCode::invalid_argument, "dialect", "the dialect must be a or b");
   }
   return Dialect::b;
 }
@@ -116,7 +119,7 @@ Result<Generation> generation_option(const std::map<std::string, std::string>& o
     return Generation::newer;
   }
   if (found->second != "older") {
-    return fail(ErrorCode::invalid_argument, "world", "the world is newer or older");
+    return fail(ErrorCode::invalid_argument, "world", "the world must be newer or older");
   }
   return Generation::older;
 }

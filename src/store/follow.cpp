@@ -186,6 +186,11 @@ class Follower {
       return {};
     }
     VARVE_ASSIGN(const auto view, format_.open(files_, request_.path, request_.open));
+    if (view->schema(Face::log).find("tenant") >= 0) {
+      return fail(ErrorCode::invalid_argument, "tenants",
+                  "this directory contains one log per tenant; follow one tenant's directory",
+                  request_.path);
+    }
     ScanRequest request = request_.scan;
     request.limit = UINT64_MAX;  // the rows that are skipped must not count
     note_epoch(*view, request);

@@ -14,7 +14,7 @@ inline constexpr FieldSpec k_frame_fields[] = {
     {"crc32", k_crc32_offset, 4, FieldType::hex32, "CRC-32 of the payload after decompression"},
     {"raw_len", k_raw_len_offset, 4, FieldType::u32, "bytes of the payload after decompression"},
     {"comp_len", k_comp_len_offset, 4, FieldType::u32, "bytes stored; less than raw_len: LZ4"},
-    {"seq", k_seq_offset, 4, FieldType::u32, "advisory counter, covered by nothing"},
+    {"seq", k_seq_offset, 4, FieldType::u32, "advisory counter, not checksummed"},
     {"data", k_header_bytes, 0, FieldType::opaque, "the LZ4 block, or the payload itself"},
 };
 

@@ -77,7 +77,7 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
                                    : reader.value(ignored);
   });
   if (!good || !version || !segment_size) {
-    return bad_manifest("format.json is not an object of magic, version and segment_size");
+    return bad_manifest("format.json is not an object with magic, version and segment_size");
   }
   if (magic != k_manifest_magic) {
     return bad_manifest(fmt::format("format.json names the magic \"{}\"", magic));
@@ -97,7 +97,7 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
   }
   if (rule->segment_bytes != *segment_size) {
     auto error = fail(ErrorCode::damaged, "segment-size-mismatch",
-                      "the segment size does not belong to the version");
+                      "the segment size does not match the version");
     error.error().expected = Number::decimal(rule->segment_bytes);
     error.error().actual = Number::decimal(*segment_size);
     return error;
@@ -151,13 +151,13 @@ Result<StoreSchema> parse_schema(std::string_view text) {
   }
   if (*version > k_newest_schema || *version < k_oldest_schema) {
     auto error = fail(ErrorCode::unsupported, "unsupported-schema",
-                      "a schema that this build does not know");
+                      "this build does not support the schema version");
     error.error().expected = Number::decimal(k_newest_schema);
     error.error().actual = Number::decimal(*version);
     return error;
   }
   if (!dimensions || *dimensions == 0 || *dimensions > k_max_dimensions) {
-    return bad_schema("store.json has no dimensions of 1 to 1000000");
+    return bad_schema("store.json lacks dimensions between 1 and 1000000");
   }
   if (!encrypted) {
     return bad_schema("store.json does not say whether the store is encrypted");

@@ -27,8 +27,7 @@ Consent consent_of(const WriteRequest& request) {
 }
 
 MapOptions map_options(const WriteRequest& request) {
-  const auto key_file = request.options.find("key-file");
-  return {"", std::nullopt, key_file == request.options.end() ? "" : key_file->second};
+  return {"", std::nullopt, MapOptions::of(request.options).key_file};
 }
 
 JournalOptions journal_options(const WriteRequest& request) {

@@ -4,14 +4,17 @@
 #include "arena/commands/backup.hpp"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 
 #include "arena/commands/append.hpp"
 #include "arena/commands/store_entries.hpp"
+#include "arena/commands/tenants.hpp"
 #include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "io/join.hpp"
 
 namespace varve::arena {
 
@@ -98,7 +101,8 @@ Result<void> confirm_end(const StoreMap& map, std::uint64_t end) {
   VARVE_ASSIGN(const bool stays, ends_at(map, end));
   return stays ? Result<void>()
                : fail(ErrorCode::locked, std::string(k_end_moved),
-                      "an append began while the bytes behind the log's end were copied", map.path);
+                      "an append began while the bytes past the end of the log were being copied",
+                      map.path);
 }
 
 Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains,
@@ -131,29 +135,34 @@ Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains
 }
 
 // A store without a lock file has no writer; one that begins makes the file.
-Result<void> refuse_writer(const io::Directory& store) {
-  const auto lock = store.identity_of(k_lock_name);
+Result<void> refuse_writer(io::FileSystem& files, const std::string& store) {
+  const auto lock = files.identity_of(io::join(store, k_lock_name));
   if (lock) {
-    return fail(ErrorCode::locked, "changed", "a writer began while the store was copied",
-                store.path());
+    return fail(ErrorCode::locked, "changed", "a writer started while the store was being copied",
+                store);
   }
   return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
 }
 
-Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
-                              const std::string& target, const WriteRequest& request,
-                              Remains remains) {
-  VARVE_ASSIGN(const StoreMap map, map_store(files, path));
-  if (map.unlockable) {
-    return std::unexpected(*map.unlockable);
-  }
+// What to copy of one store. The lock is held, and `copy` refers to the map, until the copy ends.
+struct PlannedCopy {
   model::CopyRequest copy;
-  copy.format = "arena";
-  copy.source_path = path;
+  std::unique_ptr<StoreMap> map;
+  std::optional<StoreLock> lock;
+};
+
+Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
+                              const WriteRequest& request, Remains remains) {
+  VARVE_ASSIGN(
+      StoreMap found,
+      map_store(files, path, {"", std::nullopt, MapOptions::of(request.options).key_file}));
+  if (found.unlockable) {
+    return std::unexpected(*found.unlockable);
+  }
+  PlannedCopy out{{}, std::make_unique<StoreMap>(std::move(found)), std::nullopt};
+  const StoreMap& map = *out.map;
+  model::CopyRequest& copy = out.copy;
   copy.source_directory = map.store->path();
-  copy.store_name = model::copy_name(copy.source_directory);
-  copy.target = target;
-  // Held to the end of the copy.
   auto lock = StoreLock::take_quietly(*map.store);
   if (!lock && lock.error().code != ErrorCode::locked) {
     return std::unexpected(std::move(lock).error());
@@ -172,9 +181,111 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));
   if (!busy && !lock->held()) {
-    copy.confirm = [&map] { return refuse_writer(*map.store); };
+    copy.confirm = [&files, directory = copy.source_directory] {
+      return refuse_writer(files, directory);
+    };
   }
+  if (!busy || !copy.confirm) {
+    out.map.reset();  // its descriptors would limit the number of tenants
+  }
+  if (!busy) {
+    out.lock = *std::move(lock);
+  }
+  return out;
+}
+
+// Adds the stores of a data directory to `copy`, and everything around them as foreign files.
+Result<void> plan_tenants(io::FileSystem& files, const std::vector<std::string>& tenants,
+                          const WriteRequest& request, Remains remains, model::CopyRequest& copy,
+                          std::vector<PlannedCopy>& plans) {
+  std::vector<std::string> stores;
+  Json details = Json::array();
+  for (const std::string& tenant : tenants) {
+    auto plan = plan_copy(files, io::join(copy.source_directory, tenant), request, remains);
+    if (!plan && plan.error().code == ErrorCode::not_a_store) {
+      continue;  // what is left of it is copied as foreign files
+    }
+    VARVE_ASSIGN(plans.emplace_back(), std::move(plan));
+    model::CopyRequest& one = plans.back().copy;
+    stores.push_back(tenant + "/");
+    for (const std::string& directory : one.directories) {
+      copy.directories.push_back(io::join(tenant, directory));
+    }
+    for (model::CopyMember& member : one.members) {
+      member.path = io::join(tenant, member.path);
+      copy.members.push_back(std::move(member));
+    }
+    for (const model::LeftBehind& left : one.left_behind) {
+      copy.left_behind.push_back({io::join(tenant, left.file), left.reason});
+    }
+    details.push(std::move(one.detail.set("path", tenant)));
+  }
+  copy.detail.set("tenants", std::move(details));
+  const auto rule = [&](const model::TreeEntry& entry) {
+    using model::Treatment;
+    const auto contains = [&](const std::string& store) { return entry.path.starts_with(store); };
+    return Treatment{std::ranges::any_of(stores, contains)             ? Treatment::handled
+                     : std::ranges::binary_search(tenants, entry.path) ? Treatment::member
+                                                                       : Treatment::foreign};
+  };
+  VARVE_ASSIGN(const auto root, files.open_directory(copy.source_directory));
+  VARVE_ASSIGN(auto survey, model::survey_tree(*root, rule, model::Unreadable::fail));
+  copy.add(std::move(survey));
+  copy.confirm = [&plans]() -> Result<void> {
+    for (const PlannedCopy& plan : plans) {
+      VARVE_TRY(plan.copy.confirm ? plan.copy.confirm() : Result<void>());
+    }
+    return {};
+  };
+  return {};
+}
+
+Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
+                              const std::string& target, const WriteRequest& request,
+                              Remains remains) {
+  std::vector<PlannedCopy> plans;
+  model::CopyRequest copy;
+  if (const auto tenants = find_tenants(files, path); tenants.empty()) {
+    VARVE_ASSIGN(plans.emplace_back(), plan_copy(files, path, request, remains));
+    copy = std::move(plans.back().copy);
+  } else {
+    copy.source_directory = path;
+    VARVE_TRY(plan_tenants(files, tenants, request, remains, copy, plans));
+  }
+  copy.format = "arena";
+  copy.source_path = path;
+  copy.store_name = model::copy_name(copy.source_directory);
+  copy.target = target;
   return model::copy_with_catalogue(files, copy, request);
+}
+
+// Every writer creates the lock file, and no backup contains one. A writer never shortens or
+// removes a live segment that has bytes, never changes a key, and never removes the schema.
+// `prefix` leads from the backup's store to this one.
+Result<void> explain_differences_in(model::ChangedBackup& backup, const std::string& prefix) {
+  using model::Difference;
+  const auto map = map_store(backup.files, io::join(backup.path, prefix));
+  if (!map) {
+    return map.error().code == ErrorCode::not_a_store ? Result<void>()
+                                                      : std::unexpected(map.error());
+  }
+  if (const auto lock = map->store->identity_of(k_lock_name); !lock) {
+    return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
+  }
+  for (Difference& difference : backup.differences) {
+    if (!difference.listed.path.starts_with(prefix)) {
+      continue;
+    }
+    const std::string path = difference.listed.path.substr(prefix.size());
+    const auto [parent, name] = io::split_path(path);
+    const EntryRole role = role_of(*map, {path, name == path ? "" : parent, name, {}});
+    const bool lost_bytes = difference.bytes < difference.listed.bytes;
+    difference.by_writer = role == EntryRole::segment ? !lost_bytes
+                           : role == EntryRole::pointer || role == EntryRole::schema
+                               ? difference.kind != Difference::missing
+                               : role != EntryRole::key;
+  }
+  return {};
 }
 
 }  // namespace
@@ -191,25 +302,12 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   });
 }
 
-// Every writer creates the lock file, and no backup contains one. A writer never shortens or
-// removes a live segment that has bytes, never changes a key, and never removes the schema.
 Result<void> explain_backup_differences(model::ChangedBackup& backup) {
-  using model::Difference;
-  VARVE_ASSIGN(const StoreMap map, map_store(backup.files, backup.path));
-  if (const auto lock = map.store->identity_of(k_lock_name); !lock) {
-    return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
+  const std::vector<std::string> tenants = find_tenants(backup.files, backup.path);
+  for (const std::string& tenant : tenants) {
+    VARVE_TRY(explain_differences_in(backup, tenant + "/"));
   }
-  for (Difference& difference : backup.differences) {
-    const std::string& path = difference.listed.path;
-    const auto [parent, name] = io::split_path(path);
-    const EntryRole role = role_of(map, {path, name == path ? "" : parent, name, {}});
-    const bool lost_bytes = difference.bytes < difference.listed.bytes;
-    difference.by_writer = role == EntryRole::segment ? !lost_bytes
-                           : role == EntryRole::pointer || role == EntryRole::schema
-                               ? difference.kind != Difference::missing
-                               : role != EntryRole::key;
-  }
-  return {};
+  return tenants.empty() ? explain_differences_in(backup, "") : Result<void>();
 }
 
 }  // namespace varve::arena

@@ -50,7 +50,7 @@ std::string payload_words(const PayloadContext& payloads, base::ByteSpan payload
     case PayloadClass::opaque:
       break;
   }
-  return "bytes of no known form";
+  return "unrecognized payload";
 }
 
 // A small file is one row.
@@ -105,7 +105,7 @@ class Explainer {
     }
     report(std::move(finding));
     return stretch(context, damage.at.offset + k_header_bytes, end, "gap",
-                   "bytes behind a bad frame that no valid frame holds", Class::gap);
+                   "bytes after a corrupt frame that belong to no valid frame", Class::gap);
   }
 
   Result<void> end(const SegmentContext& context, const SegmentEnd& end, TailScanner& scanner) {
@@ -127,7 +127,7 @@ class Explainer {
                       Class::padding));
     const std::uint64_t remains = std::max(at, zeros_end);
     VARVE_ASSIGN(auto stale, stale_frames(scanner, remains, file_bytes));
-    VARVE_TRY(stretch(context, remains, file_bytes, "remains", "behind the end, not all zero",
+    VARVE_TRY(stretch(context, remains, file_bytes, "remains", "nonzero bytes past the end",
                       Class::gap, std::move(stale)));
     return {};
   }

@@ -31,6 +31,17 @@ constexpr const char* k_checkpoint_sections[] = {"unstemmed terms", "unstemmed t
                                                  "id offsets",      "ids",
                                                  "record offsets",  "records"};
 
+std::string section_name(const Checkpoint& checkpoint, std::size_t number) {
+  std::vector<std::string> names(std::begin(k_checkpoint_sections),
+                                 std::end(k_checkpoint_sections));
+  if (checkpoint.has_text_blocks()) {
+    names.insert(names.end(), {"text dictionary", "text block table", "text blocks"});
+  } else if (checkpoint.version >= 4) {
+    names.insert(names.end(), {"skip tables", "word positions"});
+  }
+  return number < names.size() ? names[number] : "section " + std::to_string(number);
+}
+
 }  // namespace
 
 Result<Verdict> explain_checkpoint(const StoreMap& map, const PayloadContext& payloads,
@@ -61,13 +72,11 @@ Result<Verdict> explain_checkpoint(const StoreMap& map, const PayloadContext& pa
                   std::endian::little);
     }
     if (!checkpoint) {
-      range(header, file.size() - header, "sections", "not located, since the header is not valid");
+      range(header, file.size() - header, "sections", "not located because the header is invalid");
     }
     for (std::size_t i = 0; checkpoint && i < checkpoint->sections.size(); ++i) {
-      const bool named = i < std::size(k_checkpoint_sections);
       range(checkpoint->sections[i].offset, checkpoint->sections[i].length,
-            named ? k_checkpoint_sections[i] : "section " + std::to_string(i),
-            named ? "" : "not decoded");
+            section_name(*checkpoint, i), "");
     }
   }
   if (!outcome.fault) {

@@ -13,7 +13,7 @@ Result<Json> ArenaView::plan(const ScanRequest& request) {
                       .set("file", map_.segment_path(segment))
                       .set("read", true)
                       .set("bytes", stored)
-                      .set("reason", "the journal has no index: frames are found by walking"));
+                      .set("reason", "the journal has no index, so frames are read in sequence"));
     bytes += stored;
   }
   Json out = Json::object();

@@ -370,8 +370,8 @@ Finding choice_finding(const StoreMap& map, const std::vector<std::string>& name
   }
   Finding finding =
       note_finding("generation-chosen", map.arena_prefix + std::string(k_pointer_name),
-                   "no usable generation is named here: " + taken + " is taken" +
-                       (others.empty() ? "" : "; --generation takes another one: " + others));
+                   "this file names no usable generation: " + taken + " is used" +
+                       (others.empty() ? "" : "; --generation selects another: " + others));
   finding.severity = Severity::warning;
   return finding;
 }
@@ -380,10 +380,7 @@ Finding choice_finding(const StoreMap& map, const std::vector<std::string>& name
 // that has any.
 Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
                                  const SalvageRequest& request) {
-  MapOptions options;
-  if (const auto found = request.options.find("generation"); found != request.options.end()) {
-    options.generation = found->second;
-  }
+  MapOptions options = MapOptions::of(request.options);
   VARVE_ASSIGN(StoreMap map, map_store(files, path, options));
   const auto holds_a_log = [](const StoreMap& looked_at) {
     return !looked_at.segments.empty() || looked_at.document_checkpoint;
@@ -434,7 +431,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*map.store, rule));
-  const PayloadContext payloads = PayloadContext::of(map.schema);
+  const PayloadContext payloads = PayloadContext::of(map.schema, map.key);
   WalkOptions walk;
   walk.policy = Policy::salvage;
   walk.threads = request.threads;

@@ -21,8 +21,10 @@ namespace {
 
 LogRequest log_request(const ScanRequest& request) {
   const model::Projection wanted = model::project(log_schema(), request.columns);
-  return {wanted[static_cast<std::size_t>(LogColumn::payload)] || request.mapper != nullptr,
-          model::filter_values(request.predicate, "id")};
+  const bool mutations = wanted[static_cast<std::size_t>(LogColumn::mutations)];
+  return {wanted[static_cast<std::size_t>(LogColumn::payload)] || request.mapper != nullptr ||
+              mutations,
+          model::filter_values(request.predicate, "id"), mutations};
 }
 
 // The id filter leaves out payloads that it cannot decode, although they may name the id.
@@ -54,6 +56,12 @@ class RowMaker {
   RowMaker(const PayloadContext& payloads, const LogRequest& request, unsigned threads)
       : payloads_(payloads), request_(request), scratch_(base::thread_count(threads)) {}
 
+  Batch batch(const std::shared_ptr<LogRows>& rows) const {
+    if (request_.wants_mutations) {
+      rows->decode(payloads_);
+    }
+    return rows->batch(rows);
+  }
   std::byte* room(LogRows& rows, const PlannedFrame& frame, unsigned worker) {
     return direct() ? rows.room(frame.header.raw_len)
                     : scratch_[worker].room.reserve(frame.header.raw_len);
@@ -182,7 +190,7 @@ class ForwardScan final : public LogWalkBase {
     }
   }
   void finish(Output& output, unsigned) {
-    output.batch = output.rows->batch(output.rows);
+    output.batch = maker_.batch(output.rows);
     if (mapper_ != nullptr && output.batch.rows > 0) {
       mapper_->map(output.batch);
     }
@@ -366,7 +374,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
       }
     }
     item.rows->reverse();
-    item.batch = item.rows->batch(item.rows);
+    item.batch = maker.batch(item.rows);
     if (request.mapper != nullptr && item.batch.rows > 0) {
       request.mapper->map(item.batch);
     }

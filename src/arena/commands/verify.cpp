@@ -174,7 +174,7 @@ class Verifier {
     const auto count = [&](PayloadClass what) { return classes_[static_cast<std::size_t>(what)]; };
     if (count(PayloadClass::encrypted) > 0) {
       add(note_finding("encrypted", map.live_prefix,
-                       fmt::format("{} payloads are encrypted: their frames are what is verified",
+                       fmt::format("{} payloads are encrypted; only their frames are verified",
                                    count(PayloadClass::encrypted))));
     }
   }
@@ -277,9 +277,12 @@ Result<void> verify_checkpoint(const StoreMap& map, const PayloadContext& payloa
   ++report.counts.files;
   ++report.counts.units;
   report.counts.bytes += outcome.file_bytes;
-  if (outcome.fault) {
-    report.verdict = worse(report.verdict, outcome.fault->verdict);
-    findings.add(*std::move(outcome.fault));
+  if (outcome.terms_omitted) {
+    findings.add(*std::move(outcome.terms_omitted));
+  }
+  if (auto& fault = outcome.fault ? outcome.fault : outcome.text_omitted) {
+    report.verdict = worse(report.verdict, fault->verdict);
+    findings.add(*std::move(fault));
   } else if (outcome.locked) {
     Finding finding = note_finding(
         "encrypted", map.checkpoint_path(),
@@ -298,7 +301,7 @@ Result<void> note_sidecars(const StoreMap& map, FindingSink& findings) {
     const std::string sidecar = std::string(name) + std::string(k_sidecar_suffix);
     if (present && !directory.identity_of(sidecar)) {
       findings.add(note_finding("no-checksum-sidecar", prefix + std::string(name),
-                                "there is no checksum beside this file"));
+                                "this file has no .crc32 sidecar"));
     }
   };
   if (!map.arena_prefix.empty()) {

@@ -17,7 +17,7 @@ Result<Key> key_from_file(io::FileSystem& files, const io::Directory& store,
   VARVE_ASSIGN(const auto salt, read_small_file(store, k_salt_name));
   if (!salt) {
     return fail(ErrorCode::invalid_argument, "decrypt-failed",
-                "the store has no encryption.salt: there is nothing to decrypt");
+                "the store has no encryption.salt, so it does not use a passphrase");
   }
   const io::SplitPath split = io::split_path(path);
   VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
@@ -41,9 +41,9 @@ std::string option(const OpenOptions& options, const std::string& name) {
 Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const std::string& path,
                                                    const OpenOptions& options,
                                                    const std::optional<Geometry>& geometry) {
-  VARVE_ASSIGN(StoreMap map,
-               map_store(files, path,
-                         {option(options, "generation"), geometry, option(options, "key-file")}));
+  MapOptions mapping = MapOptions::of(options.options);
+  mapping.geometry = geometry;
+  VARVE_ASSIGN(StoreMap map, map_store(files, path, mapping));
   std::unique_ptr<ArenaView> view(new ArenaView(files, std::move(map), options));
   const std::string passphrase_file = option(options, "passphrase-file");
   if (!passphrase_file.empty() && !view->payloads_.key) {
@@ -77,9 +77,9 @@ std::string tail_words(const HeaderSummary& last) {
     case UnitKind::marker:
       return fmt::format("end marker at {}", last.end.offset);
     case UnitKind::zero_header:
-      return last.frames == 0 ? "empty" : fmt::format("zeros from {} on", last.end.offset);
+      return last.frames == 0 ? "empty" : fmt::format("zeros from offset {}", last.end.offset);
     case UnitKind::short_end:
-      return "full to the last bytes";
+      return "segment full";
     case UnitKind::frame:
     case UnitKind::invalid:
       break;

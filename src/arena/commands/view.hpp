@@ -45,6 +45,7 @@ class ArenaView final : public StoreView {
   Result<Json> plan(const ScanRequest& request) override;
 
   const StoreMap& map() const { return map_; }
+  const PayloadContext& payloads() const { return payloads_; }
   // Waits before a second look at a tail that was just written; 0 switches that off.
   void set_settle_ms(unsigned settle_ms) { settle_ms_ = settle_ms; }
 

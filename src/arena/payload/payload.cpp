@@ -44,12 +44,12 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
     }
     case TransactionForm::other_txn:
       if (context.rules_apply) {
-        return refuse({"unsupported-payload", 0, "a transaction form that is not known here"});
+        return refuse({"unsupported-payload", 0, "an unsupported transaction form"});
       }
       return view;
     case TransactionForm::unknown:
       if (context.rules_apply) {
-        return refuse({"bad-payload", 0, "the payload does not begin as a transaction"});
+        return refuse({"bad-payload", 0, "the payload does not start with a transaction magic"});
       }
       return view;
   }

@@ -5,8 +5,10 @@
 #include <array>
 #include <optional>
 
+#include "arena/payload/integral_values.hpp"
 #include "arena/payload/json_text.hpp"
 #include "arena/payload/payload.hpp"
+#include "base/integral_number.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 
@@ -37,7 +39,7 @@ Result<void> each_member(std::string_view text, Take take) {
     return taken;
   }
   if (!whole || !reader.at_end()) {
-    return bad_line("no JSON object, or malformed at byte " + std::to_string(reader.position()));
+    return bad_line("not a JSON object, or malformed at byte " + std::to_string(reader.position()));
   }
   return {};
 }
@@ -50,14 +52,14 @@ Result<base::Bytes> bytes_of(std::string_view token,
       return *std::move(bytes);
     }
   }
-  return bad_line("the payload's bytes are no text of that coding");
+  return bad_line("\"$bytes\" must be a base64 string, and \"hex\" a hexadecimal one");
 }
 
 }  // namespace
 
 Result<void> PayloadLineParser::decode_mutations(std::string_view array_token) {
   text_ = k_txn2_magic;
-  append_compact(text_, array_token);
+  append_with_plain_integers(text_, array_token);
   // Only what the format's own parser takes; the store's rules are checked where it is appended.
   if (const auto fault = decode_transaction(base::as_bytes(text_), {}, mutations_)) {
     return bad_line(std::string("mutations: ") + fault->what);
@@ -91,22 +93,22 @@ Result<void> PayloadLineParser::take_mutations(std::string_view array_token, boo
 Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
   std::string_view mutations;
   std::string_view bytes;
-  std::string_view form;
+  std::string form;
   VARVE_TRY(
       each_member(object_token, [&](std::string_view key, std::string_view value) -> Result<void> {
         if (key == "txn") {
-          form = value;
+          form = base::integral_digits(value).value_or(std::string(value));
         } else if (key == "mutations") {
           mutations = value;
         } else if (key == "$bytes") {
           bytes = value;
         } else if (key != "encrypted") {
-          return bad_line("no key " + model::quoted_key(key) + " is known in a payload");
+          return bad_line("unknown key " + model::quoted_key(key) + " in a payload");
         }
         return {};
       }));
   if (mutations.empty() && bytes.empty()) {
-    return bad_line("a payload has \"mutations\" or \"$bytes\"");
+    return bad_line("a payload needs \"mutations\" or \"$bytes\"");
   }
   if (bytes.empty()) {
     return form.empty() || form == "2" || form == "3"
@@ -124,10 +126,10 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
       return {};
     }
     if (key != "payload" && key != "hex") {
-      return bad_line("no key " + model::quoted_key(key) + " is known");
+      return bad_line("unknown key " + model::quoted_key(key));
     }
     if (has_payload) {
-      return bad_line("a second payload");
+      return bad_line("the line has more than one payload");
     }
     has_payload = true;
     if (key == "payload") {
@@ -137,7 +139,7 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
     return {};
   }));
   if (!has_payload) {
-    return bad_line("no \"payload\"");
+    return bad_line("the line has no \"payload\"");
   }
   return base::ByteSpan(payload_);
 }

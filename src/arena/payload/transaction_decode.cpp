@@ -29,13 +29,13 @@ class Decoder {
       return refuse("not a JSON array of mutations");
     }
     if (out.empty()) {
-      return refuse("no mutation");
+      return refuse("an empty array of mutations");
     }
-    return reader_.at_end() || refuse("bytes behind the array");
+    return reader_.at_end() || refuse("bytes after the array");
   }
 
   bool single(Mutation& out) {
-    return mutation(out) && (reader_.at_end() || refuse("bytes behind the mutation"));
+    return mutation(out) && (reader_.at_end() || refuse("bytes after the mutation"));
   }
 
   PayloadFault fault() const { return fault_; }
@@ -90,7 +90,7 @@ class Decoder {
       for (std::size_t i = 0; i < spec.key_count; ++i) {
         if (spec.keys[i].key == name) {
           if (!out.values[i].empty()) {
-            return refuse("a key twice");
+            return refuse("a duplicate key");
           }
           return value(spec.keys[i].type, out.values[i]);
         }
@@ -220,7 +220,8 @@ class Decoder {
         });
       }
       std::string_view ignored;
-      return name != "dim" && name != "indices" ? reader_.value(ignored) : refuse("a key twice");
+      return name != "dim" && name != "indices" ? reader_.value(ignored)
+                                                : refuse("a duplicate key");
     });
     return (good && has_dim && has_indices) || refuse("not a vector");
   }
@@ -327,7 +328,7 @@ class Decoder {
       }
       const auto index = static_cast<std::size_t>(at - k_chunk_keys.begin());
       if (!tokens.values[index].empty()) {
-        return refuse("a key twice");
+        return refuse("a duplicate key");
       }
       return spanned(tokens.values[index],
                      [&] { return chunk_value(static_cast<ChunkField>(index), facts); });
@@ -339,7 +340,7 @@ class Decoder {
       const bool nullable = i == static_cast<std::size_t>(ChunkField::text) ||
                             i == static_cast<std::size_t>(ChunkField::embedding);
       if (tokens.values[i].empty() && !nullable) {
-        return refuse("a key of a chunk is missing");
+        return refuse("a chunk lacks a required key");
       }
     }
     return require(chunk_fault(facts, vector_record, rules_));

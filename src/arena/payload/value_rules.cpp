@@ -12,7 +12,7 @@ const char* chunk_range_fault(const ChunkFacts& chunk, bool vector_record) {
   if (vector_record ? chunk.begin != 0 || chunk.end != 0
                     : chunk.begin >= chunk.end || chunk.end > k_max_document_bytes ||
                           chunk.end - chunk.begin > max_bytes) {
-    return "a chunk with an impossible range";
+    return "a chunk with an invalid byte range";
   }
   if (chunk.text_bytes && *chunk.text_bytes != chunk.end - chunk.begin) {
     return "a chunk whose text is not as long as its range";
@@ -24,13 +24,13 @@ const char* chunk_range_fault(const ChunkFacts& chunk, bool vector_record) {
 
 const char* id_fault(std::string_view id) {
   return id.empty() || id.size() > k_max_id_bytes || id.find('\0') != std::string_view::npos
-             ? "an id of no, of too many or of NUL bytes"
+             ? "an id that is empty, too long or contains NUL"
              : nullptr;
 }
 
 const char* vector_fault(const VectorFacts& vector, const PayloadRules& rules) {
   if (rules.dimensions && vector.dim != *rules.dimensions) {
-    return "a vector of other dimensions than the store's";
+    return "a vector whose dimensions differ from the store's";
   }
   return vector.end > vector.dim ? "an index outside the vector's dimensions" : nullptr;
 }
@@ -38,7 +38,7 @@ const char* vector_fault(const VectorFacts& vector, const PayloadRules& rules) {
 const char* vector_record_fault(const PayloadRules& rules) {
   constexpr std::uint32_t k_first_schema = 7;
   return rules.schema.value_or(k_first_schema) < k_first_schema
-             ? "a vector record in a store of a schema below 7"
+             ? "a vector record in a store whose schema is below 7"
              : nullptr;
 }
 

@@ -78,8 +78,8 @@ std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uin
   finding.unit = "tail";
   finding.code = "early-end";
   finding.message =
-      "the log goes on in the next segment although any frame would have fitted here: unless "
-      "somebody put the store together, the records at the end of this one are gone";
+      "the log continues in the next segment although any frame would have fitted here; unless the "
+      "store was assembled by hand, this segment has lost its last records";
   return finding;
 }
 
@@ -151,7 +151,7 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
   finding.severity = Severity::note;
   finding.code = "remains-behind-end";
   finding.message =
-      "bytes behind the end of the segment are not zero: remains of a torn or lost append";
+      "bytes past the end of the segment are not zero: remains of a torn or lost append";
   return finding;
 }
 

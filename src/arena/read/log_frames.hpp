@@ -32,7 +32,7 @@ inline std::unexpected<Error> not_a_frame(const SegmentImage& image, std::uint64
   error.reason = "corrupt-frame";
   error.expected = fault.expected;
   error.actual = fault.actual;
-  error.message = std::string("a frame in the middle of the log does not hold, reason ") +
+  error.message = std::string("a frame in the middle of the log is corrupt, reason ") +
                   (*fault.word != '\0' ? fault.word : "end");
   return std::unexpected(std::move(error));
 }

@@ -10,6 +10,27 @@
 
 namespace varve::arena {
 
+namespace {
+
+// Decodes a payload for display, also where it breaks the store's rules.
+PayloadView look_leniently(PayloadContext context, base::ByteSpan payload,
+                           PayloadScratch& scratch) {
+  context.rules_apply = false;
+  context.rules = {};
+  return look_at_payload(context, payload, scratch);
+}
+
+void append_mutation_array(std::string& out, std::span<const Mutation> mutations) {
+  out += '[';
+  for (const Mutation& mutation : mutations) {
+    encode_mutation(mutation, out);
+    out += ',';
+  }
+  out.back() = ']';
+}
+
+}  // namespace
+
 const Schema& log_schema() {
   static const Schema schema{{
       {.name = "frame", .type = ColumnType::uint64, .role = ColumnRole::position},
@@ -20,6 +41,7 @@ const Schema& log_schema() {
       {.name = "at.segment", .type = ColumnType::uint32, .role = ColumnRole::position},
       {.name = "at.offset", .type = ColumnType::uint64, .role = ColumnRole::position},
       {.name = "at.global", .type = ColumnType::uint64, .role = ColumnRole::position},
+      {.name = "mutations", .nullable = true, .computed = true, .role = ColumnRole::derived},
   }};
   return schema;
 }
@@ -34,6 +56,8 @@ void LogRows::clear() {
   global_.clear();
   payload_offsets_.assign(1, 0);
   payload_.set_size(0);
+  mutations_ = {};
+  decoded_.clear();
 }
 
 void LogRows::reserve(std::size_t bytes) {
@@ -91,6 +115,22 @@ void LogRows::reverse() {
   payload_offsets_ = std::move(offsets);
 }
 
+void LogRows::decode(const PayloadContext& context) {
+  constexpr std::size_t k_max_column_bytes = std::size_t{1} << 30;  // offsets have 32 bits
+  PayloadScratch scratch;
+  decoded_.assign(rows() / 8 + 1, 0);
+  for (std::size_t row = 0; row < rows(); ++row) {
+    const base::ByteSpan payload = payload_.span().subspan(
+        payload_offsets_[row], payload_offsets_[row + 1] - payload_offsets_[row]);
+    if (mutations_.data.size() < k_max_column_bytes &&
+        look_leniently(context, payload, scratch).decoded) {
+      append_mutation_array(mutations_.data, scratch.mutations);
+      decoded_[row / 8] = static_cast<std::uint8_t>(decoded_[row / 8] | 1U << (row % 8));
+    }
+    mutations_.add({});
+  }
+}
+
 Batch LogRows::batch(std::shared_ptr<const void> owner) const {
   Batch out;
   out.schema = &log_schema();
@@ -112,6 +152,13 @@ Batch LogRows::batch(std::shared_ptr<const void> owner) const {
   payload.layout = Column::Layout::variable;
   payload.offsets = payload_offsets_.data();
   payload.data = reinterpret_cast<const char*>(payload_.data());
+  if (!decoded_.empty()) {
+    Column& mutations = out.columns[static_cast<std::size_t>(LogColumn::mutations)];
+    mutations.layout = Column::Layout::variable;
+    mutations.offsets = mutations_.offsets.data();
+    mutations.data = mutations_.data.data();
+    mutations.validity = decoded_.data();
+  }
   out.owner = std::move(owner);
   return out;
 }
@@ -170,10 +217,7 @@ constexpr std::size_t index_of(LogColumn column) { return static_cast<std::size_
 
 void append_payload(std::string& out, const PayloadContext& context, base::ByteSpan payload,
                     PayloadScratch& scratch) {
-  PayloadContext lenient = context;
-  lenient.rules_apply = false;
-  lenient.rules = {};
-  const PayloadView view = look_at_payload(lenient, payload, scratch);
+  const PayloadView view = look_leniently(context, payload, scratch);
   std::string encoded;
   if (view.what == PayloadClass::txn2 && is_canonical(view.text, scratch.mutations, encoded)) {
     out += "{\"txn\":2,\"mutations\":";
@@ -188,12 +232,8 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
   base::append_base64(out, payload);
   out += '"';
   if (view.what == PayloadClass::txn3 && view.decoded) {
-    out += ",\"mutations\":[";
-    for (const Mutation& mutation : scratch.mutations) {
-      encode_mutation(mutation, out);
-      out += ',';
-    }
-    out.back() = ']';
+    out += ",\"mutations\":";
+    append_mutation_array(out, scratch.mutations);
   }
   out += '}';
 }

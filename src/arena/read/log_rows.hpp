@@ -25,14 +25,16 @@ enum class LogColumn : std::uint8_t {
   segment,
   offset,
   global,
+  mutations,  // computed: a JSON array; null unless the payload is a transaction
 };
-inline constexpr std::size_t k_log_columns = 8;
+inline constexpr std::size_t k_log_columns = 9;
 const Schema& log_schema();
 
 // What of the rows a scan wants.
 struct LogRequest {
   bool wants_payload = true;
   std::vector<std::string> ids;  // rows whose transaction names one of these; empty: all
+  bool wants_mutations = false;
 };
 
 // The rows of one chunk. Payloads are decompressed into their place in the column.
@@ -50,6 +52,8 @@ class LogRows {
            const PlannedFrame& planned, base::ByteSpan payload, bool keep_payload);
   std::size_t rows() const { return frame_.size(); }
   void reverse();
+  // Fills the column `mutations` from the payloads, once all rows are in their order.
+  void decode(const PayloadContext& context);
   // Columns that point into this object, which `owner` keeps alive.
   Batch batch(std::shared_ptr<const void> owner) const;
 
@@ -65,6 +69,8 @@ class LogRows {
   std::vector<std::uint64_t> global_;
   std::vector<std::uint32_t> payload_offsets_{0};
   base::Buffer payload_;
+  Dictionary mutations_;               // by row; empty unless decode() was called
+  std::vector<std::uint8_t> decoded_;  // one bit per row
 };
 
 // Whether a transaction names one of the ids anywhere; nullopt if that cannot be determined.

@@ -39,12 +39,11 @@ std::uint64_t generation_id(std::string_view name) { return base::xxh3_64(base::
 Result<LogPlace> place_of(Position position, std::string_view generation, const Geometry& geometry,
                           const std::string& path) {
   if (position.generation != generation_id(generation)) {
-    return fail(
-        ErrorCode::invalid_argument, "stale-position",
-        fmt::format("position {} is not of the live generation {}: the log was compacted or "
-                    "trimmed since; restart from its first record",
-                    position.text(), generation),
-        path);
+    return fail(ErrorCode::invalid_argument, "stale-position",
+                fmt::format("position {} does not belong to the live generation {}: the log was "
+                            "compacted or trimmed since; restart from its first record",
+                            position.text(), generation),
+                path);
   }
   const std::uint64_t segment = position.offset / geometry.segment_bytes;
   if (segment > UINT32_MAX) {

@@ -122,6 +122,14 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
 
 }  // namespace
 
+MapOptions MapOptions::of(const std::map<std::string, std::string>& options) {
+  const auto value = [&](const char* name) {
+    const auto found = options.find(name);
+    return found == options.end() ? std::string() : found->second;
+  };
+  return {value("generation"), std::nullopt, value("key-file")};
+}
+
 Result<void> check_sidecars(StoreMap& map) {
   const std::string manifest(k_manifest_name);
   VARVE_TRY(check_sidecar(*map.store, k_schema_name, map.store_file(k_schema_name), map));

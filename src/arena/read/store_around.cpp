@@ -71,7 +71,7 @@ Result<StoreAround> find_store_around(io::FileSystem& files, const std::string& 
     if (!store) {
       out.unlockable = std::move(store).error();
       out.unlockable->message =
-          "the directory above may be the store whose lock a writer takes, and cannot be read (" +
+          "the parent directory may contain the store's lock, and cannot be read (" +
           out.unlockable->message + ")";
       return out;
     }
@@ -102,7 +102,7 @@ Result<std::optional<Error>> refusal_of_generation(io::FileSystem& files, const 
   for (const io::DirectoryEntry& entry : *entries) {
     if (entry.identity.same_object(here) && entry.name.starts_with(k_generation_prefix)) {
       return fail(ErrorCode::not_a_store, "generation",
-                  "this is a generation of an arena, and can only be read: name the store to write",
+                  "a generation can only be read by its own path; name the store to write to it",
                   path)
           .error();
     }

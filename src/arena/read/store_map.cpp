@@ -38,7 +38,8 @@ Result<std::optional<std::string>> read_small_file(const io::Directory& director
       return text;
     }
     if (n > k_max_small_file_bytes) {
-      return fail(ErrorCode::limit, "limit", "too large for a file of this name", (*file)->path());
+      return fail(ErrorCode::limit, "limit", "the file is larger than any valid one of this name",
+                  (*file)->path());
     }
   }
 }
@@ -152,8 +153,8 @@ class Mapper {
     if (const auto other = root->identity_of(k_arena_directory)) {
       return fail(ErrorCode::not_a_store, "not-a-directory",
                   other->type == io::FileType::symlink
-                      ? "a symbolic link is not followed out of a store: name the link itself"
-                      : "this is no directory, so it holds no segments",
+                      ? "symbolic links in a store are not followed; name the link itself"
+                      : "this is not a directory, so it contains no segments",
                   path + "/" + std::string(k_arena_directory));
     }
     map_.store_is_arena = true;
@@ -172,7 +173,8 @@ class Mapper {
     map_.schema_present = text.has_value();
     if (!text) {
       if (!map_.store_is_arena) {
-        note("no-schema", map_.store_file(k_schema_name), "there is no store.json: frames only");
+        note("no-schema", map_.store_file(k_schema_name),
+             "there is no store.json, so payloads are not checked");
       }
       return {};
     }
@@ -240,12 +242,13 @@ class Mapper {
     if (!valid_generation_name(*pointer)) {
       damaged(
           "bad-pointer", file,
-          "CURRENT does not hold the bare name of a generation" + editing_trace(*pointer, true));
+          "CURRENT does not contain just the name of a generation" + editing_trace(*pointer, true));
       return {};
     }
     const auto named = std::ranges::find(map_.generations, *pointer, &Generation::name);
     if (named == map_.generations.end()) {
-      damaged("bad-pointer", file, "CURRENT names " + *pointer + ", which is no directory here");
+      damaged("bad-pointer", file,
+              "CURRENT names " + *pointer + ", which is not a directory in the arena");
       return {};
     }
     named->live = true;
@@ -321,7 +324,7 @@ class Mapper {
            "the documents in this file are part of the state, but not of the log");
     } else if (map_.schema) {
       damaged("bad-checkpoint", map_.checkpoint_path(),
-              "a store of a schema below 4 cannot have a checkpoint");
+              "a store whose schema is below 4 cannot have a checkpoint");
     } else {
       add(Severity::error, Verdict::unknown, "checkpoint-unsupported", map_.checkpoint_path(),
           "the state begins in this checkpoint, which cannot be read without a valid store.json");
@@ -339,7 +342,7 @@ class Mapper {
         continue;
       }
       if (entry.identity.type != io::FileType::regular) {
-        damaged("segment-gap", map_.live_prefix + entry.name, "a segment is no regular file");
+        damaged("segment-gap", map_.live_prefix + entry.name, "a segment is not a regular file");
         continue;
       }
       map_.segments.push_back(
@@ -360,7 +363,7 @@ class Mapper {
     if (plain) {
       use_version(options_.geometry ? options_.geometry->version : 1);
       if (!manifest_bad_) {
-        note("pre-manifest-store", file, "there is no manifest: read as version 1");
+        note("pre-manifest-store", file, "there is no manifest; the arena is read as version 1");
       }
       return;
     }
@@ -372,7 +375,7 @@ class Mapper {
     if (!manifest_bad_) {
       add(Severity::warning, Verdict::clean, "manifest-missing", file,
           fmt::format("there is no manifest, and the lengths of the segments fit only newer "
-                      "versions: read as version {}, not written to",
+                      "versions; the arena is read as version {} and cannot be written to",
                       map_.geometry.version));
     }
   }
@@ -401,7 +404,7 @@ class Mapper {
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       if (map_.segments[i].number != i) {
         damaged("segment-gap", map_.live_prefix + segment_name(static_cast<std::uint32_t>(i)),
-                "the segments are not numbered without a gap", Number::decimal(i),
+                "the segment numbers have a gap", Number::decimal(i),
                 Number::decimal(map_.segments[i].number));
         break;
       }
@@ -413,7 +416,7 @@ class Mapper {
                 Number::decimal(map_.geometry.segment_bytes), Number::decimal(segment.file_bytes));
       } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i))) {
         note("trimmed-copy", map_.segment_path(segment),
-             "shorter than it was written: read as if zeros followed");
+             "the segment was trimmed; it is read as if zeros followed");
       }
     }
   }
@@ -421,7 +424,7 @@ class Mapper {
   void missing_segments() {
     if (map_.fresh() && map_.manifest) {
       if (!map_.arena_has_segments) {
-        note("no-segment", map_.live_prefix, "an arena in which nothing was ever written");
+        note("no-segment", map_.live_prefix, "nothing was ever written to this arena");
       }
       return;
     }
@@ -483,7 +486,8 @@ Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
       return map;
     }
     if (attempt == k_attempts) {
-      return fail(ErrorCode::locked, "changing", "generations change too fast", path);
+      return fail(ErrorCode::locked, "changing",
+                  "compactions keep replacing the generation; try again later", path);
     }
   }
 }

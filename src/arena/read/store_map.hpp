@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,6 +37,9 @@ struct MapOptions {
   // Replaces the geometry of its version: for tests with small segments.
   std::optional<Geometry> geometry;
   std::string key_file = {};  // empty: master.key in the store
+
+  // From a command's options `generation` and `key-file`.
+  static MapOptions of(const std::map<std::string, std::string>& options);
 };
 
 struct StoreMap {

@@ -93,7 +93,7 @@ Result<void> TailScanner::spend(std::uint64_t work_bytes, std::uint64_t& spent) 
     error.code = ErrorCode::limit;
     error.path = image_.file().path();
     error.reason = reason::k_scan_limit;
-    error.message = "the bytes behind the bad frame are made to be expensive; given up";
+    error.message = "the search for the next valid frame exceeded its work limit";
     return std::unexpected(std::move(error));
   }
   spent += work_bytes;

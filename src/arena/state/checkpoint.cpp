@@ -6,8 +6,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "arena/payload/record_reader.hpp"
+#include "arena/payload/mutation_table.hpp"
 #include "arena/payload/value_rules.hpp"
+#include "arena/state/checkpoint_parts.hpp"
 #include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 
@@ -24,29 +25,18 @@ constexpr std::size_t k_checksum_word = 8;
 constexpr std::size_t k_generation_word = 16;
 constexpr std::size_t k_dimensions_word = 24;
 constexpr std::size_t k_features_word = 32;
+constexpr std::size_t k_flags_word = 40;
 constexpr std::size_t k_slots_word = 72;
 constexpr std::size_t k_chunks_word = 80;
 constexpr std::size_t k_documents_word = 96;
-constexpr std::size_t k_terms_word = 104;  // unstemmed, then stemmed
 constexpr std::size_t k_section_table = 120;
 
-// Section numbers. The dictionaries are 0 and 2.
-constexpr std::size_t k_postings_section = 4;
+// Section numbers.
 constexpr std::size_t k_slots_section = 5;
 constexpr std::size_t k_ids_section = 7;      // after its offsets
 constexpr std::size_t k_records_section = 9;  // after its offsets
 constexpr std::size_t k_slot_bytes = 12;
 constexpr std::uint32_t k_free_slot = UINT32_MAX;
-
-std::unexpected<Error> bad_checkpoint(std::uint64_t offset, const std::string& what,
-                                      Number expected = {}, Number actual = {}) {
-  auto error = fail(ErrorCode::damaged, "bad-checkpoint",
-                    "the document checkpoint has " + what + "; restore it from a backup");
-  error.error().offset = offset;
-  error.error().expected = expected;
-  error.error().actual = actual;
-  return error;
-}
 
 std::unexpected<Error> newer_checkpoint(std::uint64_t offset) {
   auto error = fail(ErrorCode::unsupported, "checkpoint-unsupported",
@@ -74,7 +64,7 @@ Result<void> check_binding(base::ByteSpan file, std::string_view generation,
                          "the checksum of another generation's name (was the directory renamed?)"));
   return require_word(file, k_dimensions_word,
                       rules.dimensions.value_or(header_word(file, k_dimensions_word)),
-                      "other dimensions than the store");
+                      "dimensions that differ from the store's");
 }
 
 // The sections of the table, which must cover the rest of the file.
@@ -108,11 +98,10 @@ class CheckpointDocuments {
  public:
   CheckpointDocuments(const Checkpoint& checkpoint, const PayloadRules& rules,
                       std::uint64_t max_bytes)
-      : checkpoint_(checkpoint), rules_(rules), bytes_left_(max_bytes) {}
+      : checkpoint_(checkpoint), rules_(rules), budget_{max_bytes}, text_(checkpoint) {}
 
   Result<CheckpointSummary> run(const std::function<void(const Mutation&)>& visit) {
     summary_.documents = word(k_documents_word);
-    summary_.has_terms = checkpoint_.version == 1;
     for (const std::size_t offsets : {k_ids_section - 1, k_records_section - 1}) {
       const std::size_t size = section(offsets).size();
       if (size == 0 || size % 4 != 0 || size / 4 - 1 != summary_.documents) {
@@ -121,8 +110,13 @@ class CheckpointDocuments {
       }
     }
     VARVE_TRY(read_slots());
-    if (summary_.has_terms) {
-      VARVE_TRY(read_terms());
+    auto terms = read_checkpoint_terms(checkpoint_, word(k_slots_word), visit != nullptr, budget_);
+    if (terms) {
+      terms_ = *std::move(terms);
+    } else if (checkpoint_.version == 1 || terms.error().code == ErrorCode::limit) {
+      return std::unexpected(std::move(terms).error());
+    } else {
+      summary_.terms_fault = std::move(terms).error();
     }
     std::string_view previous;
     for (std::uint64_t i = 0; i < summary_.documents; ++i) {
@@ -148,31 +142,10 @@ class CheckpointDocuments {
     std::size_t number = 0;
   };
 
-  std::uint64_t word(std::size_t offset) const { return header_word(checkpoint_.bytes, offset); }
+  std::uint64_t word(std::size_t offset) const { return checkpoint_.word(offset); }
   std::uint64_t start(std::size_t number) const { return checkpoint_.sections[number].offset; }
-  base::ByteSpan section(std::size_t number) const {
-    return base::ByteSpan(checkpoint_.bytes)
-        .subspan(start(number), checkpoint_.sections[number].length);
-  }
-  std::uint64_t offset_of(base::ByteSpan part) const {
-    return static_cast<std::uint64_t>(part.data() - checkpoint_.bytes.data());
-  }
-
-  Result<void> outcome(const RecordReader& reader, base::ByteSpan input) const {
-    if (!reader.good()) {
-      return bad_checkpoint(offset_of(input) + reader.fault_offset(), reader.fault_text());
-    }
-    return {};
-  }
-
-  Result<void> spend(std::uint64_t bytes) {
-    if (bytes > bytes_left_) {
-      return fail(ErrorCode::limit, "limit",
-                  "the decoded checkpoint exceeds the memory limit; raise --max-memory");
-    }
-    bytes_left_ -= bytes;
-    return {};
-  }
+  base::ByteSpan section(std::size_t number) const { return checkpoint_.section(number); }
+  std::uint64_t offset_of(base::ByteSpan part) const { return checkpoint_.offset_of(part); }
 
   // An entry of a section that follows a table of u32 offsets.
   Result<base::ByteSpan> entry(std::size_t number, std::uint64_t index) const {
@@ -200,51 +173,7 @@ class CheckpointDocuments {
     std::ranges::sort(slots_, {},
                       [](const Slot& slot) { return std::pair(slot.document, slot.chunk); });
     return require_word(checkpoint_.bytes, k_chunks_word, slots_.size(),
-                        "another number of chunks than of used slots");
-  }
-
-  // Inverts the postings of version 1 into each slot's terms.
-  Result<void> read_terms() {
-    terms_.resize(word(k_slots_word));
-    RecordReader postings(section(k_postings_section));
-    for (const std::size_t form : {std::size_t{0}, std::size_t{1}}) {
-      RecordReader dictionary(section(2 * form));
-      std::string term;
-      for (std::uint64_t i = 0; i < word(k_terms_word + 8 * form) && dictionary.good(); ++i) {
-        dictionary.next_term(term, i == 0);
-        const std::uint64_t count = dictionary.number();
-        const base::ByteSpan list = postings.bytes(dictionary.number());
-        VARVE_TRY(outcome(dictionary, section(2 * form)));
-        VARVE_TRY(outcome(postings, section(k_postings_section)));
-        VARVE_TRY(add_postings(term, count, list));
-      }
-      dictionary.check(dictionary.at_end(), "more terms than its header says");
-      VARVE_TRY(outcome(dictionary, section(2 * form)));
-    }
-    postings.check(postings.at_end(), "postings that belong to no term");
-    return outcome(postings, section(k_postings_section));
-  }
-
-  Result<void> add_postings(const std::string& term, std::uint64_t count, base::ByteSpan list) {
-    std::string key;
-    base::append_json_text(key, term);
-    VARVE_TRY(spend(key.size()));
-    RecordReader reader(list);
-    std::uint64_t slot = 0;
-    for (std::uint64_t i = 0; i < count; ++i) {
-      const std::uint64_t code = reader.number();
-      if (!reader.check((i == 0 || code / 2 > 0) && code / 2 < terms_.size() - slot,
-                        "postings that do not ascend within the slots")) {
-        break;
-      }
-      slot += code / 2;
-      VARVE_TRY(spend(key.size()));
-      std::string& members = terms_[slot];
-      members.append(members.empty() ? "" : ",").append(key).append(":");
-      base::append_integer(members, code % 2 == 0 ? 1 : reader.number());
-    }
-    reader.check(reader.at_end(), "a posting list longer than its count");
-    return outcome(reader, list);
+                        "a chunk count that differs from its used slots");
   }
 
   Result<void> document(std::uint64_t number, std::string_view id,
@@ -268,27 +197,70 @@ class CheckpointDocuments {
         return bad_checkpoint(offset_of(record) + reader.position(),
                               "a chunk without exactly one slot");
       }
-      VARVE_TRY(spend(id.size()));  // repeated in the chunk's id
-      chunk(reader, id, slots_[next_slot_++], values[4]);
+      VARVE_TRY(budget_.spend(id.size()));  // repeated in the chunk's id
+      VARVE_TRY(chunk(reader, id, slots_[next_slot_++], values[4]));
       values[4] += i + 1 < chunks ? ',' : ']';
     }
     reader.check(reader.at_end(), "bytes after a document's last chunk");
-    VARVE_TRY(outcome(reader, record));
+    VARVE_TRY(checkpoint_outcome(checkpoint_, reader, record));
     if (visit) {
       visit({MutationKind::document, {values[0], values[1], values[2], values[3], values[4]}});
     }
     return {};
   }
 
-  void chunk(RecordReader& reader, std::string_view document_id, const Slot& slot,
-             std::string& json) {
+  // A chunk's text; nullopt if it has none, or if it does not decode.
+  Result<std::optional<std::string_view>> text(RecordReader& reader, std::uint64_t length) {
+    constexpr std::uint8_t k_no_text = 0;
+    constexpr std::uint8_t k_inline_text = 2;
+    constexpr std::uint8_t k_block_text = 3;
+    const std::uint8_t form = reader.byte();
+    if (form == k_inline_text) {
+      return reader.utf8();
+    }
+    if (form == k_no_text || !reader.check(form == k_block_text, "an unknown form of text")) {
+      return std::nullopt;
+    }
+    const std::uint64_t block = reader.number();
+    const std::uint64_t offset = reader.number();
+    if (summary_.text_fault || !reader.good()) {
+      return std::nullopt;
+    }
+    auto found = text_.read(block, offset, length, budget_);
+    if (found) {
+      return *found;
+    }
+    if (found.error().code == ErrorCode::limit) {
+      return std::unexpected(std::move(found).error());
+    }
+    summary_.text_fault = std::move(found).error();
+    return std::nullopt;
+  }
+
+  std::string terms_json(const Slot& slot, bool whole_document) {
+    if (terms_.empty()) {
+      return "null";
+    }
+    const SlotTerms terms = std::exchange(terms_[slot.number], {});
+    std::string json = "{";
+    if (checkpoint_.has_positions()) {
+      json += fmt::format(R"("{}":{{"version":{},"offsets":[0{}],"data":[)", k_positions_key,
+                          whole_document ? PositionFacts::k_whole_document : 1, terms.offsets);
+      for (const char byte : terms.positions) {
+        json += json.back() == '[' ? "" : ",";
+        base::append_integer(json, unsigned{static_cast<unsigned char>(byte)});
+      }
+      json += terms.members.empty() ? "]}" : "]},";
+    }
+    return json.append(terms.members).append("}");
+  }
+
+  Result<void> chunk(RecordReader& reader, std::string_view document_id, const Slot& slot,
+                     std::string& json) {
     constexpr unsigned k_own_id = 1;
     constexpr unsigned k_is_stemmed = 2;
     constexpr unsigned k_is_analyzed = 4;
     constexpr unsigned k_is_whole = 8;
-    constexpr std::uint8_t k_no_text = 0;
-    constexpr std::uint8_t k_inline_text = 2;
-    constexpr std::uint8_t k_block_text = 3;
     const std::size_t begin = reader.position();
     const unsigned flags = reader.byte();
     reader.check(flags < 2 * k_is_whole, "unknown chunk flags");
@@ -306,19 +278,12 @@ class CheckpointDocuments {
     json += "{\"id\":";
     base::append_json_text(json, id);
     json += ",\"text\":";
-    const std::uint8_t text_form = reader.byte();
-    if (text_form == k_inline_text) {
-      const std::string_view text = reader.utf8();
-      facts.text_bytes = text.size();
-      base::append_json_text(json, text);
+    VARVE_ASSIGN(const auto content, text(reader, facts.end - facts.begin));
+    if (content) {
+      facts.text_bytes = content->size();
+      base::append_json_text(json, *content);
     } else {
       json += "null";
-      if (text_form != k_no_text &&
-          reader.check(text_form == k_block_text, "an unknown form of text")) {
-        reader.number();  // the block
-        reader.number();  // the offset in it
-        summary_.has_text = false;
-      }
     }
     if (const char* broken_rule = chunk_fault(facts, false, rules_)) {
       reader.fail_at(begin, broken_rule);
@@ -327,20 +292,56 @@ class CheckpointDocuments {
         R"(,"start_byte":{},"end_byte":{},"vector":{{"dim":{},"indices":[]}},"embedding":null,)"
         R"("terms":{},"word_count":{},"stemmed":{}{},"vector_state":"lexical"}})",
         facts.begin, facts.end, word(k_dimensions_word),
-        summary_.has_terms ? "{" + std::exchange(terms_[slot.number], {}) + "}" : "null",
-        slot.words, (flags & k_is_stemmed) != 0, facts.analyzed ? ",\"analyzed\":true" : "");
+        terms_json(slot, (flags & k_is_whole) != 0), slot.words, (flags & k_is_stemmed) != 0,
+        facts.analyzed ? ",\"analyzed\":true" : "");
+    return {};
   }
 
   const Checkpoint& checkpoint_;
   const PayloadRules& rules_;
-  std::uint64_t bytes_left_;
+  DecodeBudget budget_;
+  CheckpointText text_;
   CheckpointSummary summary_;
   std::vector<Slot> slots_;
   std::size_t next_slot_ = 0;
-  std::vector<std::string> terms_;  // by slot number: the members of a JSON object
+  std::vector<SlotTerms> terms_;  // by slot number
 };
 
+Finding checkpoint_finding(const StoreMap& map, const Error& error, std::string_view advice) {
+  Finding finding = to_finding(error);
+  finding.file = map.checkpoint_path();
+  finding.unit = "checkpoint";
+  finding.message += advice;
+  return finding;
+}
+
+std::optional<Finding> omission(const StoreMap& map, const std::optional<Error>& fault,
+                                Severity severity, const char* code, std::string_view advice) {
+  if (!fault) {
+    return std::nullopt;
+  }
+  Finding finding = checkpoint_finding(map, *fault, advice);
+  finding.code = code;
+  finding.severity = severity;
+  finding.verdict = Verdict::unknown;
+  return finding;
+}
+
 }  // namespace
+
+std::uint64_t Checkpoint::word(std::size_t offset) const { return header_word(bytes, offset); }
+
+base::ByteSpan Checkpoint::section(std::size_t number) const {
+  const Section range = number < sections.size() ? sections[number] : Section{bytes.size(), 0};
+  return base::ByteSpan(bytes).subspan(range.offset, range.length);
+}
+
+// Some writers of version 4, whose text is never compressed, put its flags in the feature word.
+bool Checkpoint::has_positions() const {
+  return version >= 4 && ((word(k_features_word) | word(k_flags_word)) & 1) != 0;
+}
+
+bool Checkpoint::has_text_blocks() const { return version < 4 && (word(k_features_word) & 1) != 0; }
 
 Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,
                                      const PayloadContext& payloads) {
@@ -429,8 +430,14 @@ Result<CheckpointOutcome> check_checkpoint(const StoreMap& map, const PayloadCon
                  decode_checkpoint(std::move(file), map.live_name, payloads));
     out.locked = checkpoint.bytes.empty();
     if (!out.locked) {
-      VARVE_ASSIGN(out.summary,
+      VARVE_ASSIGN(const CheckpointSummary summary,
                    read_checkpoint_documents(checkpoint, payloads.rules, max_bytes, visit));
+      out.terms_omitted =
+          omission(map, summary.terms_fault, Severity::warning, "checkpoint-terms-omitted",
+                   ", or an unknown form of term index; its chunks get \"terms\":null");
+      out.text_omitted =
+          omission(map, summary.text_fault, Severity::error, "checkpoint-unsupported",
+                   ", or an unknown form of compressed text; `state --partial` omits that text");
     }
     return {};
   }();
@@ -439,9 +446,8 @@ Result<CheckpointOutcome> check_checkpoint(const StoreMap& map, const PayloadCon
     if (code != ErrorCode::damaged && code != ErrorCode::unsupported && code != ErrorCode::limit) {
       return std::unexpected(std::move(checked).error());
     }
-    out.fault = to_finding(checked.error());
-    out.fault->file = map.checkpoint_path();
-    out.fault->unit = "checkpoint";
+    out.fault = checkpoint_finding(map, checked.error(),
+                                   code == ErrorCode::damaged ? "; restore it from a backup" : "");
   }
   return out;
 }

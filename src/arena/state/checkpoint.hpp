@@ -6,8 +6,8 @@
 //        feature bits; from 72 the numbers of slots, chunks, words, documents and terms
 //   120  offset and length of each section
 //   328  the sections, without gaps: two term dictionaries with their block tables, postings,
-//   slots,
-//        id offsets, ids, record offsets, records, and those of later versions
+//        slots, id offsets, ids, record offsets, records; then skip tables and word positions
+//        (version 4), or the dictionary, table and blocks of compressed text
 //
 // An encrypted one is "HMSCKPE\1" and 32 more bytes of header, then an envelope of the plain file.
 #pragma once
@@ -34,12 +34,23 @@ struct Checkpoint {
   bool encrypted = false;
   unsigned version = 0;
   std::vector<Section> sections;
+
+  std::uint64_t word(std::size_t offset) const;
+  // Empty, and at the end of the file, if the table does not have it.
+  base::ByteSpan section(std::size_t number) const;
+  std::uint64_t offset_of(base::ByteSpan part) const {
+    return static_cast<std::uint64_t>(part.data() - bytes.data());
+  }
+  bool has_positions() const;
+  bool has_text_blocks() const;
 };
 
 struct CheckpointSummary {
   std::uint64_t documents = 0;
-  bool has_terms = true;  // only the postings of version 1 are decoded; else `terms` is null
-  bool has_text = true;   // text in compressed blocks is not decoded, and is null
+  // No bytes of the engine confirm the term index of versions 2 to 4 or compressed text. If either
+  // does not decode although the checksum matches, it is null in the documents and is not damage.
+  std::optional<Error> terms_fault;
+  std::optional<Error> text_fault;
 };
 
 // Errors have an offset and no path: bad-checkpoint (damaged), checkpoint-unsupported and
@@ -50,7 +61,7 @@ Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generati
                                      const PayloadContext& payloads);
 
 // Checks all documents, and calls `visit` with each as a Document mutation, in order of id. The
-// decoded terms may take `max_bytes`.
+// decoded terms and text may take `max_bytes`.
 Result<CheckpointSummary> read_checkpoint_documents(
     const Checkpoint& checkpoint, const PayloadRules& rules, std::uint64_t max_bytes,
     const std::function<void(const Mutation&)>& visit);
@@ -61,7 +72,8 @@ Result<base::Bytes> read_checkpoint_file(const StoreMap& map, std::uint64_t max_
 struct CheckpointOutcome {
   std::optional<Finding> fault;  // an error finding; some documents may have been visited
   bool locked = false;           // encrypted, and there is no key: only its header was checked
-  CheckpointSummary summary;
+  std::optional<Finding> terms_omitted;  // a warning
+  std::optional<Finding> text_omitted;   // an error with the verdict `unknown`
   std::uint64_t file_bytes = 0;
 };
 

@@ -15,14 +15,15 @@ Finding refusal_of(const SegmentContext& segment, std::uint64_t offset, std::uin
   switch (view.what) {
     case PayloadClass::txn3:
       fault = {"unsupported-payload", 0,
-               "the payload is not valid HMS-TXN-3: the log has no state"};
+               "the payload is not valid HMS-TXN-3, so the log has no state"};
       break;
     case PayloadClass::encrypted:
       fault = {"decrypt-failed", 0,
                "the payload is encrypted; pass --key-file or --passphrase-file"};
       break;
     case PayloadClass::opaque:
-      fault = {"unsupported-payload", 0, "the payload is no transaction: the log has no state"};
+      fault = {"unsupported-payload", 0,
+               "the payload is not a transaction, so the log has no state"};
       break;
     default:
       fault = *view.fault;
@@ -152,25 +153,18 @@ class Folder {
     if (outcome.fault) {
       return refuse(*std::move(outcome.fault));
     }
-    const auto gap = [&](Severity severity, const char* code, const char* message) {
-      Finding finding = note_finding(code, map.checkpoint_path(), message);
-      finding.severity = severity;
-      finding.verdict = Verdict::unknown;
-      return finding;
-    };
     if (outcome.locked) {
-      return refuse(gap(Severity::error, "decrypt-failed",
-                        "the checkpoint is encrypted; pass --key-file or --passphrase-file"));
+      Finding finding =
+          note_finding("decrypt-failed", map.checkpoint_path(),
+                       "the checkpoint is encrypted; pass --key-file or --passphrase-file");
+      finding.severity = Severity::error;
+      finding.verdict = Verdict::unknown;
+      return refuse(std::move(finding));
     }
-    if (!outcome.summary.has_terms) {
-      findings_.add(gap(Severity::warning, "checkpoint-terms-omitted",
-                        "the term index of this checkpoint version is not decoded; its chunks have "
-                        "\"terms\":null"));
+    if (outcome.terms_omitted) {
+      findings_.add(*std::move(outcome.terms_omitted));
     }
-    return outcome.summary.has_text ? Result<void>()
-                                    : refuse(gap(Severity::error, "checkpoint-unsupported",
-                                                 "the checkpoint's compressed text is not decoded; "
-                                                 "--partial shows its documents without text"));
+    return outcome.text_omitted ? refuse(*std::move(outcome.text_omitted)) : Result<void>();
   }
 
   Verdict verdict = Verdict::clean;

@@ -14,7 +14,7 @@ std::optional<Error> refusal_to_compact(const StoreMap& map) {
     return fail(ErrorCode::unsupported, word, message, map.path).error();
   };
   if (!map.schema) {
-    return refuse("no-schema", "without store.json nothing says what the payloads mean");
+    return refuse("no-schema", "payloads cannot be interpreted without store.json");
   }
   if (map.schema->encrypted && !map.key) {
     return refuse("unsupported-payload",
@@ -114,7 +114,8 @@ Result<void> StateSource::confirm(std::span<const std::byte> payload) {
   const auto fault = look_at_payload(payloads_, payload, scratch_).fault;
   if (fault) {
     return fail(ErrorCode::unsupported, fault->word,
-                std::string("the state holds what the format refuses: ") + fault->what, path_);
+                std::string("the state contains something that the format refuses: ") + fault->what,
+                path_);
   }
   for (const Mutation& mutation : scratch_.mutations) {
     read_back_->apply(mutation);
@@ -127,8 +128,8 @@ Result<void> StateSource::confirmed() {
   read_back_.reset();
   if (digest.high != digest_.high || digest.low != digest_.low) {
     return fail(ErrorCode::unsupported, "state-not-reproducible",
-                "an id was used for several things in turn, so that no short log leads to the same "
-                "state: the store stays as it is",
+                "an id was reused for different kinds of entity, so no compacted log reproduces "
+                "the state; the store is unchanged",
                 path_);
   }
   return {};

@@ -192,7 +192,7 @@ class Compactor {
       Sink(LogWriter& writer, std::uint64_t& frames) : writer_(writer), frames_(frames) {}
       Result<void> add(std::span<const std::byte> payload) override {
         if (payload.empty() || payload.size() > k_max_payload_bytes) {
-          return fail(ErrorCode::limit, "payload-size", "a payload has 1 to 52428800 bytes");
+          return fail(ErrorCode::limit, "payload-size", "a payload must have 1 to 52428800 bytes");
         }
         frame_.clear();
         append_frame(payload, 0, frame_);
@@ -346,7 +346,7 @@ Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source,
                                                 const std::optional<Position>& keep_from) {
   const std::unique_lock one_at_a_time(compaction_mutex, std::try_to_lock);
   if (!one_at_a_time.owns_lock()) {
-    return fail(ErrorCode::locked, "locked", "a compaction is running", path);
+    return fail(ErrorCode::locked, "locked", "another compaction is already running", path);
   }
   return Compactor(*this, source, keep_from).run();
 }

@@ -52,10 +52,11 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
                                  const CreateOptions& options) {
   const auto geometry = geometry_of(options.version);
   if (!geometry || options.version < 2) {
-    return fail(ErrorCode::invalid_argument, "version", "new stores have version 2, 3 or 4");
+    return fail(ErrorCode::invalid_argument, "version",
+                "the format version of a new store must be 2, 3 or 4");
   }
   if (options.dimensions == 0 || options.dimensions > k_max_dimensions) {
-    return fail(ErrorCode::invalid_argument, "dimensions", "dimensions are 1 to 1000000");
+    return fail(ErrorCode::invalid_argument, "dimensions", "the dimensions must be 1 to 1000000");
   }
   VARVE_TRY(refuse_if_occupied(files, path));
   const std::string schema = schema_text(schema_of(options));

@@ -22,7 +22,7 @@ std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t posi
   return fail(ErrorCode::damaged, "frames-behind-end",
               "a valid frame follows the end of the log in " + map.segments[position].name +
                   "; inspect it with `varve verify`, then pass --discard-frames-behind-end to save "
-                  "it aside and clear it",
+                  "a copy and clear it",
               map.path);
 }
 

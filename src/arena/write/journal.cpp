@@ -20,8 +20,8 @@ std::optional<Error> refusal_to_write(const StoreMap& map) {
   }
   if (map.manifest_lost) {
     return fail(ErrorCode::damaged, "bad-manifest",
-                "format.json is missing, and the segments are not those of a store that never had "
-                "one: restore it before writing",
+                "format.json is missing, and the segments belong to a version that has one; "
+                "restore it before writing",
                 map.path)
         .error();
   }
@@ -31,7 +31,7 @@ std::optional<Error> refusal_to_write(const StoreMap& map) {
 Result<void> may_begin(const StoreMap& map) {
   if (!map.fresh() || !map.manifest) {
     return fail(ErrorCode::not_a_store, "segments-missing",
-                "there is no segment, and no manifest of an arena that was just made", map.path);
+                "there is no segment, and no manifest that would indicate a new arena", map.path);
   }
   return {};
 }
@@ -149,7 +149,7 @@ void Journal::Impl::set_generation(std::string name) {
 Result<void> Journal::Impl::refuse_if_dead() const {
   if (dead) {
     return fail(ErrorCode::poisoned, "poisoned",
-                "the journal is closed, or must be opened and recovered again", path);
+                "the journal is closed, or an earlier write failed; reopen it", path);
   }
   return {};
 }
@@ -160,7 +160,7 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
     return fail(ErrorCode::invalid_argument, std::move(word), std::move(message));
   };
   if (payload.empty() || payload.size() > k_max_payload_bytes) {
-    auto error = refuse("payload-size", "a payload has 1 to 52428800 bytes");
+    auto error = refuse("payload-size", "a payload must have 1 to 52428800 bytes");
     error.error().actual = Number::decimal(payload.size());
     return error;
   }
@@ -173,7 +173,7 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
   if (payloads.encrypted && !payloads.key) {
     return form_of(payload) == TransactionForm::unknown
                ? Result<void>()
-               : refuse("unsupported-payload", "the store is encrypted, the payload is not");
+               : refuse("unsupported-payload", "the store is encrypted but the payload is not");
   }
   thread_local PayloadScratch scratch;
   const PayloadView view = look_at_payload(payloads, payload, scratch);
@@ -219,7 +219,8 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
 Result<void> Journal::Impl::submit(std::span<Item> items) {
   for (const Item& item : items) {
     if (item.frame.size() > map.geometry.segment_bytes) {
-      return fail(ErrorCode::invalid_argument, "payload-size", "the frame fits in no segment");
+      return fail(ErrorCode::invalid_argument, "payload-size",
+                  "the frame is larger than a segment");
     }
   }
   return queue.submit(items);

@@ -57,7 +57,7 @@ template <class Step>
 auto LogWriter::guarded(Step step) -> decltype(step()) {
   if (poisoned_) {
     return fail(ErrorCode::poisoned, "poisoned",
-                "an earlier append failed: the arena must be opened and recovered again",
+                "an earlier append failed; reopen the arena to recover it",
                 file_ ? file_->path() : directory_->path());
   }
   auto outcome = step();
@@ -130,7 +130,7 @@ Result<void> LogWriter::write_pending() {
 
 Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
   if (frame.size() > geometry_.segment_bytes) {
-    return fail(ErrorCode::invalid_argument, "payload-size", "the frame fits in no segment");
+    return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
   return guarded([&]() -> Result<LogPlace> {
     if (frame.size() > geometry_.segment_bytes - end().offset) {

@@ -39,14 +39,16 @@ std::string damage_text(const Damage& damage) {
       return fmt::format("bad frame in a segment that is not the last (corrupt-frame), reason {}",
                          word);
     case Damage::Kind::in_progress:
-      return "an append was in progress here while the bytes were read: the log is read up to it";
+      return "an append was in progress here while the bytes were read; the log is read up to this "
+             "point";
     case Damage::Kind::limit:
-      return fmt::format("a frame of {} bytes needs more memory than allowed: not checked",
-                         damage.at.header.raw_len);
+      return fmt::format(
+          "a frame of {} bytes exceeds the memory limit and was not checked; raise --max-memory",
+          damage.at.header.raw_len);
     case Damage::Kind::undecided:
       return fmt::format(
-          "bad frame, reason {}; whether it was committed cannot be told, since the "
-          "bytes behind it are made to be expensive",
+          "bad frame, reason {}; it may have been committed, but the search for the next valid "
+          "frame exceeded its work limit",
           word);
   }
   return {};

@@ -87,7 +87,7 @@ Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& 
 
 WriteReport::Action saving(const StoreMap& map, std::size_t position, const Range& range) {
   return {map.segment_path(map.segments[position]),
-          "save aside into " + std::string(aside_directory(map)), range.begin, range.length()};
+          "save a copy in " + std::string(aside_directory(map)), range.begin, range.length()};
 }
 
 Result<void> clear_range(const StoreMap& map, std::size_t position, const Range& range) {
@@ -120,8 +120,7 @@ Result<std::vector<WriteReport::Action>> write_back_in_place(const StoreMap& map
                        plan.tail.end, end.size()});
   }
   if (const auto left = range_to_clear(plan, Consent::no)) {
-    actions.push_back(
-        {last, "leave in place (no space to save aside)", left->begin, left->length()});
+    actions.push_back({last, "leave in place (no space for a copy)", left->begin, left->length()});
   }
   return actions;
 }

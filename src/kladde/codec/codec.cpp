@@ -100,15 +100,15 @@ const char* to_text(SlotStatus status) {
     case SlotStatus::no_magic:
       return "no magic";
     case SlotStatus::page_size:
-      return "another page size";
+      return "unsupported page size";
     case SlotStatus::content_size:
       return "content size does not fit";
     case SlotStatus::checksum:
-      return "checksum does not hold";
+      return "checksum mismatch";
     case SlotStatus::kind:
       return "wrong page kind";
     case SlotStatus::parity:
-      return "epoch of the wrong parity";
+      return "epoch has the wrong parity";
   }
   return "";
 }

@@ -26,7 +26,7 @@ Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files
   }
   VARVE_ASSIGN(const io::FileIdentity saved, files.identity_of(path));
   return std::vector<WriteReport::Action>{
-      {path, "save a newer header that does not hold, and its pages", 0, saved.size_bytes}};
+      {path, "save a copy of a corrupt newer header and its pages", 0, saved.size_bytes}};
 }
 
 class RecordAppender final : public Appender {
@@ -169,7 +169,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   }
   VARVE_ASSIGN(const bool hides, may_hide_newer_state(*file, *world, journal));
   if (hides) {
-    report.detail.set("newer_header", "does not hold: what it had is not in this state");
+    report.detail.set("newer_header", "corrupt: its changes are missing from this state");
   }
   if (journal.transactions == 0 && !journal.went_on) {
     return report;

@@ -68,8 +68,7 @@ class Explainer {
       std::byte raw[model::k_explain_raw_bytes];
       VARVE_ASSIGN(const std::size_t got, file_.read_at(raw, whole));
       rows_.bytes(whole, base::ByteSpan(raw).first(got), file_bytes - whole, 0, "partial page", "",
-                  "a file is a whole number of pages: the rest is ignored", Check::none,
-                  Class::gap);
+                  "bytes after the last complete page are ignored", Check::none, Class::gap);
     }
     return {};
   }
@@ -93,8 +92,8 @@ class Explainer {
     }
     const std::byte zeros[model::k_explain_raw_bytes]{};
     rows_.bytes(page * k_page_bytes, zeros, count * k_page_bytes, 0, "hole",
-                std::to_string(count) + " pages",
-                "reachable from nowhere, and not stored: reads as zeros", Check::none, Class::gap);
+                std::to_string(count) + " pages", "unreachable and not stored; reads as zeros",
+                Check::none, Class::gap);
     return count;
   }
 
@@ -136,8 +135,7 @@ class Explainer {
     const bool known = view && (view->kind == k_kind_table || view->kind == k_kind_data);
     if (!known) {
       rows_.add(std::move(row));
-      return field(0, k_page_bytes, "unused", "", "reachable from nowhere: may hold anything",
-                   Class::gap);
+      return field(0, k_page_bytes, "unused", "", "unreachable; may contain anything", Class::gap);
     }
     const std::string what = std::string(view->kind == k_kind_table ? "table page" : "data page") +
                              " of epoch " + std::to_string(view->epoch);
@@ -158,7 +156,7 @@ class Explainer {
     const Slot slot = decode_slot(index, bytes_);
     const bool governs = spans_ != nullptr ? spans_->header && spans_->slot == index
                                            : world_ != nullptr && world_->slot == index;
-    row.meaning = governs ? "the governing header" : "the other header slot, not looked at";
+    row.meaning = governs ? "the governing header" : "the other header slot, not examined";
     row.check = slot.valid() ? Check::holds : Check::fails;
     if (!slot.valid()) {
       row.meaning += std::string(": ") + to_text(slot.status);
@@ -219,17 +217,17 @@ class Explainer {
     } else if (table) {
       table_content(at, content);
     } else if (owners == nullptr) {
-      field(at, content, "content", "", "whose it was, only the address table said",
-            Class::payload);
+      field(at, content, "content", "", "owner unknown without the address table", Class::payload);
     } else {
       data_content(at, content, *owners);
     }
     const auto end = static_cast<std::uint32_t>(at + content);
     field(end, k_page_crc_bytes, "crc", to_text(Number::hex32(stored)),
-          "CRC-32C of what stands before content_size, and of the content", Class::unset,
+          "CRC-32C of the bytes before content_size and of the content", Class::unset,
           stored == calculated ? Check::holds : Check::fails);
     const std::uint32_t padding = end + k_page_crc_bytes;
-    field(padding, k_page_bytes - padding, "padding", "", "not covered, not read", Class::padding);
+    field(padding, k_page_bytes - padding, "padding", "", "not checksummed, not read",
+          Class::padding);
   }
 
   void span_content(std::size_t at, std::size_t content, bool table) {
@@ -289,7 +287,7 @@ class Explainer {
     for (const DataOwner& owner : owners) {
       const std::size_t from = std::clamp<std::size_t>(owner.offset, done, end);
       const std::size_t to = std::clamp<std::size_t>(owner.offset + owner.size, from, end);
-      field(done, from - done, "dead bytes", "", "no statement that wins refers to them",
+      field(done, from - done, "dead bytes", "", "no effective statement refers to them",
             Class::gap);
       field(from, to - from, "content", "allocation " + std::to_string(owner.id),
             "bytes " + std::to_string(owner.start) + " to " +
@@ -297,7 +295,7 @@ class Explainer {
             Class::payload);
       done = to;
     }
-    field(done, end - done, "dead bytes", "", "no statement that wins refers to them", Class::gap);
+    field(done, end - done, "dead bytes", "", "no effective statement refers to them", Class::gap);
   }
 
   void journal_page(PageNumber page) {
@@ -308,7 +306,8 @@ class Explainer {
       done = part.offset + part.length;
     }
     field(done, k_page_bytes - done, "tail", "",
-          "behind the last whole transaction: stale bytes, zeros or an unfinished one", Class::gap);
+          "after the last complete transaction: stale bytes, zeros or an unfinished one",
+          Class::gap);
   }
 
   // A part of the current page; skipped if it is empty.

@@ -64,7 +64,7 @@ void JournalLayout::add_texts(const JournalTransaction& transaction, RecordTexts
   }
   fields_.push_back({k_transaction_crc_bytes,
                      {0, 0, "crc", to_text(Number::hex32(transaction.crc)),
-                      name + ": the chain value behind its last record", true}});
+                      name + ": the chain value after its last record", true}});
 }
 
 void JournalLayout::finish(std::span<const PageNumber> reached) {

@@ -71,8 +71,10 @@ std::unexpected<Error> no_root_type(const std::string& store) {
 Result<std::string> View::bytes_of(const Snapshot& snapshot, Id id) const {
   const std::uint32_t size = snapshot.state.size(id);
   if (size > options_.max_memory_bytes) {
-    return fail(ErrorCode::limit, word::limit,
-                "allocation " + std::to_string(id) + " is larger than the memory limit", path_);
+    return fail(
+        ErrorCode::limit, word::limit,
+        "allocation " + std::to_string(id) + " is larger than the memory limit; raise --max-memory",
+        path_);
   }
   std::string bytes;
   VARVE_TRY(append_contents(snapshot.pages, snapshot.state, id, 0, size, bytes));

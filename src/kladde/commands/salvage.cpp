@@ -163,7 +163,8 @@ class Salvage {
     FindingList findings;
     VARVE_TRY(replay_journal(*source_.file, world_, source_.load, Policy::report(findings), state));
     if (std::ranges::count(findings.findings(), word::limit, &Finding::code) > 0) {
-      return fail(ErrorCode::limit, word::limit, "replaying the journal needs more memory",
+      return fail(ErrorCode::limit, word::limit,
+                  "replaying the journal exceeds the memory limit; raise --max-memory",
                   report_.path);
     }
     Json holes = Json::array();
@@ -309,8 +310,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   if (verified.verdict == Verdict::unknown) {
     return fail(ErrorCode::unsupported, "unsupported",
-                "this build does not understand the file, so that nothing of it can be proven",
-                path);
+                "this build does not understand the file, so none of it can be verified", path);
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
   if (const auto version = source.taken.world.header.format_version; version != k_format_version) {

@@ -124,7 +124,7 @@ Result<SalvageSource> open_salvage_source(const std::string& path, const Salvage
   auto& left = take_older ? newer : older;
   if (!taken) {
     return fail(ErrorCode::damaged, "no-valid-header",
-                "no header holds that could say which pages are whose", path);
+                "neither header is valid, so the owners of the pages are unknown", path);
   }
   source.load.generation = take_older ? Generation::older : Generation::newer;
   source.taken = *std::move(taken);

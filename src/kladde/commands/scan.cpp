@@ -261,7 +261,8 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
       finding.verdict = Verdict::unknown;
       finding.unit = "allocation";
       finding.index = id;
-      finding.message = "allocation " + std::to_string(id) + " is larger than the memory limit";
+      finding.message = "allocation " + std::to_string(id) +
+                        " is larger than the memory limit; raise --max-memory";
       findings.add(std::move(finding));
       continue;
     }
@@ -311,9 +312,9 @@ Result<Json> View::plan_once(const ScanRequest& request) {
       .set("path", path_)
       .set("epoch", world->header.epoch)
       .set("table_pages", std::uint64_t{world->tree.pages.size()})
-      .set("table_why", "says which pages the journal may not use")
+      .set("table_why", "shows which pages the journal may not use")
       .set("data_pages", state ? world->data_pages.count() : std::uint64_t{0})
-      .set("data_why", state ? "the flushed state is printed" : "the journal alone is printed")
+      .set("data_why", state ? "the flushed state is printed" : "only the journal is printed")
       .set("journal_pages", std::move(pages))
       .set("journal_transactions", journal.transactions)
       .set("journal_why", "a journal is a chain: it is read from its first page to its end");

@@ -74,7 +74,7 @@ void note_partial_page(const World& world, FindingSink& findings) {
   const std::uint64_t whole = world.page_count * k_page_bytes;
   if (world.file_bytes > whole && world.page_count < k_max_pages) {
     Finding finding = aside(Severity::note, word::partial_page, whole,
-                            "the file ends in a part of a page, which is ignored");
+                            "the file ends in a partial page, which is ignored");
     finding.length = world.file_bytes - whole;
     findings.add(std::move(finding));
   }
@@ -82,10 +82,10 @@ void note_partial_page(const World& world, FindingSink& findings) {
 
 void note_unsized(const World& world, Dialect dialect, FindingSink& findings) {
   if (const auto id = find_unsized(world, dialect)) {
-    Finding finding = aside(Severity::warning, word::no_size, world.slot * k_page_bytes,
-                            "allocation " + std::to_string(*id) +
-                                " has content and nothing states its size: is the store of "
-                                "dialect a?");
+    Finding finding =
+        aside(Severity::warning, word::no_size, world.slot * k_page_bytes,
+              "allocation " + std::to_string(*id) +
+                  " has content and nothing states its size; the store may use dialect a");
     finding.unit = "allocation";
     finding.index = *id;
     findings.add(std::move(finding));
@@ -132,8 +132,8 @@ Result<void> note_unreached(const io::File& file, const World& world, const Jour
   if (bad > 0) {
     Finding finding = aside(Severity::note, word::unreached, first * k_page_bytes,
                             std::to_string(bad) +
-                                " pages that nothing reaches fail their checksums (they may hold "
-                                "anything, journal remains included)");
+                                " unreachable pages fail their checksums (they may contain "
+                                "anything, including old journals)");
     finding.length = k_page_bytes;
     finding.unit = "page";
     finding.index = first;
@@ -150,14 +150,15 @@ void report_tail(const Journal& journal, FindingSink& findings) {
   if (journal.went_on) {
     finding.verdict = Verdict::torn;
     finding.code = word::torn_tail;
-    finding.message = std::string("the journal went on behind its last whole transaction (") +
+    finding.message = std::string("the journal continued after its last complete transaction (") +
                       to_text(journal.stop) +
                       "); the format opens the store without the unfinished one";
     findings.add(std::move(finding));
   } else if (!journal.tail_is_zero && !journal.corrupt) {
     finding.severity = Severity::note;
     finding.code = word::unproven_tail;
-    finding.message = "what follows the last whole transaction cannot be told from stale bytes";
+    finding.message =
+        "the bytes after the last complete transaction cannot be distinguished from stale ones";
     findings.add(std::move(finding));
   }
 }
@@ -179,7 +180,7 @@ Result<const VerifyReceipt::Part*> proven_pages(const io::File& file,
   }
   VARVE_ASSIGN(const std::string slots, slots_digest(file));
   if (!part->same_file(identity) || identity.size_bytes < part->size_bytes) {
-    receipt.mismatch("", "it is another file, or shorter than it was");
+    receipt.mismatch("", "the file was replaced or truncated");
     return nullptr;
   }
   if (slots.empty() || slots != part->proof) {
@@ -203,7 +204,7 @@ Result<bool> still_proven(const io::File& file, const io::FileIdentity& identity
   if (journal.transactions > part.number("transactions")) {
     return true;
   }
-  receipt.mismatch("", "it was written to, and nothing was appended");
+  receipt.mismatch("", "the file was modified, but nothing was appended");
   return false;
 }
 

@@ -205,7 +205,7 @@ Result<StoreInfo> View::info_once() {
                  other.valid() ? Json(other.header.epoch) : Json(to_text(other.status)));
   VARVE_ASSIGN(const auto world, load_world(*file_, load_request(false), policy));
   if (!world) {  // the header holds, so that it was the limit on memory
-    out.tail = std::string("not looked at: ") + word::limit;
+    out.tail = std::string("not examined: ") + word::limit;
     out.detail.set("refused", word::limit);
     return out;
   }

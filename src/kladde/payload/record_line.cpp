@@ -20,7 +20,7 @@ Result<std::uint32_t> number_in(dom::element object, const char* key) {
   }
   const auto number = model::line_integer<std::uint32_t>(value);
   if (!number) {
-    return bad_line(std::string("\"") + key + "\" is no integer of 32 bits");
+    return bad_line(std::string("\"") + key + "\" is not an unsigned 32-bit integer");
   }
   return *number;
 }
@@ -85,7 +85,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   Line out;
   if (parser_.parse(json.data(), json.size()).get(line_) != simdjson::SUCCESS ||
       !line_.is_object()) {
-    return bad_line("no JSON object");
+    return bad_line("not a JSON object");
   }
   dom::element header;
   if (line_["header"].get(header) == simdjson::SUCCESS) {
@@ -97,7 +97,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   if (line_["txn"].get(number) == simdjson::SUCCESS) {
     out.number = model::line_integer<std::int64_t>(number);
     if (!out.number) {
-      return bad_line("\"txn\" is no integer");
+      return bad_line("\"txn\" is not an integer");
     }
   }
   return out;
@@ -143,7 +143,7 @@ Result<void> RecordLineParser::add_record(Transaction& transaction) const {
     VARVE_ASSIGN(const std::uint32_t old_length, number("old_len"));
     transaction.splice(id, offset, old_length, bytes);
   } else {
-    return bad_line("\"op\" is free, resize, write, splice, copy or move");
+    return bad_line("\"op\" must be free, resize, write, splice, copy or move");
   }
   return {};
 }
@@ -153,7 +153,7 @@ Result<void> RecordLineParser::add(Transaction& transaction) const {
   VARVE_TRY(add_record(transaction));
   return transaction.records() > before
              ? Result<void>()
-             : bad_line("an id is 0, or an offset and a length reach behind 2^32-1");
+             : bad_line("an id is 0, or an offset plus a length exceeds 2^32-1");
 }
 
 }  // namespace varve::kladde

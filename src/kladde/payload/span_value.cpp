@@ -148,7 +148,8 @@ class SpanValueReader {
   std::uint64_t varint() {
     const std::size_t start = cursor_.position();
     const std::uint64_t number = cursor_.varint().value_or(0);
-    require(cursor_.position() - start == varint_bytes(number), "a varint is cut or not minimal");
+    require(cursor_.position() - start == varint_bytes(number),
+            "a varint is truncated or not minimal");
     return number;
   }
 

@@ -180,11 +180,11 @@ class PlaceCheck {
   void visit_member(std::uint32_t index, Encoding encoding) {
     const TypeKind kind = table_[index].kind;
     if (kind == TypeKind::sequence) {
-      breach_ = "a sequence stands only under a pointer, a packed wrapper or a small";
+      breach_ = "a sequence may appear only under a pointer, a packed wrapper or a small";
     } else if (kind == TypeKind::packed) {
-      breach_ = "packed stands only under a pointer";
+      breach_ = "packed may appear only under a pointer";
     } else if (encoding == Encoding::slotted && !sizes_[index]) {
-      breach_ = "a type without fixed encoding stands in a slotted place";
+      breach_ = "a type without a fixed encoding appears in a slotted place";
     } else {
       visit(index, encoding);
     }

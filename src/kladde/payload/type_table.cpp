@@ -36,7 +36,7 @@ class TypeDecoder {
     }
     // Every descriptor takes at least a byte.
     if (count > cursor_.remaining()) {
-      return bad_table(0, "more types are announced than the table has bytes");
+      return bad_table(0, "the number of types exceeds the size of the table");
     }
     count_ = count;
     TypeTable table(static_cast<std::size_t>(count));
@@ -54,7 +54,7 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     const auto tag = cursor_.u8();
     if (!tag) {
-      return bad_table(at, "the table ends where a type is due");
+      return bad_table(at, "the table ends before its last type");
     }
     if (*tag < k_first_compound) {
       if (*tag > k_last_primitive) {
@@ -90,7 +90,7 @@ class TypeDecoder {
     const std::size_t at = cursor_.position();
     type.width = cursor_.u8().value_or(0);
     if (type.width != 1 && type.width != 2 && type.width != 4 && type.width != 8) {
-      return bad_table(at, "a discriminant is 1, 2, 4 or 8 bytes wide");
+      return bad_table(at, "a discriminant must be 1, 2, 4 or 8 bytes wide");
     }
     VARVE_ASSIGN(const std::uint64_t count, number("the number of variants"));
     for (std::uint64_t i = 0; i < count; ++i) {
@@ -100,7 +100,7 @@ class TypeDecoder {
       const bool ascends =
           type.variants.empty() || type.variants.back().discriminant < variant.discriminant;
       if (!ascends || (type.width < 8 && variant.discriminant >> (8 * type.width) != 0)) {
-        return bad_table(variant_at, "discriminants ascend and fit their width");
+        return bad_table(variant_at, "discriminants must ascend and fit their width");
       }
       VARVE_ASSIGN(variant.name, text());
       VARVE_TRY(read_fields(variant.fields));

@@ -108,13 +108,13 @@ class Owners {
 Finding finding_of(Owners& owners, const PageFault& bad) {
   const std::string_view code = bad.fault.word;
   const char* what = code == word::page_check  ? " fails its checksum"
-                     : code == word::page_kind ? " is of another kind"
+                     : code == word::page_kind ? " has the wrong kind"
                      : code == word::page_newer
                          ? " is newer than the header (the platform broke its fsync promise)"
                          : " is referred to past its content";
   Finding finding = page_finding(bad.use.page, k_data_page_unit, bad.fault,
                                  "data page " + std::to_string(bad.use.page) + what +
-                                     "; it holds bytes of " + owners.of(bad.use.page));
+                                     "; allocations affected: " + owners.of(bad.use.page));
   if (bad.loose) {
     finding.severity = Severity::warning;
   }

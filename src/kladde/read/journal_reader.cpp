@@ -249,7 +249,7 @@ class JournalRead {
   Result<void> complain_in_use(PageNumber page) {
     return policy_.complain(
         page_finding(page, "journal page", {word::journal_in_use, 0, {}, {}},
-                     "the journal goes on in page " + std::to_string(page) +
+                     "the journal continues in page " + std::to_string(page) +
                          ", which the table uses: the next append would overwrite live data"));
   }
 
@@ -328,7 +328,7 @@ Result<Journal> replay_journal(const io::File& file, const World& world, const L
     finding.index = index;
     finding.expected = fault.expected;
     finding.actual = fault.actual;
-    finding.message = "replaying the journal needs more pieces than the limit allows";
+    finding.message = "replaying the journal exceeds the memory limit; raise --max-memory";
     return policy.complain(std::move(finding));
   };
   std::uint64_t last_offset = 0;

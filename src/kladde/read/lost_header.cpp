@@ -154,8 +154,8 @@ Result<bool> note_hidden_state(const io::File& file, const World& world, const J
   finding.index = other;
   finding.message = "slot " + std::to_string(other) + " is invalid (" +
                     to_text(world.slots.slot[other].status) +
-                    ") and may have been the newer header: what is shown may be an older state, "
-                    "and `varve salvage` may get the newer one back";
+                    ") and may have been the newer header; an older state may be shown, and `varve "
+                    "salvage` may recover the newer one";
   findings.add(std::move(finding));
   return true;
 }

@@ -18,7 +18,7 @@ std::unexpected<Error> changed_while_read(const io::File& file, std::uint64_t of
   error.path = file.path();
   error.offset = offset;
   error.reason = "changed";
-  error.message = "the store changes while it is read; try again later";
+  error.message = "the store keeps changing while it is read; try again later";
   return std::unexpected(std::move(error));
 }
 

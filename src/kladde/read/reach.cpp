@@ -32,7 +32,7 @@ class ReachCheck {
     if (!table) {
       note(word::type_table, "the schema table, allocation " +
                                  std::to_string(header_.schema_table) +
-                                 ", is no descriptor table: " + table.error().message);
+                                 ", is not a descriptor table: " + table.error().message);
       return {};
     }
     const Fingerprint fingerprint = type_fingerprint(*table);
@@ -143,9 +143,9 @@ class ReachCheck {
                            list(leaked));
     }
     if (unreadable_ > 0) {
-      note(word::value, std::to_string(unreadable_) +
-                            " allocations do not hold what their type descriptor says; leaks "
-                            "cannot be told");
+      note(word::value,
+           std::to_string(unreadable_) +
+               " allocations do not match their type descriptors, so leaks cannot be detected");
     }
   }
 

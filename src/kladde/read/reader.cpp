@@ -110,13 +110,11 @@ class WorldLoad {
     finding.offset = world_.slots.governing.value_or(0) * k_page_bytes;
     finding.length = k_page_bytes;
     finding.unit = "header";
-    finding.message =
-        evidence == SpanEvidence::proven
-            ? "the file is of the span revision of kladde, for which this build supports only "
-              "info, "
-              "verify, cat, get --root, explain and backup"
-            : "the file appears to be of the span revision of kladde and has no schema that this "
-              "build knows; open it with the program that wrote it";
+    finding.message = evidence == SpanEvidence::proven
+                          ? "the file uses the span revision of kladde, for which this build "
+                            "supports only info, verify, cat, get --root, explain and backup"
+                          : "the file appears to use the span revision of kladde and has no schema "
+                            "that this build knows; open it with the program that wrote it";
     VARVE_TRY(policy_.complain(std::move(finding)));
     return true;
   }
@@ -317,8 +315,8 @@ Result<void> check_writable(const World& world, Dialect dialect, const std::stri
   error.path = path;
   error.reason = word::no_size;
   error.message = id_text(*id) +
-                  " has content and nothing states its size, which no writer of dialect b leaves: "
-                  "not written to (is the store of dialect a?)";
+                  " has content and nothing states its size, which no writer of dialect b "
+                  "produces; writing is refused (the store may use dialect a)";
   return std::unexpected(std::move(error));
 }
 

@@ -110,7 +110,7 @@ class SpanProbe {
 std::unexpected<Error> unknown_in_span_file(const io::File& file, std::uint64_t offset,
                                             const std::string& what) {
   auto error = fail(ErrorCode::unsupported, word::revision,
-                    what + "; the file may be of a later form of the span revision", file.path());
+                    what + "; the file may use a later form of the span revision", file.path());
   error.error().offset = offset;
   return error;
 }

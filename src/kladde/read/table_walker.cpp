@@ -33,7 +33,7 @@ Finding why_no_header(const Slots& slots, std::uint64_t file_bytes) {
     if (slot.status == SlotStatus::page_size) {
       Finding finding =
           store_finding(word::page_size, Verdict::unknown,
-                        "the header declares another page size than 4096 bytes (log2 12)");
+                        "the header declares a page size other than 4096 bytes (log2 12)");
       finding.expected = Number::decimal(k_log2_page_bytes);
       finding.actual = Number::decimal(slot.log2_page_size);
       return finding;
@@ -112,7 +112,7 @@ class TreeWalk {
       const std::string_view code = view.error().word;
       return complain(waiting.page, view.error(),
                       from + (code == word::page_check  ? "fails its checksum"
-                              : code == word::page_kind ? "is of another kind"
+                              : code == word::page_kind ? "has the wrong kind"
                                                         : "is newer than the header"));
     }
     return take_page(waiting, view->epoch, view->content);
@@ -180,7 +180,7 @@ class TreeWalk {
     finding.verdict = Verdict::unknown;
     finding.unit = "address table";
     finding.actual = Number::decimal(tree_.statements.size());
-    finding.message = "the address table needs more memory than the limit allows";
+    finding.message = "the address table exceeds the memory limit; raise --max-memory";
     return finding;
   }
 
@@ -229,7 +229,7 @@ Result<std::optional<unsigned>> choose_slot(const Slots& slots, std::uint64_t fi
   const Header& header = slots.slot[chosen].header;
   if (header.min_reader_version > k_reader_version) {
     Finding finding =
-        store_finding(word::version, Verdict::unknown, "the file asks for a newer reader");
+        store_finding(word::version, Verdict::unknown, "the file requires a newer reader");
     finding.offset = chosen * k_page_bytes;
     finding.length = k_page_bytes;
     finding.expected = Number::decimal(k_reader_version);

@@ -18,7 +18,7 @@ std::uint32_t chain_start(std::uint64_t epoch) {
 const char* to_text(StopReason reason) {
   switch (reason) {
     case StopReason::none:
-      return "the walk goes on";
+      return "the journal continues";
     case StopReason::no_page:
       return "the journal pointer names a page below 2";
     case StopReason::pointer_past_end:

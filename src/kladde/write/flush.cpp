@@ -131,9 +131,10 @@ Result<void> Flush::read_dropped(PageNumber page) {
   const std::size_t at = page < k_slot_count ? k_slot_content_offset : k_content_offset;
   const std::size_t size = base::u16le(bytes.data() + at - 2);
   const auto changed = [&] {
-    return fail(ErrorCode::damaged, word::page_check,
-                "table page " + std::to_string(page) + " is not what was read or written before",
-                store_.path);
+    return fail(
+        ErrorCode::damaged, word::page_check,
+        "table page " + std::to_string(page) + " has changed since it was last read or written",
+        store_.path);
   };
   if (at + size > k_page_bytes) {
     return changed();

@@ -236,7 +236,7 @@ Store::~Store() = default;
 
 Result<void> StoreCore::check_alive() const {
   return poisoned ? fail(ErrorCode::poisoned, "poisoned",
-                         "an earlier write or sync failed: the store must be opened anew", path)
+                         "an earlier write or sync failed; reopen the store", path)
                   : Result<void>();
 }
 

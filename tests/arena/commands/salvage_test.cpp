@@ -187,9 +187,9 @@ TEST(ArenaSalvage, APointerWithWhiteSpaceStillNamesItsGeneration) {
   const Salvaged salvaged = must_salvage(files);
   EXPECT_EQ(generation_taken(salvaged), "gen-1-100");
   EXPECT_EQ(salvaged.report.kept.records, 3U);
-  EXPECT_TRUE(choice_told(files).ends_with("another one: gen-1-200")) << choice_told(files);
+  EXPECT_TRUE(choice_told(files).ends_with("selects another: gen-1-200")) << choice_told(files);
   ASSERT_TRUE(files.erase(arena_path + "gen-1-200"));
-  EXPECT_TRUE(choice_told(files).ends_with("gen-1-100 is taken")) << choice_told(files);
+  EXPECT_TRUE(choice_told(files).ends_with("gen-1-100 is used")) << choice_told(files);
 }
 
 // Segments of 1 GiB beside a manifest that speaks of 64 MiB.

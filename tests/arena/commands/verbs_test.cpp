@@ -150,7 +150,7 @@ TEST_F(ArenaVerbs, RecoverMarksAndClearsAndSaysSo) {
   EXPECT_EQ(whats(format().recover(files_, path("store"), with({}))), "");
   at_end("store", raw_frame("unfinished", 1).substr(0, 20));
   const std::string before = tree_snapshot(scratch_ / "store");
-  const char* all = "save aside into lost+found, write end marker, clear";
+  const char* all = "save a copy in lost+found, write end marker, clear";
   const auto rehearsed = format().recover(files_, path("store"), with({}, true));
   EXPECT_EQ(whats(rehearsed), all);
   EXPECT_TRUE(rehearsed->dry_run);
@@ -182,7 +182,7 @@ TEST_F(ArenaVerbs, FramesBehindTheEndAreKeptUntilDiscarded) {
   }
   const OptionMap discard{{"discard-frames-behind-end", "1"}};
   EXPECT_EQ(whats(format().recover(files_, path("store"), with(discard, true))),
-            "save aside into lost+found, clear");
+            "save a copy in lost+found, clear");
   EXPECT_EQ(append("store", {line}, discard).value(), 1U);
   EXPECT_EQ(log(path("store")).size(), 2U);
   EXPECT_EQ(verify(files_, path("store")).words(Severity::warning), "");

@@ -145,6 +145,61 @@ TEST(Txn3, LinesOfCatAppendToTheSameBytesAndRevealAnEdit) {
             json_twin(binary_example()));
 }
 
+TEST(Txn3, TheComputedColumnHasTheSameMutationsForBothForms) {
+  struct Sink final : BatchSink {
+    Result<bool> consume(Batch batch) override {
+      const Column& column = batch.columns.back();
+      for (std::size_t row = 0; row < batch.rows; ++row) {
+        values.emplace_back(column.is_null(row) ? "null" : column.bytes(row));
+      }
+      return true;
+    }
+    std::vector<std::string> values;
+  };
+  io::SimulatedFileSystem files;
+  const std::string twin = json_twin(binary_example());
+  put(files, "/s/seg_0.bin",
+      frame(binary_example(), 0) + frame(twin, 1) + frame("other", 2) + marker());
+  const std::string array = twin.substr(k_txn2_magic.size());
+  ScanRequest request;
+  request.columns = {"mutations"};
+  for (const bool reverse : {false, true}) {
+    request.reverse = reverse;
+    Sink sink;
+    FindingList findings;
+    ASSERT_TRUE(open_view(files, "/s")->scan(request, sink, findings));
+    EXPECT_EQ(sink.values, (std::vector<std::string>{reverse ? "null" : array, array,
+                                                     reverse ? array : "null"}));
+  }
+}
+
+TEST(PayloadLine, AcceptsFractionsAndExponentsWhereAnIntegerIsRequired) {
+  const auto parsed = [](const std::string& mutations, const std::string& form = "2.0") {
+    PayloadLineParser parser;
+    const auto payload =
+        parser.parse(R"({"payload":{"txn":)" + form + R"(,"mutations":[)" + mutations + "]}}");
+    return payload ? std::string(base::as_text(*payload)) : payload.error().message;
+  };
+  const std::string chunk =
+      R"({"Document":{"id":"d","source_uri":null,"version":"1.0","metadata":{"dim":7.0},)"
+      R"("chunks":[{"id":"c","text":"a","start_byte":0#,"end_byte":1#,"vector":{"dim":64#,)"
+      R"("indices":[3#]},"embedding":[1.0],"terms":{"a":1#},"word_count":1#,"mine":2.0}]}},)"
+      R"({"Atom":{"id":"a","vector":{"dim":64#,"indices":[0#,7#]}}},)"
+      R"({"AuditAcknowledged":{"id":[1#]}})";
+  const auto spelled = [&](const std::string& suffix) {
+    std::string out;
+    for (const char c : chunk) {
+      out += c == '#' ? suffix : std::string(1, c);
+    }
+    return out;
+  };
+  for (const char* suffix : {".0", "e0", ".00E+0 "}) {
+    EXPECT_EQ(parsed(spelled(suffix)), txn(spelled(""))) << suffix;
+    EXPECT_EQ(parsed(spelled(suffix), "3"), parsed(spelled(""), "3")) << suffix;
+  }
+  EXPECT_TRUE(parsed(spelled(".5")).contains("not an unsigned integer"));
+}
+
 TEST(Txn3, TheIdFilterDecodesItAndReportsWhatItCannotDecode) {
   for (const std::string& other :
        {std::string(), std::string("opaque"), txn(R"({"New":{"id":"note"}})")}) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Sidecars, keys, committed_end, and files that a store should not contain.
 #include "tests/arena/compaction_support.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::arena::test {
 namespace {
@@ -197,6 +198,30 @@ TEST_F(ArenaKeys, TheKeyMayBeKeptElsewhere) {
   EXPECT_EQ(state_of(*open_view(files_, "/store", reading, k_compacted)).lines.size(), 1U);
   put(files_, "/vault/key", std::string(k_key_bytes, 'x'));
   EXPECT_EQ(ArenaView::open(files_, "/store", reading, k_compacted).error().reason, "key-mismatch");
+}
+
+TEST_F(ArenaKeys, BackupAndSalvageAcceptAKeyFileAndDoNotCopyIt) {
+  ASSERT_TRUE(files_.erase("/store/master.key"));
+  put(files_, "/vault/key", std::string(k_key_bytes, 'k'));
+  put_store(files_, *geometry_of(4));
+  put(files_, "/store/store.json", schema_);
+  JournalOptions writing = quiet_options();
+  writing.key_file = "/vault/key";
+  ASSERT_TRUE(append(*Journal::open(files_, "/store", writing).value(), txn(k_one_atom)));
+  OpenOptions reading;
+  reading.options["key-file"] = "/vault/key";
+  WriteRequest backup;
+  backup.options = reading.options;
+  ASSERT_TRUE(format().backup(files_, "/store", "/copy", backup));
+  SalvageRequest salvage;
+  salvage.target = "/new";
+  salvage.options = reading.options;
+  FindingList findings;
+  EXPECT_EQ(format().salvage(files_, "/store", salvage, findings).value().verdict, Verdict::clean);
+  for (const std::string path : {"/copy/store", "/new"}) {
+    EXPECT_FALSE(files_.get(path + "/master.key"));
+    EXPECT_EQ(state_of(*open_view(files_, path, reading)).lines.size(), 1U) << path;
+  }
 }
 
 }  // namespace

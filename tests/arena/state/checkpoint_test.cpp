@@ -108,8 +108,8 @@ TEST_F(ArenaCheckpoint, CorruptionUnderAValidChecksumIsReportedOrDecodesToValidM
   EXPECT_GT(refused, varve::test::scaled(800));
 }
 
-TEST_F(ArenaCheckpoint, ALaterVersionGivesItsDocumentsAndSaysThatTermsAreOmitted) {
-  EXPECT_EQ(findings_with(patched(golden_, 7, "\x04")), "");
+TEST_F(ArenaCheckpoint, ALaterVersionWhoseIndexDoesNotDecodeStillGivesItsDocuments) {
+  EXPECT_TRUE(findings_with(patched(golden_, 7, "\x04")).starts_with("checkpoint-terms-omitted@"));
   const Scanned later = state();
   ASSERT_EQ(later.lines.size(), 6U);
   EXPECT_TRUE(later.lines[0].contains("thirty daily snapshots") &&

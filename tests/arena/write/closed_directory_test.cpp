@@ -49,7 +49,7 @@ class ClosedDirectory : public ::testing::Test {
     const auto journal = Journal::open(io::posix_file_system(), path, {});
     ASSERT_FALSE(journal);
     EXPECT_EQ(exit_code(journal.error()), 77);
-    EXPECT_NE(journal.error().message.find("whose lock a writer takes"), std::string::npos);
+    EXPECT_NE(journal.error().message.find("may contain the store's lock"), std::string::npos);
     EXPECT_FALSE(fs::exists(".hms.lock"));
   }
 

@@ -268,7 +268,7 @@ TEST(ArenaCompaction, FramesBehindTheEndOfAnEarlierSegmentAreNotDropped) {
   const auto saved = files.paths("/store/lost+found");
   ASSERT_EQ(saved.size(), 1U);
   EXPECT_TRUE(text_of_file(files, "/store/lost+found/" + saved[0]).starts_with(rest));
-  EXPECT_EQ(done->written.actions.front().what, "save aside into lost+found");
+  EXPECT_EQ(done->written.actions.front().what, "save a copy in lost+found");
 }
 
 // Each Triplet composes what the one before it made: nothing may follow such a chain by recursion.

@@ -155,13 +155,13 @@ TEST_F(Verbs, AHurtNewerHeaderIsToldAndSavedBeforeItsPagesAreUsedAgain) {
   for (const char* verb : {"state", "cat"}) {
     const RunResult shown = run({verb, store});
     EXPECT_EQ(shown.exit_code, 0);
-    EXPECT_THAT(shown.err, HasSubstr("may be an older state")) << verb;
+    EXPECT_THAT(shown.err, HasSubstr("an older state may be shown")) << verb;
   }
-  EXPECT_THAT(out({"verify", store}), HasSubstr("may be an older state"));
+  EXPECT_THAT(out({"verify", store}), HasSubstr("an older state may be shown"));
   EXPECT_THAT(out({"recover", store}), HasSubstr("newer_header"));
   const RunResult appended = append(3);
   EXPECT_EQ(appended.exit_code, 0) << appended.err;
-  EXPECT_THAT(appended.err, HasSubstr("save a newer header that does not hold"));
+  EXPECT_THAT(appended.err, HasSubstr("save a copy of a corrupt newer header"));
   std::string saved;
   for (const auto& entry : std::filesystem::directory_iterator(scratch_ / ".")) {
     if (entry.path().filename().string().starts_with("s.lost-header-")) {
@@ -287,7 +287,7 @@ TEST_F(Verbs, AStoreOfDialectAIsNotEmptiedByDialectB) {
     const RunResult refused = run(arguments, R"({"op":"free","id":1})"
                                              "\n");
     EXPECT_EQ(refused.exit_code, 3) << verb.front();
-    EXPECT_THAT(refused.err, HasSubstr("is the store of dialect a?")) << verb.front();
+    EXPECT_THAT(refused.err, HasSubstr("the store may use dialect a")) << verb.front();
   }
   EXPECT_EQ(varve::test::read_file(path("s")), before);
 }

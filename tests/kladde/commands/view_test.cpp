@@ -294,7 +294,7 @@ TEST(KladdeInfo, TellsTheHeaderOfAStoreThatNeedsMoreMemoryThanAllowed) {
   options.max_memory_bytes = 64 << 10;
   const StoreInfo info = must(must(format().open(files, k_path, options))->info());
   EXPECT_EQ(info.version, whole.version);
-  EXPECT_EQ(info.tail, "not looked at: limit");
+  EXPECT_EQ(info.tail, "not examined: limit");
   EXPECT_EQ(info.detail.find("refused")->text(), "\"limit\"");
   for (const char* field : {"epoch", "journal_pointer", "governing_slot", "other_slot"}) {
     ASSERT_NE(info.detail.find(field), nullptr) << field;

@@ -157,11 +157,15 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   return nullptr;
 }
 
-Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default_time) {
+void EventLineParser::begin() {
   event_ = Event{};
   has_kind_ = has_did_ = has_payload_ = names_payload_ = from_cat_ = has_cid_ = false;
   witnessed_at_.reset();
   breach_ = nullptr;
+}
+
+Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default_time) {
+  begin();
   padded_.assign(line);
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
   ondemand::document document;
@@ -185,6 +189,10 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS) {
     return model::bad_line("bytes behind the object");
   }
+  return end(default_time);
+}
+
+Result<Event> EventLineParser::end(std::int64_t default_time) {
   if (!has_kind_ || !has_did_) {
     return model::bad_line(has_kind_ ? "no \"did\"" : "no \"kind\"");
   }

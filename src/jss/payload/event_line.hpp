@@ -27,10 +27,18 @@ class EventLineParser {
   // given as bytes is not checked.
   const char* breach() const { return breach_; }
 
- private:
+  // The steps of parse(), for a caller that finds the members itself. take() returns what is wrong
+  // with the member, or nullptr.
   using Value = simdjson::ondemand::value;
-  // What is wrong with the member, or nullptr.
+  void begin();
   const char* take(std::string_view key, Value value);
+  void set_kind(std::uint8_t kind) {
+    event_.kind = kind;
+    has_kind_ = true;
+  }
+  Result<Event> end(std::int64_t default_time);
+
+ private:
   const char* take_text(Value value, std::string& memory, std::string_view& out);
   const char* take_kind(Value value);
   using Decode = const char* (*)(Value, base::Bytes&);

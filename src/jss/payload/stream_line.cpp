@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/stream_line.hpp"
 
-#include "base/time_text.hpp"
+#include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
-#include "jss/codec/layout.hpp"
 #include "jss/payload/cid.hpp"
 
 namespace varve::jss {
@@ -11,11 +10,14 @@ namespace varve::jss {
 namespace {
 
 constexpr std::string_view k_v2_type_prefix = "network.bsky.jetstream.subscribeEvents#";
+constexpr const char* k_malformed_stream_line = "malformed JSON";
 
-// Empty if the member is absent or not a string.
-std::string_view string_member(simdjson::dom::object object, std::string_view key) {
-  std::string_view text;
-  return object[key].get(text) == simdjson::SUCCESS ? text : std::string_view();
+bool is_marker_name(std::string_view name) {
+  return name == "identity" || name == "account" || name == "sync";
+}
+
+const char* take_string(simdjson::ondemand::value value, std::string_view& out) {
+  return value.get_string().get(out) == simdjson::SUCCESS ? nullptr : "not a string";
 }
 
 std::unexpected<Error> bad_stream_member(std::string_view key, std::string_view fault) {
@@ -25,138 +27,222 @@ std::unexpected<Error> bad_stream_member(std::string_view key, std::string_view 
 }  // namespace
 
 bool StreamLineParser::recognizes(std::string_view line) {
-  return json_.parse(line.data(), line.size()).get(top_) == simdjson::SUCCESS &&
-         (top_["$type"].error() == simdjson::SUCCESS ||
-          top_["time_us"].error() == simdjson::SUCCESS);
+  padded_.assign(line);
+  padded_.append(simdjson::SIMDJSON_PADDING, ' ');
+  Object members;
+  if (json_.iterate(padded_.data(), line.size(), padded_.size()).get(document_) !=
+          simdjson::SUCCESS ||
+      document_.get_object().get(members) != simdjson::SUCCESS) {
+    return false;
+  }
+  for (auto member : members) {
+    simdjson::ondemand::raw_json_string key;
+    if (member.key().get(key) != simdjson::SUCCESS) {
+      return false;
+    }
+    v2_ = key == "$type";
+    if (v2_ || key == "time_us") {
+      return true;
+    }
+  }
+  return false;
 }
 
 Result<std::optional<Event>> StreamLineParser::take() {
-  row_.clear();
-  cid_.reset();
-  time_.reset();
-  witnessed_at_.reset();
-  const std::string_view frame = string_member(top_, "$type");
-  if (frame == "error") {
+  seen_ = {};
+  notice_ = {};
+  rows_.begin();
+  document_.rewind();
+  Object members;
+  if (document_.get_object().get(members) != simdjson::SUCCESS) {
+    return model::bad_line(k_malformed_stream_line);
+  }
+  VARVE_TRY(take_members(members, v2_ ? Level::v2_frame : Level::v1_event));
+  if (document_.current_location().error() != simdjson::OUT_OF_BOUNDS) {
+    return model::bad_line("unexpected data after the object");
+  }
+  notice_.is_error = seen_.frame == "error";
+  if (notice_.is_error || (seen_.frame == "message" && seen_.kind == "info")) {
     return std::nullopt;
   }
-  Object members = top_;
-  std::string_view kind = string_member(top_, "kind");
-  if (!frame.empty()) {
-    if (frame != "message" || top_.size() != 2 ||
-        top_["payload"].get(members) != simdjson::SUCCESS ||
-        !string_member(members, "$type").starts_with(k_v2_type_prefix)) {
-      return model::bad_line(R"(not a frame of subscribeEvents with only "$type" and "payload")");
-    }
-    kind = string_member(members, "$type").substr(k_v2_type_prefix.size());
-    if (kind == "info") {
-      return std::nullopt;
-    }
+  if (v2_ && seen_.frame != "message") {
+    return model::bad_line("not a frame of subscribeEvents");
   }
-  if (kind == "identity" || kind == "account" || kind == "sync") {
-    row_.append(R"(,"kind":")").append(kind) += '"';
-  } else if (kind != "commit") {
-    return model::bad_line("unknown kind of event " + model::quoted_key(kind));
-  }
-  VARVE_TRY(take_members(members, kind, !frame.empty()));
   VARVE_ASSIGN(const Event event, finish());
   return event;
 }
 
-Result<void> StreamLineParser::take_members(Object members, std::string_view kind, bool v2) {
-  for (const auto member : members) {
-    const std::string_view key = member.key;
-    if (key == (v2 ? "$type" : "kind")) {
-      continue;
+Result<void> StreamLineParser::take_members(Object members, Level level) {
+  for (auto member : members) {
+    std::string_view key;
+    Value value;
+    if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
+        member.value().get(value) != simdjson::SUCCESS) {
+      return model::bad_line(k_malformed_stream_line);
     }
-    if (key == "did" || key == "payload") {
-      add(key, member.value);
-    } else if (key == (v2 ? "seq" : "cursor")) {
-      add("seq", member.value);
-    } else if (v2 ? key == "time" || key == "witnessedAt" : key == "time_us") {
-      VARVE_TRY(take_time(key, member.value));
-    } else if (kind == "commit" && v2) {
-      VARVE_TRY(take_commit_member(key, member.value));
-    } else if (key != kind) {
-      return bad_stream_member(key, "no such key");
-    } else if (kind == "commit") {
-      Object commit;
-      if (member.value.get(commit) != simdjson::SUCCESS) {
+    const bool is_frame = level == Level::v2_frame;
+    if (is_frame ? key == "payload" : level == Level::v1_event && key == "commit") {
+      Object inner;
+      if (value.get_object().get(inner) != simdjson::SUCCESS) {
         return bad_stream_member(key, "not a JSON object");
       }
-      for (const auto inner : commit) {
-        VARVE_TRY(take_commit_member(inner.key, inner.value));
-      }
-    } else {
-      add("record", member.value);
-      if (Element rev; kind == "sync" && member.value["rev"].get(rev) == simdjson::SUCCESS) {
-        add("rev", rev);
-      }
+      VARVE_TRY(take_members(inner, is_frame ? Level::v2_payload : Level::v1_commit));
+      continue;
+    }
+    const char* wrong = is_frame ? take_frame_member(key, value)
+                        : level == Level::v1_commit
+                            ? take_commit_member(key, value)
+                            : take_event_member(key, value, level == Level::v2_payload);
+    if (wrong != nullptr) {
+      return bad_stream_member(key, wrong);
     }
   }
   return {};
 }
 
-Result<void> StreamLineParser::take_commit_member(std::string_view key, Element value) {
+const char* StreamLineParser::take_frame_member(std::string_view key, Value value) {
+  if (key == "$type") {
+    return take_string(value, seen_.frame);
+  }
+  seen_.unknown_key = seen_.unknown_key.value_or(key);
+  if (key == "error" || key == "message") {
+    (void)take_string(value, key == "error" ? notice_.name : notice_.message);
+  }
+  return nullptr;
+}
+
+const char* StreamLineParser::take_event_member(std::string_view key, Value value, bool v2) {
+  if (key == "did" || key == "payload") {
+    return rows_.take(key, value);
+  }
+  if (key == std::string_view(v2 ? "seq" : "cursor")) {
+    return rows_.take("seq", value);
+  }
+  if (key == std::string_view(v2 ? "$type" : "kind")) {
+    if (const char* wrong = take_string(value, seen_.kind)) {
+      return wrong;
+    }
+    if (v2 && !seen_.kind.starts_with(k_v2_type_prefix)) {
+      return "not a message of subscribeEvents";
+    }
+    seen_.kind.remove_prefix(v2 ? k_v2_type_prefix.size() : 0);
+    return nullptr;
+  }
+  if (v2 && (key == "time" || key == "witnessedAt")) {
+    return take_time(value, key == "time" ? seen_.time : seen_.witnessed_at);
+  }
+  if (!v2 && key == "time_us") {
+    return value.get_int64().get(seen_.time.emplace()) == simdjson::SUCCESS ? nullptr
+                                                                            : "not an integer";
+  }
+  if (is_marker_name(key)) {
+    if (!seen_.marker.empty()) {
+      return "the event has more than one body";
+    }
+    seen_.marker = key;
+    return rows_.take("record", value);
+  }
+  if (v2 && key != "name" && key != "message") {
+    return take_commit_member(key, value);
+  }
+  seen_.unknown_key = seen_.unknown_key.value_or(key);
+  if (v2) {
+    (void)take_string(value, key == "name" ? notice_.name : notice_.message);
+  }
+  return nullptr;
+}
+
+const char* StreamLineParser::take_commit_member(std::string_view key, Value value) {
+  const char* wrong = nullptr;
   std::string_view text;
-  const bool is_text = value.get(text) == simdjson::SUCCESS;
-  if (key == "operation") {
-    if (text != "create" && text != "update" && text != "delete") {
-      return bad_stream_member(key, "not create, update or delete");
+  if (key == "collection" || key == "rkey" || key == "rev" || key == "record" || key == "payload") {
+    wrong = rows_.take(key, value);
+  } else if (key == "operation") {
+    wrong = take_string(value, text);
+    seen_.operation = text == "create"   ? Kind::create
+                      : text == "update" ? Kind::update
+                                         : Kind::remove;
+    if (seen_.operation == Kind::remove && text != "delete") {
+      wrong = "not create, update or delete";
     }
-    add("kind", value);
   } else if (key == "cid") {
-    if (!is_text && !value.is_null()) {
-      return bad_stream_member(key, "not a string");
-    }
-    cid_ = text.empty() ? std::nullopt : std::optional(text);
-  } else if (key == "collection" || key == "rkey" || key == "rev" || key == "record" ||
-             key == "payload") {
-    add(key, value);
-  } else {
-    return bad_stream_member(key, "no such key");
-  }
-  return {};
-}
-
-Result<void> StreamLineParser::take_time(std::string_view key, Element value) {
-  std::int64_t microseconds = 0;
-  if (key == "time_us") {
-    if (value.get(microseconds) != simdjson::SUCCESS) {
-      return bad_stream_member(key, "not an integer");
+    if (!value.raw_json_token().starts_with("null")) {
+      wrong = take_string(value, seen_.cid);
     }
   } else {
-    std::string_view text;
-    const auto time =
-        value.get(text) == simdjson::SUCCESS ? base::parse_calendar_time(text) : std::nullopt;
-    if (!time || time->lacks_zone) {
-      return bad_stream_member(key, "not an RFC 3339 time");
-    }
-    microseconds = time->microseconds;
+    seen_.unknown_key = seen_.unknown_key.value_or(key);
+    return nullptr;
   }
-  (key == "witnessedAt" ? witnessed_at_ : time_) = microseconds;
-  return {};
+  seen_.has_commit_members = true;
+  return wrong;
 }
 
-void StreamLineParser::add(std::string_view key, Element value) {
-  row_.append(",\"").append(key).append("\":").append(simdjson::minify(value));
+// Consecutive events mostly share their second, so only the fraction is parsed again.
+const char* StreamLineParser::take_time(Value value, std::optional<std::int64_t>& out) {
+  constexpr std::size_t k_second_chars = std::string_view("2026-07-04T14:38:08.").size();
+  constexpr std::size_t k_fraction_digits = 6;
+  std::string_view text;
+  (void)take_string(value, text);
+  const bool usual = text.size() == k_second_chars + k_fraction_digits + 1 &&
+                     text[k_second_chars - 1] == '.' && text.back() == 'Z';
+  const auto fraction =
+      usual ? base::whole_number<std::uint32_t>(text.substr(k_second_chars, k_fraction_digits))
+            : std::nullopt;
+  if (fraction && text.substr(0, k_second_chars) == second_) {
+    out = second_us_ + *fraction;
+    return nullptr;
+  }
+  out = model::line_time_us(text);
+  if (out && fraction) {
+    second_ = text.substr(0, k_second_chars);
+    second_us_ = *out - *fraction;
+  }
+  return out ? nullptr : "not an RFC 3339 time";
 }
 
 Result<Event> StreamLineParser::finish() {
-  if (!time_ || row_.empty()) {
-    return model::bad_line(time_ ? "the event has no content" : "the event has no time");
+  const bool commit = seen_.kind == "commit";
+  if (!commit && !is_marker_name(seen_.kind)) {
+    return model::bad_line("unknown kind of event " + model::quoted_key(seen_.kind));
   }
-  row_.front() = '{';
-  row_ += '}';
-  VARVE_ASSIGN(Event event, rows_.parse(row_, witnessed_at_.value_or(*time_)));
-  event.indexed_at = *time_ == event.witnessed_at ? 0 : *time_;
+  if (seen_.unknown_key && unknown_keys_ == UnknownKeys::refuse) {
+    return bad_stream_member(*seen_.unknown_key, "unknown key");
+  }
+  if ((!seen_.marker.empty() && seen_.marker != seen_.kind) ||
+      (!commit && seen_.has_commit_members)) {
+    return model::bad_line("the event has members of another kind of event");
+  }
+  if (!seen_.time) {
+    return model::bad_line("the event has no time");
+  }
+  if (commit && !seen_.operation) {
+    return model::bad_line(R"(the commit has no "operation")");
+  }
+  const Kind kind = commit                     ? *seen_.operation
+                    : seen_.kind == "identity" ? Kind::identity
+                    : seen_.kind == "account"  ? Kind::account
+                                               : Kind::sync;
+  // The row of a sync repeats the rev of its body. This second pass invalidates the views.
+  if (Value rev; kind == Kind::sync) {
+    seen_.unknown_key.reset();
+    if (document_.at_pointer(v2_ ? "/payload/sync/rev" : "/sync/rev").get(rev) ==
+        simdjson::SUCCESS) {
+      if (const char* wrong = rows_.take("rev", rev)) {
+        return bad_stream_member("rev", wrong);
+      }
+    }
+  }
+  rows_.set_kind(static_cast<std::uint8_t>(kind));
+  VARVE_ASSIGN(Event event, rows_.end(seen_.witnessed_at.value_or(*seen_.time)));
+  event.indexed_at = *seen_.time == event.witnessed_at ? 0 : *seen_.time;
   if (is_materialization(event.kind) && event.payload.empty()) {
     return model::bad_line(R"(a create or update has no "record")");
   }
-  if (cid_ && !event.payload.empty()) {
-    std::string computed;
-    append_record_cid(computed, event.payload);
-    if (computed != *cid_) {
-      return bad_stream_member("cid", "does not match the record, whose CID is " + computed);
+  if (!seen_.cid.empty() && !event.payload.empty()) {
+    computed_cid_.clear();
+    append_record_cid(computed_cid_, event.payload);
+    if (computed_cid_ != seen_.cid) {
+      return bad_stream_member("cid", "does not match the record, whose CID is " + computed_cid_);
     }
   }
   return event;

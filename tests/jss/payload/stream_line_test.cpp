@@ -97,7 +97,11 @@ TEST_F(JssStreamLines, RefusesWhatWouldBeLostOrIsWrong) {
       {v2 + R"(label","did":"d"}})", "\"label\""},
       {v2 + R"(sync","did":"d","time":"soon"}})", "RFC 3339"},
       {v2 + R"(sync","did":"d"}})", "no time"},
-      {v2 + R"(sync","did":"d"},"more":1})", "only"},
+      {v2 + R"(sync","did":"d"},"more":1})", "\"more\": unknown key"},
+      {v2 + R"(sync","did":"d","identity":{}}})", "another kind"},
+      {v2 + R"(account","did":"d","rkey":"r"}})", "another kind"},
+      {R"({"did":"d","time_us":1,"kind":"commit","commit":{}})", "no \"operation\""},
+      {commit + R"(,"record":{}}}})", "after the object"},
   };
   for (const auto& [line, fault] : k_lines) {
     const auto appended = appender->append_line(line);

@@ -45,6 +45,10 @@ constexpr OptionSpec k_options[] = {
      "plan",
      {}},
     {"full", "", "fold the whole archive, whatever the last pass has noted", "compact", {}},
+    {"merge-blocks", "WHICH",
+     "segments whose tiny blocks are merged (default active); all also renumbers the blocks of "
+     "sealed segments, so use it only while no client is downloading them",
+     "compact", "active all none"},
     {"watermark", "N", "fold only what is above this seq", "compact", {}},
     {"max-tombstones",
      "N",

@@ -211,11 +211,12 @@ Result<bool> StreamTail::find_again(const std::vector<StreamSegment>& segments) 
 Result<bool> StreamTail::has_last_block(const jss::OpenSegment& segment) {
   const jss::IndexEntry& last = last_block_->entry;
   if (segment.trusted()) {
-    // A compaction may have moved the block and dropped rows, but keeps its bounds.
+    // A compaction may have moved the block and dropped rows, but keeps its bounds. A merged block
+    // has the bounds of all its parts.
     return std::ranges::any_of(*segment.footer->index, [&](const jss::IndexEntry& entry) {
-      return entry.min_seq == last.min_seq && entry.max_seq == last.max_seq &&
-             entry.min_witnessed_at == last.min_witnessed_at &&
-             entry.max_witnessed_at == last.max_witnessed_at;
+      return entry.min_seq <= last.min_seq && entry.max_seq >= last.max_seq &&
+             entry.min_witnessed_at <= last.min_witnessed_at &&
+             entry.max_witnessed_at >= last.max_witnessed_at;
     });
   }
   VARVE_ASSIGN(const jss::SegmentWalk walk,

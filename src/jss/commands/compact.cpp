@@ -4,6 +4,7 @@
 
 #include "jss/commands/append.hpp"
 #include "jss/write/cut_tail.hpp"
+#include "jss/write/merge_blocks.hpp"
 #include "jss/write/segment_directory.hpp"
 #include "model/options.hpp"
 
@@ -28,12 +29,19 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   // it is left to the writer.
   // A store of one file is never sealed by this: it would have nowhere to go on.
   VARVE_ASSIGN(const StorePlace place, open_place(files, path));
+  WriteRequest sealing = request;
+  const std::string merged =
+      sealing.options.try_emplace(k_merge_blocks_option, "active").first->second;
+  if (merged != "active" && merged != "all" && merged != "none") {
+    return fail(ErrorCode::invalid_argument, k_merge_blocks_option,
+                "merge-blocks must be active, all or none");
+  }
   bool busy = false;
   const auto seal = [&]() -> Result<bool> {
     if (!place.is_archive()) {
       return false;
     }
-    auto sealed = seal_store(files, path, request);
+    auto sealed = seal_store(files, path, sealing);
     busy = !sealed && sealed.error().code == ErrorCode::locked;
     if (busy) {
       return false;
@@ -64,6 +72,9 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     blocks += segment.blocks_changed;
     before += segment.bytes_before;
     after += segment.bytes_after;
+  }
+  if (merged == "all") {
+    VARVE_TRY(merge_sealed_segments(files, path, request, report));
   }
   report.detail.set("active_segment", busy ? "left to its writer" : "sealed or empty")
       .set("watermark_before", done.watermark_before)

@@ -5,6 +5,7 @@
 
 #include "jss/commands/append.hpp"
 #include "jss/write/active_segment.hpp"
+#include "jss/write/merge_blocks.hpp"
 #include "jss/write/segment_directory.hpp"
 #include "jss/write/seq_resumption.hpp"
 
@@ -43,6 +44,17 @@ void tell(WriteReport& report, const std::string& file, const SealedParts& parts
       .set("checksum", to_text(Number::hex64(parts.header.checksum)));
 }
 
+// Whether the segment was sealed with merged blocks, which only `compact` and `record` ask for.
+Result<bool> seal_if_merging(const StorePlace& place, const std::string& name,
+                             const SegmentSummary& summary, const WriteRequest& request,
+                             WriteReport& report) {
+  const auto which = request.options.find(k_merge_blocks_option);
+  if (!place.is_archive() || which == request.options.end() || which->second == "none") {
+    return false;
+  }
+  return seal_merged(place, name, summary, request, report);
+}
+
 // What sealing would write, found out by reading alone.
 Result<void> rehearse(const StorePlace& place, const ToSeal& active, const std::string& shown,
                       const WriteRequest& request, WriteReport& report) {
@@ -56,6 +68,11 @@ Result<void> rehearse(const StorePlace& place, const ToSeal& active, const std::
   }
   report.actions = actions_of(active.name, shown, decision);
   if (place.is_archive() && !has_rows) {
+    return {};
+  }
+  VARVE_ASSIGN(const bool merged,
+               seal_if_merging(place, active.name, decision.summary, request, report));
+  if (merged) {
     return {};
   }
   base::ZstdEncoder encoder(k_compression_level);
@@ -87,8 +104,12 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
   if (place.is_archive() && active->summary().event_count() == 0) {
     return report;
   }
-  VARVE_ASSIGN(const SealedParts parts, active->seal());
-  tell(report, shown, parts);
+  VARVE_ASSIGN(const bool merged,
+               seal_if_merging(place, found->name, active->summary(), request, report));
+  if (!merged) {
+    VARVE_ASSIGN(const SealedParts parts, active->seal());
+    tell(report, shown, parts);
+  }
   return report;
 }
 

@@ -2,6 +2,7 @@
 #include "jss/read/archive.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "engine/renamed_segments.hpp"
@@ -87,8 +88,12 @@ Result<void> Archive::add_directory() {
                             "the name of a segment, but no regular file; not looked at"));
       continue;
     }
-    VARVE_ASSIGN(auto file, directory_->open_file(entry.name, io::OpenMode::read));
-    VARVE_TRY(add_member(prefix_ + entry.name, entry.name, std::move(file)));
+    auto file = directory_->open_file(entry.name, io::OpenMode::read);
+    if (!file && file.error().system_errno == ENOENT && members_.empty()) {
+      continue;  // retention removed the oldest segment after the listing
+    }
+    VARVE_TRY(file);
+    VARVE_TRY(add_member(prefix_ + entry.name, entry.name, *std::move(file)));
     const io::FileIdentity& opened = members_.back().identity;
     // Where a system numbers files differently in a listing, the times are still the same.
     replaced_ |=

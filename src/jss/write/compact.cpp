@@ -2,6 +2,7 @@
 // A compaction pass (section 14.3): tombstones folded from the sealed segments, then every segment
 // rewritten that holds rows which they supersede.
 #include <algorithm>
+#include <cerrno>
 #include <functional>
 #include <string_view>
 #include <unordered_map>
@@ -163,9 +164,24 @@ class Pass {
     std::size_t next = first;
     const std::uint64_t enough = std::max<std::uint64_t>(options_.max_tombstones, 1);
     while (next < archive_->members().size() && tombstones_.size() < enough) {
-      VARVE_TRY(fold(next++));
+      if (auto folded = fold(next); !folded && !expired(next, folded.error())) {
+        return std::unexpected(std::move(folded).error());
+      }
+      ++next;
     }
     return next;
+  }
+
+  // Whether the error only means that retention removed the segment during the pass. Retention
+  // removes the oldest segments first, so the tombstones of such a segment supersede nothing.
+  bool expired(std::size_t member, const Error& error) const {
+    const auto is_gone = [&](const Member& one) {
+      const auto found = place_.directory->identity_of(one.label);
+      return !found && found.error().system_errno == ENOENT;
+    };
+    return (error.system_errno == ENOENT || error.code == ErrorCode::locked) &&
+           place_.is_archive() &&
+           std::ranges::all_of(std::span(archive_->members()).first(member + 1), is_gone);
   }
 
   Result<void> fold(std::size_t member) {
@@ -220,6 +236,9 @@ class Pass {
         [&](Job& job, unsigned) { job.outcome = rewrite(job.member, accounts); },
         [&](Job& job) {
           ++report_.segments_examined;
+          if (!job.outcome && expired(job.member, job.outcome.error())) {
+            return true;
+          }
           if (!job.outcome) {
             outcome = std::unexpected(std::move(job.outcome).error());
             return false;

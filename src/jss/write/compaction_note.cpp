@@ -19,18 +19,39 @@ constexpr std::string_view k_schema = "varve.compaction/1";
 constexpr std::size_t k_max_note_bytes = 4096;
 }  // namespace
 
-Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
-  const auto file = directory.open_file(k_compaction_note_name, io::OpenMode::read);
+Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
+                                   std::size_t max_bytes) {
+  const auto file = directory.open_file(name, io::OpenMode::read);
   if (!file) {
     if (file.error().system_errno == ENOENT || file.error().code == ErrorCode::invalid_argument) {
-      return CompactionNote();
+      return std::string();
     }
     return std::unexpected(file.error());
   }
-  base::Bytes bytes(k_max_note_bytes);
-  VARVE_ASSIGN(const std::size_t size, (*file)->read_at(bytes, 0));
-  bytes.resize(size);
-  const simdjson::padded_string text{base::as_text(bytes)};
+  std::string text(max_bytes, '\0');
+  VARVE_ASSIGN(const std::size_t size,
+               (*file)->read_at(std::as_writable_bytes(std::span(text)), 0));
+  text.resize(size);
+  return text;
+}
+
+Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
+                             std::string_view segment) {
+  const std::string staging = std::string(name) + ".tmp";
+  if (auto removed = directory.remove_file(staging);
+      !removed && removed.error().system_errno != ENOENT) {
+    return std::unexpected(std::move(removed).error());
+  }
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
+  VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
+  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
+  return staged.publish(name, io::Replace::yes);
+}
+
+Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string stored,
+               read_note_file(directory, k_compaction_note_name, k_max_note_bytes));
+  const simdjson::padded_string text(stored);
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
   std::string_view schema;
@@ -50,16 +71,7 @@ Result<void> write_compaction_note(io::Directory& directory, const CompactionNot
   out.set("schema", k_schema)
       .set("watermark", note.watermark)
       .set("segments_hash", note.segments_hash);
-  const std::string text = out.text() + "\n";
-  const std::string staging = std::string(k_compaction_note_name) + ".tmp";
-  if (auto removed = directory.remove_file(staging);
-      !removed && removed.error().system_errno != ENOENT) {
-    return std::unexpected(std::move(removed).error());
-  }
-  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
-  VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
-  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
-  return staged.publish(k_compaction_note_name, io::Replace::yes);
+  return write_note_file(directory, k_compaction_note_name, out.text() + "\n", segment);
 }
 
 }  // namespace varve::jss

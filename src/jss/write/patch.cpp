@@ -66,7 +66,7 @@ class Patcher {
       return a.seq >= b.seq;
     };
     if (std::ranges::adjacent_find(patches_, descends) != patches_.end()) {
-      return fail(ErrorCode::invalid_argument, "seq", "the patches do not ascend in seq");
+      return fail(ErrorCode::invalid_argument, "seq", "the patches are not in ascending seq order");
     }
     VARVE_ASSIGN(place_, open_place_to_write(files_, path_));
     if (place_.is_archive()) {

@@ -49,7 +49,7 @@ Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& wor
   }
   if (work.block.columns.rows != entry.event_count) {
     return damaged(k_verify_mismatch, "the block has " + std::to_string(work.block.columns.rows) +
-                                          " rows, its index entry says " +
+                                          " rows, but its index entry says " +
                                           std::to_string(entry.event_count));
   }
   return {};
@@ -78,7 +78,8 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
     // Another rewriter may have put a new file there between the two openings.
     VARVE_ASSIGN(const io::FileIdentity locked, held.lock->identity());
     if (!locked.same_object(file.identity())) {
-      return fail(ErrorCode::locked, "changed", "another rewriter is at work", file.path());
+      return fail(ErrorCode::locked, "changed",
+                  "another process is rewriting this segment; try again later", file.path());
     }
   }
   return held;

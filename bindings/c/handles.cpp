@@ -108,13 +108,13 @@ Result<std::map<std::string, std::string>> read_settings(const Format& format,
                                                          const varve_setting* settings,
                                                          std::size_t count) {
   std::map<std::string, std::string> out;
-  VARVE_TRY(require(settings != nullptr || count == 0, "settings with a setting_count"));
+  VARVE_TRY(require(settings != nullptr || count == 0, "settings (setting_count is not 0)"));
   for (std::size_t i = 0; i < count; ++i) {
     const std::string name = settings[i].name != nullptr ? settings[i].name : "";
     if (std::ranges::none_of(format.options(),
                              [&](const OptionSpec& spec) { return spec.name == name; })) {
       return fail(ErrorCode::invalid_argument, name,
-                  std::string(format.name()) + " has no option of the name '" + name + "'");
+                  std::string(format.name()) + " has no option named '" + name + "'");
     }
     out[name] = settings[i].value != nullptr ? settings[i].value : "1";
   }

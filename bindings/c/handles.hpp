@@ -51,14 +51,16 @@ Result<Options> read_options(const Options* given) {
   std::size_t size = 0;
   std::memcpy(&size, given, sizeof size);
   if (size < sizeof size) {
-    return fail(ErrorCode::invalid_argument, "size", "an option struct does not give its size");
+    return fail(ErrorCode::invalid_argument, "size",
+                "the size member of an option struct is not set");
   }
   std::memcpy(&options, given, std::min(size, sizeof options));
   const auto* bytes = reinterpret_cast<const char*>(given);
   for (std::size_t i = sizeof options; i < size; ++i) {
     if (bytes[i] != 0) {
-      return fail(ErrorCode::invalid_argument, "size",
-                  "an option struct uses members that this version does not know");
+      return fail(
+          ErrorCode::invalid_argument, "size",
+          "an option struct sets members that this version of the library does not support");
     }
   }
   return options;

@@ -57,10 +57,11 @@ class CallbackRecords final : public BatchSink {
 Result<void> read_bounds(const Format& format, const varve_scan_options& options,
                          Predicate& predicate) {
   if ((options.seq_from != 0 || options.seq_to != 0) && !format.has_seq()) {
-    return fail(ErrorCode::invalid_argument, "seq", "records of this format have no seq");
+    return fail(ErrorCode::invalid_argument, "seq",
+                "records of this format have no sequence numbers");
   }
   if ((options.since_us != 0 || options.until_us != 0) && !format.has_time()) {
-    return fail(ErrorCode::invalid_argument, "time", "records of this format have no times");
+    return fail(ErrorCode::invalid_argument, "time", "records of this format have no timestamps");
   }
   const auto bound = [](auto& out, auto value) {
     if (value != 0) {
@@ -72,14 +73,14 @@ Result<void> read_bounds(const Format& format, const varve_scan_options& options
   bound(predicate.since_us, options.since_us);
   bound(predicate.until_us, options.until_us);
   VARVE_TRY(c::require(options.filters != nullptr || options.filter_count == 0,
-                       "filters with a filter_count"));
+                       "filters (filter_count is not 0)"));
   for (std::size_t i = 0; i < options.filter_count; ++i) {
     const varve_setting& filter = options.filters[i];
     const std::string name = filter.name != nullptr ? filter.name : "";
     if (std::ranges::none_of(format.filters(),
                              [&](const FilterSpec& spec) { return spec.name == name; })) {
       return fail(ErrorCode::invalid_argument, name,
-                  std::string(format.name()) + " has no filter of the name '" + name + "'");
+                  std::string(format.name()) + " has no filter named '" + name + "'");
     }
     predicate.terms.push_back({name, filter.value != nullptr ? filter.value : "1"});
   }
@@ -89,7 +90,7 @@ Result<void> read_bounds(const Format& format, const varve_scan_options& options
 Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_options& options) {
   ScanRequest request;
   if (options.face != VARVE_FACE_LOG && options.face != VARVE_FACE_STATE) {
-    return fail(ErrorCode::invalid_argument, "face", "there is no such face");
+    return fail(ErrorCode::invalid_argument, "face", "invalid value for face");
   }
   request.face = options.face == VARVE_FACE_STATE ? Face::state : Face::log;
   request.threads = options.threads;
@@ -111,7 +112,7 @@ Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_opti
 Result<RenderOptions> render_options(int payload,
                                      const std::map<std::string, std::string>& settings) {
   if (payload < VARVE_PAYLOAD_JSON || payload > VARVE_PAYLOAD_NONE) {
-    return fail(ErrorCode::invalid_argument, "payload", "there is no such form of payloads");
+    return fail(ErrorCode::invalid_argument, "payload", "invalid value for payload");
   }
   RenderOptions options;
   options.payload = static_cast<PayloadForm>(payload);
@@ -208,9 +209,9 @@ varve_code varve_export_arrow(varve_store* store, const varve_scan_options* give
     VARVE_ASSIGN(const varve_scan_options options, c::read_options(given));
     VARVE_ASSIGN(ScanRequest request, scan_request(*store, options));
     VARVE_TRY(c::require(options.columns != nullptr || options.column_count == 0,
-                         "columns with a column_count"));
+                         "columns (column_count is not 0)"));
     for (std::size_t i = 0; i < options.column_count; ++i) {
-      VARVE_TRY(c::require(options.columns[i] != nullptr, "the name of a column"));
+      VARVE_TRY(c::require(options.columns[i] != nullptr, "a column name"));
       request.columns.emplace_back(options.columns[i]);
     }
     VARVE_ASSIGN(std::shared_ptr<StoreView> view, open_view(store->at, store->options));
@@ -226,7 +227,8 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* given, varve
     VARVE_TRY(c::require(store != nullptr && record != nullptr, "store and record"));
     VARVE_ASSIGN(const varve_scan_options options, c::read_options(given));
     if (options.column_count != 0) {
-      return fail(ErrorCode::invalid_argument, "columns", "rows as JSON have all their columns");
+      return fail(ErrorCode::invalid_argument, "columns",
+                  "columns cannot be selected when rows are returned as JSON");
     }
     VARVE_ASSIGN(const ScanRequest request, scan_request(*store, options));
     VARVE_ASSIGN(const RenderOptions render, render_options(options.payload, request.options));

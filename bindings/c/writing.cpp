@@ -44,8 +44,7 @@ varve_code varve_create(const char* format, const char* path, const varve_write_
     VARVE_ASSIGN(const varve_write_options options, c::read_options(given));
     const Format* chosen = find_format(format);
     if (chosen == nullptr) {
-      return fail(ErrorCode::invalid_argument, "format",
-                  "no format is named " + std::string(format));
+      return fail(ErrorCode::invalid_argument, "format", "unknown format " + std::string(format));
     }
     VARVE_ASSIGN(const WriteRequest request, c::write_request(*chosen, options));
     VARVE_TRY(store::keep_out_of_stores(formats(), io::posix_file_system(), path));
@@ -97,7 +96,7 @@ varve_code varve_writer_open(const char* path, const varve_write_options* given,
     *writer = nullptr;
     VARVE_ASSIGN(const varve_write_options options, c::read_options(given));
     if (options.dry_run != 0) {
-      return fail(ErrorCode::invalid_argument, "dry_run", "a writer cannot be rehearsed");
+      return fail(ErrorCode::invalid_argument, "dry_run", "a writer does not support dry_run");
     }
     VARVE_ASSIGN(const store::Located at, c::locate(options.format, path));
     VARVE_ASSIGN(const WriteRequest request, c::write_request(*at.format, options));

@@ -50,15 +50,15 @@ Result<Arguments> read_arguments(int count, const char* const* texts) {
   Arguments out;
   if (count < 4 || count > 6) {
     return refuse(
-        "wanted: using varve('PATH' [, 'log'|'state'|'units'|'segments'|'findings' "
-        "[, 'skip damage']])");
+        "usage: using varve('PATH' [, 'log'|'state'|'units'|'segments'|'findings' [, 'skip "
+        "damage']])");
   }
   out.path = unquoted(texts[3]);
   if (count > 4) {
     const std::string name = unquoted(texts[4]);
     const auto table = table_of_name(name);
     if (!table) {
-      return refuse("no table '" + name + "': log, state, units, segments or findings");
+      return refuse("unknown table '" + name + "'; use log, state, units, segments or findings");
     }
     out.table = *table;
   }
@@ -85,7 +85,8 @@ class Observer final : public TableObserver {
       sqlite3_log(SQLITE_WARNING, "varve: %s", error.text().c_str());
       return {};
     }
-    error.message += " (make the table with a third argument 'skip damage' to read what is whole)";
+    error.message +=
+        " (create the table with the third argument 'skip damage' to read the intact records)";
     return std::unexpected(std::move(error));
   }
   void ended(Verdict) override {}

@@ -9,17 +9,17 @@ struct Header {
     u8 magic[4] [[comment("\"jss0\"")]];
     u64 checksum [[comment("xxh3-64 of header[12..256) and the footer; 0: active")]];
     u16 version [[comment("1")]];
-    u32 block_count [[comment("blocks, empty ones included")]];
-    u32 event_count [[comment("rows, summed over the blocks")]];
-    u32 unique_did_count [[comment("distinct DIDs that are not empty")]];
+    u32 block_count [[comment("number of blocks, including empty ones")]];
+    u32 event_count [[comment("number of rows in all blocks")]];
+    u32 unique_did_count [[comment("number of distinct non-empty DIDs")]];
     u64 min_seq [[comment("lowest seq, or lower after a compaction")]];
     u64 max_seq [[comment("highest seq, or higher after a compaction")]];
-    s64 min_witnessed_at [[comment("earliest witnessed_at, likewise")]];
-    s64 max_witnessed_at [[comment("latest witnessed_at, likewise")]];
-    u64 footer_offset [[comment("where the footer begins")]];
-    u64 did_bloom_offset [[comment("where the segment's bloom begins")]];
-    u64 block_did_bloom_offset [[comment("where the blocks' blooms begin")]];
-    u64 collection_index_offset [[comment("where the collection index begins")]];
+    s64 min_witnessed_at [[comment("earliest witnessed_at, or earlier after a compaction")]];
+    s64 max_witnessed_at [[comment("latest witnessed_at, or later after a compaction")]];
+    u64 footer_offset [[comment("offset of the footer")]];
+    u64 did_bloom_offset [[comment("offset of the segment bloom filter")]];
+    u64 block_did_bloom_offset [[comment("offset of the block bloom filters")]];
+    u64 collection_index_offset [[comment("offset of the collection index")]];
     u64 block_index_offset [[comment("equal to footer_offset")]];
     u8 reserved[158] [[comment("written as zero, covered by the checksum")]];
     // end of header
@@ -40,8 +40,8 @@ struct BlockIndexEntry {
     u32 event_count [[comment("rows of the block")]];
     u64 min_seq [[comment("lowest seq, or lower after a compaction")]];
     u64 max_seq [[comment("highest seq, or higher after a compaction")]];
-    s64 min_witnessed_at [[comment("earliest witnessed_at, likewise")]];
-    s64 max_witnessed_at [[comment("latest witnessed_at, likewise")]];
+    s64 min_witnessed_at [[comment("earliest witnessed_at, or earlier after a compaction")]];
+    s64 max_witnessed_at [[comment("latest witnessed_at, or later after a compaction")]];
     // end of block_index_entry
 };
 
@@ -49,7 +49,7 @@ struct Bloom {
     // fields of bloom
     u8 version [[comment("1")]];
     u32 k [[comment("bits a key, 3 to 17")]];
-    u64 num_blocks [[comment("bit blocks of 64 bytes")]];
+    u64 num_blocks [[comment("number of 64-byte bit blocks")]];
     u64 count [[comment("insertions")]];
     // end of bloom
     u8 bits[num_blocks * 64];
@@ -68,7 +68,7 @@ struct CollectionIndex {
     // fields of collection_index
     u32 collection_count [[comment("names in the table")]];
     u32 block_count [[comment("the header's")]];
-    u32 bitmask_len [[comment("bytes of each block's mask")]];
+    u32 bitmask_len [[comment("bytes per block mask")]];
     u32 uncompressed_size [[comment("bytes of the body")]];
     // end of collection_index
     u8 frame[std::mem::size() - $] [[comment("zstd: names, counts and a mask for each block")]];

@@ -54,13 +54,13 @@ types:
         doc: "1"
       - id: block_count
         type: u4
-        doc: "blocks, empty ones included"
+        doc: "number of blocks, including empty ones"
       - id: event_count
         type: u4
-        doc: "rows, summed over the blocks"
+        doc: "number of rows in all blocks"
       - id: unique_did_count
         type: u4
-        doc: "distinct DIDs that are not empty"
+        doc: "number of distinct non-empty DIDs"
       - id: min_seq
         type: u8
         doc: "lowest seq, or lower after a compaction"
@@ -69,22 +69,22 @@ types:
         doc: "highest seq, or higher after a compaction"
       - id: min_witnessed_at
         type: s8
-        doc: "earliest witnessed_at, likewise"
+        doc: "earliest witnessed_at, or earlier after a compaction"
       - id: max_witnessed_at
         type: s8
-        doc: "latest witnessed_at, likewise"
+        doc: "latest witnessed_at, or later after a compaction"
       - id: footer_offset
         type: u8
-        doc: "where the footer begins"
+        doc: "offset of the footer"
       - id: did_bloom_offset
         type: u8
-        doc: "where the segment's bloom begins"
+        doc: "offset of the segment bloom filter"
       - id: block_did_bloom_offset
         type: u8
-        doc: "where the blocks' blooms begin"
+        doc: "offset of the block bloom filters"
       - id: collection_index_offset
         type: u8
-        doc: "where the collection index begins"
+        doc: "offset of the collection index"
       - id: block_index_offset
         type: u8
         doc: "equal to footer_offset"
@@ -125,10 +125,10 @@ types:
         doc: "highest seq, or higher after a compaction"
       - id: min_witnessed_at
         type: s8
-        doc: "earliest witnessed_at, likewise"
+        doc: "earliest witnessed_at, or earlier after a compaction"
       - id: max_witnessed_at
         type: s8
-        doc: "latest witnessed_at, likewise"
+        doc: "latest witnessed_at, or later after a compaction"
       # end of block_index_entry
   bloom:
     seq:
@@ -141,7 +141,7 @@ types:
         doc: "bits a key, 3 to 17"
       - id: num_blocks
         type: u8
-        doc: "bit blocks of 64 bytes"
+        doc: "number of 64-byte bit blocks"
       - id: count
         type: u8
         doc: "insertions"
@@ -177,7 +177,7 @@ types:
         doc: "the header's"
       - id: bitmask_len
         type: u4
-        doc: "bytes of each block's mask"
+        doc: "bytes per block mask"
       - id: uncompressed_size
         type: u4
         doc: "bytes of the body"

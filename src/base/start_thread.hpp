@@ -16,7 +16,7 @@ Result<std::jthread> start_thread(Work work) {
   try {
     return std::jthread(std::move(work));
   } catch (const std::system_error& refused) {
-    return fail_errno(refused.code().value(), "start of a thread", "");
+    return fail_errno(refused.code().value(), "start thread", "");
   }
 }
 

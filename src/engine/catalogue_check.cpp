@@ -145,9 +145,9 @@ Finding difference_finding(const Difference& difference) {
   if (missing) {
     finding.message = "backup.json lists this file, but it is missing";
   } else if (difference.bytes == difference.listed.bytes) {
-    finding.message = "the file's SHA-256 is not the one in backup.json";
+    finding.message = "the file's SHA-256 does not match backup.json";
   } else {
-    finding.message = "the file's length is not the one in backup.json";
+    finding.message = "the file's length does not match backup.json";
     finding.expected = Number::decimal(difference.listed.bytes);
     finding.actual = Number::decimal(difference.bytes);
   }

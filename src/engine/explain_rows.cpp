@@ -30,7 +30,7 @@ bool selects_file(const std::string& requested, const std::string& path) {
 Result<void> check_offset(const ExplainRequest& request, std::uint64_t file_bytes,
                           const std::string& path) {
   if (request.offset && *request.offset >= file_bytes) {
-    return fail(ErrorCode::invalid_argument, "offset", "the offset lies behind the end of the file",
+    return fail(ErrorCode::invalid_argument, "offset", "the offset is past the end of the file",
                 path);
   }
   return {};
@@ -80,7 +80,7 @@ void ExplainRows::fields(std::span<const FieldSpec> specs, std::uint64_t offset,
     }
     ExplainRow row = explain_row(offset + spec.offset, raw.size(), depth, spec.name,
                                  cut ? "" : field_text(spec.type, raw, order),
-                                 std::string(cut ? "cut short: " : "") + spec.meaning,
+                                 std::string(cut ? "truncated: " : "") + spec.meaning,
                                  cut ? Check::fails : Check::none);
     if (amend) {
       amend(spec, row);

@@ -60,7 +60,7 @@ Json json_value(simdjson::ondemand::value value, JsonNumbers numbers) {
 }  // namespace
 
 std::unexpected<Error> nothing_under(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "the store has nothing under " + key, path);
+  return fail(ErrorCode::invalid_argument, "not_found", "no entry found for " + key, path);
 }
 
 Result<std::uint64_t> offset_key(const std::string& key) {

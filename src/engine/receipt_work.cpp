@@ -25,14 +25,14 @@ Finding note(std::string file, std::string message) {
 // What differs in a way that no append explains, or nothing.
 std::string difference(const VerifyReceipt::Part& part, const io::FileIdentity& now) {
   if (!part.same_file(now)) {
-    return "another file is in its place";
+    return "the file was replaced";
   }
   if (now.size_bytes < part.proven_bytes || (part.closed && now.size_bytes != part.size_bytes)) {
-    return "its size was " + std::to_string(part.size_bytes) + " and is " +
+    return "its size changed from " + std::to_string(part.size_bytes) + " to " +
            std::to_string(now.size_bytes);
   }
   if (part.closed && part.modified_ns != now.modified_ns) {
-    return "it was written to, which the format never does to a finished segment";
+    return "it was modified, although a finished segment is immutable";
   }
   return {};
 }
@@ -72,14 +72,14 @@ ReceiptWork::ReceiptWork(const VerifyRequest& request, std::string store,
   if (since_ != nullptr) {
     report_.receipt_use.parts = since_->parts.size();
     if (since_->format != report.format || since_->version != report.version) {
-      refuse("the receipt is of a store of another format or version");
+      refuse("the receipt is for a store of a different format or version");
     } else if (since_->store != store) {
-      refuse("the receipt is of another store or generation (" + since_->store + ", this is " +
-             store + ")");
+      refuse("the receipt is for a different store or generation (" + since_->store +
+             "; this store is " + store + ")");
     } else if (since_->options != options) {
-      refuse("the receipt is of a run with other options of the format");
+      refuse("the receipt was created with different format options");
     } else if (since_->parts.empty()) {
-      refuse("the receipt proves nothing: nothing of the store was without a finding");
+      refuse("the receipt covers no data because every part of the store had a finding");
     }
   }
   if (request.make_receipt) {
@@ -113,13 +113,13 @@ Result<const VerifyReceipt::Part*> ReceiptWork::standing_part(const io::File& fi
   if (now.size_bytes == found->size_bytes && now.modified_ns != found->modified_ns) {
     VARVE_ASSIGN(const std::uint64_t behind, digest_behind(file, found->proven_bytes));
     if (behind == found->number(k_behind)) {
-      mismatch(shown, "it was written to, and nothing was appended");
+      mismatch(shown, "it was modified, but nothing was appended");
       return nullptr;
     }
   }
   VARVE_ASSIGN(const std::string edges, edge_digest(file, found->proven_bytes));
   if (edges != found->proof) {
-    mismatch(shown, "its first or last bytes are not those that were proven");
+    mismatch(shown, "its first or last bytes differ from those that were verified");
     return nullptr;
   }
   return found;
@@ -127,14 +127,15 @@ Result<const VerifyReceipt::Part*> ReceiptWork::standing_part(const io::File& fi
 
 void ReceiptWork::refuse(const std::string& reason) {
   since_ = nullptr;
-  report_.receipt_use.reasons.push_back(reason + "; everything is checked");
+  report_.receipt_use.reasons.push_back(reason + "; the entire store is checked");
   findings_.add(note("", report_.receipt_use.reasons.back()));
 }
 
 void ReceiptWork::mismatch(const std::string& file, const std::string& reason) {
   const std::string name = file.empty() ? "the file" : file;
-  report_.receipt_use.reasons.push_back(name + ": " + reason + "; it is checked whole");
-  findings_.add(note(file, "not as the receipt has it: " + reason + "; it is checked whole"));
+  report_.receipt_use.reasons.push_back(name + ": " + reason + "; it is checked in full");
+  findings_.add(
+      note(file, "the file does not match the receipt: " + reason + "; it is checked in full"));
 }
 
 void ReceiptWork::taken(std::uint64_t bytes) {
@@ -172,8 +173,8 @@ void ReceiptWork::tell_gone() {
     if (part.file.empty() || there_.contains(part.file)) {
       continue;
     }
-    const std::string reason = "the file is gone, of which the receipt proves " +
-                               std::to_string(part.proven_bytes) + " bytes";
+    const std::string reason = "the file is missing; the receipt lists " +
+                               std::to_string(part.proven_bytes) + " verified bytes for it";
     report_.receipt_use.reasons.push_back(part.file + ": " + reason);
     Finding finding = note(part.file, reason);
     finding.severity = Severity::warning;  // nothing else may tell that the end of a log is missing

@@ -93,7 +93,7 @@ ReadAt reader_of(const io::File& file) {
   return [&file](std::span<std::byte> out, std::uint64_t offset) -> Result<void> {
     VARVE_ASSIGN(const std::size_t got, file.read_at(out, offset));
     if (got != out.size()) {
-      return fail(ErrorCode::locked, "changed", "the file became shorter while it was read",
+      return fail(ErrorCode::locked, "changed", "the file was truncated while it was being read",
                   file.path());
     }
     return {};

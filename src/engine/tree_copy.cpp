@@ -16,7 +16,7 @@ namespace varve::model {
 namespace {
 
 std::unexpected<Error> became_shorter(const io::File& file) {
-  return fail(ErrorCode::locked, "changed", "the file became shorter while it was copied",
+  return fail(ErrorCode::locked, "changed", "the file was truncated while it was being copied",
               file.path());
 }
 
@@ -165,7 +165,7 @@ Result<std::optional<CopiedFile>> TreeCopy::copy(const Result<std::unique_ptr<io
   VARVE_ASSIGN(const io::FileIdentity now, file.identity());
   if (member.identity && !member.identity->same_object(now)) {
     return fail(ErrorCode::locked, "changed",
-                "another file has taken this name while the store was copied", file.path());
+                "the file was replaced while the store was being copied", file.path());
   }
   return copy_file(file, member, to);
 }

@@ -78,7 +78,7 @@ HttpResponse AnswerCache::answer(const std::string& key, const Work& work) {
   call_off_forgotten();
   const std::shared_ptr<Entry> entry = entry_of(key, work);
   if (entry == nullptr) {
-    return refused_answer(503, "busy", "too many answers are being worked out; ask again");
+    return refused_answer(503, "busy", "too many requests are in progress; try again");
   }
   done_.wait_for(lock, limits_.wait, [&] { return entry->done; });
   entry->asked = std::chrono::steady_clock::now();

@@ -57,7 +57,7 @@ class Explorer::Call {
       return check();
     }
     if (request_.method != "GET" && request_.method != "HEAD") {
-      return refused_answer(405, "method", "this is only read");
+      return refused_answer(405, "method", "this resource is read-only; use GET or HEAD");
     }
     if (what == "overview") {
       return overview();
@@ -78,14 +78,14 @@ class Explorer::Call {
     if (what == "record" || what == "explain" || what == "stats") {
       return looked_up(what);
     }
-    return refused_answer(404, "path", "there is nothing of that name");
+    return refused_answer(404, "path", "unknown API endpoint");
   }
 
  private:
   // Begins the check anew. A page of another site cannot: browsers say where a form comes from.
   HttpResponse check() {
     if (request_.method != "POST") {
-      return refused_answer(405, "method", "a check is begun with POST");
+      return refused_answer(405, "method", "use POST to start a check");
     }
     store_.begin_check();
     return document_answer(check_json(store_.check()));
@@ -182,7 +182,7 @@ Explorer::~Explorer() = default;
 HttpResponse Explorer::handle(const HttpRequest& request) {
   const std::string* site = request.header("Sec-Fetch-Site");
   if (site != nullptr && *site == "cross-site" && request.path.starts_with(k_api)) {
-    return refused_answer(403, "cross_site", "pages of other sites may not look into stores");
+    return refused_answer(403, "cross_site", "cross-site requests to the explorer are not allowed");
   }
   if (request.path.starts_with(k_api)) {
     return handle_api(request);
@@ -195,13 +195,13 @@ HttpResponse Explorer::handle_api(const HttpRequest& request) {
   if (path == "stores") {
     return request.method == "GET" || request.method == "HEAD"
                ? stores_answer()
-               : refused_answer(405, "method", "this is only read");
+               : refused_answer(405, "method", "this resource is read-only; use GET or HEAD");
   }
   const std::size_t slash = path.find('/');
   const std::string_view id = path.substr(0, slash);
   const auto store = std::ranges::find_if(stores_, [&](const auto& s) { return s->id() == id; });
   if (slash == std::string_view::npos || store == stores_.end()) {
-    return refused_answer(404, "path", "there is no store of that name");
+    return refused_answer(404, "path", "no store with that name is being served");
   }
   return Call(*this, **store, request).run(path.substr(slash + 1));
 }

@@ -35,7 +35,7 @@ HttpResponse page_answer(const HttpRequest& request) {
     return refused_answer(404, "path", "the explorer has no such file");
   }
   if (request.method != "GET" && request.method != "HEAD") {
-    return refused_answer(405, "method", "this is only read");
+    return refused_answer(405, "method", "this resource is read-only; use GET or HEAD");
   }
   HttpResponse response;
   const std::string tag =

@@ -23,7 +23,7 @@ Result<std::uint64_t> bounded(const HttpRequest& request, const std::string& nam
                               std::uint64_t otherwise, std::uint64_t most) {
   VARVE_ASSIGN(const auto value, unsigned_parameter(request, name));
   if (value && (*value == 0 || *value > most)) {
-    return bad_parameter(name, "from 1 to " + std::to_string(most));
+    return bad_parameter(name, "must be from 1 to " + std::to_string(most));
   }
   return value.value_or(otherwise);
 }
@@ -106,7 +106,7 @@ Result<Json> map_document(const CheckResult& result, const HttpRequest& request)
   VARVE_ASSIGN(const std::string name, text_parameter(request, "file", k_longest_name));
   const UnitIndex::File* file = result.units.find(name);
   if (file == nullptr) {
-    return bad_parameter("file", "the map has no file of that name");
+    return bad_parameter("file", "the map has no file with that name");
   }
   if (request.parameter("kind") != nullptr) {
     return one_place(result.units, *file, request, std::move(json));
@@ -115,7 +115,7 @@ Result<Json> map_document(const CheckResult& result, const HttpRequest& request)
   VARVE_ASSIGN(const std::uint64_t to, place(request, "to", file->bytes));
   VARVE_ASSIGN(const std::uint64_t most, bounded(request, "units", 1'000, k_most_pictured_units));
   if (from > to || from > file->bytes) {
-    return bad_parameter("from", "not a place of the file");
+    return bad_parameter("from", "the range is outside the file");
   }
   return json.set("file", file_json(*file))
       .set("from", from)

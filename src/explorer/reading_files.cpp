@@ -8,11 +8,12 @@ namespace varve::serve {
 namespace {
 
 std::unexpected<Error> only_reads(const std::string& path) {
-  return fail(ErrorCode::unsupported, "read_only", "this door to the files only reads", path);
+  return fail(ErrorCode::unsupported, "read_only", "the explorer has read-only access to files",
+              path);
 }
 
 std::unexpected<Error> stopped(const std::string& path) {
-  return fail(ErrorCode::io, "stopped", "nobody waits for the answer any more", path);
+  return fail(ErrorCode::io, "stopped", "the request was cancelled", path);
 }
 
 class ReadingFile final : public io::File {

@@ -285,7 +285,7 @@ Result<Json> RecordPages::page(ExploredStore& store, const std::string& generati
   }
   VARVE_ASSIGN(std::vector<PageRow> rows, list->next(query.limit, query.soon));
   if (sign->raised()) {
-    return fail(ErrorCode::io, "stopped", "nobody waits for the answer any more");
+    return fail(ErrorCode::io, "stopped", "the request was cancelled");
   }
   const bool more = !list->ended();
   const FindingList findings = list->findings();

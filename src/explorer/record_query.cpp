@@ -34,16 +34,16 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
   const FilterSpec* filter = find_filter(format, query.face, name);
   if (filter == nullptr) {
     return bad_parameter(name,
-                         fmt::format("the {} of a {} store has no filter of that name",
+                         fmt::format("the {} of a {} store has no filter with that name",
                                      query.face == Face::log ? "log" : "state", format.name()));
   }
   if (value.empty() || value.size() > k_longest_value ||
       (!filter->choices.empty() && !base::lists_word(filter->choices, value))) {
-    return bad_parameter(name, "not a value of this filter");
+    return bad_parameter(name, "not a valid value for this filter");
   }
   const auto same = std::ranges::count(query.predicate.terms, name, &FilterTerm::name);
   if (query.predicate.terms.size() == k_most_terms || (same != 0 && !filter->repeatable)) {
-    return bad_parameter(name, "given too often");
+    return bad_parameter(name, "given too many times");
   }
   query.predicate.terms.push_back({name, value});
   return {};
@@ -73,7 +73,7 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
   query.start = start.value_or(0);
   VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
   if (limit.value_or(1) == 0 || limit.value_or(1) > k_most_rows) {
-    return bad_parameter("limit", fmt::format("from 1 to {}", k_most_rows));
+    return bad_parameter("limit", fmt::format("must be from 1 to {}", k_most_rows));
   }
   query.limit = static_cast<std::size_t>(limit.value_or(query.limit));
   VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
@@ -87,10 +87,10 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
   }
   if ((predicate.since_us || predicate.until_us) &&
       (query.face != Face::log || !format.has_time())) {
-    return bad_parameter("since", "these records have no times");
+    return bad_parameter("since", "these records have no timestamps");
   }
   if ((query.after && query.before) || ((query.after || query.before) && query.start != 0)) {
-    return bad_parameter("after", "a page begins in one place");
+    return bad_parameter("after", "give only one of after, before and start");
   }
   return {};
 }
@@ -126,7 +126,7 @@ Result<RecordQuery> parse_record_query(const Format& format, const HttpRequest& 
     if (name.starts_with("f.")) {
       VARVE_TRY(take_term(format, name.substr(2), value, query));
     } else if (!base::lists_word(k_own, name)) {
-      return bad_parameter(name, "no parameter of records; filters begin with f.");
+      return bad_parameter(name, "unknown parameter; filter names begin with f.");
     }
   }
   return query;

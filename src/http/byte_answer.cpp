@@ -164,7 +164,7 @@ HttpResponse byte_answer(const HttpRequest& request, const ByteSource& source) {
   add_headers(answer, source);
   const std::string* match = request.header("If-Match");
   if (match != nullptr && !lists_tag(*match, source.etag, false)) {
-    return error_answer(412, "the segment is no longer the one of If-Match");
+    return error_answer(412, "the segment no longer matches If-Match");
   }
   if (not_modified(request, source)) {
     answer.status = 304;
@@ -175,7 +175,7 @@ HttpResponse byte_answer(const HttpRequest& request, const ByteSource& source) {
                           ? parse_ranges(*range, source.bytes.length)
                           : std::nullopt;
   if (ranges && ranges->empty()) {
-    HttpResponse refused = error_answer(416, "the range lies outside of the bytes");
+    HttpResponse refused = error_answer(416, "the range is outside the resource");
     refused.headers.emplace_back("Content-Range", "bytes */" + std::to_string(source.bytes.length));
     refused.headers.emplace_back("ETag", source.etag);
     return refused;

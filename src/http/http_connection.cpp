@@ -57,7 +57,7 @@ HttpResponse call_handler(const HttpHandler& handler, const HttpRequest& request
   try {
     return handler(request);
   } catch (const std::exception& e) {
-    return error_answer(500, std::string("the server failed: ") + e.what());
+    return error_answer(500, std::string("internal server error: ") + e.what());
   }
 }
 
@@ -124,7 +124,8 @@ std::optional<HttpResponse> HttpConnection::refusal(const HttpHead& head,
                                                     const Route* route) const {
   const HttpRequest& request = head.request;
   if (const std::string* host = request.header("Host"); host && !shared_.hosts.allows(*host)) {
-    return error_answer(421, "this server is not named " + *host + " (--allow-host adds a name)");
+    return error_answer(
+        421, "this server does not accept the host name " + *host + " (--allow-host adds a name)");
   }
   if (!is_authorized(request, route)) {
     HttpResponse answer = error_answer(401, "send this server's key as Authorization: Bearer KEY");
@@ -135,10 +136,11 @@ std::optional<HttpResponse> HttpConnection::refusal(const HttpHead& head,
     return answer;
   }
   if (route == nullptr) {
-    return error_answer(404, "nothing is at " + request.path);
+    return error_answer(404, "no resource at " + request.path);
   }
   if (route->is_socket() ? request.method != "GET" : route->handler(request.method) == nullptr) {
-    HttpResponse answer = error_answer(405, request.path + " takes " + route->allowed_methods());
+    HttpResponse answer =
+        error_answer(405, request.path + " supports only " + route->allowed_methods());
     answer.headers.emplace_back("Allow", route->allowed_methods());
     return answer;
   }
@@ -197,11 +199,12 @@ HttpConnection::Step HttpConnection::upgrade(HttpHead& head, const Route& route)
   const std::string* host = request.header("Host");
   if (origin && !shared_.options.cross_origin_sockets &&
       !(host && HostPolicy::same_origin(*origin, *host))) {
-    return refuse(error_answer(403, "pages of " + *origin + " may not open streams here"),
+    return refuse(error_answer(403, "pages from " + *origin +
+                                        " are not allowed to open streams on this server"),
                   route.path);
   }
   if (head.has_body()) {
-    return refuse(error_answer(400, "an upgrade has no body"), route.path);
+    return refuse(error_answer(400, "an upgrade request must not have a body"), route.path);
   }
   auto accepted = route.socket.accept(request);
   if (const auto* refused = std::get_if<HttpResponse>(&accepted)) {

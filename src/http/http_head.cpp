@@ -48,11 +48,11 @@ std::expected<void, HeadFault> parse_query(std::string_view query, HttpRequest& 
     auto name = percent_decoded(pair.substr(0, equals), true);
     auto value = percent_decoded(pair.substr(std::min(equals + 1, pair.size())), true);
     if (!name || !value) {
-      return bad_head(400, "a percent escape of the request target is malformed");
+      return bad_head(400, "the request target has a malformed percent escape");
     }
     if (request.parameters.size() == k_most_parameters) {
-      return bad_head(414,
-                      "a request may have " + std::to_string(k_most_parameters) + " parameters");
+      return bad_head(
+          414, "a request may have at most " + std::to_string(k_most_parameters) + " parameters");
     }
     request.parameters.emplace(*std::move(name), *std::move(value));
   }
@@ -75,12 +75,12 @@ std::expected<void, HeadFault> parse_target(std::string_view target, HttpRequest
     }
   }
   if ((!absolute && !target.starts_with('/')) || target.find('#') != std::string_view::npos) {
-    return bad_head(400, "the request target is no path");
+    return bad_head(400, "the request target is not a path");
   }
   const std::size_t question = std::min(target.find('?'), target.size());
   auto path = percent_decoded(target.substr(0, question), false);
   if (!path || path->find('\0') != std::string::npos) {
-    return bad_head(400, "a percent escape of the request target is malformed");
+    return bad_head(400, "the request target has a malformed percent escape");
   }
   request.path = path->empty() ? "/" : *std::move(path);
   return parse_query(target.substr(std::min(question + 1, target.size())), request);
@@ -102,7 +102,7 @@ std::expected<void, HeadFault> parse_request_line(std::string_view line, HttpHea
     return bad_head(400, "the request line is malformed");
   }
   if (version != "HTTP/1.1" && version != "HTTP/1.0") {
-    return version.starts_with("HTTP/") ? bad_head(505, "HTTP/1.1 is spoken here")
+    return version.starts_with("HTTP/") ? bad_head(505, "unsupported HTTP version; use HTTP/1.1")
                                         : bad_head(400, "the request line is malformed");
   }
   head.http_1_0 = version == "HTTP/1.0";
@@ -120,10 +120,11 @@ std::expected<void, HeadFault> parse_fields(std::string_view lines, HeaderMap& o
     }
     const std::string_view value = trimmed(line.substr(colon + 1));
     if (!is_field_value(value)) {
-      return bad_head(400, "a header's value holds control characters");
+      return bad_head(400, "a header value contains control characters");
     }
     if (out.size() == k_most_fields) {
-      return bad_head(431, "a request may have " + std::to_string(k_most_fields) + " headers");
+      return bad_head(431,
+                      "a request may have at most " + std::to_string(k_most_fields) + " headers");
     }
     out.emplace(line.substr(0, colon), value);
   }
@@ -137,7 +138,7 @@ std::expected<void, HeadFault> parse_framing(HttpHead& head) {
   for (auto length = begin; length != end; ++length) {
     const auto value = base::whole_number<std::uint64_t>(length->second);
     if (!value || (length != begin && *value != head.content_length)) {
-      return bad_head(400, "Content-Length is no number");
+      return bad_head(400, "Content-Length is not a number");
     }
     head.content_length = *value;
   }
@@ -146,10 +147,10 @@ std::expected<void, HeadFault> parse_framing(HttpHead& head) {
     return {};
   }
   if (begin != end || head.http_1_0 || std::next(coding.first) != coding.second) {
-    return bad_head(400, "the length of the body is said in two ways");
+    return bad_head(400, "the request specifies its body length more than once");
   }
   if (!equal_ignoring_case(coding.first->second, "chunked")) {
-    return bad_head(501, "of transfer codings only chunked is understood");
+    return bad_head(501, "only the chunked transfer coding is supported");
   }
   head.chunked = true;
   return {};
@@ -160,7 +161,7 @@ std::expected<void, HeadFault> parse_connection(HttpHead& head) {
   const auto hosts = request.headers.equal_range("Host");
   const auto count = std::distance(hosts.first, hosts.second);
   if (count > 1 || (count == 0 && !head.http_1_0)) {
-    return bad_head(400, "one Host header is wanted");
+    return bad_head(400, "exactly one Host header is required");
   }
   head.keep_alive = !head.http_1_0;
   const auto options = request.headers.equal_range("Connection");
@@ -173,7 +174,7 @@ std::expected<void, HeadFault> parse_connection(HttpHead& head) {
   }
   if (const std::string* expect = request.header("Expect"); expect && !head.http_1_0) {
     if (!equal_ignoring_case(*expect, "100-continue")) {
-      return bad_head(417, "of expectations only 100-continue is understood");
+      return bad_head(417, "only the 100-continue expectation is supported");
     }
     head.expects_continue = true;
   }

@@ -20,7 +20,7 @@ constexpr std::size_t k_max_trailer_lines = 100;
 HttpResponse gone() { return {.status = 0, .headers = {}, .body = {}}; }
 
 HttpResponse too_large(std::size_t max) {
-  return error_answer(413, "a body may have " + std::to_string(max) + " bytes");
+  return error_answer(413, "a request body may have at most " + std::to_string(max) + " bytes");
 }
 
 // The size at the begin of a chunk's line; nullopt for what is none.
@@ -41,7 +41,7 @@ bool HttpConnection::read_head(HttpHead& head, HeadFault& fault) {
     }
     const std::size_t end = find_head_end(pending_, scanned);
     if (end == std::string::npos) {
-      fault = {400, "lines end with CR LF"};
+      fault = {400, "lines must end with CR LF"};
       return false;
     }
     if (end != 0 && end <= options.max_head_bytes) {
@@ -56,8 +56,8 @@ bool HttpConnection::read_head(HttpHead& head, HeadFault& fault) {
     }
     if (end != 0 || pending_.size() > options.max_head_bytes) {
       const bool line = pending_.find('\n') > options.max_head_bytes;
-      fault = {line ? 414 : 431,
-               "a request's head may have " + std::to_string(options.max_head_bytes) + " bytes"};
+      fault = {line ? 414 : 431, "the request line and headers may have at most " +
+                                     std::to_string(options.max_head_bytes) + " bytes"};
       return false;
     }
     scanned = pending_.size();
@@ -69,7 +69,7 @@ bool HttpConnection::read_head(HttpHead& head, HeadFault& fault) {
     const Wait waited =
         left.count() <= 0 ? Wait::timed_out : socket_.wait_readable(left, &shared_.stopping);
     if (waited == Wait::timed_out && begun) {
-      fault = {408, "the request's head took too long"};
+      fault = {408, "timed out reading the request headers"};
     }
     if (waited != Wait::ready || socket_.read_available(pending_, k_read_bytes) == Wait::gone) {
       return false;
@@ -105,7 +105,7 @@ std::optional<HttpResponse> HttpConnection::read_body(HttpHead& head) {
   body_deadline_ = Clock::now() + shared_.options.body_timeout;
   auto refused = head.chunked ? read_chunked(head) : read_sized(head);
   if (refused && Clock::now() >= body_deadline_) {
-    return error_answer(408, "the request's body took too long");
+    return error_answer(408, "timed out reading the request body");
   }
   return refused;
 }
@@ -139,7 +139,7 @@ bool HttpConnection::read_line(std::string& line) {
 
 std::optional<HttpResponse> HttpConnection::read_chunked(HttpHead& head) {
   const std::size_t max = shared_.options.max_body_bytes;
-  const HttpResponse malformed = error_answer(400, "the body's chunks are malformed");
+  const HttpResponse malformed = error_answer(400, "the chunked request body is malformed");
   std::string& body = head.request.body;
   std::string line;
   for (;;) {

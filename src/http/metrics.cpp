@@ -47,14 +47,14 @@ void Metrics::record(const HttpObservation& observation) {
 
 void Metrics::append_requests(std::string& out) const {
   const auto to = std::back_inserter(out);
-  append_kind(out, "varve_http_requests_total", "Answers, by endpoint and status.", "counter");
+  append_kind(out, "varve_http_requests_total", "Responses, by endpoint and status.", "counter");
   for (const auto& [route, endpoint] : endpoints_) {
     for (const auto& [status, count] : endpoint.answers) {
       fmt::format_to(to, "varve_http_requests_total{{endpoint=\"{}\",status=\"{}\"}} {}\n", route,
                      status, count);
     }
   }
-  append_kind(out, "varve_http_sent_bytes_total", "Bytes of answers, by endpoint.", "counter");
+  append_kind(out, "varve_http_sent_bytes_total", "Response bytes, by endpoint.", "counter");
   for (const auto& [route, endpoint] : endpoints_) {
     fmt::format_to(to, "varve_http_sent_bytes_total{{endpoint=\"{}\"}} {}\n", route,
                    endpoint.bytes);
@@ -64,7 +64,7 @@ void Metrics::append_requests(std::string& out) const {
 void Metrics::append_latency(std::string& out) const {
   constexpr std::string_view k_name = "varve_http_handling_seconds";
   const auto to = std::back_inserter(out);
-  append_kind(out, k_name, "Time until an answer was ready to be sent, by endpoint.", "histogram");
+  append_kind(out, k_name, "Time until a response was ready to send, by endpoint.", "histogram");
   for (const auto& [route, endpoint] : endpoints_) {
     std::uint64_t total = 0;
     for (std::size_t i = 0; i < endpoint.handled.size(); ++i) {

@@ -18,7 +18,7 @@ Result<std::optional<T>> number_parameter(const HttpRequest& request, const std:
   }
   const auto value = base::whole_number<T>(*text);
   if (!value) {
-    return bad_parameter(name, "not a whole number of 64 bits");
+    return bad_parameter(name, "not an unsigned 64-bit integer");
   }
   return value;
 }
@@ -26,7 +26,7 @@ Result<std::optional<T>> number_parameter(const HttpRequest& request, const std:
 }  // namespace
 
 std::unexpected<Error> bad_parameter(std::string name, std::string message) {
-  message = "the parameter " + name + ": " + message;
+  message = "parameter " + name + ": " + message;
   return fail(ErrorCode::invalid_argument, std::move(name), std::move(message));
 }
 
@@ -41,7 +41,7 @@ Result<bool> flag_parameter(const HttpRequest& request, const std::string& name)
     return false;
   }
   if (*text != "1") {
-    return bad_parameter(name, "0 or 1");
+    return bad_parameter(name, "must be 0 or 1");
   }
   return true;
 }
@@ -53,7 +53,7 @@ Result<std::string> choice_parameter(const HttpRequest& request, const std::stri
     return base::split_words(choices).front();
   }
   if (!base::lists_word(choices, *text)) {
-    return bad_parameter(name, "one of: " + std::string(choices));
+    return bad_parameter(name, "must be one of: " + std::string(choices));
   }
   return *text;
 }

@@ -25,7 +25,7 @@ Result<void> compare_with_file(const File& file, std::span<const std::byte> byte
       error.offset = offset + done;
       error.length = count;
       error.reason = "read_back";
-      error.message = "what was written reads back differently";
+      error.message = "the data read back differs from the data written";
       return std::unexpected(std::move(error));
     }
     done += count;

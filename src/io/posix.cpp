@@ -44,7 +44,7 @@ Result<void> check_path(const std::string& path) {
   if (path.find('\0') == std::string::npos) {
     return {};
   }
-  return fail(ErrorCode::invalid_argument, "path", "a path with a NUL byte in it", path);
+  return fail(ErrorCode::invalid_argument, "path", "the path contains a NUL byte", path);
 }
 
 class PosixDirectory final : public SystemDirectory {
@@ -181,7 +181,8 @@ class PosixDirectory final : public SystemDirectory {
     VARVE_TRY(check_name(to, to_directory.path()));
     const auto* target = dynamic_cast<PosixDirectory*>(&to_directory);
     if (target == nullptr) {
-      return fail(ErrorCode::invalid_argument, "rename", "directories of two file systems", path_);
+      return fail(ErrorCode::invalid_argument, "rename",
+                  "the directories are on different file systems", path_);
     }
     const std::string to_name(to);
     return change(from, "rename", [&](const char* n) {

@@ -38,7 +38,8 @@ Result<void> give(int made, const std::string& path, const struct stat& like) {
   if (!same_owner && (like.st_mode & S_IRUSR) != 0 && (mode & (S_IRGRP | S_IROTH)) == 0) {
     auto refused = fail_errno(EACCES, "chown", path);
     refused.error().message =
-        "the store belongs to another user, who could not read what this one writes";
+        "the store belongs to another user, who could not read the files that you create; run as "
+        "the store's owner";
     return refused;
   }
   return {};

@@ -29,7 +29,7 @@ Result<void> ZeroAhead::reserve(File& file, std::uint64_t end_bytes) {
     return {};
   }
   if (end_bytes > limit_bytes_) {
-    return fail(ErrorCode::limit, "limit", "the log would grow beyond its file's limit",
+    return fail(ErrorCode::limit, "limit", "the log would exceed the maximum size of its file",
                 file.path());
   }
   const std::uint64_t ahead = std::min(limit_bytes_ - filled_bytes_, step_bytes_);

@@ -18,7 +18,7 @@ constexpr FilterSpec k_filters[] = {
     {"did", "DID", "only rows of this account", true, "cat state export plan follow sql", {}},
     {"collection",
      "NSID",
-     "only commits of this collection; NSID.* takes a prefix; markers pass",
+     "only commits of this collection; NSID.* matches a prefix; marker rows always match",
      true,
      "cat state export plan follow sql",
      {}},
@@ -30,18 +30,18 @@ constexpr FilterSpec k_filters[] = {
 };
 
 constexpr OptionSpec k_options[] = {
-    {"as", "FORM", "print rows as the public streams do", "cat follow", "v1 v2"},
-    {"block-rows", "N", "rows of a block, 1 to 262144 (default 4096)", "append", {}},
+    {"as", "FORM", "print rows in the format of the v1 or v2 public stream", "cat follow", "v1 v2"},
+    {"block-rows", "N", "rows per block, 1 to 262144 (default 4096)", "append", {}},
     {"rotation-bytes",
      "N",
-     "bytes of frames after which an archive's segment is sealed and the next one begun (default "
+     "seal an archive's segment and start the next after this many bytes of frames (default "
      "268435456)",
      "append",
      {}},
-    {"max-entries", "N", "entries of a page at most; 0: no limit (default 100000)", "plan", {}},
+    {"max-entries", "N", "maximum entries per page; 0 for no limit (default 100000)", "plan", {}},
     {"whole-segment-share",
      "X",
-     "name a whole segment if this share of its blocks is wanted (default 0.75)",
+     "list an entire segment when this fraction of its blocks matches (default 0.75)",
      "plan",
      {}},
     {"full", "", "fold the whole archive, whatever the last pass has noted", "compact", {}},
@@ -55,7 +55,13 @@ constexpr OptionSpec k_options[] = {
      "that a pass holds in memory at a time (default 4194304)",
      "compact",
      {}},
-    {"next-seq", "N", "the least number that the next row may get", "append", {}},
+    {"watermark", "N", "apply only updates and deletions above this seq", "compact", {}},
+    {"max-tombstones",
+     "N",
+     "maximum tombstones that a pass keeps in memory (default 4194304)",
+     "compact",
+     {}},
+    {"next-seq", "N", "the lowest seq that the next row may be assigned", "append", {}},
 };
 
 // True if the file begins with the magic. Files that cannot be read answer no.

@@ -14,7 +14,8 @@ Result<std::uint64_t> number_option(const std::map<std::string, std::string>& op
   const std::string& text = found->second;
   const auto value = base::whole_number<std::uint64_t>(text);
   if (!value) {
-    return fail(ErrorCode::invalid_argument, name, "--" + name + " " + text + ": no number");
+    return fail(ErrorCode::invalid_argument, name,
+                "--" + name + " " + text + ": not a non-negative integer");
   }
   return *value;
 }

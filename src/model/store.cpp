@@ -12,7 +12,7 @@ namespace {
 
 std::unexpected<Error> not_offered(std::string_view what) {
   return fail(ErrorCode::unsupported, "not_offered",
-              "this format does not offer " + std::string(what));
+              "this format does not support " + std::string(what));
 }
 
 }  // namespace

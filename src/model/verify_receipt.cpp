@@ -202,10 +202,10 @@ Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
   std::string_view schema;
   if (parser.parse(padded).get_object().get(root) != simdjson::SUCCESS ||
       root["schema"].get_string().get(schema) != simdjson::SUCCESS) {
-    return no_receipt("this is no receipt of `verify`");
+    return no_receipt("not a receipt written by `varve verify --receipt`");
   }
   if (schema != k_schema) {
-    return no_receipt("the receipt is of another kind or version: " + std::string(schema));
+    return no_receipt("unsupported receipt type or version: " + std::string(schema));
   }
   Reader reader;
   VerifyReceipt receipt = read_receipt(reader, root);
@@ -214,7 +214,7 @@ Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
     return no_receipt("the receipt is damaged: a member is missing or of the wrong type");
   }
   if (digest != digest_of(receipt)) {
-    return no_receipt("the receipt is damaged: its digest does not hold");
+    return no_receipt("the receipt is damaged: its digest does not match");
   }
   return receipt;
 }

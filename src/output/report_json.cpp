@@ -67,7 +67,8 @@ Finding truncation_finding(const FindingList& findings) {
   finding.severity = Severity::note;
   finding.code = "findings_truncated";
   finding.message = fmt::format(
-      "{} findings are listed of {}: {} errors, {} warnings, {} notes; --max-findings lists more",
+      "{} of {} findings are listed ({} errors, {} warnings, {} notes); raise --max-findings to "
+      "list more",
       findings.findings().size(), findings.total(), findings.errors(), findings.warnings(),
       findings.notes());
   return finding;

@@ -131,7 +131,7 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return refuse("the statement is longer than 1,000,000 bytes");
   }
   if (text.find('\0') != std::string_view::npos) {
-    return refuse("the statement has a zero byte");
+    return refuse("the statement contains a NUL byte");
   }
   observer_.set_names_collation(sqlite3_strlike("%collate%", std::string(text).c_str(), 0) == 0);
   const int rc =
@@ -141,20 +141,20 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return error(rc);
   }
   if (!statement) {
-    return refuse("there is no statement");
+    return refuse("no statement was given");
   }
   const auto rest = static_cast<int>(text.data() + text.size() - tail);
   sqlite3_stmt* second = nullptr;
   const int second_rc = sqlite3_prepare_v2(connection_, tail, rest, &second, nullptr);
   const Statement more(second);
   if (second_rc != SQLITE_OK || more) {
-    return refuse("one statement at a time");
+    return refuse("only one statement can be run at a time");
   }
   if (sqlite3_stmt_readonly(raw) == 0 || sqlite3_column_count(raw) == 0) {
-    return refuse("only a statement that reads has a meaning here");
+    return refuse("only read-only statements are supported");
   }
   if (sqlite3_bind_parameter_count(raw) != 0) {
-    return refuse("parameters have no values here");
+    return refuse("bound parameters are not supported; write the values into the statement");
   }
   return statement;
 }

@@ -14,7 +14,7 @@ Result<void> install_explorer(ServeContext& context) {
   for (const ServedStore& store : context.stores) {
     const Format* const format = find_format(store.format);
     if (format == nullptr) {
-      return fail(ErrorCode::invalid_argument, "format", "no such format: " + store.format,
+      return fail(ErrorCode::invalid_argument, "format", "unknown format: " + store.format,
                   store.path);
     }
     stores.push_back({format, store.path, store.name, store.open, store.remote_files});

@@ -38,12 +38,14 @@ Result<void> install_status_pages(ServeContext& context) {
   const auto count = [&server](std::uint64_t HttpCounts::* member) {
     return [&server, member] { return static_cast<double>(server.counts().*member); };
   };
-  metrics.add({"varve_connections_open", "Connections now.", count(&HttpCounts::open_connections)});
-  metrics.add({"varve_streams_open", "WebSockets now.", count(&HttpCounts::open_sockets)});
+  metrics.add(
+      {"varve_connections_open", "Open connections.", count(&HttpCounts::open_connections)});
+  metrics.add({"varve_streams_open", "Open WebSockets.", count(&HttpCounts::open_sockets)});
   metrics.add(
       {"varve_connections_total", "Connections accepted.", count(&HttpCounts::connections), true});
-  metrics.add({"varve_connections_refused_total", "Connections beyond the limit.",
-               count(&HttpCounts::refused), true});
+  metrics.add({"varve_connections_refused_total",
+               "Connections refused because of the connection limit.", count(&HttpCounts::refused),
+               true});
   return {};
 }
 

@@ -20,7 +20,7 @@ std::expected<StreamStart, StreamRefusal> start_at_seq(StreamVersion version, st
     if (version == StreamVersion::v2) {
       return std::unexpected(
           StreamRefusal{"CursorTooOld", "cursor " + std::to_string(seq) +
-                                            " is too old; the oldest seq that is replayed is " +
+                                            " is too old; the oldest seq that can be replayed is " +
                                             std::to_string(bounds.floor->seq)});
     }
     out.seq = bounds.floor->seq;

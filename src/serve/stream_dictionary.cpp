@@ -13,14 +13,14 @@ Result<void> StreamDictionaries::add(io::FileSystem& files, const std::string& p
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   if (identity.size_bytes > k_max_dictionary_bytes) {
-    return refuse("a dictionary has at most 16 MiB");
+    return refuse("the dictionary exceeds 16 MiB");
   }
   base::Bytes bytes(static_cast<std::size_t>(identity.size_bytes));
   VARVE_ASSIGN(const std::size_t got, file->read_at(bytes, 0));
   bytes.resize(got);
   auto dictionary = base::ZstdDictionary::load(std::move(bytes));
   if (!dictionary) {
-    return refuse("the file holds no structured zstd dictionary (it begins with 37 a4 30 ec)");
+    return refuse("the file is not a structured zstd dictionary, which begins with 37 a4 30 ec");
   }
   if (find(dictionary->id()) >= 0) {
     return refuse("there is already a dictionary with id " + std::to_string(dictionary->id()));

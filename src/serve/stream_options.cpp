@@ -21,7 +21,8 @@ std::size_t make_distinct(Texts& texts) {
 }
 
 std::string too_many(std::size_t most, const char* name, std::size_t count) {
-  return "at most " + std::to_string(most) + " " + name + ", not " + std::to_string(count);
+  return "at most " + std::to_string(most) + " " + name + " are allowed, got " +
+         std::to_string(count);
 }
 
 // An array of strings; absent and null count as empty. False if it is something else.
@@ -49,7 +50,7 @@ std::expected<StreamFilter, std::string> filter_of(const dom::object& payload) {
   Texts collections;
   if (!read_texts(payload, "wantedDids", dids) ||
       !read_texts(payload, "wantedCollections", collections)) {
-    return std::unexpected("wantedDids and wantedCollections are arrays of strings");
+    return std::unexpected("wantedDids and wantedCollections must be arrays of strings");
   }
   auto rows = legacy_filter(std::move(dids), std::move(collections));
   if (!rows) {
@@ -61,7 +62,7 @@ std::expected<StreamFilter, std::string> filter_of(const dom::object& payload) {
   if (payload.at_key("maxMessageSizeBytes").get(limit) == simdjson::SUCCESS && !limit.is_null()) {
     std::int64_t bytes = 0;
     if (limit.get(bytes) != simdjson::SUCCESS) {
-      return std::unexpected("maxMessageSizeBytes is no integer");
+      return std::unexpected("maxMessageSizeBytes is not an integer");
     }
     out.max_message_bytes = legacy_limit(bytes);
   }
@@ -95,7 +96,7 @@ std::expected<std::optional<StreamFilter>, std::string> parse_options_update(
   dom::parser parser;
   dom::object members;
   if (parser.parse(message.data(), message.size()).get(members) != simdjson::SUCCESS) {
-    return std::unexpected("the message is no JSON object");
+    return std::unexpected("the message is not a JSON object");
   }
   std::string_view type;
   if (members.at_key("type").get(type) != simdjson::SUCCESS) {
@@ -106,7 +107,7 @@ std::expected<std::optional<StreamFilter>, std::string> parse_options_update(
   }
   dom::object payload;
   if (members.at_key("payload").get(payload) != simdjson::SUCCESS) {
-    return std::unexpected("the payload of options_update is no object");
+    return std::unexpected("the payload of options_update is not an object");
   }
   auto filter = filter_of(payload);
   if (!filter) {

@@ -42,7 +42,7 @@ std::expected<std::optional<std::int64_t>, StreamRefusal> cursor_of(const HttpRe
   }
   const auto cursor = base::whole_number<std::int64_t>(*text);
   if (!cursor || *cursor < 0) {
-    return invalid("cursor is no integer from 0 to 2^63-1");
+    return invalid("cursor is not an integer from 0 to 2^63-1");
   }
   return cursor;
 }
@@ -68,17 +68,17 @@ std::expected<jss::RowFilter, StreamRefusal> v2_filter(const HttpRequest& reques
                 {"collections", collections.size(), k_max_collections}};
   for (const auto& limit : limits) {
     if (limit.count > limit.most) {
-      return invalid("at most " + std::to_string(limit.most) + " " + limit.name + ", not " +
-                     std::to_string(limit.count));
+      return invalid("at most " + std::to_string(limit.most) + " " + limit.name +
+                     " are allowed, got " + std::to_string(limit.count));
     }
   }
   for (const std::string& kind : kinds) {
     if (!jss::kinds_of_public_name(kind)) {
-      return invalid("no public kind is named \"" + kind + "\"");
+      return invalid("unknown public kind \"" + kind + "\"");
     }
   }
   if (!collections.empty() && !kinds.empty() && std::ranges::find(kinds, "commit") == kinds.end()) {
-    return invalid("collections are of commits, which kinds leaves out");
+    return invalid("collections applies only to commits, but kinds excludes commit");
   }
   auto filter = jss::RowFilter::compile(kinds, dids, collections);
   if (!filter) {
@@ -95,7 +95,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
     }
   }
   if (asks_for_compression(request)) {
-    return invalid("compression is asked for with zstdDictionary=<id> here");
+    return invalid("to request compression on this endpoint, use zstdDictionary=<id>");
   }
   StreamRequest out;
   auto filter = v2_filter(request);
@@ -106,21 +106,21 @@ std::expected<StreamRequest, StreamRefusal> parse_v2(const HttpRequest& request,
   if (const std::string* text = given(request, "maxMessageSizeBytes")) {
     const auto limit = base::whole_number<std::uint32_t>(*text);
     if (!limit) {
-      return invalid("maxMessageSizeBytes is no integer from 0 to 2^32-1");
+      return invalid("maxMessageSizeBytes is not an integer from 0 to 2^32-1");
     }
     out.filter.max_message_bytes = *limit;
   }
   if (const std::string* text = given(request, "zstdDictionary")) {
     const auto id = base::whole_number<std::uint64_t>(*text);
     if (!id) {
-      return invalid("zstdDictionary is no integer from 1 on");
+      return invalid("zstdDictionary is not a positive integer");
     }
     out.form.dictionary = dictionaries.find(*id);
     if (out.form.dictionary < 0) {
       const int current = dictionaries.current();
       return RefusedStream(
           {"UnknownZstdDictionary",
-           "no dictionary has the id " + *text + "; the current one: " +
+           "unknown dictionary id " + *text + "; current dictionary: " +
                (current < 0
                     ? "none"
                     : std::to_string(dictionaries.at(static_cast<std::size_t>(current)).id()))});
@@ -148,7 +148,7 @@ std::expected<StreamRequest, StreamRefusal> parse_v1(const HttpRequest& request,
   if (asks_for_compression(request)) {
     out.form.dictionary = dictionaries.find(k_legacy_dictionary_id);
     if (out.form.dictionary < 0) {
-      return invalid("this server has no dictionary with the id " +
+      return invalid("this server has no dictionary with id " +
                      std::to_string(k_legacy_dictionary_id) + ", so it cannot compress");
     }
   }

@@ -87,13 +87,13 @@ HttpResponse StreamService::dictionary(const HttpRequest& request) const {
   if (const std::string* text = request.parameter("id")) {
     const auto id = base::whole_number<std::uint64_t>(*text);
     if (!id || *id == 0) {
-      return error_answer(400, "InvalidRequest", "id is no integer from 1 on");
+      return error_answer(400, "InvalidRequest", "id is not a positive integer");
     }
     index = options_.dictionaries.find(*id);
   }
   if (index < 0) {
     return error_answer(404, "DictionaryNotFound",
-                        "dictionaries of this server: " + options_.dictionaries.ids_text());
+                        "available dictionaries: " + options_.dictionaries.ids_text());
   }
   const base::ZstdDictionary& found = options_.dictionaries.at(static_cast<std::size_t>(index));
   const std::string id = std::to_string(found.id());

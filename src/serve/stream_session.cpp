@@ -64,8 +64,8 @@ void StreamSession::run(WebSocket& socket) {
       case StreamTail::News::Kind::replaced:
         ++counters_.failed;
         going = end("InternalError",
-                    "another archive, or an older copy, has taken the place of the one that was "
-                    "streamed: its numbers may stand for other events",
+                    "the archive was replaced by a different archive or an older copy; its "
+                    "sequence numbers may refer to different events",
                     k_internal_error);
         break;
       case StreamTail::News::Kind::nothing:
@@ -78,11 +78,11 @@ void StreamSession::run(WebSocket& socket) {
 
 bool StreamSession::greet() {
   if (start_.outdated) {
-    maker_.wrap(stream_info_text("OutdatedCursor",
-                                 "the cursor is older than what is replayed; the stream begins "
-                                 "with seq " +
-                                     std::to_string(start_.seq)),
-                request_.form, frame_);
+    maker_.wrap(
+        stream_info_text("OutdatedCursor",
+                         "the cursor is older than the replay window; the stream begins at seq " +
+                             std::to_string(start_.seq)),
+        request_.form, frame_);
     if (!send(frame_)) {
       return false;
     }
@@ -131,7 +131,7 @@ bool StreamSession::listen_in_passing() {
 
 bool StreamSession::take_message(const WebSocket::Message& message) {
   if (request_.form.version == StreamVersion::v2) {
-    socket_->close(k_policy_violation, "this stream takes no messages");
+    socket_->close(k_policy_violation, "this stream does not accept messages");
     return false;
   }
   auto filter = parse_options_update(message.data);
@@ -247,8 +247,8 @@ bool StreamSession::keeps_pace() {
       limits_.min_events_per_second * static_cast<std::uint64_t>(seconds.count())) {
     ++counters_.too_slow;
     return end("ConsumerTooSlow",
-               std::to_string(tip - next_seq_) + " events behind, and getting on by less than " +
-                   std::to_string(limits_.min_events_per_second) + " a second",
+               std::to_string(tip - next_seq_) + " events behind and reading fewer than " +
+                   std::to_string(limits_.min_events_per_second) + " events per second",
                k_policy_violation);
   }
   begin_pace();
@@ -271,10 +271,10 @@ bool StreamSession::fail_with(const Error& error) {
   ++counters_.failed;
   // The names of files in the archive are public; where it lies is not.
   const std::string file = io::split_path(error.path).name;
-  return end(
-      "InternalError",
-      "the archive cannot be read at " + (file.empty() ? "some place" : file) + ": " + error.reason,
-      k_internal_error);
+  return end("InternalError",
+             "the archive cannot be read at " + (file.empty() ? "an unknown location" : file) +
+                 ": " + error.reason,
+             k_internal_error);
 }
 
 }  // namespace varve::serve

@@ -20,14 +20,14 @@ struct Count {
   bool grows;
 };
 constexpr std::array k_counts{
-    Count{"clients", "Streams that are open.", &StreamCounters::open, false},
+    Count{"clients", "Open streams.", &StreamCounters::open, false},
     Count{"opened_total", "Streams opened.", &StreamCounters::opened, true},
     Count{"refused_total", "Streams refused before the upgrade.", &StreamCounters::refused, true},
     Count{"frames_total", "Frames sent.", &StreamCounters::frames, true},
-    Count{"bytes_total", "Bytes of the frames sent.", &StreamCounters::bytes, true},
-    Count{"blocks_read_total", "Blocks of the archive read for clients behind the tail.",
+    Count{"bytes_total", "Frame bytes sent.", &StreamCounters::bytes, true},
+    Count{"blocks_read_total", "Archive blocks read for clients that are catching up.",
           &StreamCounters::blocks_read, true},
-    Count{"skipped_total", "Rows left out because they do not decode.", &StreamCounters::skipped,
+    Count{"skipped_total", "Rows skipped because they cannot be decoded.", &StreamCounters::skipped,
           true},
     Count{"too_slow_total", "Streams ended with ConsumerTooSlow.", &StreamCounters::too_slow, true},
     Count{"failed_total", "Streams ended with InternalError.", &StreamCounters::failed, true}};
@@ -43,7 +43,7 @@ void add_stream_gauges(Metrics& metrics, StreamService& service) {
                    [&value] { return static_cast<double>(value.load()); }, count.grows});
     }
   }
-  metrics.add({"varve_stream_next_seq", "The number that the next event gets.",
+  metrics.add({"varve_stream_next_seq", "Sequence number of the next event.",
                [&service] { return static_cast<double>(service.tail().next_seq()); }});
 }
 
@@ -75,7 +75,7 @@ Result<void> install_streams(ServeContext& context) {
   auto opened =
       StreamService::open(context.files, context.stores[*context.archive].path, std::move(options));
   if (!opened) {
-    context.complaints.push_back("there are no live streams: " + opened.error().text());
+    context.complaints.push_back("live streams are unavailable: " + opened.error().text());
     install_refusal(context.server, opened.error());
     return {};
   }

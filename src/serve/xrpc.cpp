@@ -83,7 +83,7 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
     const bool huge =
         !value && !text->empty() && text->find_first_not_of("0123456789") == text->npos;
     if (!huge && (!value || *value == 0)) {
-      return error_answer(400, "limit is no integer above 0");
+      return error_answer(400, "limit is not a positive integer");
     }
     limit = huge ? k_max_limit : std::min(*value, k_max_limit);
   }
@@ -91,7 +91,7 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
   if (const std::string* text = request.parameter("cursor"); text && !text->empty()) {
     const auto value = base::whole_number<std::uint64_t>(*text);
     if (!value) {
-      return error_answer(400, "cursor is no number of a segment");
+      return error_answer(400, "cursor is not a segment number");
     }
     first = *value;
   }
@@ -128,7 +128,7 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
 HttpResponse ArchiveEndpoints::get_segment(const HttpRequest& request) {
   const std::string* name = request.parameter("name");
   if (name == nullptr || !jss::segment_number(*name)) {
-    return error_answer(400, "name is no name of a segment");
+    return error_answer(400, "name is not a valid segment name");
   }
   const auto segment = archive_.open(*name);
   if (!segment) {
@@ -163,12 +163,12 @@ Result<std::optional<FileBody>> frame_of(const ServedSegment& segment, std::uint
 HttpResponse ArchiveEndpoints::get_block(const HttpRequest& request) {
   const std::string* name = request.parameter("segment");
   if (name == nullptr || !jss::segment_number(*name)) {
-    return error_answer(400, "segment is no name of a segment");
+    return error_answer(400, "segment is not a valid segment name");
   }
   const std::string* number = request.parameter("blockIndex");
   const auto block = number != nullptr ? base::whole_number<std::uint64_t>(*number) : std::nullopt;
   if (!block) {
-    return error_answer(400, "blockIndex is no integer from 0");
+    return error_answer(400, "blockIndex is not a non-negative integer");
   }
   const auto segment = archive_.open(*name);
   if (!segment) {
@@ -251,7 +251,7 @@ void add_xrpc_route(ServeContext& context, std::initializer_list<const char*> me
 Result<void> install_archive_endpoints(ServeContext& context) {
   if (!context.archive) {
     context.server.add_prefix("*", "/xrpc/", [](const HttpRequest&) {
-      return error_answer(404, "no archive is served here");
+      return error_answer(404, "this server does not serve an archive");
     });
     return {};
   }
@@ -272,7 +272,7 @@ Result<void> install_archive_endpoints(ServeContext& context) {
   add({"POST"}, "planSnapshot", &ArchiveEndpoints::plan_snapshot);
   context.server.add_prefix(
       "*", "/xrpc/", [cors = context.settings.cross_origin](const HttpRequest& request) {
-        return with_cors(error_answer(501, "there is no method " + request.path.substr(6)), cors);
+        return with_cors(error_answer(501, "unknown method " + request.path.substr(6)), cors);
       });
   add_gauges(context.metrics, endpoints->archive());
   return {};

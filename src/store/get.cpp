@@ -12,7 +12,7 @@ Result<GetResult> get(StoreView& view, const std::string& key, const RenderOptio
   if (!result && result.error().reason == "not_found" && judged.verdict() != Verdict::clean) {
     Error& error = result.error();
     error.code = error_code(judged.verdict());
-    error.message += " in what can be read; not all of it can";
+    error.message += " in the readable part of the store; some of the store cannot be read";
   }
   return result;
 }

@@ -104,9 +104,10 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
     return direct;
   }
   VARVE_TRY(check_readable(files, path, identity));
-  const char* what = identity.type == io::FileType::directory ? "this directory holds no store"
-                     : identity.type == io::FileType::regular ? "this file is no store"
-                                                              : "this is no regular file";
+  const char* what =
+      identity.type == io::FileType::directory ? "this directory does not contain a store"
+      : identity.type == io::FileType::regular ? "this file is not a store"
+                                               : "this is a special file, not a store";
   return fail(ErrorCode::not_a_store, "not_a_store",
               std::string(what) + " of a known format (" + format_names(formats) + ")", path);
 }
@@ -119,7 +120,7 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
   const Format* format = find_format(formats, format_name);
   if (format == nullptr) {
     return fail(ErrorCode::invalid_argument, "format",
-                "no format has the name '" + std::string(format_name) + "'; there are " +
+                "unknown format '" + std::string(format_name) + "'; the formats are " +
                     format_names(formats));
   }
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));

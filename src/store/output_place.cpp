@@ -44,7 +44,7 @@ Result<void> keep_output_outside(std::span<const Format* const> formats, io::Fil
   };
   if (whole && ((own && own->same_object(*whole)) || any_above(files, output, is_store))) {
     return fail(ErrorCode::invalid_argument, "output",
-                "lies in the store itself; name a place outside it", output);
+                "the output would be inside the store; choose a path outside it", output);
   }
   return keep_out_of_stores(formats, files, output);
 }
@@ -64,8 +64,8 @@ Result<void> keep_out_of_stores(std::span<const Format* const> formats, io::File
     return {};
   }
   Error error = fail_errno(EEXIST, "create", path).error();
-  error.message = "lies in a " + owner +
-                  " store, which would be a damaged one with it; name a place outside it";
+  error.message = "the output would be inside an existing " + owner +
+                  " store and would damage it; choose a path outside it";
   return std::unexpected(std::move(error));
 }
 

@@ -179,7 +179,7 @@ async function bytes(page, shot) {
   await page.fill('input[name="offset"]', "0x7fffffffffff");
   await page.keyboard.press("Enter");
   await page.waitForFunction(() =>
-    /No unit holds this byte|That cannot be asked/.test(document.querySelector("#panel").textContent));
+    /No unit contains this byte|Invalid request/.test(document.querySelector("#panel").textContent));
 }
 
 // Tab reaches tools, tabs and content; nothing that can be focused is without a name.

@@ -23,7 +23,7 @@ async function use(page, name, scheme) {
   if (damaged) {
     await findings.first().click();
     assert.strictEqual(await page.locator(".unit.on").count(), 1);
-    assert.match(await page.locator(".unit.on").getAttribute("aria-label"), /, hurt$/);
+    assert.match(await page.locator(".unit.on").getAttribute("aria-label"), /, damaged$/);
     assert.match(await page.textContent("aside"), /varve explain/);
     assert((await page.locator("aside .finding").count()) > 0);
     await shot("-finding");

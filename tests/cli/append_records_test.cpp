@@ -95,7 +95,7 @@ TEST_F(RecordInput, TimesMayBeRfc3339AndIntegersMayHaveAPoint) {
   EXPECT_THAT(printed, HasSubstr(R"("seq":2,"witnessed_at":1000000,)"));
   EXPECT_THAT(printed, HasSubstr(R"("record":{"n":7})"));
   EXPECT_THAT(run_real({"append", events}, row(R"("witnessed_at":"2026-07-04 12:00")")).err,
-              HasSubstr("\"witnessed_at\": neither microseconds nor a time with an offset"));
+              HasSubstr("\"witnessed_at\": expected microseconds since 1970 or a time"));
   for (const char* at : {"\"1970-01-01T00:00:01Z\"", "1000.0"}) {
     const std::string jobs = new_store("tay");
     EXPECT_EQ(run_real({"append", jobs}, job("1000", at)).exit_code, 0) << at;

@@ -17,11 +17,12 @@ TEST(Get, ARecordInAHurtBlockIsNotCalledMissing) {
   };
   const RunResult hurt = get("fixtures/jss/invalid/block_bit_flipped.jss", "7");
   EXPECT_EQ(hurt.exit_code, 2);
-  EXPECT_THAT(hurt.err, HasSubstr("in what can be read; not all of it can"));
+  EXPECT_THAT(hurt.err,
+              HasSubstr("in the readable part of the store; some of the store cannot be read"));
   EXPECT_EQ(get("fixtures/jss/active_torn_body.jss", "999999").exit_code, 1);
   const RunResult missing = get("fixtures/jss/one_event.jss", "999999");
   EXPECT_EQ(missing.exit_code, 64);
-  EXPECT_THAT(missing.err, testing::Not(HasSubstr("not all of it")));
+  EXPECT_THAT(missing.err, testing::Not(HasSubstr("cannot be read")));
 }
 
 }  // namespace

@@ -100,7 +100,7 @@ TEST(Map, PrintsAPictureAndWritesThePageOnce) {
   const RunResult text = run_fake({"map", store});
   EXPECT_EQ(text.exit_code, 2);
   EXPECT_THAT(text.out, HasSubstr("damaged"));
-  EXPECT_THAT(text.out, HasSubstr("hurt"));
+  EXPECT_THAT(text.out, HasSubstr("; 1 damaged"));
   EXPECT_EQ(run_fake({"map", "--html", page, store}).exit_code, 2);
   EXPECT_THAT(read_file(page), HasSubstr("varve.map/1"));
   EXPECT_EQ(run_fake({"map", "--html", page, store}).exit_code, 73);

@@ -60,7 +60,7 @@ TEST_F(Program, WithoutFurtherThreadsItWorksOrSaysSo) {
   EXPECT_EQ(run_fake({"verify", "--threads", "4", at("hurt")}).exit_code, 2);
   const RunResult result = run_fake({"diff", at("clean"), at("torn")});
   EXPECT_EQ(result.exit_code, 74);
-  EXPECT_THAT(result.err, HasSubstr("start of a thread"));
+  EXPECT_THAT(result.err, HasSubstr("start thread"));
 }
 
 TEST_F(Program, VerifyDocumentHasTheContractsKeys) {
@@ -176,7 +176,7 @@ TEST_F(Program, OptionsThatDoNotFitAreWrongUsage) {
   EXPECT_EQ(code({}), 64);
   const RunResult message = run_fake({"cat", "--word", "x", at("bare")});
   EXPECT_EQ(message.err, "varve: " + at("bare") +
-                             ": --word has no meaning for a bare store (only for: lines)\n");
+                             ": --word does not apply to a bare store (only to: lines)\n");
   EXPECT_THAT(run_fake({"verfy"}).err, HasSubstr("did you mean `varve verify`?"));
 }
 
@@ -200,7 +200,7 @@ TEST_F(Program, InfoForPeopleAndForPrograms) {
   const RunResult text = run_fake({"info", at("clean")});
   EXPECT_THAT(text.out, HasSubstr("lines version 1"));
   EXPECT_THAT(text.out, HasSubstr("1970-01-01T00:00:00.000010Z to 1970-01-01T00:00:00.000030Z"));
-  EXPECT_THAT(text.out, HasSubstr("units     only a full scan tells"));
+  EXPECT_THAT(text.out, HasSubstr("units     unknown without a full scan"));
   const RunResult json = run_fake({"info", "--json", at("clean")});
   EXPECT_THAT(json.out, HasSubstr("\"units\":null,\"records\":3,\"first_seq\":1,\"last_seq\":3,"
                                   "\"first_time\":10,\"last_time\":30,\"sealed\":false"));

@@ -52,7 +52,7 @@ TEST_F(UserOutput, TheSqlTableFitsTheTerminalButIsCompleteInAPipe) {
     for (const std::string& line : lines_of(result.out)) {
       EXPECT_LE(terminal::display_width(line), columns) << line;
     }
-    EXPECT_THAT(result.err, HasSubstr("cut to fit"));
+    EXPECT_THAT(result.err, HasSubstr("truncated to fit"));
   }
   EXPECT_EQ(on_terminal(80, {"sql", store_, "select seq from log"}).err, "");
   const std::string piped = run_real({"sql", store_, "select * from log"}).out;

@@ -120,7 +120,7 @@ TEST(Output, NeverLandsInTheStoreItself) {
            {"verify", store, "--receipt", store + "/r.json"}}) {
     const RunResult result = run_tool(arguments);
     EXPECT_EQ(result.exit_code, 64) << arguments.front();
-    EXPECT_THAT(result.err, HasSubstr("lies in the store itself")) << arguments.front();
+    EXPECT_THAT(result.err, HasSubstr("would be inside the store")) << arguments.front();
   }
   EXPECT_EQ(run_tool({"verify", store}).exit_code, 0);
   EXPECT_EQ(run_tool({"backup", store, "-o", store + "-copy"}).exit_code, 0);
@@ -143,7 +143,7 @@ TEST(Output, NeverLandsInAnotherStoreThatItWouldHurt) {
            {"init", "--format", "jss", jobs + "/new"}}) {
     const RunResult result = run_tool(arguments);
     EXPECT_EQ(result.exit_code, 73) << arguments.front();
-    EXPECT_THAT(result.err, HasSubstr("lies in a tay store")) << arguments.front();
+    EXPECT_THAT(result.err, HasSubstr("inside an existing tay store")) << arguments.front();
   }
   EXPECT_EQ(run_tool({"verify", jobs}).out.substr(0, 5), "clean");
   // People work in the directories of archives.

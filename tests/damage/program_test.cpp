@@ -26,7 +26,7 @@ TEST(Program, SalvageRehearsesThenWrites) {
   const std::string before = tree_snapshot(scratch / "hurt.jss");
   const RunResult rehearsal = run_tool({"salvage", hurt});
   EXPECT_EQ(rehearsal.exit_code, 2);
-  EXPECT_THAT(rehearsal.out, HasSubstr("a rehearsal, nothing was written"));
+  EXPECT_THAT(rehearsal.out, HasSubstr("dry run, nothing was written"));
   EXPECT_THAT(rehearsal.out, HasSubstr("between 4 and 10"));
   EXPECT_THAT(rehearsal.out, HasSubstr("kept 7 records"));
   EXPECT_FALSE(fs::exists(whole));

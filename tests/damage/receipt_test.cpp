@@ -361,8 +361,8 @@ TEST(ReceiptProgram, WritesReplacesAndRefuses) {
   const RunResult since =
       run_tool({"verify", "--since-receipt", file, "--receipt", file, store.path()});
   EXPECT_EQ(since.exit_code, 0) << since.err;
-  EXPECT_THAT(since.out, HasSubstr("not read again"));
-  EXPECT_THAT(since.out, HasSubstr("not seen"));
+  EXPECT_THAT(since.out, HasSubstr("receipt: skipped "));
+  EXPECT_THAT(since.out, HasSubstr("is not detected"));
   const RunResult json = run_tool({"verify", "--json", "--since-receipt", file, store.path()});
   EXPECT_THAT(json.out, HasSubstr("\"receipt\":{\"parts\":1,\"parts_taken\":1,\"bytes_taken\":"));
   // What the schemas say.

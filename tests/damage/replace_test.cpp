@@ -111,7 +111,7 @@ TEST_P(Replace, TheProgramKeepsTheOriginalAndTheModes) {
   const io::FileIdentity original = io::posix_file_system().identity_of(store).value();
   EXPECT_EQ(run_tool({"salvage", "--replace", "--max-loss", "0", store}).exit_code, 2);
   const auto run = run_tool({"salvage", "--replace", store});
-  const std::string_view label = "the original: ";
+  const std::string_view label = "\noriginal: ";
   const std::size_t at = run.out.find(label);
   ASSERT_NE(at, std::string::npos) << run.out << run.err;
   const std::string kept =

@@ -206,7 +206,7 @@ std::string outcome(StreamVersion version, std::optional<std::int64_t> cursor,
 
 TEST(StreamCursor, TheTable) {
   const StreamBounds bounds{1000, StreamFloor{500, k_floor_time}};
-  const std::string k_too_old = " is too old; the oldest seq that is replayed is 500";
+  const std::string k_too_old = " is too old; the oldest seq that can be replayed is 500";
   const struct {
     std::optional<std::int64_t> cursor;
     std::string v2;

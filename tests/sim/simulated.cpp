@@ -74,7 +74,7 @@ Result<std::unique_ptr<File>> SimulatedFileSystem::open_file(const std::string& 
     return fail_errno(errno_of(*fault), "open", path);
   }
   if (path.find('\0') != std::string::npos) {
-    return fail(ErrorCode::invalid_argument, "path", "a path with a NUL byte in it", path);
+    return fail(ErrorCode::invalid_argument, "path", "the path contains a NUL byte", path);
   }
   std::string name;
   simulated::InodeNumber directory = 0;

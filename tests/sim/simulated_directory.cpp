@@ -190,7 +190,8 @@ class SimulatedDirectory final : public Directory {
     VARVE_TRY(check_name(to));
     const auto* target = dynamic_cast<SimulatedDirectory*>(&to_directory);
     if (target == nullptr || target->core_ != core_) {
-      return fail(ErrorCode::invalid_argument, "rename", "directories of two file systems", path_);
+      return fail(ErrorCode::invalid_argument, "rename",
+                  "the directories are on different file systems", path_);
     }
     VARVE_TRY(start(CallKind::rename, "rename", from));
     const auto held = core_->lock();

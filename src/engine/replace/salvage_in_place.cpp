@@ -104,13 +104,13 @@ class InPlaceSalvage {
 
   Result<void> open_parent() {
     if (split_.name.empty() || split_.name == "." || split_.name == "..") {
-      return cannot_replace(path_, "give it by its own name");
+      return cannot_replace(path_, "give a path that ends in the store's own name");
     }
     VARVE_ASSIGN(parent_, files_.open_directory(split_.parent));
     VARVE_ASSIGN(const io::FileIdentity above, parent_->identity());
     VARVE_ASSIGN(const io::FileIdentity store, parent_->identity_of(split_.name));
     if (store.type == io::FileType::symlink) {
-      return cannot_replace(path_, "the path is a symbolic link; give the path that it leads to");
+      return cannot_replace(path_, "the path is a symbolic link; give the path of its target");
     }
     if (store.type == io::FileType::directory && store.device != above.device) {
       return cannot_replace(path_, "it is a mount point; salvage it into a new store with -o");

@@ -10,8 +10,8 @@ const wait = (ms, signal) => new Promise((resolve, reject) => {
   }, { once: true });
 });
 
-const titles = { 400: "That cannot be asked. ", 404: "There is no such thing. ",
-  422: "The store does not allow it. ", 500: "The system refused. ", 503: "Too busy. " };
+const titles = { 400: "Invalid request. ", 404: "Not found. ",
+  422: "The store cannot be read. ", 500: "Server error. ", 503: "The server is busy. " };
 
 let busy = 0;
 function count(step) {
@@ -38,7 +38,7 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
         response = await fetch(url, { method, signal, headers: { Accept: "application/json" } });
       } catch (error) {
         if (signal?.aborted) throw signal.reason;
-        throw { title: "The server does not answer. ", message: "Is varve serve still running?" };
+        throw { title: "The server is not responding. ", message: "Is varve serve still running?" };
       }
       const json = await response.json();
       if (response.status === 200) return json;
@@ -47,8 +47,8 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
           code: json.code };
       }
       if (json.check?.needs_asking) {
-        throw { title: "The store has not been checked. ", message: "It is large, so reading all of it " +
-          "is begun only on request: “Check every byte” on the overview." };
+        throw { title: "The store has not been checked. ", message: "Large stores are checked only on request. " +
+          "Select “Check every byte” on the overview." };
       }
       await wait(again, signal);
     }

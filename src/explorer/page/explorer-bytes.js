@@ -17,7 +17,7 @@ function rawCell(row) {
     el("span", { class: "ascii" }, ascii));
 }
 
-const checkText = { holds: "holds", fails: "WRONG" };
+const checkText = { holds: "ok", fails: "WRONG" };
 
 function rowOf(row) {
   const cells = [
@@ -67,7 +67,7 @@ function form(context, names, file, offset) {
   return el("form", { class: "form", onsubmit: (event) => {
     event.preventDefault();
     const place = parseOffset(field.value);
-    if (place === null) wrong.textContent = "An offset is a number: 4096 or 0x1000.";
+    if (place === null) wrong.textContent = "Enter an offset such as 4096 or 0x1000.";
     else context.go("bytes", { file: choose.value, offset: place });
   } },
   names.length > 1 ? el("label", { class: "wide" }, "File", choose) : el("span", { hidden: true }, choose),
@@ -97,7 +97,7 @@ export async function bytes(context) {
   const first = told.rows[0];
   const end = first ? BigInt(first.offset) + BigInt(first.length) : 0n;
   if (!first || BigInt(offset) >= end) {
-    panel.append(empty("No unit holds this byte."));
+    panel.append(empty("No unit contains this byte."));
     return;
   }
   // Explaining opens the file, which finds what is wrong elsewhere in it too.
@@ -111,12 +111,12 @@ export async function bytes(context) {
       el("h3", {}, first.field + (first.value ? `: ${first.value}` : "")),
       told.rows.some((r) => r.check === "fails") ? chip("hurt") : null,
       el("span", { class: "spring" }),
-      unit("Unit before", "p", first.offset === "0" ? null : String(BigInt(first.offset) - 1n)),
-      unit("Unit behind", "n", size !== undefined && end >= BigInt(size) ? null : String(end)),
+      unit("Previous unit", "p", first.offset === "0" ? null : String(BigInt(first.offset) - 1n)),
+      unit("Next unit", "n", size !== undefined && end >= BigInt(size) ? null : String(end)),
       el("a", { class: "button", href: address("map", { file, offset: first.offset }) }, "Map")),
     table(told),
-    told.rows_cut ? el("p", { class: "soft" }, "Only the first rows are shown; varve explain prints all.") : "",
-    ...found.length ? [el("h3", { class: "apart" }, "Findings about it"),
+    told.rows_cut ? el("p", { class: "soft" }, "Only the first rows are shown; varve explain prints all of them.") : "",
+    ...found.length ? [el("h3", { class: "apart" }, "Findings for this unit"),
       el("div", { class: "list" }, found.map((f) => findingRow(context, f)))] : []);
   document.addEventListener("step-up", () => history.back(), { signal });
 }

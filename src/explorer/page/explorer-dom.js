@@ -61,13 +61,14 @@ export const fileText = (name, store) => name || store.path.split("/").filter(Bo
 // The error of an answer, in plain words.
 export function problem(error, mild = false) {
   return el("div", { class: mild ? "problem mild" : "problem", role: "alert" },
-    el("p", {}, el("b", {}, error.title || "That did not work. "), error.message || String(error)),
+    el("p", {}, el("b", {}, error.title || "The request failed. "), error.message || String(error)),
     error.hint ? el("p", { class: "soft" }, error.hint) : null);
 }
 
 export const empty = (text) => el("p", { class: "empty" }, text);
 
-export function chip(word) { return el("span", { class: `chip ${word}` }, word); }
+const stateLabels = { hurt: "damaged", noticed: "warning" };
+export function chip(word) { return el("span", { class: `chip ${word}` }, stateLabels[word] ?? word); }
 
 export function say(text) { byId("said").textContent = text; }
 

@@ -38,12 +38,12 @@ export async function findings(context) {
   panel.replaceChildren(
     el("div", { class: "head" }, el("h2", {}, "Findings"),
       el("span", { class: "soft" }, `${counted(errors, "error")}, ${counted(warnings, "warning")}, ` +
-        `${counted(notes, "note")}` + (told.check.changed ? "; the store has changed since" : "")),
+        `${counted(notes, "note")}` + (told.check.changed ? "; the store has changed since the check" : "")),
       el("span", { class: "spring" }),
       el("span", { class: "pair" }, el("label", { for: "severity" }, "Show"), choose)),
     rows.length === 0
-      ? empty(told.total === "0" ? "Nothing to complain about: the check has no findings."
-        : "No findings of this sort.")
+      ? empty(told.total === "0" ? "No problems found."
+        : "No findings with this severity.")
       : el("div", { class: "list" }, rows),
     el("div", { class: "pager" },
       el("button", { "data-key": "p", disabled: start === 0,
@@ -53,7 +53,7 @@ export async function findings(context) {
       el("span", { class: "soft" }, rows.length === 0 ? "" :
         `${grouped(start + 1)} to ${grouped(start + rows.length)} of ${grouped(told.matching)}`),
       BigInt(told.total) > BigInt(told.kept)
-        ? el("span", { class: "soft" }, `The first ${grouped(told.kept)} of ${grouped(told.total)} were kept.`)
+        ? el("span", { class: "soft" }, `Only the first ${grouped(told.kept)} of ${grouped(told.total)} are listed.`)
         : null));
   roving(rows, (i) => { location.hash = rows[i].querySelector("a").hash; });
 }

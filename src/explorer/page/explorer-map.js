@@ -4,7 +4,7 @@
 import { bytesText, chip, counted, el, empty, fileText, grouped, roving } from "./explorer-dom.js";
 import { findingRow } from "./explorer-findings.js";
 
-const states = { holds: "its check holds", plain: "nothing checks it", noticed: "a warning", hurt: "hurt" };
+const states = { holds: "verified", plain: "unchecked", noticed: "warning", hurt: "damaged" };
 const hues = 7;
 const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 const kindColour = (kind) => colour(`kind-${kind % hues}`);
@@ -71,17 +71,17 @@ function legend(kinds, seen) {
 }
 
 const stretchText = (s, kinds) => (s.units === "1" && !s.mixed ? kinds[s.kind]
-  : `${grouped(s.units)} units, ${s.mixed ? "most of them " : ""}${kinds[s.kind]}`);
+  : `${grouped(s.units)} units, ${s.mixed ? "mostly " : ""}${kinds[s.kind]}`);
 
 export async function map(context) {
   const { panel, api, signal, parameters } = context;
-  panel.replaceChildren(empty("The map needs every unit; the store is being read…"));
+  panel.replaceChildren(empty("Reading the store to build the map…"));
   if ("file" in parameters) return zoomed(context);
   const start = Number(parameters.files_from || 0);
   const told = await api.ask("map", { files_from: start || undefined }, { signal });
   const files = told.files.map((f) => ({ ...f, stretches: f.stretches.map(stretchOf) }));
   if (files.length === 0) {
-    panel.replaceChildren(empty("There are no bytes that could be drawn."));
+    panel.replaceChildren(empty("The store has no data to draw."));
     return;
   }
   if (files.length === 1 && told.file_count === "1") {
@@ -152,9 +152,9 @@ class Zoom {
       this.canvas, el("div", { class: "axis" }, this.left, this.middle, this.right),
       legend(this.kinds, seen),
       el("p", { class: "soft", id: "map-keys" },
-        "Wheel, pinch or + and − zoom, dragging moves, ← and → choose a unit, Enter shows its bytes."),
+        "Scroll, pinch or press + and − to zoom; drag to pan. ← and → select a unit; Enter shows its bytes."),
       this.detail,
-      el("details", {}, el("summary", {}, "What is drawn, as a table"),
+      el("details", {}, el("summary", {}, "Show the map as a table"),
         el("div", { class: "scroll" }, el("table", {}, el("thead", {}, el("tr", {},
           ["offset", "length", "units", "kind", "state"].map((t) => el("th", { scope: "col" }, t)))),
         this.table))), this.tip);
@@ -335,7 +335,7 @@ class Zoom {
     if (!this.canvas.hasAttribute("aria-label")) {
       const hurt = this.whole.filter((s) => s.state === "hurt").length;
       this.canvas.setAttribute("aria-label", `Map of ${fileText(this.name, this.context.store)}: ` +
-        `${counted(this.whole.length, "stretch", "stretches")}, ${hurt} hurt`);
+        `${counted(this.whole.length, "range")}, ${hurt} damaged`);
     }
     this.table.replaceChildren(...this.stretches.slice(0, 200).map((s) => el("tr", {},
       el("td", { class: "right" }, el("a", { href: this.context.address("bytes",

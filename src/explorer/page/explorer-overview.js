@@ -4,10 +4,10 @@ import { bytesText, counted, el, grouped, problem, timeText } from "./explorer-d
 import { findingRow } from "./explorer-findings.js";
 
 const sentences = {
-  clean: "Every byte that a checksum or a rule covers was looked at; nothing is wrong.",
-  torn: "The log ends in a unit that is incomplete or cannot be verified. All before it is proven.",
-  damaged: "A unit that was committed is hurt, or a rule of the format is broken.",
-  unknown: "This build cannot tell: a version, an encryption or a limit is in the way.",
+  clean: "Every byte that a checksum or rule covers was checked; no errors were found.",
+  torn: "The log ends in an incomplete or unverifiable unit. Everything before it is verified.",
+  damaged: "Committed data is corrupt or breaks a format rule.",
+  unknown: "The store could not be verified: its version or encryption is unsupported, or a limit was reached.",
 };
 
 function verdictCard(context, check) {
@@ -17,7 +17,7 @@ function verdictCard(context, check) {
       document.dispatchEvent(new Event("checked"))) }, report ? "Check again" : "Check every byte");
   if (check.running) {
     const total = Number(check.total_bytes), done = Number(check.done_bytes);
-    const text = check.phase === "units" ? "Looking at every unit for the map" : "Checking every byte";
+    const text = check.phase === "units" ? "Reading every unit for the map" : "Checking every byte";
     return el("section", { class: "card verdict", "aria-label": "Verdict" },
       el("p", {}, `${text}: ${bytesText(done)} of ${bytesText(total)}`,
         el("progress", { max: Math.max(total, 1), value: Math.min(done, total), "aria-label": text })));
@@ -32,11 +32,11 @@ function verdictCard(context, check) {
   return el("section", { class: `card verdict ${report.verdict}`, "aria-label": "Verdict" },
     el("strong", {}, report.verdict),
     el("p", {}, check.changed
-      ? "The store has changed since it was checked; this is what was true before. "
+      ? "The store has changed since it was checked; this result may be out of date. "
       : sentences[report.verdict] + " ",
       el("span", { class: "soft" },
         `Checked ${bytesText(counts.bytes)} in ${counted(counts.units, "unit")}: ` +
-        `${counted(report.intact.records, "record")} whole` +
+        `${counted(report.intact.records, "record")} intact` +
         (report.lost.records === "0" ? "" : `, ${grouped(report.lost.records)} lost`) +
         (report.unknown.records === "0" ? "" : `, ${grouped(report.unknown.records)} unknown`) +
         `; ${Number(report.elapsed_s).toFixed(2)} s.`)),
@@ -48,7 +48,7 @@ const tile = (value, what) => el("div", { class: "tile" }, el("b", {}, value), e
 function tiles(info) {
   const list = [tile(bytesText(info.bytes), `${grouped(info.bytes)} bytes`),
     tile(info.records === null ? "—" : grouped(info.records),
-      info.records === null ? "records: only a check tells" : "records"),
+      info.records === null ? "records (unknown until checked)" : "records"),
     tile(grouped(info.segments), "segments"),
     tile(info.units === null ? "—" : grouped(info.units), "units")];
   if (info.compression_ratio !== null) {
@@ -106,7 +106,7 @@ function detailTables(info) {
         el("thead", {}, el("tr", {}, columns.map((c) => el("th", { scope: "col",
           class: /^\d+$/.test(String(list[0][c])) && !/_at$/.test(c) ? "right" : null }, c)))),
         el("tbody", {}, list.slice(0, 500).map((row) => el("tr", {}, columns.map((c) => cell(c, row[c]))))))),
-      list.length > 500 ? el("p", { class: "soft" }, "The first 500.") : null);
+      list.length > 500 ? el("p", { class: "soft" }, "Only the first 500 are shown.") : null);
   });
 }
 
@@ -114,7 +114,7 @@ function detail(info) {
   const list = [];
   detailRows("", info.detail, list);
   if (list.length === 0) return null;
-  return el("section", { class: "card" }, el("h2", {}, "Fields of its headers"),
+  return el("section", { class: "card" }, el("h2", {}, "Header fields"),
     el("dl", { class: "facts mono" }, list));
 }
 
@@ -142,15 +142,15 @@ function bars(distribution) {
       el("span", { class: "right" }, grouped(count)));
   });
   const rest = (distribution.categories || []).length - lines.length;
-  return el("div", {}, el("h3", {}, distribution.name),
+  return el("div", {}, el("h3", {}, distribution.name.replace(/ (of )?an? /, " per ")),
     distribution.categories ? null : el("p", { class: "soft" },
-      `half at most ${grouped(distribution.p50)}, nine of ten at most ${grouped(distribution.p90)}, ` +
-      `largest ${grouped(distribution.maximum)} ${distribution.unit || ""}`),
+      `median ${grouped(distribution.p50)}, 90th percentile ${grouped(distribution.p90)}, ` +
+      `maximum ${grouped(distribution.maximum)} ${distribution.unit || ""}`),
     list, distribution.categories && rest > 0 ? el("p", { class: "soft" }, `and ${grouped(rest)} more`) : null);
 }
 
 function statistics(context) {
-  const body = el("div", {}, el("p", { class: "soft" }, "Sizes, kinds and rates. This reads all of the store."));
+  const body = el("div", {}, el("p", { class: "soft" }, "Sizes, kinds and rates. This reads the entire store."));
   const button = el("button", { type: "button", onclick: async () => {
     button.disabled = true;
     button.textContent = "Reading…";
@@ -192,8 +192,8 @@ export async function overview(context) {
   check(told.check);
   panel.replaceChildren(verdict);
   if (told.store.error) {
-    panel.append(problem({ title: "It does not open. ", message: told.store.error.message,
-      hint: "The map and the bytes are shown all the same, file by file." }));
+    panel.append(problem({ title: "The store cannot be opened. ", message: told.store.error.message,
+      hint: "The Map and Bytes views still work, file by file." }));
   }
   const side = el("div");
   panel.append(info ? tiles(info) : "", el("div", { class: "columns" },

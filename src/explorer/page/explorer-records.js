@@ -54,7 +54,7 @@ function table(told, columns, open) {
     if (!getSelection().toString() && !event.target.closest("a")) open(i);
   } },
   names.map((name) => cellOf(name, record[name], typeOf[name])),
-  cut ? el("td", {}, el("span", { class: "soft" }, `${grouped(cut)} bytes, cut`)) : null));
+  cut ? el("td", {}, el("span", { class: "soft" }, `${grouped(cut)} bytes, truncated`)) : null));
   roving(rows, open);
   // Laying out a whole page takes longer than all else, so the rows that fill a screen are drawn first.
   const body = el("tbody", {}, rows.slice(0, screenful));
@@ -67,7 +67,7 @@ function table(told, columns, open) {
 
 function field(spec, value) {
   const name = `f.${spec.name}`;
-  const hint = spec.help + (spec.repeatable ? "; several, separated by spaces" : "");
+  const hint = spec.help + (spec.repeatable ? "; separate several values with spaces" : "");
   if (spec.choices.length && !spec.repeatable) {
     return el("label", { title: hint }, spec.name, el("select", { name }, [el("option", { value: "" }, "any"),
       ...spec.choices.map((c) => el("option", { value: c, selected: c === value }, c))]));
@@ -113,9 +113,9 @@ function formOf(context, info, face) {
     text("until", "before (UTC)", shown(parameters.until), "2026-07-03")] : null,
   face === "log" ? el("label", { class: "check" }, el("input", { type: "checkbox", name: "reverse", value: "1",
     checked: parameters.reverse === "1" }), "newest first") : null,
-  face === "state" ? el("label", { class: "check", title: "also where the format refuses the log" },
+  face === "state" ? el("label", { class: "check", title: "replay the readable records even if the format rejects the log" },
     el("input", { type: "checkbox", name: "partial", value: "1", checked: parameters.partial === "1" }),
-    "what can be read") : null,
+    "partial state") : null,
   el("button", { class: "main" }, "Show"),
   el("a", { class: "button", href: context.address("records", { face: face === "log" ? undefined : face }) }, "Clear"));
   // On a small screen the filters make way for the records, unless one is set.
@@ -151,12 +151,12 @@ function pager(context, told, bySeq) {
 function gaps(context, told) {
   if (told.verdict === "clean") return "";
   const text = told.findings.filter((f) => f.severity === "error").slice(0, 3).map((f) => f.message).join(" ");
-  return el("div", { class: "problem mild" }, el("p", {}, el("b", {}, "Not all could be read. "),
-    "Records that cannot be proven are left out: ", text, " ",
+  return el("div", { class: "problem mild" }, el("p", {}, el("b", {}, "Some data could not be read. "),
+    "Records that cannot be verified are omitted: ", text, " ",
     el("a", { href: context.address("findings") }, "All findings")));
 }
 
-const faces = (context, face) => el("div", { class: "segmented", role: "group", "aria-label": "What is shown" },
+const faces = (context, face) => el("div", { class: "segmented", role: "group", "aria-label": "Record view" },
   [["log", "Log"], ["state", "State"]].map(([name, title]) => el("a", { "aria-current": String(face === name),
     href: context.address("records", { face: name === "log" ? undefined : name }) }, title)));
 
@@ -171,7 +171,7 @@ function pageOf(context, told, info, face) {
   };
   const columns = info.columns ? info.columns[face] : [];
   return [gaps(context, told), told.rows.length === 0
-    ? empty(Number(told.start) || parameters.after ? "There are no more records." : "No record fits.")
+    ? empty(Number(told.start) || parameters.after ? "There are no more records." : "No records match.")
     : table(told, columns, open), pager(context, told, bySeq)];
 }
 
@@ -186,9 +186,9 @@ export async function records(context) {
   const { store: info } = await api.ask("overview", {}, { signal });
   const bySeq = face === "log" && info.has_seq;
   const list = el("div", {}, empty(face === "state"
-    ? "Adding up the whole log; for a large store this takes a while…" : "Reading…"));
+    ? "Replaying the log; this can take a while for a large store…" : "Reading…"));
   panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Records"), faces(context, face),
-    el("span", { class: "soft" }, face === "log" ? "all records, in order" : "what the log adds up to")),
+    el("span", { class: "soft" }, face === "log" ? "all records, in order" : "the result of replaying the log")),
   formOf(context, info, face), list);
   const show = (told) => list.replaceChildren(...pageOf(context, told, info, face));
   try {
@@ -205,7 +205,7 @@ export async function records(context) {
   } catch (error) {
     if (!signal.aborted) {
       list.replaceChildren(problem({ ...error, hint: face === "state" && parameters.partial !== "1"
-        ? "“what can be read” adds up the part that can be." : undefined }));
+        ? "Select “partial state” to replay the readable records." : undefined }));
     }
   }
 }
@@ -239,7 +239,7 @@ async function fetchRecord(context) {
     return { document: told.document, title: parameters.key, findings: told.findings };
   }
   const told = await api.ask("records", { ...asked(parameters), limit: 1 }, { signal });
-  if (told.rows.length === 0) throw { title: "There is no such record. ", message: "The list is shorter." };
+  if (told.rows.length === 0) throw { title: "Record not found. ", message: "The position is past the end of the list." };
   return { document: told.rows[0].record, title: `number ${grouped(Number(told.start) + 1)}`,
     findings: told.findings, cut: told.rows[0].cut_from_bytes };
 }
@@ -250,7 +250,7 @@ function copyButton(document_) {
       await navigator.clipboard.writeText(JSON.stringify(document_, null, 2));
       button.textContent = "Copied";
     } catch {
-      button.textContent = "Not allowed";
+      button.textContent = "Copy failed";
     }
   } }, "Copy JSON");
   return button;
@@ -265,7 +265,7 @@ function neighbours(context, info, found) {
     const told = await context.api.ask("records", { ...place, limit: 1 }, { signal: context.signal });
     if (told.rows.length) context.go("record", { key: told.rows[0].record.seq });
   } }, label);
-  return [step("Record before", "p", { before: seq }), step("Record behind", "n", { after: seq })];
+  return [step("Previous record", "p", { before: seq }), step("Next record", "n", { after: seq })];
 }
 
 export async function record(context) {
@@ -290,8 +290,8 @@ export async function record(context) {
   panel.replaceChildren(head,
     found.findings.some((f) => f.severity === "error") ? el("div", { class: "problem mild" }, el("p", {},
       chip("damaged"), " ", found.findings[0].message)) : "",
-    found.cut ? el("p", { class: "soft" }, `The record has ${counted(found.cut, "byte")} as JSON; what a user ` +
-      "stored is left out here. varve get prints all.") : "",
+    found.cut ? el("p", { class: "soft" }, `The record is ${counted(found.cut, "byte")} as JSON, so its payload ` +
+      "is omitted here. Use varve get to print it.") : "",
     jsonView(found.document));
   placeOf(context, info, found.document.at).then((place) => {
     if (place) bytes.append(el("a", { class: "button", href: context.address("bytes", place) }, "Bytes"));

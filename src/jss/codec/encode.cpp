@@ -77,7 +77,7 @@ bool append_collection_index(base::Bytes& out, const SegmentSummary& summary,
 }
 
 std::unexpected<Error> no_room(const char* what) {
-  return fail(ErrorCode::limit, "limit", std::string("the format has no room for ") + what);
+  return fail(ErrorCode::limit, "limit", std::string("a segment cannot store ") + what);
 }
 
 }  // namespace
@@ -171,10 +171,10 @@ Result<SealedParts> encode_footer(const SegmentSummary& summary, std::uint64_t f
   append_block_blooms(out.footer, summary);
   header.collection_index_offset = footer_offset + out.footer.size();
   if (!append_collection_index(out.footer, summary, encoder)) {
-    return no_room("2^30 bytes of collection index");
+    return no_room("a collection index of 2^30 bytes or more");
   }
   header.checksum = metadata_checksum(encode_header(header), out.footer);
-  if (header.checksum == 0) return no_room("a checksum of 0, which means active");
+  if (header.checksum == 0) return no_room("a checksum of 0, which marks an active segment");
   out.header_bytes = encode_header(header);
   return out;
 }

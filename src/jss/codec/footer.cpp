@@ -73,7 +73,7 @@ class FooterLoader {
       refuse(k_checksum_mismatch, 0, k_header_bytes, "header",
              h_.checksum == 0
                  ? "the checksum field is zero although the header describes a sealed segment"
-                 : "the checksum of header and footer does not hold",
+                 : "the header and footer checksum does not match",
              Number::hex64(h_.checksum), Number::hex64(computed));
     }
     return {};
@@ -85,14 +85,15 @@ class FooterLoader {
       return {};
     }
     if (h_.block_count > k_max_blocks) {
-      refuse(k_invalid_footer, 0, k_header_bytes, "header", "block_count is above the cap",
-             Number::decimal(k_max_blocks), Number::decimal(h_.block_count));
+      refuse(k_invalid_footer, 0, k_header_bytes, "header",
+             "block_count exceeds the format's maximum", Number::decimal(k_max_blocks),
+             Number::decimal(h_.block_count));
       return {};
     }
     const std::uint64_t bytes = k_index_entry_bytes * h_.block_count;
     if (bytes > file_.size() - h_.footer_offset) {
       refuse(k_read, h_.footer_offset, file_.size() - h_.footer_offset, "block index",
-             "the block index would end behind the end of the file", Number::decimal(bytes),
+             "the block index extends past the end of the file", Number::decimal(bytes),
              Number::decimal(file_.size() - h_.footer_offset));
       return {};
     }
@@ -127,20 +128,19 @@ class FooterLoader {
       };
       const auto number = [](std::uint64_t v) { return Number::decimal(v); };
       if (e.offset >= h_.footer_offset) {
-        return bad("the block begins at or behind the footer", number(h_.footer_offset),
+        return bad("the block begins at or after the footer", number(h_.footer_offset),
                    number(e.offset));
       }
       const std::uint64_t block_end = e.offset + k_length_prefix_bytes + e.compressed_size;
       if (e.offset < k_first_frame_offset || block_end > h_.footer_offset) {
         return bad(
             e.offset < k_first_frame_offset ? "the block begins inside the header"
-                                            : "the block ends behind the footer's start",
+                                            : "the block extends into the footer",
             number(e.offset < k_first_frame_offset ? k_first_frame_offset : h_.footer_offset),
             number(e.offset < k_first_frame_offset ? e.offset : block_end));
       }
       if (e.offset < end) {
-        return bad("the block begins before the end of the one before it", number(end),
-                   number(e.offset));
+        return bad("the block overlaps the previous block", number(end), number(e.offset));
       }
       if (e.max_seq < e.min_seq) {
         return bad("max_seq is below min_seq", number(e.min_seq), number(e.max_seq));
@@ -152,7 +152,7 @@ class FooterLoader {
       }
       if (e.event_count > 0) {
         if (last_with_rows != nullptr && e.min_seq <= last_with_rows->max_seq) {
-          return bad("min_seq is not above max_seq of the block with rows before it",
+          return bad("min_seq is not above max_seq of the previous non-empty block",
                      number(last_with_rows->max_seq + 1), number(e.min_seq));
         }
         last_with_rows = &e;
@@ -170,7 +170,7 @@ class FooterLoader {
     }
     if (bytes > options_.max_memory_bytes) {
       refuse("limit", h_.did_bloom_offset, bytes, "segment bloom",
-             "the segment's bloom is larger than the memory limit",
+             "the segment bloom filter exceeds the memory limit; raise --max-memory",
              Number::decimal(options_.max_memory_bytes), Number::decimal(bytes))
           .verdict = Verdict::unknown;
       return {};
@@ -180,7 +180,7 @@ class FooterLoader {
     const auto bloom = BloomView::parse(footer_->did_bloom_blob);
     if (!bloom) {
       refuse(k_decode, h_.did_bloom_offset, bytes, "segment bloom",
-             std::string("the segment's bloom does not decode: ") + bloom.error().word,
+             std::string("the segment bloom filter cannot be decoded: ") + bloom.error().word,
              bloom.error().expected, bloom.error().actual);
       return {};
     }
@@ -201,21 +201,20 @@ class FooterLoader {
       return Result<void>();
     };
     if (bytes < k_bloom_region_header_bytes) {
-      return bad("the region of the blocks' blooms is too short", k_bloom_region_header_bytes,
-                 bytes);
+      return bad("the block bloom filter region is too short", k_bloom_region_header_bytes, bytes);
     }
     std::array<std::byte, k_bloom_region_header_bytes> raw;
     VARVE_TRY(read(raw, at));
     const std::uint32_t block_count = base::u32le(raw.data());
     const std::uint32_t bloom_bytes = base::u32le(raw.data() + 4);
     if (block_count != h_.block_count) {
-      return bad("the blocks' blooms are for another number of blocks", h_.block_count,
-                 block_count);
+      return bad("the number of block bloom filters does not match the number of blocks",
+                 h_.block_count, block_count);
     }
     const std::uint64_t want =
         k_bloom_region_header_bytes + std::uint64_t{block_count} * bloom_bytes;
     if (want != bytes) {
-      return bad("the blocks' blooms do not fill their region", bytes, want);
+      return bad("the block bloom filters do not fill their region", bytes, want);
     }
     footer_->bloom_region_holds = true;
     footer_->bloom_size_bytes = bloom_bytes;
@@ -231,7 +230,7 @@ class FooterLoader {
     const std::uint64_t bytes = file_.size() - at;
     if (bytes > options_.max_memory_bytes) {
       refuse("limit", at, bytes, "collection index",
-             "the collection index is larger than the memory limit",
+             "the collection index exceeds the memory limit; raise --max-memory",
              Number::decimal(options_.max_memory_bytes), Number::decimal(bytes))
           .verdict = Verdict::unknown;
       return {};
@@ -242,7 +241,7 @@ class FooterLoader {
     if (const auto fault = collections.parse(section, h_.block_count, options_.max_memory_bytes)) {
       Finding& finding = refuse(
           fault->word, at, bytes, "collection index",
-          "the collection index does not hold (" +
+          "the collection index is invalid (" +
               std::string(fault->offset < k_collection_header_bytes ? "its header" : "its body") +
               ")",
           fault->expected, fault->actual);

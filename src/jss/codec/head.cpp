@@ -33,28 +33,28 @@ std::optional<HeaderRule> first_broken_layout_rule(const Header& h, std::uint64_
   const auto number = [](std::uint64_t v) { return Number::decimal(v); };
   const HeaderRule rules[] = {
       {h.footer_offset >= k_header_bytes, k_footer_offset_offset, 8,
-       "footer_offset lies inside the header", number(k_header_bytes), number(h.footer_offset)},
+       "footer_offset points inside the header", number(k_header_bytes), number(h.footer_offset)},
       {h.footer_offset <= size, k_footer_offset_offset, 8,
-       "footer_offset lies behind the end of the file", number(size), number(h.footer_offset)},
+       "footer_offset is past the end of the file", number(size), number(h.footer_offset)},
       {h.block_index_offset == h.footer_offset, k_block_index_offset_offset, 8,
-       "block_index_offset is not footer_offset", number(h.footer_offset),
+       "block_index_offset does not equal footer_offset", number(h.footer_offset),
        number(h.block_index_offset)},
       {h.block_index_offset <= h.did_bloom_offset, k_did_bloom_offset_offset, 8,
-       "did_bloom_offset lies before the block index", number(h.block_index_offset),
+       "did_bloom_offset points before the block index", number(h.block_index_offset),
        number(h.did_bloom_offset)},
       {h.did_bloom_offset <= h.block_did_bloom_offset, k_block_did_bloom_offset_offset, 8,
-       "block_did_bloom_offset lies before the segment's bloom", number(h.did_bloom_offset),
+       "block_did_bloom_offset points before the segment bloom filter", number(h.did_bloom_offset),
        number(h.block_did_bloom_offset)},
       {h.block_did_bloom_offset <= h.collection_index_offset, k_collection_index_offset_offset, 8,
-       "collection_index_offset lies before the blocks' blooms", number(h.block_did_bloom_offset),
-       number(h.collection_index_offset)},
+       "collection_index_offset points before the block bloom filters",
+       number(h.block_did_bloom_offset), number(h.collection_index_offset)},
       {h.collection_index_offset <= size, k_collection_index_offset_offset, 8,
-       "collection_index_offset lies behind the end of the file", number(size),
+       "collection_index_offset is past the end of the file", number(size),
        number(h.collection_index_offset)},
       // Of step 19, ahead of the checksum, which would run over all that follows.
       {size - h.collection_index_offset <= k_most_collection_bytes,
        k_collection_index_offset_offset, 8,
-       "the file goes on behind the longest collection index that there can be",
+       "the file extends past the largest possible collection index",
        number(h.collection_index_offset + k_most_collection_bytes), number(size)},
   };
   for (const HeaderRule& rule : rules) {
@@ -75,8 +75,8 @@ std::optional<Finding> check_sealed(const Header& h, const std::optional<HeaderR
   if (h.version != k_version) {
     Finding finding = header_finding(k_invalid_footer, name,
                                      h.version > k_version
-                                         ? "the file says a version that this build does not know"
-                                         : "there is no version 0");
+                                         ? "this build does not support the file's format version"
+                                         : "version 0 is invalid");
     finding.verdict = h.version > k_version ? Verdict::unknown : Verdict::damaged;
     finding.expected = Number::decimal(k_version);
     finding.actual = Number::decimal(h.version);
@@ -100,7 +100,7 @@ void note_dirty_active_header(SegmentHead& head, const std::string& name) {
   }
   Finding finding = header_finding(
       "active-header-not-zero", name,
-      "the checksum field says that the segment is active, but a field behind it is not zero");
+      "the checksum field marks the segment as active, but a later header field is not zero");
   finding.severity = Severity::warning;
   finding.offset = static_cast<std::uint64_t>(first - head.raw.begin());
   finding.length = 1;
@@ -192,8 +192,7 @@ Result<void> look_behind_version(const SegmentFile& file, SegmentHead& head) {
   VARVE_ASSIGN(const auto early, search.in_header());
   if (early) {
     head.fault->verdict = Verdict::damaged;
-    head.fault->message =
-        "the header lacks bytes, and what stands in the version field is no version";
+    head.fault->message = "bytes are missing from the header, and the version field is invalid";
     return {};
   }
   if (head.layout_holds) {
@@ -207,7 +206,7 @@ Result<void> look_behind_version(const SegmentFile& file, SegmentHead& head) {
     if (computed == head.header.checksum) {
       head.fault->verdict = Verdict::damaged;
       head.fault->message =
-          "the version field is damaged: the checksum of header and footer holds with version 1";
+          "the version field is damaged: the header and footer checksum matches with version 1";
       return {};
     }
   }
@@ -215,8 +214,8 @@ Result<void> look_behind_version(const SegmentFile& file, SegmentHead& head) {
   if (known_blocks) {
     head.fault->verdict = Verdict::damaged;
     head.fault->message =
-        "the version field and more of the header or footer are damaged: the checksum does not "
-        "hold, and the blocks are those of version 1";
+        "the version field and other header or footer bytes are damaged: the checksum does not "
+        "match, and the blocks are in version 1 format";
   }
   return {};
 }

@@ -128,7 +128,8 @@ Result<WriterOptions> writer_options(const WriteRequest& request) {
   VARVE_ASSIGN(const std::uint64_t rows,
                model::number_option(request.options, "block-rows", options.block_rows));
   if (rows == 0 || rows > k_max_block_rows) {
-    return fail(ErrorCode::invalid_argument, "block-rows", "a block holds 1 to 262144 rows");
+    return fail(ErrorCode::invalid_argument, "block-rows",
+                "the block size must be 1 to 262144 rows");
   }
   options.block_rows = static_cast<std::uint32_t>(rows);
   VARVE_ASSIGN(options.rotation_bytes,

@@ -125,7 +125,8 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
   }
   if (archive->replaced()) {
     // Rows may be gone for newer ones that this look at the archive does not have.
-    return fail(ErrorCode::locked, "changed", "segments were rewritten meanwhile", path);
+    return fail(ErrorCode::locked, "changed",
+                "segments were rewritten during the backup; try again", path);
   }
   copy.detail.set("segments", std::uint64_t{copy.members.size()}).set("active_segments", active);
   copy.mark = segment_mark;

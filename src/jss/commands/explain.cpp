@@ -110,7 +110,7 @@ class FileExplainer {
         meaning = rows_text();
       }
       rows_.container(frame.offset, frame.end() - frame.offset, 0, "block " + std::to_string(index),
-                      fault ? "does not decode" : "decodes", std::move(meaning),
+                      fault ? "cannot be decoded" : "decodes", std::move(meaning),
                       fault ? Check::fails : Check::holds);
       std::array<std::byte, k_length_prefix_bytes> raw;
       VARVE_TRY(file_.read(raw, frame.offset));
@@ -151,7 +151,7 @@ class FileExplainer {
             std::min<std::uint64_t>(walk_.frames.size(), (end - at) / k_index_entry_bytes);
         VARVE_TRY(explain_index(at, entries, 1));
         at += entries * k_index_entry_bytes;
-        return rows_.stretch(at, end - at, 1, "footer rest", "blooms and collection index");
+        return rows_.stretch(at, end - at, 1, "footer rest", "bloom filters and collection index");
       }
       return rows_.stretch(at, end - at, 1, walk_.tail == TailState::zero ? "zeros" : "unreadable",
                            "");
@@ -177,7 +177,7 @@ class FileExplainer {
       VARVE_TRY(explain_index(h_.footer_offset, entries, 1));
       const std::uint64_t done = entries * k_index_entry_bytes;
       return rows_.stretch(h_.footer_offset + done, length - done, 1, "index rest",
-                           "bytes between the block index and the segment's bloom");
+                           "bytes between the block index and the segment bloom filter");
     };
     VARVE_TRY(unit(h_.footer_offset, h_.did_bloom_offset, explain_whole_index));
     VARVE_TRY(unit(h_.did_bloom_offset, h_.block_did_bloom_offset, [&] {
@@ -198,21 +198,21 @@ class FileExplainer {
       findings_.worsen(Verdict::damaged);
     }
     rows_.container(at, length, depth, std::move(field),
-                    bloom ? count_text(bloom->count(), "DID") : "does not decode",
+                    bloom ? count_text(bloom->count(), "DID") : "cannot be decoded",
                     bloom ? "" : bloom.error().word, bloom ? Check::holds : Check::fails);
     if (length < k_bloom_fixed_bytes) {
-      return rows_.part(at, length, depth + 1, "bloom bytes", "", "too short for a bloom",
+      return rows_.part(at, length, depth + 1, "bloom bytes", "", "too short for a bloom filter",
                         Check::fails);
     }
     VARVE_TRY(rows_.read_fields(k_bloom_fields, at, k_bloom_header_bytes, depth + 1));
     const std::uint64_t crc_at = at + length - k_bloom_crc_bytes;
     VARVE_TRY(rows_.part(at + k_bloom_header_bytes, length - k_bloom_fixed_bytes, depth + 1, "bits",
-                         "", "eight u64 a bit block"));
+                         "", "eight u64 per bit block"));
     const bool crc_fails = !bloom && std::string_view(bloom.error().word) == k_bloom_crc;
     return rows_.part(
         crc_at, k_bloom_crc_bytes, depth + 1, "crc",
         to_text(Number::hex32(base::u32le(blob_.data() + length - k_bloom_crc_bytes))),
-        "CRC-32C of the bytes before",
+        "CRC-32C of the preceding bytes",
         bloom ? Check::holds : (crc_fails ? Check::fails : Check::none));
   }
 
@@ -229,15 +229,15 @@ class FileExplainer {
       at += bytes;
     }
     return rows_.stretch(at, begin + length - at, 1, "blooms",
-                         "the region's size does not fit what it says", Check::fails);
+                         "the region's size does not match its header", Check::fails);
   }
 
   Result<void> explain_collections() {
     const std::uint64_t begin = h_.collection_index_offset;
     const std::uint64_t length = file_.size() - begin;
     const bool holds = segment_.footer && segment_.footer->collections;
-    rows_.container(begin, length, 0, "collection index", holds ? names_text() : "does not hold",
-                    "", holds ? Check::holds : Check::fails);
+    rows_.container(begin, length, 0, "collection index", holds ? names_text() : "invalid", "",
+                    holds ? Check::holds : Check::fails);
     VARVE_TRY(rows_.read_fields(k_collection_index_fields, begin, length, 1));
     const std::uint64_t at = std::min(length, k_collection_header_bytes);
     return explain_zstd_frame(rows_, begin + at, length - at, 1,

@@ -63,7 +63,7 @@ Result<void> RowWriter::read_fields(std::span<const FieldSpec> specs, std::uint6
   fields(specs, offset, unit, depth, std::endian::little,
          [&](const FieldSpec& spec, ExplainRow& row) {
            if (row.length < spec.length) {
-             row.meaning = "cut off: the file or section ends inside this field";
+             row.meaning = "truncated: the file or section ends inside this field";
              return;
            }
            const auto expected = std::ranges::find(expected_, spec.name, &Expectation::field);
@@ -96,7 +96,7 @@ class FrameExplainer {
       VARVE_TRY(explain_blocks());
     }
     return rows_.part(at_, end_ - at_, depth_, "frame rest", "",
-                      "bytes that are no part of a well-formed frame", RowWriter::Check::fails,
+                      "bytes that are not part of a well-formed frame", RowWriter::Check::fails,
                       RowWriter::Class::gap);
   }
 
@@ -149,7 +149,7 @@ class FrameExplainer {
       VARVE_ASSIGN(const std::uint64_t window, number(1));
       const std::uint64_t base = std::uint64_t{1} << (10 + (window >> 3));
       VARVE_TRY(part(1, "window descriptor", std::to_string(base + base / 8 * (window & 7)),
-                     "bytes that a decoder must look back"));
+                     "size of the decoder's history window"));
     }
     if (dictionary != 0) {
       VARVE_ASSIGN(const std::uint64_t id, number(static_cast<std::size_t>(dictionary)));
@@ -160,7 +160,7 @@ class FrameExplainer {
       VARVE_ASSIGN(std::uint64_t size, number(static_cast<std::size_t>(size_bytes)));
       size += size_bytes == 2 ? 256 : 0;
       VARVE_TRY(part(size_bytes, "frame content size", std::to_string(size),
-                     "bytes of the body, as the frame says"));
+                     "body size in bytes, as declared by the frame"));
     }
     return true;
   }

@@ -165,7 +165,8 @@ Result<GetResult> unit_at(Archive& archive, std::uint64_t offset, std::uint64_t 
                           FindingSink& findings) {
   if (archive.is_directory()) {
     return fail(ErrorCode::invalid_argument, "offset",
-                "an offset needs one segment file; this store is a directory", archive.path());
+                "an offset requires a single segment file, but this store is a directory",
+                archive.path());
   }
   VARVE_ASSIGN(const auto segment, archive.open_segment(0, {.max_memory_bytes = max_memory_bytes}));
   const SegmentFile& file = *segment->file;
@@ -211,7 +212,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   const auto seq = path ? std::nullopt : base::whole_number<std::uint64_t>(key);
   if (!path && !seq) {
     return fail(ErrorCode::invalid_argument, "key",
-                "neither a seq, nor at://DID/COLLECTION/RKEY, nor @OFFSET: " + key);
+                "not a seq, at://DID/COLLECTION/RKEY or @OFFSET: " + key);
   }
   ScanRequest request;
   request.threads = options_.threads;

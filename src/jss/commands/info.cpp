@@ -254,7 +254,7 @@ void count_sealed(const OpenSegment& segment, Totals& totals) {
 
 std::string tail_text(const OpenSegment& segment, const SegmentWalk& walk) {
   if (segment.head.state == SegmentState::sealed) {
-    return segment.trusted() ? "sealed" : "sealed, but its footer does not hold";
+    return segment.trusted() ? "sealed" : "sealed, but the footer is invalid";
   }
   if (segment.head.state == SegmentState::refused) {
     return "unreadable header";
@@ -262,7 +262,7 @@ std::string tail_text(const OpenSegment& segment, const SegmentWalk& walk) {
   const std::string at = " at " + std::to_string(walk.frames_end);
   switch (walk.tail) {
     case TailState::whole:
-      return "active, ends with a whole frame";
+      return "active, ends with a complete frame";
     case TailState::torn:
       return "active, incomplete frame" + at;
     case TailState::zero:

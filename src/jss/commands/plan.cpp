@@ -39,14 +39,14 @@ Json skipped_json(const BlockSelection& s) {
 
 const char* how_text(const MemberPlan& plan) {
   if (unreadable(plan.segment->head)) {
-    return "not read: a version that this build does not know";
+    return "not read: this build does not support the version";
   }
   if (plan.segment->trusted()) {
     return "by the block index";
   }
   return plan.segment->head.state == SegmentState::active
              ? "all frames: an active segment has no index"
-             : "all frames: the footer does not hold";
+             : "all frames: the footer is invalid";
 }
 
 Json member_plan_json(const Member& member, const MemberPlan& plan, std::uint64_t& bytes_in_all) {
@@ -55,7 +55,7 @@ Json member_plan_json(const Member& member, const MemberPlan& plan, std::uint64_
   if (plan.skip != SkipReason::none) {
     out.set("read", false);
     out.set("why", plan.skip == SkipReason::bloom
-                       ? std::string("the segment's bloom denies every DID")
+                       ? std::string("the segment bloom filter excludes every requested DID")
                        : "the header excludes it: " + std::string(to_text(plan.skip)));
     return out;
   }

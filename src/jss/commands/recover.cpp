@@ -24,8 +24,8 @@ std::vector<WriteReport::Action> actions_of(const std::string& segment, const st
   action.what = to_text(decision.step);
   // A dry run makes no files, and cannot tell whether they may be made.
   const auto saved = [&](std::uint64_t offset, std::uint64_t length) {
-    const std::string aside =
-        "save aside into " + saved_tails(segment) + (decision.applied ? "" : ", if it may be made");
+    const std::string aside = "save a copy in " + saved_tails(segment) +
+                              (decision.applied ? "" : ", if it can be created");
     actions.push_back(
         {shown,
          decision.not_saved.empty() ? aside : "could not " + aside + ": " + decision.not_saved,

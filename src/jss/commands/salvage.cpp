@@ -429,7 +429,8 @@ Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
     if (archive->replaced()) {
       // Rows may be gone for newer ones that this look at the archive does not have.
       return fail(ErrorCode::locked, "changed-while-reading",
-                  "a compaction rewrote segments meanwhile; try again when it has ended", path);
+                  "a compaction rewrote segments during the salvage; try again after it finishes",
+                  path);
     }
     for (const Finding& finding : segment->findings) {
       findings.add(finding);

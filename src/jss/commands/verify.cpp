@@ -246,7 +246,7 @@ Result<bool> take_from_receipt(Archive& archive, std::size_t index, model::Recei
     return false;
   }
   if (member.head.state != SegmentState::sealed) {
-    receipt.mismatch(member.name, "it is not a sealed segment any more");
+    receipt.mismatch(member.name, "the segment is no longer sealed");
     return false;
   }
   VARVE_ASSIGN(const auto segment, archive.open_file(index));
@@ -289,7 +289,7 @@ class SuccessionCheck {
     }
     if (last_active_ != nullptr) {
       tell("active-not-last", Severity::warning, *last_active_,
-           "an active segment that is not the last one; only the last may be active",
+           "the segment is active but is not the last one; only the last segment may be active",
            *member.number, *last_active_->number);
       last_active_ = nullptr;
     }

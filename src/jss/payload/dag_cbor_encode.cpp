@@ -145,7 +145,7 @@ class Encoder {
     const std::string_view digits = token.substr(negative ? 1 : 0);
     if (digits.find_first_of(".eE") != std::string_view::npos) {
       const auto integer = base::integral_digits(token);
-      return integer ? encode_number(*integer) : "a record has no floats";
+      return integer ? encode_number(*integer) : "a record cannot contain floating-point numbers";
     }
     if (digits.empty() || (digits.size() > 1 && digits.front() == '0')) {
       return k_malformed;
@@ -158,7 +158,7 @@ class Encoder {
     const auto [end, error] =
         std::from_chars(digits.data(), digits.data() + digits.size(), magnitude);
     if (error == std::errc::result_out_of_range) {
-      return "an integer beyond 64 bits";
+      return "an integer does not fit in 64 bits";
     }
     if (error != std::errc{} || end != digits.data() + digits.size()) {
       return k_malformed;
@@ -289,14 +289,14 @@ class Encoder {
     if (!link) {
       const auto bytes = base::from_base64(content);
       if (!bytes) {
-        return "$bytes without base64";
+        return "$bytes is not valid base64";
       }
       put_string(out_, byte_string, *bytes);
       return nullptr;
     }
     auto cid = parse_cid(content);
     if (!cid) {
-      return "$link without a CID";
+      return "$link is not a valid CID";
     }
     cid->insert(cid->begin(), std::byte{0});
     put_head(out_, tag, 42);
@@ -325,7 +325,7 @@ class Encoder {
     }
     const auto repeated = std::adjacent_find(
         first, pairs_.end(), [&](const Pair& a, const Pair& b) { return key_of(a) == key_of(b); });
-    return repeated == pairs_.end() ? nullptr : "a repeated key";
+    return repeated == pairs_.end() ? nullptr : "duplicate key";
   }
 
   base::Bytes& out_;

@@ -40,11 +40,12 @@ const char* take_integer(ondemand::value value, Integer& out) {
   if constexpr (std::is_signed_v<Integer>) {
     number = number ? number : model::line_time_us(token);
     if (!number) {
-      return "neither microseconds nor a time with an offset, such as 2026-07-04T12:00:00Z";
+      return "expected microseconds since 1970 or a time with an offset, such as "
+             "2026-07-04T12:00:00Z";
     }
   }
   out = number.value_or(0);
-  return number ? nullptr : "no integer of 64 bits";
+  return number ? nullptr : "not a 64-bit integer";
 }
 
 // The bytes of {"$bytes": "<base64>"}.
@@ -56,7 +57,7 @@ const char* take_bytes(ondemand::value value, base::Bytes& out) {
   const unsigned major = base::u8(out[0]) >> 5;
   const unsigned info = base::u8(out[0]) & 31;
   if (major != 2) {
-    return "no {\"$bytes\": ...}";
+    return "expected {\"$bytes\": ...}";
   }
   const std::size_t head = info < 24 ? 1 : 1 + (std::size_t{1} << (info - 24));
   out.erase(out.begin(), out.begin() + static_cast<std::ptrdiff_t>(head));
@@ -109,7 +110,7 @@ const char* EventLineParser::take_kind(Value value) {
       return nullptr;
     }
   }
-  return "no kind has that name";
+  return "unknown kind";
 }
 
 const char* EventLineParser::take_payload(Value value, Decode decode) {
@@ -118,7 +119,7 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
     return nullptr;
   }
   if (has_payload_) {
-    return "a row has a record or a payload, not both";
+    return "a row can have a record or a payload, but not both";
   }
   has_payload_ = true;
   payload_.clear();
@@ -134,7 +135,7 @@ const char* EventLineParser::take(std::string_view key, Value value) {
       return nullptr;
     }
     const char* wrong = take_integer(value, event_.seq);
-    return wrong == nullptr && event_.seq == 0 ? "0 is never a row" : wrong;
+    return wrong == nullptr && event_.seq == 0 ? "must be at least 1" : wrong;
   }
   if (key == "witnessed_at") return take_integer(value, witnessed_at_.emplace());
   if (key == "indexed_at") return take_integer(value, event_.indexed_at);
@@ -150,7 +151,7 @@ const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "payload") return take_payload(value, take_bytes);
   if (key == "hex") return take_payload(value, take_hex);
   if (key != "cid" && key != "at") {
-    return "no such key";
+    return "unknown key";
   }
   from_cat_ = true;
   has_cid_ = has_cid_ || (key == "cid" && !is_null(value));
@@ -173,7 +174,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   if (parser_.iterate(padded_.data(), line.size(), padded_.size()).get(document) !=
           simdjson::SUCCESS ||
       document.get_object().get(members) != simdjson::SUCCESS) {
-    return model::bad_line("no JSON object");
+    return model::bad_line("not a JSON object");
   }
   for (auto member : members) {
     std::string_view key;
@@ -187,14 +188,14 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
     }
   }
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS) {
-    return model::bad_line("bytes behind the object");
+    return model::bad_line("unexpected data after the object");
   }
   return end(default_time);
 }
 
 Result<Event> EventLineParser::end(std::int64_t default_time) {
   if (!has_kind_ || !has_did_) {
-    return model::bad_line(has_kind_ ? "no \"did\"" : "no \"kind\"");
+    return model::bad_line(has_kind_ ? "\"did\" is missing" : "\"kind\" is missing");
   }
   if ((from_cat_ && !names_payload_) || (has_cid_ && !has_payload_)) {
     return model::bad_line(

@@ -76,7 +76,7 @@ Result<void> Archive::add_directory() {
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {
       notes_.push_back(note("stale-temporary", prefix_ + entry.name,
-                            "left over from a rewrite that did not end; no reader looks at it"));
+                            "left over from an interrupted rewrite; readers ignore it"));
       continue;
     }
     if (!is_segment(entry)) {
@@ -85,7 +85,7 @@ Result<void> Archive::add_directory() {
     VARVE_TRY(refuse_link(*directory_, entry));
     if (entry.identity.type != io::FileType::regular) {
       notes_.push_back(note("not-a-regular-file", prefix_ + entry.name,
-                            "the name of a segment, but no regular file; not looked at"));
+                            "has a segment name but is not a regular file; ignored"));
       continue;
     }
     auto file = directory_->open_file(entry.name, io::OpenMode::read);
@@ -100,7 +100,7 @@ Result<void> Archive::add_directory() {
         !opened.same_object(entry.identity) && opened.modified_ns != entry.identity.modified_ns;
   }
   if (members_.empty()) {
-    return fail(ErrorCode::not_a_store, "not_a_store", "the directory holds no segment file",
+    return fail(ErrorCode::not_a_store, "not_a_store", "the directory contains no segment files",
                 path_);
   }
   return {};

@@ -14,18 +14,18 @@ constexpr const char* k_frame_too_large = "frame-too-large";
 
 std::string describe(std::string_view word) {
   if (word == k_frame_corrupt) {
-    return "the frame does not decompress, or its content checksum does not hold";
+    return "the frame cannot be decompressed, or its content checksum does not match";
   }
   if (word == k_frame_trailing) {
-    return "the frame ends before the bytes that are said to be its own";
+    return "the frame ends before its declared length";
   }
   if (word == k_frame_over_cap) {
-    return "the frame would decompress to more than a block may have";
+    return "the decompressed frame would exceed the maximum block size";
   }
   if (word == k_body_kind) {
     return "a row has a kind outside 1 to 7";
   }
-  return "the decompressed block breaks a rule: " + std::string(word);
+  return "the decompressed block is invalid: " + std::string(word);
 }
 
 Finding decode_finding(const SegmentFile& file, const FrameRef& frame, std::uint64_t index,
@@ -38,7 +38,7 @@ Finding decode_finding(const SegmentFile& file, const FrameRef& frame, std::uint
   if (above_limit) {
     finding.code = "limit";
     finding.verdict = Verdict::unknown;
-    finding.message = "the block is larger than the memory limit";
+    finding.message = "the block exceeds the memory limit; raise --max-memory";
   }
   return finding;
 }

@@ -16,15 +16,15 @@ void DeepVerifier::add(std::uint32_t index, const BlockCheck& check, FindingSink
     if (rows_ != 0 && !deep_ && check.min_seq <= max_seq_) {
       Finding finding = strict_finding(
           Severity::error, "block-overlap", segment_.file->name(), check.offset, check.length,
-          "block", "the block begins at or below the last seq of those before it", max_seq_ + 1,
-          check.min_seq);
+          "block", "the block begins at or below the last seq of the preceding blocks",
+          max_seq_ + 1, check.min_seq);
       finding.index = index;
       findings.add(std::move(finding));
     } else if (rows_ != 0 && check.first_seq <= last_seq_) {
       Finding finding =
           strict_finding(Severity::warning, "rows-not-ascending", segment_.file->name(),
                          check.offset, check.length, "block",
-                         "the block's first row has no higher seq than the last row before it",
+                         "the seq of the block's first row is not above that of the preceding row",
                          last_seq_ + 1, check.first_seq);
       finding.index = index;
       findings.add(std::move(finding));
@@ -72,32 +72,32 @@ void DeepVerifier::finish_totals(FindingSink& findings) {
     findings.add(mismatch(0, k_header_bytes, "header", message, expected, actual));
   };
   if (rows_ != h.event_count) {
-    differ("the header's event_count is not the number of rows", h.event_count, rows_);
+    differ("the header's event_count does not match the number of rows", h.event_count, rows_);
   }
   if (!dids_complete_) {
-    Finding finding =
-        make_finding("limit", k_stage_verify, segment_.file->name(), 0, k_header_bytes, "header",
-                     "more distinct DIDs than the memory limit lets count");
+    Finding finding = make_finding(
+        "limit", k_stage_verify, segment_.file->name(), 0, k_header_bytes, "header",
+        "the distinct DIDs cannot be counted within the memory limit; raise --max-memory");
     finding.verdict = Verdict::unknown;
     findings.add(std::move(finding));
   } else if (dids_.size() != h.unique_did_count) {
-    differ("the header's unique_did_count is not the number of distinct DIDs", h.unique_did_count,
-           dids_.size());
+    differ("the header's unique_did_count does not match the number of distinct DIDs",
+           h.unique_did_count, dids_.size());
   }
   if (rows_ != 0 && (min_seq_ < h.min_seq || max_seq_ > h.max_seq)) {
     const bool below = min_seq_ < h.min_seq;
-    differ("a row's seq lies outside the header's bounds", below ? h.min_seq : h.max_seq,
+    differ("a row's seq is outside the header's bounds", below ? h.min_seq : h.max_seq,
            below ? min_seq_ : max_seq_);
   }
   if (rows_ != 0 && (min_time_ < h.min_witnessed_at || max_time_ > h.max_witnessed_at)) {
     const bool below = min_time_ < h.min_witnessed_at;
-    differ("a row's witnessed_at lies outside the header's bounds",
+    differ("a row's witnessed_at is outside the header's bounds",
            static_cast<std::uint64_t>(below ? h.min_witnessed_at : h.max_witnessed_at),
            static_cast<std::uint64_t>(below ? min_time_ : max_time_));
   }
   if (!segment_.footer->did_bloom && dids_.size() != 0) {
     findings.add(mismatch(h.did_bloom_offset, 0, "segment bloom",
-                          "the segment has DIDs but no bloom", dids_.size(), 0));
+                          "the segment has DIDs but no bloom filter", dids_.size(), 0));
   }
 }
 
@@ -114,15 +114,16 @@ void DeepVerifier::finish_names(FindingSink& findings) {
       findings.add(std::move(finding));
     };
     if (const std::uint32_t first = ids_.at(entry.name); first != id) {
-      differ("a name stands twice in the collection table: ", first, id);
+      differ("a name appears twice in the collection table: ", first, id);
     } else if (!name_occurs_[id]) {
-      differ("a name of the collection table is in no row: ", 1, 0);
+      differ("no row uses this name from the collection table: ", 1, 0);
     } else if (is_sentinel(entry.name)) {
       if (entry.count != 0) {
-        differ("a marker's name has a count in the collection table: ", 0, entry.count);
+        differ("a marker name has a nonzero count in the collection table: ", 0, entry.count);
       }
     } else if (name_rows_[id] != entry.count) {
-      differ("a collection's count is not the number of its rows: ", entry.count, name_rows_[id]);
+      differ("a collection's count does not match its number of rows: ", entry.count,
+             name_rows_[id]);
     }
   }
 }
@@ -146,16 +147,18 @@ void DeepVerifier::finish_strict(FindingSink& findings) {
   }
   if (index_rows != h.event_count) {
     warn(Severity::warning, "header-sum-differs", 0, k_header_bytes, "header",
-         "the header's event_count is not the sum over the block index", index_rows, h.event_count);
+         "the header's event_count does not match the sum in the block index", index_rows,
+         h.event_count);
   }
   if (frames_end != h.footer_offset) {
     warn(Severity::warning, "bytes-between-frames", frames_end, h.footer_offset - frames_end,
-         "hole", "bytes between the last frame and the footer", frames_end, h.footer_offset);
+         "hole", "unexpected bytes between the last frame and the footer", frames_end,
+         h.footer_offset);
   }
   const std::uint64_t index_end = h.footer_offset + k_index_entry_bytes * h.block_count;
   if (index_end != h.did_bloom_offset) {
     warn(Severity::warning, "sections-not-gapless", index_end, h.did_bloom_offset - index_end,
-         "hole", "bytes between the block index and the segment's bloom", index_end,
+         "hole", "unexpected bytes between the block index and the segment bloom filter", index_end,
          h.did_bloom_offset);
   }
   if (!complete_ || !dids_complete_) {
@@ -165,14 +168,14 @@ void DeepVerifier::finish_strict(FindingSink& findings) {
   if (footer.did_bloom && footer.did_bloom->count() < dids_.size()) {
     warn(Severity::warning, "bloom-count-differs", h.did_bloom_offset,
          h.block_did_bloom_offset - h.did_bloom_offset, "segment bloom",
-         "the segment's bloom counts fewer DIDs than the segment has", dids_.size(),
+         "the segment bloom filter counts fewer DIDs than the segment contains", dids_.size(),
          footer.did_bloom->count());
   }
   const std::uint64_t usual = bloom_parameters(std::max<std::uint64_t>(most_dids_, 1)).blob_bytes();
   if (h.block_count != 0 && footer.bloom_size_bytes != usual) {
     warn(Severity::note, "bloom-size-unusual", h.block_did_bloom_offset,
          k_bloom_region_header_bytes, "block blooms",
-         "the blocks' blooms have another size than today's writers give them", usual,
+         "the block bloom filters differ in size from those that current writers produce", usual,
          footer.bloom_size_bytes);
   }
 }

@@ -127,7 +127,7 @@ void DeepVerifier::check_bounds(Context& c) const {
     return;
   }
   if (out.rows != c.entry->event_count) {
-    c.differ("the block has another number of rows than its index entry says", c.entry->event_count,
+    c.differ("the block's row count does not match its index entry", c.entry->event_count,
              out.rows);
   }
   if (out.rows == 0) {
@@ -135,13 +135,13 @@ void DeepVerifier::check_bounds(Context& c) const {
   }
   if (out.min_seq < c.entry->min_seq || out.max_seq > c.entry->max_seq) {
     const bool below = out.min_seq < c.entry->min_seq;
-    c.differ("a row's seq lies outside the bounds of its block",
+    c.differ("a row's seq is outside the bounds of its block",
              below ? c.entry->min_seq : c.entry->max_seq, below ? out.min_seq : out.max_seq);
   }
   if (out.min_time < c.entry->min_witnessed_at || out.max_time > c.entry->max_witnessed_at) {
     const bool below = out.min_time < c.entry->min_witnessed_at;
     c.differ(
-        "a row's witnessed_at lies outside the bounds of its block",
+        "a row's witnessed_at is outside the bounds of its block",
         static_cast<std::uint64_t>(below ? c.entry->min_witnessed_at : c.entry->max_witnessed_at),
         static_cast<std::uint64_t>(below ? out.min_time : out.max_time));
   }
@@ -152,20 +152,19 @@ void DeepVerifier::check_order(Context& c) const {
   for (std::uint32_t row = 1; row < columns.rows; ++row) {
     if (columns.seq[row] <= columns.seq[row - 1]) {
       c.warn("rows-not-ascending",
-             "row " + std::to_string(row) +
-                 " has no higher seq than the one "
-                 "before it",
+             "row " + std::to_string(row) + " has a seq that is not above that of the previous row",
              columns.seq[row - 1] + 1, columns.seq[row]);
       break;
     }
   }
   if (c.out.rows != 0 && c.out.min_seq == 0) {
-    c.warn("seq-zero", "a row has the seq 0, which means \"before the first\"", 1, 0);
+    c.warn("seq-zero", "a row has seq 0, which is reserved for \"before the first row\"", 1, 0);
   }
   if (c.out.rows == 0 && segment_.head.state == SegmentState::active) {
     c.warn("empty-block-in-active",
-           "a block without rows in an active segment; the reference looks at nothing behind it", 1,
-           0);
+           "an active segment contains an empty block; the reference implementation ignores "
+           "everything after it",
+           1, 0);
   }
 }
 
@@ -204,7 +203,7 @@ void DeepVerifier::check_names(Context& c, Scratch& scratch) const {
     }
   }
   for (const std::string_view name : unknown) {
-    c.differ("a row's name is not in the collection table: " + std::string(name), 1, 0);
+    c.differ("a row's collection is not in the collection table: " + std::string(name), 1, 0);
   }
 }
 
@@ -226,8 +225,8 @@ void DeepVerifier::check_mask(Context& c, Scratch& scratch) const {
   }
   const bool stored_bit = ((base::u8(*differs.first) >> (id % 8)) & 1) != 0;
   const std::string name(segment_.footer->collections->entries()[id].name);
-  c.differ(stored_bit ? "the block's mask names a collection that no row has: " + name
-                      : "the block's mask lacks a collection that a row has: " + name,
+  c.differ(stored_bit ? "the block's mask includes a collection that none of its rows use: " + name
+                      : "the block's mask omits a collection that one of its rows uses: " + name,
            stored_bit ? 1 : 0, stored_bit ? 0 : 1);
 }
 
@@ -241,7 +240,7 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
   const auto bloom = BloomView::parse(scratch.blob);
   if (!bloom) {
     c.add(mismatch(blob_at, scratch.blob.size(), "block bloom",
-                   std::string("the block's bloom does not decode: ") + bloom.error().word,
+                   std::string("the block bloom filter cannot be decoded: ") + bloom.error().word,
                    bloom.error().expected.value, bloom.error().actual.value));
   }
   scratch.dids.clear();
@@ -276,15 +275,17 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
     }
   }
   if (!denied_by_block.empty()) {
-    c.add(mismatch(blob_at, scratch.blob.size(), "block bloom",
-                   "the block's bloom denies a DID of the block: " + std::string(denied_by_block),
-                   1, 0));
+    c.add(mismatch(
+        blob_at, scratch.blob.size(), "block bloom",
+        "the block bloom filter omits one of the block's DIDs: " + std::string(denied_by_block), 1,
+        0));
   }
   if (!denied_by_segment.empty()) {
     const Header& h = segment_.head.header;
     c.add(mismatch(
         h.did_bloom_offset, h.block_did_bloom_offset - h.did_bloom_offset, "segment bloom",
-        "the segment's bloom denies a DID of a block: " + std::string(denied_by_segment), 1, 0));
+        "the segment bloom filter omits one of a block's DIDs: " + std::string(denied_by_segment),
+        1, 0));
   }
   if (bloom) {
     c.out.bloom_parameters_known = true;
@@ -292,7 +293,7 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
     if (bloom->count() < c.out.dids.size()) {  // a rewrite may leave a higher count
       c.add(strict_finding(Severity::warning, "bloom-count-differs", segment_.file->name(), blob_at,
                            scratch.blob.size(), "block bloom",
-                           "the block's bloom counts fewer DIDs than the block has",
+                           "the block bloom filter counts fewer DIDs than the block contains",
                            c.out.dids.size(), bloom->count()));
     }
   }
@@ -314,11 +315,11 @@ Result<void> DeepVerifier::check_frame(Context& c, base::ByteSpan frame) const {
   if (const std::uint64_t prefix = base::u64le(raw.data()); prefix != c.frame.frame_bytes) {
     c.add(strict_finding(Severity::warning, "length-prefix-differs", segment_.file->name(),
                          c.frame.offset, k_length_prefix_bytes, "length prefix",
-                         "the length prefix is not the compressed size of the index entry",
+                         "the length prefix does not match the compressed size in the index entry",
                          c.frame.frame_bytes, prefix));
   }
   if (c.block.body.size() != c.entry->uncompressed_size) {
-    c.warn("uncompressed-size-differs", "the body has another size than its index entry says",
+    c.warn("uncompressed-size-differs", "the body size does not match the index entry",
            c.entry->uncompressed_size, c.block.body.size());
   }
   const std::uint64_t before = c.index == 0
@@ -327,8 +328,8 @@ Result<void> DeepVerifier::check_frame(Context& c, base::ByteSpan frame) const {
                                          segment_.entry(c.index - 1).compressed_size;
   if (before != c.frame.offset) {
     c.add(strict_finding(Severity::warning, "bytes-between-frames", segment_.file->name(), before,
-                         c.frame.offset - before, "hole",
-                         "bytes between two frames that belong to none", before, c.frame.offset));
+                         c.frame.offset - before, "hole", "unexpected bytes between two frames",
+                         before, c.frame.offset));
   }
   return {};
 }

@@ -62,7 +62,7 @@ Result<RowFilter> RowFilter::compile(const std::vector<std::string>& kinds,
     for (const std::string& name : kinds) {
       const auto mask = kinds_of_name(name);
       if (!mask) {
-        return fail(ErrorCode::invalid_argument, "kind", "no kind is named \"" + name + "\"");
+        return fail(ErrorCode::invalid_argument, "kind", "unknown kind \"" + name + "\"");
       }
       filter.kinds_ |= *mask;
     }
@@ -78,7 +78,7 @@ Result<RowFilter> RowFilter::compile(const std::vector<std::string>& kinds,
   for (const std::string& collection : collections) {
     if (!filter.collections_.add(collection, rule)) {
       return fail(ErrorCode::invalid_argument, "collection",
-                  "neither an NSID nor an NSID prefix and .*: \"" + collection + "\"");
+                  "not an NSID or an NSID prefix followed by .*: \"" + collection + "\"");
     }
   }
   return filter;

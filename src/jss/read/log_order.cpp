@@ -37,7 +37,8 @@ Result<void> LogOrder::follow(BlockRows rows) {
   error.unit = within ? "block" : "segment";
   error.reason = within ? "block-overlap" : "segment-overlap";
   error.message = "block " + std::to_string(behind.block) + " begins at or below the last seq of " +
-                  (within ? "those before it" : before.segment) + ": a copy, or two writers";
+                  (within ? "the preceding blocks" : before.segment) +
+                  "; the data was duplicated, or two writers were active";
   error.expected = Number::decimal(before.max_seq + 1);
   error.actual = Number::decimal(behind.min_seq);
   return std::unexpected(std::move(error));

@@ -25,7 +25,7 @@ std::unexpected<Error> SegmentFile::changed(std::uint64_t offset) const {
   error.path = file_->path();
   error.offset = offset;
   error.reason = "changed-while-reading";
-  error.message = "the file became shorter while it was read; try again";
+  error.message = "the file was truncated while it was being read; try again";
   return std::unexpected(std::move(error));
 }
 

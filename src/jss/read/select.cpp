@@ -18,7 +18,7 @@ Result<RowQuery> RowQuery::compile(const Predicate& predicate) {
     } else if (term.name == "collection") {
       collections.push_back(term.value);
     } else {
-      return fail(ErrorCode::invalid_argument, "filter", "no such filter: " + term.name);
+      return fail(ErrorCode::invalid_argument, "filter", "unknown filter: " + term.name);
     }
   }
   RowQuery query;

@@ -18,8 +18,8 @@ constexpr std::uint64_t k_shelf_bytes = std::uint64_t{256} << 20;
 
 Result<void> check_count(std::string_view what, std::size_t count, std::size_t most) {
   if (count > most) {
-    return invalid_request("at most " + std::to_string(most) + " " + std::string(what) + ", not " +
-                           std::to_string(count));
+    return invalid_request("at most " + std::to_string(most) + " " + std::string(what) +
+                           " are allowed, got " + std::to_string(count));
   }
   return {};
 }
@@ -31,12 +31,12 @@ Result<RowQuery> query_of(const SnapshotRequest& request, const SnapshotLimits& 
   VARVE_TRY(check_count("collections", request.collections.size(), limits.max_collections));
   for (const std::string& kind : request.kinds) {
     if (!kinds_of_public_name(kind)) {
-      return invalid_request("no public kind is named \"" + kind + "\"");
+      return invalid_request("unknown public kind \"" + kind + "\"");
     }
   }
   if (!request.collections.empty() && !request.kinds.empty() &&
       std::ranges::find(request.kinds, "commit") == request.kinds.end()) {
-    return invalid_request("collections are of commits, which kinds leaves out");
+    return invalid_request("collections applies only to commits, but kinds excludes commit");
   }
   if (request.after_seq && request.before_seq && *request.before_seq <= *request.after_seq) {
     return invalid_request("beforeSeq " + std::to_string(*request.before_seq) +

@@ -21,12 +21,12 @@ std::string quoted(std::string_view key) { return '"' + std::string(key) + '"'; 
 Result<void> read_texts(std::string_view key, value member, std::vector<std::string>& out) {
   simdjson::ondemand::array items;
   if (member.get_array().get(items) != simdjson::SUCCESS) {
-    return invalid_request(quoted(key) + " is no array");
+    return invalid_request(quoted(key) + " is not an array");
   }
   for (auto item : items) {
     std::string_view text;
     if (item.get_string().get(text) != simdjson::SUCCESS) {
-      return invalid_request(quoted(key) + " holds something that is no string");
+      return invalid_request(quoted(key) + " must contain only strings");
     }
     out.emplace_back(text);
   }
@@ -36,7 +36,7 @@ Result<void> read_texts(std::string_view key, value member, std::vector<std::str
 Result<void> read_seq(std::string_view key, value member, std::optional<std::uint64_t>& out) {
   std::int64_t number = 0;
   if (member.get_int64().get(number) != simdjson::SUCCESS || number < 0) {
-    return invalid_request(quoted(key) + " is no integer from 0 to 2^63-1");
+    return invalid_request(quoted(key) + " is not an integer from 0 to 2^63-1");
   }
   out = static_cast<std::uint64_t>(number);
   return {};
@@ -66,7 +66,8 @@ Result<double> share_option(const std::map<std::string, std::string>& options,
   double share = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), share);
   if (error != std::errc{} || end != text.data() + text.size() || !(share >= 0 && share <= 1)) {
-    return fail(ErrorCode::invalid_argument, name, "--" + name + " " + text + ": 0 to 1 is wanted");
+    return fail(ErrorCode::invalid_argument, name,
+                "--" + name + " " + text + ": expected a number from 0 to 1");
   }
   return share;
 }
@@ -98,7 +99,7 @@ Result<SnapshotRequest> SnapshotRequest::parse(std::string_view body) {
   simdjson::ondemand::object members;
   if (parser.iterate(padded).get(document) != simdjson::SUCCESS ||
       document.get_object().get(members) != simdjson::SUCCESS) {
-    return invalid_request("the body is no JSON object");
+    return invalid_request("the body is not a JSON object");
   }
   for (auto member : members) {
     std::string_view key;
@@ -110,7 +111,7 @@ Result<SnapshotRequest> SnapshotRequest::parse(std::string_view body) {
     VARVE_TRY(read_member(key, content, out));
   }
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS) {
-    return invalid_request("bytes behind the object of the body");
+    return invalid_request("the body has unexpected data after its JSON object");
   }
   return out;
 }
@@ -146,7 +147,7 @@ Json SnapshotPlan::to_json() const {
 Result<SnapshotRequest> snapshot_request_of(const Predicate& predicate, std::string_view body) {
   VARVE_ASSIGN(SnapshotRequest wanted, SnapshotRequest::parse(body));
   if (predicate.since_us || predicate.until_us) {
-    return invalid_request("a plan knows no times");
+    return invalid_request("a plan cannot be filtered by time");
   }
   for (const FilterTerm& term : predicate.terms) {
     auto& list = term.name == "kind"  ? wanted.kinds

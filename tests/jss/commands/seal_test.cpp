@@ -197,8 +197,8 @@ TEST(JssSeal, TellsThatItCutATail) {
     const auto report = seal_store(files, k_file, request);
     ASSERT_TRUE(report) << report.error().text();
     ASSERT_EQ(report->actions.size(), 4U);
-    EXPECT_EQ(report->actions[0].what, std::string("save aside into a.jss.lost+found") +
-                                           (request.dry_run ? ", if it may be made" : ""));
+    EXPECT_EQ(report->actions[0].what, std::string("save a copy in a.jss.lost+found") +
+                                           (request.dry_run ? ", if it can be created" : ""));
     EXPECT_EQ(report->actions[1].what, "truncate");
     EXPECT_EQ(report->actions[1].offset, end);
     EXPECT_EQ(report->actions[1].length, 9U);

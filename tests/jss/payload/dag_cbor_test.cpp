@@ -191,14 +191,14 @@ TEST(DagCborEncode, PutsKeysInOrderAndRefusesWhatHasNoForm) {
   EXPECT_EQ(encoded(" { \"a\" : -0 } "), "a1616100");
   EXPECT_EQ(encoded("{\"$bytes\":\"AQ==\"}"), "4101");
   EXPECT_EQ(encoded("{\"\\u0061\":1}"), "a1616101");
-  EXPECT_EQ(encoded("1.5"), "a record has no floats");
+  EXPECT_EQ(encoded("1.5"), "a record cannot contain floating-point numbers");
   EXPECT_EQ(encoded("1e3"), encoded("1000"));
-  EXPECT_EQ(encoded("18446744073709551616"), "an integer beyond 64 bits");
-  EXPECT_EQ(encoded("-18446744073709551617"), "an integer beyond 64 bits");
-  EXPECT_EQ(encoded("{\"a\":1,\"a\":2}"), "a repeated key");
-  EXPECT_EQ(encoded("{\"a\":1,\"b\":2,\"a\":2}"), "a repeated key");
-  EXPECT_EQ(encoded("{\"$link\":\"hello\"}"), "$link without a CID");
-  EXPECT_EQ(encoded("{\"$bytes\":\"A\"}"), "$bytes without base64");
+  EXPECT_EQ(encoded("18446744073709551616"), "an integer does not fit in 64 bits");
+  EXPECT_EQ(encoded("-18446744073709551617"), "an integer does not fit in 64 bits");
+  EXPECT_EQ(encoded("{\"a\":1,\"a\":2}"), "duplicate key");
+  EXPECT_EQ(encoded("{\"a\":1,\"b\":2,\"a\":2}"), "duplicate key");
+  EXPECT_EQ(encoded("{\"$link\":\"hello\"}"), "$link is not a valid CID");
+  EXPECT_EQ(encoded("{\"$bytes\":\"A\"}"), "$bytes is not valid base64");
   for (const std::string_view bad :
        {"", "{", "[1,", "01", "--1", "nul", "truth", "{\"a\"}", "{\"a\":}", "[1 2]", "1,2", "\"",
         "\"\\ud800\"", "]", "1]", "[1]]", "{}{}", "\"\x01\""}) {

@@ -167,7 +167,7 @@ TEST_F(HostileSealed, AFooterBehindTheEndIsCalledSo) {
   }
   const Verified verified = verify_path(write());
   ASSERT_NE(verified.first_error(), nullptr);
-  EXPECT_EQ(verified.first_error()->message, "footer_offset lies behind the end of the file");
+  EXPECT_EQ(verified.first_error()->message, "footer_offset is past the end of the file");
   EXPECT_EQ(verified.report.intact_records, 12U);
 }
 

@@ -29,7 +29,7 @@ class CutTail : public ::testing::Test {
   }
   void expect_told(std::span<const WriteReport::Action> actions) const {
     ASSERT_EQ(actions.size(), 2U);
-    EXPECT_TRUE(actions[0].what.starts_with("save aside into seg_0000000000.jss.lost+found"));
+    EXPECT_TRUE(actions[0].what.starts_with("save a copy in seg_0000000000.jss.lost+found"));
     EXPECT_EQ(actions[1].what, "truncate");
     for (const WriteReport::Action& action : actions) {
       EXPECT_EQ(action.file, "seg_0000000000.jss");
@@ -104,7 +104,7 @@ TEST_F(CutTail, IsCutWhereNothingMayBeMadeBesideIt) {
     const auto report = format().recover(network, "/a", {});
     ASSERT_TRUE(report) << report.error().text();
     ASSERT_EQ(report->actions.size(), 2U);
-    EXPECT_TRUE(report->actions[0].what.starts_with("could not save aside into"));
+    EXPECT_TRUE(report->actions[0].what.starts_with("could not save a copy in"));
     EXPECT_EQ(Sight::of(files, "/a").lines, crash_lines(4));
   }
 }

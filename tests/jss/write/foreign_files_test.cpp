@@ -92,7 +92,7 @@ TEST_F(JssForeignFiles, SealSavesAndNamesAnUnknownActiveHeader) {
   EXPECT_TRUE(format().recover(files, data, {})->actions.empty());
   const auto report = format().seal(files, data, {});
   ASSERT_TRUE(report);
-  EXPECT_TRUE(has_action(*report, "save aside", 0));
+  EXPECT_TRUE(has_action(*report, "save a copy", 0));
   EXPECT_EQ(saved(), bytes.substr(0, k_header_bytes));
 }
 
@@ -112,7 +112,7 @@ TEST_F(JssForeignFiles, CompactSavesAndNamesReservedHeaderBytes) {
     request.dry_run = dry_run;
     const auto report = format().compact(files, data, request);
     ASSERT_TRUE(report) << report.error().text();
-    EXPECT_TRUE(has_action(*report, "save aside", k_reserved_offset));
+    EXPECT_TRUE(has_action(*report, "save a copy", k_reserved_offset));
     EXPECT_EQ(varve::test::tree_snapshot(data) == before, dry_run);
   }
   EXPECT_EQ(saved(), bytes.substr(k_reserved_offset, k_header_bytes - k_reserved_offset));

@@ -58,7 +58,7 @@ TEST_F(JssPermissions, ATornFileIsRecoveredWhereNothingCanBeSavedBesideIt) {
     ASSERT_TRUE(report) << report.error().text();
     ASSERT_EQ(report->actions.size(), 2U);
     EXPECT_EQ(report->actions[0].what,
-              "could not save aside into events.jss.lost+found: mkdir: Permission denied");
+              "could not save a copy in events.jss.lost+found: mkdir: Permission denied");
     EXPECT_EQ(report->actions[1].what, "truncate");
     EXPECT_EQ(Sight::of(files, path("events.jss")).lines, crash_lines(4));
   }

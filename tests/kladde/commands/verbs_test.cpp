@@ -120,7 +120,7 @@ TEST_F(Verbs, RecoverFoldsTheJournal) {
   EXPECT_THAT(out({"recover", store}), HasSubstr("wrote"));
   EXPECT_EQ(out({"state", store}), state);
   EXPECT_EQ(out({"cat", store}), "");
-  EXPECT_THAT(out({"recover", store}), HasSubstr("nothing needed writing"));
+  EXPECT_THAT(out({"recover", store}), HasSubstr("nothing to write"));
   EXPECT_EQ(run({"recover", fixture("edge/b13-data-page-bit")}).exit_code, 2);
 }
 

@@ -33,13 +33,13 @@ std::vector<std::string> Arguments::values(std::string_view name) const {
 Result<std::uint64_t> parse_count(std::string_view option, std::string_view text) {
   const auto value = base::whole_number<std::uint64_t>(text);
   if (!value) {
-    return bad(option, text, "a whole number is wanted");
+    return bad(option, text, "expected a non-negative integer");
   }
   return *value;
 }
 
 Result<std::uint64_t> parse_size(std::string_view option, std::string_view text) {
-  constexpr std::string_view k_want = "a size is wanted: 4096, 64K, 512M, 2G";
+  constexpr std::string_view k_want = "expected a size such as 4096, 64K, 512M or 2G";
   std::string_view digits = text;
   for (const std::string_view ending : {"iB", "B"}) {
     if (digits.ends_with(ending)) {
@@ -72,7 +72,7 @@ Result<base::TypedTime> parse_time(std::string_view option, std::string_view tex
 }
 
 Result<SeqRange> parse_seq(std::string_view text) {
-  constexpr std::string_view k_want = "a range is wanted: 5..9, 5.., ..9, or 5";
+  constexpr std::string_view k_want = "expected a range such as 5..9, 5.., ..9 or 5";
   SeqRange range;
   const std::size_t dots = text.find("..");
   const std::string_view first = text.substr(0, dots);

@@ -26,11 +26,11 @@ struct SharedOption {
 
 const std::vector<SharedOption>& shared_options() {
   static const std::vector<SharedOption> list = {
-      {k_json_option, {"json", "", "print one JSON document (several stores: JSON Lines)"}},
+      {k_json_option, {"json", "", "print one JSON document (JSON Lines for several stores)"}},
       {k_json_option,
-       {"int64", "FORM", "how 64-bit integers stand in JSON", 0, false, "number string"}},
+       {"int64", "FORM", "how to print 64-bit integers in JSON", 0, false, "number string"}},
       {k_log_options,
-       {"seq", "A..B", "only sequence numbers A to B, both included; A.. and ..B too"}},
+       {"seq", "A..B", "only sequence numbers A to B, inclusive; either end may be omitted"}},
       {k_log_options,
        {"since", "TIME",
         "only records at or after TIME: 2026-07-04T12:00Z, 2026-07-04, '1h ago', yesterday, "
@@ -42,23 +42,23 @@ const std::vector<SharedOption>& shared_options() {
        {"payload", "FORM", "how payloads are printed (default json)", 0, false,
         "json base64 hex sha256 none"}},
       {k_findings_option, {"max-findings", "N", "list at most N findings (default 10000)"}},
-      {k_dry_run_option, {"dry-run", "", "only show what would be written"}},
-      {k_open_options, {"format", "FORMAT", "take the store for one of this format"}},
+      {k_dry_run_option, {"dry-run", "", "show what would be written, but change nothing"}},
+      {k_open_options, {"format", "FORMAT", "use this format instead of detecting it"}},
       {k_open_options,
        {"threads", "N", "threads to use (default: the cores available to the process)"}},
       {k_open_options,
        {"max-memory", "SIZE", "refuse units that need more memory (default 1G; suffixes K M G)"}},
       {k_open_options,
-       {"api-key-file", "FILE", "the key for an http(s):// store (else that of VARVE_API_KEY)", 0,
+       {"api-key-file", "FILE", "API key for an http(s):// store (default: $VARVE_API_KEY)", 0,
         false, "", false, true}},
       {k_open_options,
        {"ca-file", "FILE",
-        "who may have signed the certificate of an https:// store (default: whom the system "
-        "trusts, or SSL_CERT_FILE names)",
+        "CA certificates for an https:// store (default: $SSL_CERT_FILE or the system's trust "
+        "store)",
         0, false, "", false, true}},
       {k_progress_option,
-       {"progress", "WHEN", "progress on stderr: on a terminal, never, or as JSON Lines", 0, false,
-        "auto never json"}},
+       {"progress", "WHEN", "report progress on stderr: on a terminal, never, or as JSON Lines", 0,
+        false, "auto never json"}},
   };
   return list;
 }

@@ -9,23 +9,25 @@ namespace varve::cli {
 namespace {
 
 constexpr std::array k_table{
-    ExitCode{0, "done; the store, where one was read, is clean"},
+    ExitCode{0, "success; any store that was read is clean"},
     ExitCode{1,
-             "torn: the log ends in an incomplete or unverifiable last unit; everything before it "
-             "is proven"},
-    ExitCode{2,
-             "damage: a unit that was committed is hurt, or a rule of the format is broken; for "
-             "`cat`, `export`, `sql`: something could not be read and was said on stderr; for "
-             "`state`: the format refuses the log"},
-    ExitCode{3, "cannot tell: unsupported version, dialect, encryption, a limit"},
+             "torn: the log ends in an incomplete or unverifiable unit; everything before it is "
+             "verified"},
+    ExitCode{
+        2,
+        "damaged: committed data is corrupt or breaks a format rule; for `cat`, `export`, `sql`: "
+        "some data could not be read (see stderr); for `state`: the format rejects the log"},
+    ExitCode{3, "unknown: unsupported version, dialect or encryption, or a limit was reached"},
     ExitCode{4, "`diff` found differences"},
-    ExitCode{64, "wrong usage"},
-    ExitCode{66, "no such path, or nothing of any known format"},
+    ExitCode{64, "usage error"},
+    ExitCode{66, "the path does not exist or is not a store of a known format"},
     ExitCode{70, "a bug in Varve"},
-    ExitCode{73, "output cannot be created, or exists (nothing is overwritten without --force)"},
-    ExitCode{74, "input/output error of the system"},
-    ExitCode{75, "locked, or changing too fast: try later"},
-    ExitCode{77, "no permission"},
+    ExitCode{
+        73,
+        "the output cannot be created or already exists (nothing is overwritten without --force)"},
+    ExitCode{74, "I/O error"},
+    ExitCode{75, "the store is locked or changing too fast; try again later"},
+    ExitCode{77, "permission denied"},
     ExitCode{130, "interrupted by Ctrl-C (143: by SIGTERM, 129: by SIGHUP)"},
 };
 

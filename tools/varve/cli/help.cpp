@@ -55,9 +55,9 @@ std::vector<Example> first_steps() {
 std::string_view group_title(Group group) {
   switch (group) {
     case Group::look:
-      return "Look at a store";
+      return "Inspect a store";
     case Group::read:
-      return "Read what is in it";
+      return "Read its contents";
     case Group::write:
       return "Write, repair, copy";
     case Group::other:
@@ -97,8 +97,8 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
   std::string out = example_lines(first_steps(), style);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(
-      "A STORE is a file or a directory; its format is detected by content. Reading verbs change "
-      "nothing in it.",
+      "A STORE is a file or a directory; its format is detected from its content. Verbs that read "
+      "a store never modify it.",
       width);
   Group group = Group::other;
   Table verbs({Table::Align::left, Table::Align::left});
@@ -123,7 +123,7 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
     }
     out += style.bold("Formats") + '\n' + table.text(width, 2) + '\n';
   }
-  out += "`varve VERB --help` tells about a verb, `varve help exit-codes` what exit codes mean.\n";
+  out += "`varve VERB --help` describes a verb; `varve help exit-codes` lists the exit codes.\n";
   return out;
 }
 
@@ -150,7 +150,7 @@ std::string command_help(const Command& command, std::span<const Format* const> 
   }
   out += style.bold("Options") + '\n' + own.text(width, 2);
   if (!offered.empty()) {
-    out += '\n' + style.bold("Options of one format") + '\n' + offered.text(width, 2);
+    out += '\n' + style.bold("Format-specific options") + '\n' + offered.text(width, 2);
   }
   return out + '\n' + style.bold("Less common options") + '\n' + rare.text(width, 2);
 }
@@ -162,8 +162,9 @@ std::string exit_code_help(const Style& style, std::size_t width) {
   }
   std::string out = style.bold("Exit codes, the same for every verb") + '\n' + table.text(width, 2);
   out += '\n' + terminal::wrap_words(
-                    "Several stores: the first of 74, 77, 66 that occurred, else 2 before 3 before "
-                    "1 before 0. A reader that closes the pipe (`| head`) makes it 0.",
+                    "With several stores, the exit code is the first of 74, 77 and 66 that "
+                    "occurred; otherwise 2 takes precedence over 3, then 1, then 0. A closed "
+                    "output pipe (`| head`) gives 0.",
                     width, 0);
   return out + '\n';
 }

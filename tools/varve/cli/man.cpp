@@ -79,9 +79,9 @@ std::string program_man_page(std::span<const Format* const> formats) {
   out += ".SH SYNOPSIS\n.B varve\n.I VERB\n[\\fIOPTIONS\\fR] \\fISTORE\\fR...\n";
   out += ".SH DESCRIPTION\n" +
          roff_paragraphs(
-             "A STORE is a file or a directory; its format is detected by content. Reading verbs "
-             "change nothing in it: no content, no times, no locks. Standard output is data, "
-             "everything else goes to standard error.");
+             "A STORE is a file or a directory; its format is detected from its content. Verbs "
+             "that read a store never change its content or timestamps, and never lock it. "
+             "Standard output carries data; everything else goes to standard error.");
   Group group = Group::other;
   for (const Command* command : commands()) {
     if (command->group != group || command == commands().front()) {
@@ -97,7 +97,7 @@ std::string program_man_page(std::span<const Format* const> formats) {
       out += tagged(std::string(format->name()), std::string(format->summary()));
     }
   }
-  out += ".SH ENVIRONMENT\n" + tagged("NO_COLOR", "if set to anything, text output has no colour");
+  out += ".SH ENVIRONMENT\n" + tagged("NO_COLOR", "if set, disables colour in text output");
   return out + exit_status();
 }
 

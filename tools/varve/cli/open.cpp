@@ -42,8 +42,9 @@ std::string offered_by(const Session& session, std::string_view name) {
 Result<void> check_choice(std::string_view format, std::string_view name, std::string_view choices,
                           const std::string& value) {
   if (!choices.empty() && !lists_word(choices, value)) {
-    return usage(std::string(name), fmt::format("--{} '{}': for {} one of: {}", name, value, format,
-                                                fmt::join(split_words(choices), ", ")));
+    return usage(std::string(name),
+                 fmt::format("--{} '{}': for {}, expected one of: {}", name, value, format,
+                             fmt::join(split_words(choices), ", ")));
   }
   return {};
 }
@@ -69,7 +70,7 @@ Result<void> take_format_option(const Session& session, const std::string& name,
       return {};
     }
   }
-  return usage(name, fmt::format("--{} has no meaning for a {} store (only for: {})", name,
+  return usage(name, fmt::format("--{} does not apply to a {} store (only to: {})", name,
                                  format.name(), offered_by(session, name)));
 }
 
@@ -87,7 +88,7 @@ Result<void> take_log_options(const Session& session, Target& target) {
   for (const char* name : {"since", "until"}) {
     if (arguments.has(name)) {
       if (!format.has_time()) {
-        return usage(name, fmt::format("--{}: {} records have no times", name, format.name()));
+        return usage(name, fmt::format("--{}: {} records have no timestamps", name, format.name()));
       }
       const std::string text = arguments.value(name);
       VARVE_ASSIGN(const base::TypedTime time, parse_time(name, text, session.started_us()));
@@ -109,7 +110,7 @@ Result<void> take_options(const Session& session, Target& target) {
   if (arguments.has("threads")) {
     VARVE_ASSIGN(const std::uint64_t threads, parse_count("threads", arguments.value("threads")));
     if (threads > k_most_threads) {
-      return usage("threads", fmt::format("--threads: at most {}", k_most_threads));
+      return usage("threads", fmt::format("--threads: the maximum is {}", k_most_threads));
     }
     target.threads = static_cast<unsigned>(threads);
   }
@@ -137,7 +138,7 @@ std::optional<base::Packing> packing_of_file(io::FileSystem& files, const std::s
 Result<Target> remote_target(const Session& session, const std::string& url) {
   const std::string format = session.arguments().value("format");
   if (!format.empty() && format != serve::remote_format().name()) {
-    return usage("format", fmt::format("--format {}: what is read over HTTP is a {} archive",
+    return usage("format", fmt::format("--format {}: only {} archives can be read over HTTP",
                                        format, serve::remote_format().name()));
   }
   VARVE_ASSIGN(Target target, target_of(session, serve::remote_format(), url));
@@ -185,10 +186,10 @@ Result<Target> new_target(const Session& session, const std::string& path) {
   target.format = store::find_format(context.formats, name);
   target.path = path;
   if (serve::is_remote(path)) {
-    return usage("usage", "a store cannot be made on a server");
+    return usage("usage", "a store cannot be created at a URL");
   }
   if (target.format == nullptr) {
-    return usage("format", fmt::format("--format says what to make: one of {}",
+    return usage("format", fmt::format("--format is required; choose one of {}",
                                        store::format_names(context.formats)));
   }
   VARVE_TRY(take_options(session, target));

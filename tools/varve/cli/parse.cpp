@@ -57,7 +57,7 @@ std::string unknown_option(const std::string& word, std::span<const Option> opti
   std::string name = word.substr(0, word.find('='));
   name.erase(0, name.find_first_not_of('-'));
   const Option* nearest = nearest_option(name, options);
-  return fmt::format("there is no option {}{}", word,
+  return fmt::format("unknown option {}{}", word,
                      nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
 }
 
@@ -74,7 +74,7 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
   }
   if (!unlimited && operands.size() > command.operands.size()) {
     return command_usage(
-        command, fmt::format("'{}' is one operand too many", operands[command.operands.size()]));
+        command, fmt::format("unexpected argument '{}'", operands[command.operands.size()]));
   }
   for (std::size_t i = 0; i < operands.size(); ++i) {
     const Operand& operand = command.operands[std::min(i, command.operands.size() - 1)];
@@ -93,11 +93,12 @@ Result<void> check_values(const Command& command, const Option& option,
   for (const std::string& value : values) {
     // As a script with an unset variable gives it.
     if (value.empty() && !option.filters) {
-      return command_usage(command, fmt::format("--{} has no value", option.name));
+      return command_usage(command, fmt::format("--{} requires a value", option.name));
     }
     if (!option.choices.empty() && !lists_word(option.choices, value)) {
-      return command_usage(command, fmt::format("--{} '{}': one of: {}", option.name, value,
-                                                fmt::join(split_words(option.choices), ", ")));
+      return command_usage(command,
+                           fmt::format("--{} '{}': expected one of: {}", option.name, value,
+                                       fmt::join(split_words(option.choices), ", ")));
     }
   }
   return {};
@@ -125,7 +126,7 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
   }
   app.add_option("operands", arguments.operands);
   if (const std::string* word = option_without_value(words)) {
-    return command_usage(command, fmt::format("{} has no value", *word));
+    return command_usage(command, fmt::format("{} requires a value", *word));
   }
   try {
     std::vector<std::string> reversed(words.size());  // as CLI11 wants them

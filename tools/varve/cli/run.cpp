@@ -60,7 +60,7 @@ int print_text(const Context& context, const Command& command, Arguments argumen
 }
 
 std::string unknown_verb(const std::string& word) {
-  std::string message = fmt::format("there is no verb '{}'", word);
+  std::string message = fmt::format("unknown verb '{}'", word);
   if (const Command* nearest = nearest_command(word)) {
     message += fmt::format("; did you mean `varve {}`?", nearest->name);
   }
@@ -93,7 +93,7 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
     return print_text(context, k_program, {}, version_output);
   }
   if (first.starts_with('-')) {
-    return refuse(context, words, fmt::format("the verb comes first, then {}", first));
+    return refuse(context, words, fmt::format("put the verb before {}", first));
   }
   const Command* command = find_command(first);
   if (command == nullptr) {
@@ -113,8 +113,8 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
 int confess(const Context& context, const char* what) {
   terminal::OutputStream err(context.error);
   err.print(
-      fmt::format("varve: this is a bug in varve: {}\n"
-                  "varve: please report it with this line and the command you gave\n",
+      fmt::format("varve: this is a bug in varve: {}\nvarve: please report it with this message "
+                  "and the command that you ran\n",
                   what));
   return k_bug;
 }
@@ -126,7 +126,7 @@ int run(const Context& context, const std::vector<std::string>& arguments) noexc
     return dispatch(context, arguments);
   } catch (const std::bad_alloc&) {
     terminal::OutputStream err(context.error);
-    err.print("varve: out of memory; --max-memory and --threads lower what is needed\n");
+    err.print("varve: out of memory; lower --max-memory or --threads to use less\n");
     return k_system_error;
   } catch (const std::exception& error) {
     return confess(context, error.what());

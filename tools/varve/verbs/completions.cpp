@@ -21,9 +21,10 @@ int run_completions(Session& session) {
   } else if (shell == "fish") {
     session.out().print(fish_completion(formats));
   } else {
-    return session.report(fail(ErrorCode::invalid_argument, "usage",
-                               fmt::format("completions: '{}' is none of bash, zsh, fish", shell))
-                              .error());
+    return session.report(
+        fail(ErrorCode::invalid_argument, "usage",
+             fmt::format("completions: unknown shell '{}'; use bash, zsh or fish", shell))
+            .error());
   }
   return k_done;
 }
@@ -36,7 +37,7 @@ const Registration k_completions({
     .description = "Prints a script that completes verbs, options, their values and file names.",
     .operands = {{"SHELL", "bash, zsh or fish"}},
     .examples = {{"completions bash > ~/.local/share/bash-completion/completions/varve",
-                  "for one user"}},
+                  "install for the current user"}},
     .run = run_completions,
 });
 

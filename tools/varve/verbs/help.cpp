@@ -27,19 +27,18 @@ int run_help(Session& session) {
     session.out().print(command_help(*command, formats, session.style(), session.width()));
     return k_done;
   }
-  return session.report(fail(ErrorCode::invalid_argument, "usage",
-                             fmt::format("help: there is no topic '{}'; topics are the verbs and "
-                                         "exit-codes",
-                                         topic))
-                            .error());
+  return session.report(
+      fail(ErrorCode::invalid_argument, "usage",
+           fmt::format("help: unknown topic '{}'; give a verb or exit-codes", topic))
+          .error());
 }
 
 const Registration k_help({
     .name = "help",
     .group = Group::other,
     .order = 1,
-    .summary = "help on a verb, or on exit-codes",
-    .description = "Prints what `varve VERB --help` prints, or the table of exit codes.",
+    .summary = "show help for a verb, or the exit codes",
+    .description = "Prints the same text as `varve VERB --help`, or the table of exit codes.",
     .operands = {{"TOPIC", "a verb, or exit-codes", true}},
     .examples = {{"help exit-codes", "what each exit code means"}, {"help cat", "help on a verb"}},
     .run = run_help,

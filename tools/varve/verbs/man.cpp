@@ -21,7 +21,7 @@ int run_man(Session& session) {
   const Command* command = find_command(operands.front());
   if (command == nullptr) {
     return session.report(fail(ErrorCode::invalid_argument, "usage",
-                               fmt::format("man: there is no verb '{}'", operands.front()))
+                               fmt::format("man: unknown verb '{}'", operands.front()))
                               .error());
   }
   session.out().print(command_man_page(*command, formats));
@@ -34,7 +34,7 @@ const Registration k_man({
     .order = 3,
     .summary = "print a man page",
     .description = "Prints varve(1), or the page of a verb, as roff.",
-    .operands = {{"VERB", "a verb; without one the page of the program", true}},
+    .operands = {{"VERB", "a verb; omit it for the main page", true}},
     .examples = {{"man verify | man -l -", "read a page"},
                  {"man cat > varve-cat.1", "write one to a file"}},
     .run = run_man,

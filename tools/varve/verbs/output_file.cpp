@@ -22,7 +22,7 @@ std::unexpected<OutputError> cannot_create(const Error& error) {
 
 Error already_there(const std::string& path) {
   Error error = fail_errno(EEXIST, "create", path).error();
-  error.message = "exists already; --force replaces it";
+  error.message = "already exists; pass --force to replace it";
   return error;
 }
 
@@ -65,14 +65,14 @@ std::expected<void, OutputError> check_replaceable(const io::Directory& director
   error.message = there->type == io::FileType::directory ? "is a directory"
                   : there->type == io::FileType::symlink
                       ? "is a symbolic link, which --force does not replace; name the file itself"
-                      : "is no regular file, and --force replaces no others";
+                      : "is not a regular file; --force replaces only regular files";
   return cannot_create(error);
 }
 
 std::expected<void, OutputError> check_new_path(io::FileSystem& files, const std::string& path) {
   if (files.identity_of(path)) {
     Error error = already_there(path);
-    error.message = "exists already; a new name is needed";
+    error.message = "already exists; choose a new name";
     return cannot_create(error);
   }
   return check_parent(files, path);

@@ -136,8 +136,8 @@ Result<ExportMark> StagedOutput::read_mark(const std::string& identity) {
   if (!text.empty() && kept.identity != identity) {
     if (!force_) {
       return fail(ErrorCode::invalid_argument, "resume",
-                  "--resume: what is left there is of an export with other options; with --force "
-                  "this one begins anew",
+                  "--resume: the partial output is from an export with different options; pass "
+                  "--force to start again",
                   path_);
     }
     kept = {};

@@ -24,7 +24,7 @@ Result<Target> locate_to_explain(const Session& session, const std::string& path
     return target_of(session, *member_of, path);
   }
   Error error = std::move(target).error();
-  error.message += "; --format says as what to explain it";
+  error.message += "; pass --format to explain it as a given format";
   return std::unexpected(std::move(error));
 }
 
@@ -83,23 +83,23 @@ const Registration k_explain({
     .name = "explain",
     .group = Group::look,
     .order = 3,
-    .summary = "every byte field by field: raw, decoded, what it means, whether its check holds",
+    .summary = "show every byte field by field: raw bytes, value, meaning and check result",
     .description =
         "Prints the units of a store and their fields with offset, length, raw bytes, value and "
-        "meaning. The lengths of a file's fields add up to the file. With an offset only the unit "
-        "that holds this byte is printed.\n\n"
-        "Nothing is too broken for it: a store that does not open is shown file by file, and a "
-        "segment that was taken out of its store by itself. What belongs to no unit is shown as a "
-        "stretch, in which runs of zeros, repeated patterns and whole units of an older state are "
-        "marked with ~. Where the bytes do not tell the format, --format does.",
+        "meaning. The field lengths add up to the file size. With an offset, prints only the unit "
+        "that contains that byte.\n\n"
+        "Works at any level of damage: a store that does not open is shown file by file, and a "
+        "segment outside its store is shown on its own. Bytes that belong to no unit are shown as "
+        "a range, in which ~ marks runs of zeros, repeated patterns and intact stale units. Pass "
+        "--format if the format cannot be detected.",
     .operands = {{"STORE", "file or directory of any format; STORE@OFFSET for one unit"},
-                 {"FILE@OFFSET",
-                  "a member of the store, an offset in it (decimal or 0x...), or both", true}},
+                 {"FILE@OFFSET", "a file in the store, an offset (decimal or 0x...), or both",
+                  true}},
     .examples = {{"explain events.jss @0", "the header"},
-                 {"explain archive/ seg_0000000000.jss@4711", "the unit that holds this byte"},
+                 {"explain archive/ seg_0000000000.jss@4711", "the unit that contains this byte"},
                  {"explain --format tay 00000000000000000002.tay",
-                  "a segment by itself, whatever its bytes look like"},
-                 {"explain --json events.jss", "all of it, for a program"}},
+                  "a single segment, without format detection"},
+                 {"explain --json events.jss", "everything, as JSON"}},
     .shared = k_json_option | k_findings_option | k_open_options,
     .run = run_explain,
 });

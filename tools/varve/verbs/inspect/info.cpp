@@ -50,7 +50,8 @@ std::string info_text(const StoreInfo& info, const Session& session) {
     }
   };
   const auto add_count = [&](const char* name, const std::optional<std::uint64_t>& count) {
-    table.add({name, count ? terminal::grouped(*count) : "only a full scan tells (varve verify)"});
+    table.add(
+        {name, count ? terminal::grouped(*count) : "unknown without a full scan (varve verify)"});
   };
   add("path", terminal::printable(info.path));
   add("size", fmt::format("{} bytes ({} allocated)", terminal::grouped(info.bytes),
@@ -81,7 +82,8 @@ std::string info_text(const StoreInfo& info, const Session& session) {
     out += '\n' + detail.text(session.width(), 2);
   }
   if (lines > k_most_detail_lines) {
-    out += fmt::format("  and {} more fields: --json prints all\n", lines - k_most_detail_lines);
+    out += fmt::format("  and {} more fields; --json prints all of them\n",
+                       lines - k_most_detail_lines);
   }
   return out;
 }
@@ -117,13 +119,12 @@ const Registration k_info({
     .name = "info",
     .group = Group::look,
     .order = 1,
-    .summary = "format, size, records, time range and tail of a store, on one screen",
-    .description =
-        "Opens the store, reads headers and footers, and says what is there. What only a "
-        "full scan would tell is left out; --json has null there.",
+    .summary = "summarise a store: format, size, records, time range and tail",
+    .description = "Reads a store's headers and footers and prints a summary. Values that require "
+                   "a full scan are omitted, or null with --json.",
     .operands = {{"STORE", "file or directory of any format", false, true}},
-    .examples = {{"info events.jss", "what is this file?"},
-                 {"info --json archive/ | jq .records", "one figure for a script"}},
+    .examples = {{"info events.jss", "identify a file"},
+                 {"info --json archive/ | jq .records", "extract one value in a script"}},
     .shared = k_json_option | k_open_options,
     .run = run_info,
 });

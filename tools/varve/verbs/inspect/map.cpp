@@ -90,7 +90,7 @@ std::string kinds_text(const MapFile& file) {
     out +=
         fmt::format("{}{} {}", out.empty() ? "" : ", ", terminal::grouped(count), printable(kind));
   }
-  return hurt == 0 ? out : fmt::format("{}; {} hurt", out, terminal::grouped(hurt));
+  return hurt == 0 ? out : fmt::format("{}; {} damaged", out, terminal::grouped(hurt));
 }
 
 std::string picture_text(const Session& session, const StoreMapPicture& picture) {
@@ -122,7 +122,7 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
                          printable(finding.code), printable(finding.message));
     }
   }
-  return out + fmt::format("\n{} its check holds  {} nothing checks it  {} a warning  {} hurt\n",
+  return out + fmt::format("\n{} verified  {} unchecked  {} warning  {} damaged\n",
                            style.green("█"), style.dim("·"), style.yellow("▒"), style.red("!"));
 }
 
@@ -176,18 +176,17 @@ const Registration k_map({
     .name = "map",
     .group = Group::look,
     .order = 5,
-    .summary = "the store as a picture: its units to scale, by state",
-    .description =
-        "Checks the store, then draws each file as a row of its units: what holds, what nothing "
-        "checks, what is hurt. --html writes one page that needs no network: hover and click for "
-        "fields and findings, zoom, light and dark.\n\n"
-        "The exit code is that of `verify`. A long end that nothing checks (space ahead of a log) "
-        "is drawn shorter than it is.",
+    .summary = "draw a store's units to scale, coloured by state",
+    .description = "Verifies the store, then draws each file as a row of units marked verified, "
+                   "unchecked or damaged. --html writes a self-contained page with zoom, light and "
+                   "dark themes, and the fields and findings of each unit.\n\n"
+                   "The exit code is the same as for `verify`. A long unchecked tail, such as "
+                   "preallocated space, is drawn shorter than it is.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"map broken.jss", "where is it hurt?"},
-                 {"map --html map.html archive/", "a page to look at and to hand on"}},
+    .examples = {{"map broken.jss", "locate the damage"},
+                 {"map --html map.html archive/", "write an interactive page to view or share"}},
     .options = {{"html", "FILE", "write a self-contained HTML page", 0, false, "", false, true},
-                {"force", "", "replace FILE"}},
+                {"force", "", "replace FILE if it exists"}},
     .shared = k_json_option | k_open_options,
     .run = run_map,
 });

@@ -73,7 +73,7 @@ code { font-family: ui-monospace, monospace; font-size: 12px; }
 <body>
 <header><h1 id="title"></h1><span id="sum"></span><span class="legend" id="legend"></span>
 <span><button id="out" title="zoom out">&minus;</button> <button id="in" title="zoom in">+</button>
-<button id="one" title="the whole file">1:1</button></span></header>
+<button id="one" title="show the entire file">1:1</button></span></header>
 <main><div id="rows"></div><aside id="side"></aside></main>
 <div id="tip"></div>
 <script type="application/json" id="data">)page";
@@ -87,8 +87,7 @@ const make = (tag, text, name) => { const e = document.createElement(tag);
 const byId = (id) => document.getElementById(id);
 const n = (x) => x.toLocaleString('en-US');
 const count = (x, what) => n(x) + ' ' + what + (x === 1 ? '' : 's');
-const states = { holds: 'its check holds', plain: 'nothing checks it', noticed: 'a warning',
-  hurt: 'hurt' };
+const states = { holds: 'verified', plain: 'unchecked', noticed: 'warning', hurt: 'damaged' };
 byId('title').textContent = data.path;
 document.title = 'map of ' + data.path;
 const units = data.files.reduce((sum, f) => sum + f.units.reduce((s, u) => s + u.count, 0), 0);
@@ -138,7 +137,7 @@ const show = (file, unit) => {
       table.append(row); }
     side.append(make('h3', 'Fields'), table);
   }
-  side.append(make('h3', 'All of it'));
+  side.append(make('h3', 'Full details'));
   side.append(make('code', 'varve explain ' + data.path + ' ' + file.name + '@' + unit.offset));
 };
 const told = (f, file) => [make('b', f.code),
@@ -159,7 +158,7 @@ const overview = () => {
     side.append(a);
   }
   if (all.length > most)
-    side.append(make('p', 'and ' + n(all.length - most) + ' more: varve verify tells all'));
+    side.append(make('p', 'and ' + n(all.length - most) + ' more; varve verify lists all of them'));
   for (const f of data.elsewhere) { const d = make('div', undefined, 'finding ' + f.severity);
     d.append(...told(f, f.file)); side.append(d); }
 };

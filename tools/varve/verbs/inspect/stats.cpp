@@ -30,6 +30,16 @@ std::string share_bar(std::uint64_t value, std::uint64_t most) {
   return std::string(value > 0 ? std::max<std::size_t>(length, 1) : 0, '#');
 }
 
+// "rows a block" as "rows per block". Scripts select by the name, so JSON keeps it.
+std::string distribution_title(std::string name) {
+  for (const std::string_view article : {" of a ", " an ", " a "}) {
+    if (const std::size_t at = name.find(article); at != std::string::npos) {
+      return name.replace(at, article.size(), " per ");
+    }
+  }
+  return name;
+}
+
 std::string categories_text(const Session& session, const Distribution& distribution) {
   using Category = Distribution::Category;
   std::uint64_t total = 0;
@@ -93,7 +103,7 @@ std::string stats_text(const Session& session, const StatsReport& report) {
   std::string out;
   for (const Distribution& distribution : report.distributions) {
     out += out.empty() ? "" : "\n";
-    out += session.style().bold(terminal::printable(distribution.name));
+    out += session.style().bold(terminal::printable(distribution_title(distribution.name)));
     out += distribution.unit.empty() ? "\n" : fmt::format(" ({})\n", distribution.unit);
     out += distribution.categories.empty() ? numeric_text(session, distribution)
                                            : categories_text(session, distribution);
@@ -124,12 +134,12 @@ const Registration k_stats({
     .name = "stats",
     .group = Group::look,
     .order = 4,
-    .summary = "distributions: sizes, kinds, compression, rate over time",
+    .summary = "show distributions of sizes, kinds, compression and rate over time",
     .description = "Reads the whole log once and prints how its sizes, kinds and other properties "
                    "are distributed.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"stats events.jss", "what is in there, in bars"},
-                 {"stats --json events.jss", "the same for a program"}},
+    .examples = {{"stats events.jss", "print histograms"},
+                 {"stats --json events.jss", "the same as JSON"}},
     .shared = k_json_option | k_findings_option | k_open_options,
     .run = run_on_store<stats>,
 });

@@ -104,7 +104,9 @@ Result<void> check_receipt_place(Session& session, const Target& target, const s
     }
     if (directory->same_object(store)) {
       return fail(ErrorCode::invalid_argument, "receipt",
-                  "the receipt would lie in the store: reading verbs write nothing there", path);
+                  "the receipt would be inside the store, which verify never modifies; choose a "
+                  "path outside it",
+                  path);
     }
     above += "/..";
   }
@@ -146,9 +148,10 @@ Result<int> verify_store(Session& session, const std::string& path) {
     VARVE_ASSIGN(since, read_receipt(session, session.arguments().value("since-receipt")));
   }
   if (serve::is_remote(path) && (session.has("receipt") || session.has("since-receipt"))) {
-    return fail(
-        ErrorCode::invalid_argument, "receipt",
-        "there are no receipts of remote archives: nothing tells whether a file was touched", path);
+    return fail(ErrorCode::invalid_argument, "receipt",
+                "receipts are not supported for remote archives because changes to their files "
+                "cannot be detected",
+                path);
   }
   if (session.has("receipt")) {
     VARVE_TRY(check_receipt_place(session, target, session.arguments().value("receipt")));
@@ -201,11 +204,13 @@ std::optional<Error> receipt_misuse(const Session& session) {
     return std::nullopt;
   }
   if (session.arguments().operands.size() != 1 || session.has("each")) {
-    return fail(ErrorCode::invalid_argument, "receipt", "a receipt is of one store").error();
+    return fail(ErrorCode::invalid_argument, "receipt",
+                "a receipt covers one store; give only one STORE")
+        .error();
   }
   if (session.has("quick")) {
     return fail(ErrorCode::invalid_argument, "receipt",
-                "--quick proves no records: it neither makes nor takes a receipt")
+                "--quick does not verify records, so it cannot write or use a receipt")
         .error();
   }
   return std::nullopt;
@@ -247,34 +252,33 @@ const Registration k_verify({
     .name = "verify",
     .group = Group::look,
     .order = 2,
-    .summary = "check every byte that a checksum or a rule covers; name each fault",
+    .summary = "check every byte that a checksum or rule covers, and list each fault",
     .description =
-        "Checks the whole store, goes on behind a fault where the next unit can be found with "
-        "certainty, and lists what it found: file, offset, reason, the two values that "
-        "disagree.\n\n"
+        "Checks the entire store and lists each finding with its file, offset, reason, and "
+        "expected and actual values. After a fault, checking resumes wherever the next unit can be "
+        "located with certainty.\n\n"
         "The verdict is clean (exit code 0), torn (1: the log ends in an incomplete or "
-        "unverifiable "
-        "last unit), damaged (2) or unknown (3: this build cannot tell). Nothing in the store is "
-        "changed or locked. A backup is also compared with its catalogue.\n\n"
-        "A large store need not be read whole every time: --receipt notes what was proven, and "
-        "--since-receipt leaves out what is unchanged since by identity, times, and the first and "
-        "last bytes of what was proven. What rots on the medium in bytes that are not read is not "
-        "seen: run without a receipt now and then.",
+        "unverifiable unit), damaged (2) or unknown (3: unsupported, or a limit was reached). The "
+        "store is never modified or locked. A backup is also compared with its catalogue.\n\n"
+        "To verify a large store incrementally, record what was verified with --receipt and pass "
+        "that file to --since-receipt next time. Data is skipped if its file identity, timestamps, "
+        "and first and last bytes are unchanged. Bit rot in skipped data is not detected, so run "
+        "without a receipt periodically.",
     .operands = {{"STORE", "file or directory of any format", false, true}},
-    .examples = {{"verify events.jss", "is it whole? if not, where and why"},
+    .examples = {{"verify events.jss", "check a store, and locate any damage"},
                  {"verify --quick archive/", "headers, footers and tails only"},
                  {"verify --since-receipt r.json --receipt r.json archive/",
-                  "only what is new since the last run, which left r.json"},
+                  "check only what is new since the run that wrote r.json"},
                  {"verify --json */ | jq -r '.path + \" \" + .verdict'",
                   "many stores, one line each"}},
     .options = {{"quick", "", "headers, footers and tails only"},
-                {"each", "", "one verdict a segment instead of one for the archive"},
-                {"receipt", "FILE", "write what was proven, for a later run", 0, false, "", false,
-                 true},
+                {"each", "", "print one verdict per segment instead of one for the archive"},
+                {"receipt", "FILE", "record what was verified, for a later --since-receipt", 0,
+                 false, "", false, true},
                 {"since-receipt", "FILE",
-                 "do not read again what this receipt proves and is unchanged", 0, false, "", false,
+                 "skip data that this receipt covers and that is unchanged", 0, false, "", false,
                  true},
-                {"force", "", "let the receipt replace a file"}},
+                {"force", "", "replace the receipt file if it exists"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
     .run = run_verify,
 });

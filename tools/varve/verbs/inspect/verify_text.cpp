@@ -24,16 +24,16 @@ std::string verdict_line(const Session& session, const VerifyReport& report,
   std::string says;
   switch (report.verdict) {
     case Verdict::clean:
-      says = findings.total() == 0 ? "nothing to complain about" : "no error";
+      says = findings.total() == 0 ? "no problems found" : "no errors found";
       break;
     case Verdict::torn:
-      says = "the log ends in an incomplete or unverifiable last unit; all before it is proven";
+      says = "the log ends in an incomplete or unverifiable unit; everything before it is verified";
       break;
     case Verdict::damaged:
-      says = "a committed unit is hurt, or a rule of the format is broken";
+      says = "committed data is corrupt or breaks a format rule";
       break;
     case Verdict::unknown:
-      says = "this build cannot tell";
+      says = "this build cannot determine whether the store is intact";
       break;
   }
   return fmt::format(
@@ -48,7 +48,7 @@ std::string findings_text(const Session& session, const FindingList& findings) {
                                          [](const Finding& f) { return !f.file.empty(); });
   const terminal::Style& style = session.style();
   table.add({style.dim("severity"), several_files ? style.dim("file") : "", style.dim("offset"),
-             style.dim("code"), style.dim("what is wrong")});
+             style.dim("code"), style.dim("description")});
   for (const Finding& finding : findings.findings()) {
     std::string message = printable(finding.message);
     if (const std::string values = disagreement_of(finding); !values.empty()) {
@@ -72,7 +72,7 @@ std::string counts_text(const VerifyReport& report, double elapsed_s) {
                   counted(counts.units, "unit"), counted(counts.records, "record"),
                   grouped(report.intact_records), grouped(report.lost_records));
   if (report.unknown_records != 0) {
-    out += fmt::format(", {} of unknown fate", grouped(report.unknown_records));
+    out += fmt::format(", {} unknown", grouped(report.unknown_records));
   }
   return out + fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
                            terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
@@ -91,7 +91,7 @@ std::string segments_text(const Session& session, const VerifyReport& report) {
     }
   }
   return out.empty() ? out
-                     : fmt::format("segments that are not clean ({} are):\n", grouped(clean)) + out;
+                     : fmt::format("segments with problems ({} clean):\n", grouped(clean)) + out;
 }
 
 // `explain` takes places that are there: a finding may be about a file that is missing or ends.
@@ -161,30 +161,30 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   };
   std::string advice = printable(format.advice(report.verdict));
   if (report.verdict != Verdict::damaged && names_salvage(findings)) {
-    suggest("salvage", "", "rehearse: what can be got back, what is lost");
+    suggest("salvage", "", "dry run: show what can be recovered and what is lost");
   }
   if (report.verdict == Verdict::torn) {
-    suggest("cat", "", "print the records that are whole");
+    suggest("cat", "", "print the intact records");
     if (format.recovers_torn()) {
       suggest("recover --dry-run", "", "show what the format's own recovery would write");
     } else {
-      suggest("salvage", "", "rehearse: a new store of what is whole");
+      suggest("salvage", "", "dry run: show what a salvaged store would contain");
     }
   } else if (report.verdict == Verdict::damaged) {
     const Finding* first = first_error(findings);
     suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
-            "the bytes of the first fault, field by field");
-    suggest("salvage", "", "rehearse: what can be got back, what is lost");
+            "show the first fault field by field");
+    suggest("salvage", "", "dry run: show what can be recovered and what is lost");
     if (report.intact_records != 0) {
-      suggest("cat", " > whole.jsonl", "print every record that is proven intact");
+      suggest("cat", " > intact.jsonl", "print every intact record");
     }
     if (advice.empty()) {
-      advice = "Work on a copy (cp -a), and let nothing write to the store meanwhile.";
+      advice = "Stop all writers and work on a copy (cp -a).";
     }
   } else if (report.verdict == Verdict::unknown && advice.empty()) {
     advice =
-        "The finding names what this build does not know or which limit was met "
-        "(--max-memory raises it). Nothing is said against the store.";
+        "The finding names the unsupported feature, or the limit that was reached (raise it with "
+        "--max-memory). This verdict does not mean that the store is damaged.";
   }
   if (steps.empty() && advice.empty()) {
     return {};
@@ -255,8 +255,8 @@ std::string receipt_text(const VerifyReport& report) {
     return {};
   }
   std::string out = fmt::format(
-      "receipt: {} of {} taken from it and not read again ({}); {} checked now\n"
-      "what has rotted on the medium in the bytes not read is not seen\n",
+      "receipt: skipped {} (of {}, {} unchanged); checked {}\nbit rot in the skipped bytes is not "
+      "detected\n",
       counted(use.bytes_taken, "byte"), counted(use.parts, "part"),
       counted(use.parts_taken, "part"), counted(report.counts.bytes, "byte"));
   for (const std::string& reason : use.reasons) {

@@ -23,20 +23,20 @@ const Registration k_cat({
     .name = "cat",
     .group = Group::read,
     .order = 1,
-    .summary = "print the log: one record a line, as JSON",
-    .description =
-        "Prints records in log order as JSON Lines. Filters are pushed down to headers, indexes "
-        "and "
-        "blooms, so that what cannot match is not read.\n\n"
-        "Damage does not stop it: every record that can be proven intact is printed, each gap is "
-        "named on stderr, and the exit code is 2. A torn tail prints what is whole and gives 1.",
+    .summary = "print the log as JSON, one record per line",
+    .description = "Prints records in log order as JSON Lines. Filters use headers, indexes and "
+                   "bloom filters to skip data that cannot match.\n\n"
+                   "On a damaged store, prints every record that is verified intact, reports each "
+                   "gap on stderr, and exits with code 2. On a torn tail, prints the complete "
+                   "records and exits with code 1.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"cat events.jss | jq .kind", "every record, one JSON object a line"},
+    .examples = {{"cat events.jss | jq .kind", "print the kind of every record"},
                  {"cat --seq 1000..1999 --payload none events.jss", "a range, without payloads"},
                  {"cat --reverse --limit 10 events.jss", "the ten newest"}},
-    .options = {{"json", "", "print a failure as a document on stdout too (lines are JSON anyway)"},
+    .options = {{"json", "",
+                 "also print a failure as a JSON document on stdout (records are always JSON)"},
                 {"strict", "", "stop at the first fault"},
-                {"plan", "", "print what would be read, and why, instead"}},
+                {"plan", "", "print the read plan instead of the records"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<cat>,
 });

@@ -78,20 +78,19 @@ const Registration k_get({
     .group = Group::read,
     .order = 3,
     .summary = "print one record, job, allocation or document",
-    .description =
-        "Looks one thing up by its key and prints it as JSON. -o writes its bytes to a new file, "
-        "where the thing has bytes of its own, else the JSON.\n\n"
-        "What is not there gives exit code 64; where a part of the store cannot be read, and may "
-        "have it, that of the fault.",
+    .description = "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
+                   "bytes to a new file, or its JSON if it has no raw bytes.\n\n"
+                   "A key that is not found gives exit code 64. If the item could be in an "
+                   "unreadable part of the store, the exit code is that of the fault.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"KEY",
-                  "a sequence number, an id, an at:// URI, or @OFFSET for whatever lies at "
-                  "that byte; not needed where an option of the format says what to get",
+                  "a sequence number, an id, an at:// URI, or @OFFSET for the item at that byte; "
+                  "optional when a format option such as --root selects the item",
                   true}},
     .examples = {{"get events.jss 4711", "the record with that sequence number"},
-                 {"get events.jss @8192", "the record whose bytes lie there"},
+                 {"get events.jss @8192", "the record that contains this byte"},
                  {"get heap.kladde 12 -o thing.bin", "the bytes of an allocation"},
-                 {"get --root heap.kladde", "the root value by its type descriptor"},
+                 {"get --root heap.kladde", "the root value, decoded using its type descriptor"},
                  {"get --root notes.kladde /lines/0", "a part of the root value"}},
     .options = {{"output", "FILE", "write the bytes to this new file", 'o', false, "", false, true},
                 {"force", "", "replace FILE if it exists"}},

@@ -43,18 +43,17 @@ const Registration k_plan({
     .name = "plan",
     .group = Group::read,
     .order = 4,
-    .summary = "which segments and blocks a client of an archive should download",
-    .description =
-        "Prints the download plan that the archive's server would answer: which segments and "
-        "blocks "
-        "may hold matching records. The request comes from the options, or as JSON from a file or "
-        "stdin.",
+    .summary = "list the segments and blocks that an archive client should download",
+    .description = "Prints the download plan that the archive's server would return: the segments "
+                   "and blocks that may contain matching records. The request comes from the "
+                   "options, or as JSON from a file or stdin.",
     .operands = {{"ARCHIVE", "directory of segments"},
                  {"REQUEST", "a file with the request as JSON", true}},
     .examples = {{"plan archive/", "everything"},
                  {"plan --stdin archive/ < request.json", "a request as a client would send it"}},
     .options = {{"stdin", "", "read the request as JSON from stdin"},
-                {"seq", "A..B", "only sequence numbers A to B, both included; A.. and ..B too"}},
+                {"seq", "A..B",
+                 "only sequence numbers A to B, inclusive; either end may be omitted"}},
     .shared = k_json_option | k_open_options,
     .run = run_on_store<plan>,
 });

@@ -46,7 +46,7 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
   request.reverse = session.has("reverse");
   if (request.reverse && face == Face::state) {
     return fail(ErrorCode::invalid_argument, "usage",
-                "--reverse is for the log: a state has no newest row");
+                "--reverse applies only to the log; state rows are not in time order");
   }
   request.strict = session.has("strict");
   request.partial = session.has("partial");

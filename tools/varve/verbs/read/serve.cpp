@@ -37,7 +37,7 @@ Result<void> read_address(std::string_view text, serve::HttpServerOptions& out) 
   }
   VARVE_ASSIGN(const std::uint64_t number, parse_count("listen", port));
   if (number > 65535) {
-    return fail(ErrorCode::invalid_argument, "listen", "--listen: a port is at most 65535");
+    return fail(ErrorCode::invalid_argument, "listen", "--listen: the port must be at most 65535");
   }
   out.port = static_cast<std::uint16_t>(number);
   if (!host.empty()) {
@@ -67,7 +67,7 @@ Result<serve::HttpServerOptions> server_options(const Session& session) {
     const std::string file = session.arguments().value("bearer-key-file");
     if (file.empty()) {
       return fail(ErrorCode::invalid_argument, "bearer-key-file",
-                  "--bearer-key-file needs the name of a file");
+                  "--bearer-key-file requires a file name");
     }
     VARVE_ASSIGN(out.bearer_key, serve::read_api_key(file));
     out.public_paths = {"/healthz"};
@@ -190,7 +190,8 @@ Result<int> serve_stores(Session& session) {
   session.out().print("serving at " + server.url() + "\n");
   if (!archive && serve::count_archives(context.stores) > 1) {
     session.message(
-        "of several archives the download services and streams serve none: --xrpc NAME says which");
+        "several archives were given, so downloads and streams are disabled; select one with "
+        "--xrpc NAME");
   }
   session.err().flush();  // not when all is over
   session.out().flush();
@@ -212,40 +213,41 @@ const Registration k_serve({
     .name = "serve",
     .group = Group::read,
     .order = 20,
-    .summary = "serve an archive and a page of any store over HTTP",
-    .description =
-        "Answers until it is interrupted: the download services of a jss archive under /xrpc/, its "
-        "streams over WebSocket, the explorer page of every store at /, /healthz, and /metrics in "
-        "Prometheus' text form. "
-        "Stores are only read, and may be written, sealed and compacted by others meanwhile. A "
-        "STORE that is an address is an archive on another server (docs/remote.md): it has the "
-        "page; its services are there.\n\n"
-        "On a loopback address it answers only to the names of loopback, to numeric addresses and "
-        "to what --allow-host names. SIGINT or SIGTERM ends it in order: running answers are "
-        "waited for, streams are closed.",
+    .summary = "serve jss archives and the web explorer over HTTP",
+    .description = "Serves until interrupted: a jss archive's download endpoints under /xrpc/ and "
+                   "its WebSocket streams, the explorer for every store at /, /healthz, and "
+                   "Prometheus metrics at /metrics. Stores are opened read-only; other processes "
+                   "may append to, seal and compact them concurrently. A STORE given as a URL is a "
+                   "remote archive (docs/remote.md), for which only the explorer is served.\n\n"
+                   "On a loopback address, requests are accepted only for loopback host names, "
+                   "numeric addresses and names given with --allow-host. SIGINT or SIGTERM shuts "
+                   "down gracefully: pending responses finish and streams are closed.",
     .operands = {{"STORE", "store to serve", false, true}},
     .examples = {{"serve archive/", "at http://127.0.0.1:8480/"},
                  {"serve --listen 0.0.0.0:80 --cross-origin archive/", "a public archive"},
                  {"serve --listen 127.0.0.1:0 a.jss store.kladde", "any free port, two stores"}},
     .options =
         {{"listen", "ADDR:PORT",
-          "where to listen (default 127.0.0.1:8480; port 0: a free "
-          "one)"},
-         {"allow-host", "NAME", "a further name that requests may be for", 0, true},
-         {"cross-origin", "", "let pages of any origin read the archive's endpoints"},
+          "address to listen on (default 127.0.0.1:8480; port 0 picks a free port)"},
+         {"allow-host", "NAME", "also accept requests for this host name", 0, true},
+         {"cross-origin", "", "allow web pages from any origin to read the archive's endpoints"},
          {"bearer-key-file", "FILE",
           "require the key in FILE as a bearer token, except for /healthz"},
          {"no-explorer", "", "do not serve the explorer's page and API"},
-         {"xrpc", "NAME", "which of several archives the endpoints serve"},
-         {"cache-age", "SECONDS", "how long clients may keep segments unasked (default 0)"},
+         {"xrpc", "NAME", "the archive that the endpoints serve, if there are several"},
+         {"cache-age", "SECONDS",
+          "how long clients may cache segments without revalidating (default 0)"},
          {"max-connections", "N",
-          "connections at a time (default 512; fewer where the system allows too few open files)"},
-         {"max-dids", "N", "DIDs of a plan request (default 10000; 0: none may be given)"},
-         {"max-collections", "N", "collections of one (default 100; 0: none)"},
-         {"max-entries", "N", "entries of a page of a plan (default 100000; 0: no limit)"},
-         {"look-back", "HOURS", "how far back cursors of streams reach (default 36; 0: nowhere)"},
-         {"zstd-dictionary", "FILE", "a dictionary that streams may be compressed with", 0, true},
-         {"grace", "SECONDS", "how long running answers are waited for (default 10)"}},
+          "maximum concurrent connections (default 512; lower if the open file limit requires it)"},
+         {"max-dids", "N", "maximum DIDs per plan request (default 10000; 0 allows none)"},
+         {"max-collections", "N",
+          "maximum collections per plan request (default 100; 0 allows none)"},
+         {"max-entries", "N",
+          "maximum entries per page of a plan (default 100000; 0 for no limit)"},
+         {"look-back", "HOURS",
+          "how far back a stream cursor may reach (default 36; 0 disables replay)"},
+         {"zstd-dictionary", "FILE", "a zstd dictionary for compressing streams", 0, true},
+         {"grace", "SECONDS", "how long to wait for pending responses at shutdown (default 10)"}},
     .shared = k_open_options,
     .run = run_serve,
 });

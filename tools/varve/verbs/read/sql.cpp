@@ -47,7 +47,7 @@ Result<int> run_statement(Session& session, const Target& target, query::StoreTa
 
 Result<int> sql(Session& session, const std::string& path) {
   if (session.json() && session.has("csv")) {
-    return fail(ErrorCode::invalid_argument, "usage", "sql: --json or --csv, not both");
+    return fail(ErrorCode::invalid_argument, "usage", "sql: give either --json or --csv, not both");
   }
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
@@ -67,31 +67,33 @@ const Registration k_sql({
     .name = "sql",
     .group = Group::read,
     .order = 7,
-    .summary = "ask a store in SQL",
+    .summary = "query a store with SQL",
     .description =
-        "Runs one SQL statement of SQLite's dialect over the tables `log` (the columns of "
-        "`export`, "
-        "and `line`: the row as `cat` prints it), `state`, `units`, `segments` and `findings`; jss "
-        "stores have a view `records` too. Comparisons of seq, times, ids, DIDs, collections, "
-        "kinds, types and jobs are pushed down to headers, indexes and blooms; columns that the "
-        "statement does not name are not decoded (docs/sql.md).\n\n"
-        "Damage does not stop it: what can be proven takes part, each gap is named on stderr, and "
-        "the exit code is 2.",
+        "Runs one SQLite statement over the tables `log`, `state`, `units`, `segments` and "
+        "`findings`; jss stores also have the view `records`. `log` has the columns of `export`, "
+        "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, "
+        "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
+        "and unused columns are not decoded (docs/sql.md). varve_time('1h ago') converts any time "
+        "that --since accepts to microseconds.\n\n"
+        "On a damaged store, the query covers every record that is verified intact, each gap is "
+        "reported on stderr, and the exit code is 2.",
     .operands = {{"STORE", "file or directory of any format"},
-                 {"QUERY", "the statement; without it, or for `-`, stdin", true}},
+                 {"QUERY", "the statement; read from stdin if omitted or `-`", true}},
     .examples =
         {{"sql events.jss 'select collection, count(*) from log group by 1 order by 2 desc'",
-          "how many records of each kind"},
+          "count the records in each collection"},
          {"sql events.jss \"select record ->> 'text' from log where did = 'did:plc:x'\"",
-          "a value of the JSON payload"},
+          "extract a value from the JSON payload"},
          {"sql jobs/ --csv 'select state, count(*) from state group by 1'",
-          "the jobs by their state"},
-         {"sql --plan events.jss 'select * from log where seq > 1000000'", "what would be read"}},
+          "count the jobs in each state"},
+         {"sql --plan events.jss 'select * from log where seq > 1000000'",
+          "show what would be read"}},
     .options = {{"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
-                {"partial", "", "state: fold what can be read although the format refuses the log"},
+                {"partial", "",
+                 "state: replay the readable records even if the format rejects the log"},
                 {"strict", "", "stop at the first fault"},
-                {"plan", "", "print what would be read, and why, instead"}},
+                {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options,
     .run = run_on_store<sql>,
 });

@@ -177,8 +177,9 @@ class TableOutput final : public SqlOutput {
     if (shortened_ || widths_.size() < header_.size()) {
       session_.out().flush();
       session_.message(terminal::shortened(
-          fmt::format("cut to fit, {} of {} columns; --json or --csv prints everything",
-                      widths_.size(), header_.size()),
+          fmt::format(
+              "truncated to fit, showing {} of {} columns; --json or --csv prints everything",
+              widths_.size(), header_.size()),
           max_width_ - std::string_view("varve: ").size()));
     }
     return {};

@@ -38,7 +38,7 @@ Result<std::vector<const Format*>> formats_of(const Session& session) {
     }
   }
   if (out.empty()) {
-    return fail(ErrorCode::unsupported, "not_offered", "no format here can be tortured");
+    return fail(ErrorCode::unsupported, "not_offered", "no format in this build supports torture");
   }
   return out;
 }
@@ -65,7 +65,7 @@ Result<TortureSettings> torture_settings(const Session& session) {
                                               1000 / settings.formats.size());
   }
   if (settings.request.rounds == 0 || (settings.time && settings.time->count() == 0)) {
-    return fail(ErrorCode::invalid_argument, "rounds", "--rounds and --time: at least 1 is wanted");
+    return fail(ErrorCode::invalid_argument, "rounds", "--rounds and --time must be at least 1");
   }
   return settings;
 }
@@ -84,7 +84,7 @@ void say(Session& session, const TortureSettings& settings, const Format& format
       counted(result.acknowledged, "record"), grouped(result.found), grouped(result.torn),
       result.failure.empty() ? "nothing lost" : session.style().bold("FAILED")));
   if (!result.failure.empty()) {
-    session.out().print(fmt::format("  {}\n  store kept: {}\n  again: {}\n", result.failure,
+    session.out().print(fmt::format("  {}\n  store kept: {}\n  reproduce: {}\n", result.failure,
                                     result.kept, again(settings, format, result)));
   }
   session.out().flush();
@@ -154,24 +154,24 @@ const Registration k_torture({
     .name = "torture",
     .group = Group::other,
     .order = 0,
-    .summary = "kill writers on this machine's file system and look at what they left",
+    .summary = "test crash safety on this machine's file system by killing writers",
     .description =
-        "Makes stores in DIR. Child processes append to them, make each batch durable and say so; "
-        "SIGKILL ends them at random moments: while they open, recover, compact, write or sync. "
-        "After each kill the store is verified and read. Everything that was acknowledged must be "
-        "there, whatever is there must be the records in their order, and verify must find clean "
-        "or torn. Then the next writer takes the store over.\n\n"
-        "The exit code is 0 only if nothing acknowledged was lost, else 2; then the store is kept, "
-        "and a line says how to repeat the run. The same seed gives the same records and plans, "
-        "but the moment of a kill is the machine's: repeat a few times. A killed process loses "
-        "nothing that the system holds in memory; power cuts are what the tests enumerate "
+        "Creates stores in DIR. Child processes append to them, syncing and acknowledging each "
+        "batch, and are killed with SIGKILL at random moments while they open, recover, compact, "
+        "write or sync. After each kill, the store is verified and read: every acknowledged record "
+        "must be present, the records must be correct and in order, and the verdict must be clean "
+        "or torn. The next writer then takes over the store.\n\n"
+        "The exit code is 0 if nothing acknowledged was lost. Otherwise it is 2, the store is "
+        "kept, and a command to reproduce the run is printed. A seed fixes the records and "
+        "operations but not the timing of the kills, so repeat the run a few times. Killing a "
+        "process does not discard the page cache; power loss is covered by the test suite "
         "(docs/testing.md).",
-    .operands = {{"DIR", "a directory on the file system in question; made if missing"}},
+    .operands = {{"DIR", "a directory on the file system to test; created if missing"}},
     .examples = {{"torture /mnt/new-disk", "50 rounds of each format"},
                  {"torture --format tay --time 600 scratch", "ten minutes of one format"}},
-    .options = {{"rounds", "N", "rounds of each format (default 50; with --time: no limit)"},
-                {"time", "SECONDS", "stop after this long, all formats together"},
-                {"seed", "N", "of the records and plans (default: from the clock)"}},
+    .options = {{"rounds", "N", "rounds per format (default 50; unlimited with --time)"},
+                {"time", "SECONDS", "total time limit for all formats"},
+                {"seed", "N", "seed for the records and operations (default: from the clock)"}},
     .shared = k_json_option | k_open_options,
     .run = run_torture,
 });

@@ -107,7 +107,7 @@ class Torture {
       return "verify failed: " + report.error().text();
     }
     if (report->verdict != Verdict::clean && report->verdict != Verdict::torn) {
-      return fmt::format("verify says {}: {}", to_text(report->verdict), first_of(findings));
+      return fmt::format("verify reports {}: {}", to_text(report->verdict), first_of(findings));
     }
     if (report->verdict == Verdict::torn) {
       ++result_.torn;
@@ -168,10 +168,11 @@ class Torture {
       at = line_end + 1;
     }
     if (number < end.acknowledged) {
-      return fmt::format("{} records were acknowledged, {} are there", end.acknowledged, number);
+      return fmt::format("{} records were acknowledged, but {} are present", end.acknowledged,
+                         number);
     }
     if (number > end.begun) {
-      return fmt::format("{} records were appended, {} are there", end.begun, number);
+      return fmt::format("{} records were appended, but {} are present", end.begun, number);
     }
     result_.found += number - records_;
     records_ = number;

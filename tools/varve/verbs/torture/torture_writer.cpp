@@ -142,7 +142,7 @@ void kill_as_planned(pid_t child, Listener& listener, const WriterKill& kill, Wr
     news = listener.listen(k_silence_ms);
   }
   if (news == Listener::News::silence) {
-    end.failure = "the writer has said nothing for two minutes";
+    end.failure = "the writer has not responded for two minutes";
   }
   if (news == Listener::News::some) {
     std::this_thread::sleep_for(kill.and_then);
@@ -182,7 +182,7 @@ Result<WriterEnd> run_writer(io::FileSystem& files, const Format& format, const 
   }
   end.killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
   if (!end.killed && end.failure.empty() && !(WIFEXITED(status) && WEXITSTATUS(status) == 0)) {
-    end.failure = fmt::format("the writer ended with wait status {:#x}", status);
+    end.failure = fmt::format("the writer exited with wait status {:#x}", status);
   }
   return end;
 }

@@ -12,7 +12,7 @@ int run_backup(Session& session) {
   const std::string directory = session.arguments().value("output");
   if (directory.empty()) {
     return session.report(
-        fail(ErrorCode::invalid_argument, "usage", "backup: -o DIR says where to copy to").error());
+        fail(ErrorCode::invalid_argument, "usage", "backup: -o DIR is required").error());
   }
   const auto free = check_new_path(session.context().files, directory);
   if (!free) {
@@ -27,14 +27,14 @@ const Registration k_backup({
     .name = "backup",
     .group = Group::write,
     .order = 6,
-    .summary = "a consistent copy of a store, also of a live one, with SHA-256 sums",
+    .summary = "make a consistent copy of a store, even a live one, with SHA-256 sums",
     .description =
-        "Copies the store into a new directory while its owner may go on writing: DIR/backup.json "
-        "lists every file with its hash, DIR/SHA256SUMS is for `sha256sum -c`, and the copy lies "
-        "beside them under the store's own name. DIR appears only when all of it is durable; every "
-        "reading verb takes DIR for the store in it.\n\n"
-        "Files and directories that Varve does not know are copied too. The report names whatever "
-        "is left behind, such as links and unreadable directories.",
+        "Copies the store into a new directory; a writer may keep appending during the copy. DIR "
+        "contains the copy under the store's own name, backup.json, which lists every file with "
+        "its hash, and SHA256SUMS for `sha256sum -c`. DIR appears only after all of it is durable. "
+        "Every verb that reads a store accepts DIR in place of the store inside it.\n\n"
+        "Files and directories that Varve does not recognise are copied too. The report lists "
+        "anything that was not copied, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
                  {"verify copy", "check the copy and compare it with its catalogue"}},

@@ -16,11 +16,11 @@ const Registration k_compact({
     .name = "compact",
     .group = Group::write,
     .order = 5,
-    .summary = "rewrite the store without what is dead",
-    .description = "Rewrites a closed store so that it holds what is alive and no more. What is "
-                   "replaced stays valid until the new bytes are durable.",
+    .summary = "rewrite a store to reclaim the space of obsolete data",
+    .description = "Rewrites a closed store so that it contains only live data. The old data stays "
+                   "valid until its replacement is durable.",
     .operands = {{"STORE", "file or directory"}},
-    .examples = {{"compact heap.kladde", "make the file small"},
+    .examples = {{"compact heap.kladde", "shrink the file"},
                  {"compact --dry-run heap.kladde", "show what would be rewritten"}},
     .shared = k_json_option | k_open_options | k_dry_run_option,
     .run = run_compact,

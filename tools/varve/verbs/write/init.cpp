@@ -30,9 +30,9 @@ const Registration k_init({
     .name = "init",
     .group = Group::write,
     .order = 1,
-    .summary = "make a new, empty store",
-    .description = "Makes an empty store of the format that --format names. Nothing that is there "
-                   "already is touched (exit code 73).",
+    .summary = "create an empty store",
+    .description = "Creates an empty store of the format given by --format. An existing store or "
+                   "file is never overwritten (exit code 73).",
     .operands = {{"STORE", "path of the new store"}},
     .examples = {{"init --format jss events.jss", "an empty event segment"}},
     .shared = k_json_option | k_open_options | k_dry_run_option,

@@ -16,12 +16,12 @@ const Registration k_recover({
     .name = "recover",
     .group = Group::write,
     .order = 4,
-    .summary = "the format's own recovery after a crash, in place",
-    .description = "Does what the format's own engine does when it opens a store after a crash, "
-                   "and nothing else. It refuses where a committed unit is damaged (exit code 2). "
-                   "Run it with --dry-run first.",
+    .summary = "run the format's own crash recovery in place",
+    .description = "Performs the recovery that the format's own engine runs when it opens a store "
+                   "after a crash, and nothing else. Refuses if committed data is damaged (exit "
+                   "code 2). Run it with --dry-run first.",
     .operands = {{"STORE", "file or directory"}},
-    .examples = {{"recover events.jss", "cut or complete what a crash left unfinished"},
+    .examples = {{"recover events.jss", "truncate or complete what a crash left unfinished"},
                  {"recover --dry-run events.jss", "show what would be written, change nothing"}},
     .shared = k_json_option | k_open_options | k_dry_run_option,
     .run = run_recover,

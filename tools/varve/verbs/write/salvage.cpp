@@ -38,7 +38,7 @@ Result<MaxLoss> parse_max_loss(const std::string& text) {
   const auto [end, error] = std::from_chars(text.data(), last, value);
   if (error != std::errc() || end != last || !(value >= 0 && value <= 100)) {
     return fail(ErrorCode::invalid_argument, "max-loss",
-                fmt::format("--max-loss '{}': a size (64K), or 0% to 100%", text));
+                fmt::format("--max-loss '{}': expected a size such as 64K, or 0% to 100%", text));
   }
   out.percent = value;
   return out;
@@ -64,7 +64,7 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   Table table({Table::Align::left, Table::Align::left, Table::Align::right, Table::Align::right,
                Table::Align::left, Table::Align::left, Table::Align::left});
   table.add({style.dim("fate"), style.dim("file"), style.dim("offset"), style.dim("length"),
-             style.dim("what"), style.dim("sequence"), style.dim("why, and where it went")});
+             style.dim("what"), style.dim("sequence"), style.dim("reason and saved copy")});
   std::size_t shown = 0;
   for (const SalvageRange& range : report.ranges) {
     if (++shown > k_most_ranges_shown) {
@@ -84,7 +84,7 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   }
   std::string out = table.text(session.width(), 2);
   if (report.ranges.size() > k_most_ranges_shown) {
-    out += fmt::format("  and {} more; --json prints all\n",
+    out += fmt::format("  and {} more; --json prints all of them\n",
                        report.ranges.size() - k_most_ranges_shown);
   }
   return out;
@@ -99,8 +99,8 @@ std::string report_text(const Session& session, const SalvageReport& report) {
       fmt::format("{}  {}  ({}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
                   session.style().bold(printable(report.path)), report.format,
                   !report.target.empty()   ? "salvaged"
-                  : session.has("replace") ? "nothing to salvage, the store was left as it is"
-                                           : "a rehearsal, nothing was written");
+                  : session.has("replace") ? "nothing to salvage; the store is unchanged"
+                                           : "dry run, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
@@ -108,13 +108,12 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   out += fmt::format("kept {}; set aside {}; lost {}", total(report.kept), total(report.set_aside),
                      total(report.lost));
   if (report.unknown_records != 0) {
-    out += fmt::format("; {} of unknown fate", counted(report.unknown_records, "record"));
+    out += fmt::format("; {} unknown", counted(report.unknown_records, "record"));
   }
   out += '\n';
   if (const Json* const original = report.detail.find("original")) {
     return out + fmt::format(
-                     "replaced: {}\nthe original: {}\nwhat the new store lacks, and the receipt "
-                     "salvage.json: {}\n",
+                     "replaced: {}\noriginal: {}\nomitted data and the receipt salvage.json: {}\n",
                      printable(report.target), printable(*original->as_text()),
                      printable(report.lost_and_found));
   }
@@ -122,11 +121,12 @@ std::string report_text(const Session& session, const SalvageReport& report) {
     return out;
   }
   if (report.target.empty()) {
-    return out + fmt::format(
-                     "{}\n  varve salvage{} {} -o NEW  # writes it\n", session.style().bold("next"),
-                     carried_options(session, *find_command("salvage")), shell_word(report.path));
+    return out + fmt::format("{}\n  varve salvage{} {} -o NEW  # write the new store\n",
+                             session.style().bold("next"),
+                             carried_options(session, *find_command("salvage")),
+                             shell_word(report.path));
   }
-  return out + fmt::format("new store: {}\nwhat it lacks, and the receipt salvage.json: {}\n",
+  return out + fmt::format("new store: {}\nomitted data and the receipt salvage.json: {}\n",
                            printable(report.target), printable(report.lost_and_found));
 }
 
@@ -185,34 +185,33 @@ const Registration k_salvage({
     .name = "salvage",
     .group = Group::write,
     .order = 7,
-    .summary = "get back every intact record of a broken store, into a new one",
+    .summary = "copy every intact record of a damaged store into a new store",
     .description =
-        "Without -o a rehearsal: it says which bytes can be kept, which are lost, and the whole "
-        "records on both sides of each gap. With -o NEW it writes a new valid store of the same "
-        "format, and lost+found (in NEW, or beside it as NEW.lost+found where the store is a file "
-        "or takes no other directory) with the raw bytes of what was not understood and the "
-        "receipt salvage.json. Other files of the store are copied, saved in lost+found, or named "
-        "as "
-        "left behind. All of it appears at the end or not at all.\n\n"
-        "With --replace the new store takes the place of STORE, with its owner and mode, and the "
-        "original stays beside it as STORE.before-salvage-TIME. This is refused while a writer has "
-        "the store.\n\n"
-        "The files of STORE are never written to. The exit code is that of what was found in "
-        "STORE (0 clean, 1 torn, 2 damaged, 3 cannot tell), also where all went well, and 2 where "
-        "something of a clean one is set aside: so a script does not take a store with gaps for a "
-        "whole one.",
+        "Without -o, this is a dry run: it lists the byte ranges that can be kept, those that are "
+        "lost, and the intact records on both sides of each gap. With -o NEW, it writes a valid "
+        "store of the same format, and a lost+found directory with the unrecognised raw bytes and "
+        "the receipt salvage.json. That directory is inside NEW, or next to it as NEW.lost+found "
+        "if the store is a file or allows no extra directory. Other files in the store are copied, "
+        "saved in lost+found, or reported as left behind. The output appears atomically.\n\n"
+        "With --replace, the new store replaces STORE and keeps its owner and mode; the original "
+        "is renamed to STORE.before-salvage-TIME. This is refused while a writer has the store "
+        "open.\n\n"
+        "The files of STORE are never modified. The exit code is the verdict on STORE (0 clean, 1 "
+        "torn, 2 damaged, 3 unknown), even if the salvage succeeds, and is 2 if data from a clean "
+        "store is set aside. A script therefore cannot mistake a store with gaps for a complete "
+        "one.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"salvage broken.jss", "what could be got back; nothing is written"},
-                 {"salvage broken.jss -o whole.jss", "write the new store and its lost+found"},
+    .examples = {{"salvage broken.jss", "show what can be recovered; write nothing"},
+                 {"salvage broken.jss -o repaired.jss", "write the new store and its lost+found"},
                  {"salvage --replace jobs/",
-                  "put the salvaged store in its place; keep the original"},
-                 {"salvage --max-loss 1% broken.jss -o whole.jss",
-                  "refuse if more than a hundredth of the bytes would be missing"}},
-    .options = {{"output", "NEW", "the new store; nothing may be there", 'o', false, "", false,
-                 true},
+                  "replace the store with its salvaged copy; keep the original"},
+                 {"salvage --max-loss 1% broken.jss -o repaired.jss",
+                  "refuse if more than 1% of the bytes would be lost"}},
+    .options = {{"output", "NEW", "path of the new store, which must not exist", 'o', false, "",
+                 false, true},
                 {"replace", "",
-                 "put the new store in the place of STORE, and keep the original beside it"},
-                {"max-loss", "SIZE|N%", "refuse (exit code 2) when more bytes would be missing"}},
+                 "replace STORE with the new store, and keep the original next to it"},
+                {"max-loss", "SIZE|N%", "refuse (exit code 2) if more than this would be lost"}},
     .shared = k_json_option | k_open_options | k_findings_option,
     .run = run_salvage,
 });

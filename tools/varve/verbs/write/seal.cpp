@@ -16,12 +16,12 @@ const Registration k_seal({
     .name = "seal",
     .group = Group::write,
     .order = 3,
-    .summary = "close the growing segment for good, with footer and checksums",
-    .description = "Writes what ends a segment: footer, indexes, checksums. Afterwards nothing is "
-                   "appended to it any more.",
+    .summary = "finalise the active segment with its footer and checksums",
+    .description = "Writes the segment's footer, indexes and checksums. A sealed segment accepts "
+                   "no more appends.",
     .operands = {{"STORE", "file or directory"}},
     .examples = {{"seal events.jss", "seal an active segment"},
-                 {"seal --dry-run events.jss", "what sealing would write"}},
+                 {"seal --dry-run events.jss", "show what sealing would write"}},
     .shared = k_json_option | k_open_options | k_dry_run_option,
     .run = run_seal,
 });

@@ -53,7 +53,7 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
     return;
   }
   const char* state = report.actions.empty()
-                          ? (report.dry_run ? "nothing would be written" : "nothing needed writing")
+                          ? (report.dry_run ? "nothing would be written" : "nothing to write")
                       : report.dry_run ? "would write (nothing was changed)"
                                        : "wrote";
   session.out().print(fmt::format("{} {}: {}\n", session.command().name, printable(target.path),

@@ -204,6 +204,13 @@ void varve_error_free(varve_error* error);
 /* Frees a text that a call gave; NULL is fine. Since 0.1. */
 void varve_text_free(char* text);
 
+/* Converts a time in any form that the program's `--since` accepts ("2026-07-04T12:00Z", "1h ago",
+ * "@1783166400") to microseconds since 1970, for since_us and until_us. `warning`, unless NULL,
+ * receives NULL or, if the text probably means a different time, a message to free with
+ * varve_text_free(). Since 0.2. */
+varve_code varve_parse_time(const char* text, int64_t* microseconds, char** warning,
+                            varve_error** error);
+
 /* Opens the store at `path` for reading; nothing is locked, written or created. On success *store
  * is a handle to end with varve_close(). What is appended later is not seen. Since 0.1. */
 varve_code varve_open(const char* path, const varve_open_options* options, varve_store** store,
@@ -303,6 +310,11 @@ varve_code varve_writer_open(const char* path, const varve_write_options* option
  * once varve_writer_sync() has returned VARVE_OK. Since 0.1. */
 varve_code varve_writer_append(varve_writer* writer, const char* json, size_t length,
                                varve_error** error);
+
+/* Returns a warning about the record that the last varve_writer_append() accepted, such as a jss
+ * record that breaks the atproto data model, or NULL. The text lives as long as the library.
+ * Since 0.2. */
+const char* varve_writer_warning(const varve_writer* writer);
 
 /* Makes what was appended durable. `acknowledged`, if not NULL, gets the number of records that are
  * durable, of all that this handle took. After a failure the handle is VARVE_POISONED. Since 0.1.

@@ -2,6 +2,7 @@
 // The C interface's calls that read: open, info, get, scan, plan, verify, salvage.
 #include <memory>
 
+#include "base/time_text.hpp"
 #include "handles.hpp"
 #include "output/report_json.hpp"
 #include "store/backup_directory.hpp"
@@ -131,6 +132,25 @@ Result<std::unique_ptr<StoreView>> open_view(const store::Located& at, const Ope
 }  // namespace
 
 extern "C" {
+
+varve_code varve_parse_time(const char* text, int64_t* microseconds, char** warning,
+                            varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    if (warning != nullptr) {
+      *warning = nullptr;
+    }
+    VARVE_TRY(c::require(text != nullptr && microseconds != nullptr, "text and microseconds"));
+    const auto time = base::parse_typed_time(text, io::system_environment().now_us());
+    if (!time) {
+      return fail(ErrorCode::invalid_argument, "time", std::string(base::k_time_forms));
+    }
+    if (warning != nullptr && !time->warning.empty()) {
+      *warning = c::copy_text(time->warning);
+    }
+    *microseconds = time->microseconds;
+    return {};
+  });
+}
 
 // The library's version text is a literal, and so ended by a zero byte.
 const char* varve_version(void) { return version().data(); }

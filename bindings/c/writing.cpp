@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "handles.hpp"
+#include "model/line_warnings.hpp"
 #include "output/report_json.hpp"
 #include "store/output_place.hpp"
 
@@ -10,6 +11,7 @@ using namespace varve;
 
 struct varve_writer {
   std::unique_ptr<Appender> appender;
+  bool accepted = false;  // the result of the last append
 };
 
 namespace {
@@ -112,8 +114,22 @@ varve_code varve_writer_append(varve_writer* writer, const char* json, size_t le
                                varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(writer != nullptr && json != nullptr, "writer and json"));
-    return writer->appender->append_line({json, length});
+    std::string_view line(json, length);
+    constexpr std::string_view k_byte_order_mark = "\xef\xbb\xbf";
+    line.remove_prefix(line.starts_with(k_byte_order_mark) ? k_byte_order_mark.size() : 0);
+    writer->accepted = false;
+    VARVE_TRY(writer->appender->append_line(line));
+    writer->accepted = true;
+    return {};
   });
+}
+
+const char* varve_writer_warning(const varve_writer* writer) {
+  if (writer == nullptr || !writer->accepted) {
+    return nullptr;
+  }
+  const auto* warnings = dynamic_cast<const model::LineWarnings*>(writer->appender.get());
+  return warnings != nullptr ? warnings->last_warning() : nullptr;
 }
 
 varve_code varve_writer_sync(varve_writer* writer, uint64_t* acknowledged, varve_error** error) {

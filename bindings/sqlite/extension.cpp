@@ -11,6 +11,7 @@ SQLITE_EXTENSION_INIT1
 #include <vector>
 
 #include "query/table_cursor.hpp"
+#include "query/time_function.hpp"
 #include "store/open.hpp"
 
 namespace varve::query {
@@ -162,5 +163,9 @@ extern "C" __attribute__((visibility("default"))) int sqlite3_varvesqlite_init(
     callbacks.xConnect = varve::query::connect;
     return callbacks;
   }();
-  return sqlite3_create_module_v2(connection, "varve", &module, nullptr, nullptr);
+  const int rc = varve::query::add_time_function(connection, [](const std::string& warning) {
+    sqlite3_log(SQLITE_WARNING, "%s", warning.c_str());
+  });
+  return rc != SQLITE_OK ? rc
+                         : sqlite3_create_module_v2(connection, "varve", &module, nullptr, nullptr);
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <ctime>
 #include <utility>
 
 #include "base/json_writer.hpp"
@@ -56,6 +57,9 @@ class TimeScanner {
     return whole_number<std::int64_t>(run);
   }
 
+  // Set for text that was typed on this machine, whose zone then applies to abbreviations.
+  std::optional<std::int64_t> typed_at_us;
+
  private:
   std::string_view rest_;
 };
@@ -84,41 +88,97 @@ std::optional<std::int64_t> midnight_us(std::optional<int> year, std::optional<i
   return std::chrono::sys_days(date).time_since_epoch().count() * k_day_us;
 }
 
-// "hh:mm[:ss[.fraction]]" and an optional offset, as the time since midnight UTC.
+// The offset in minutes of a zone abbreviation that has one meaning in the tz database.
+std::optional<int> zone_minutes(std::string_view name) {
+  constexpr std::array<std::pair<std::string_view, int>, 22> k_zones{{
+      {"hst", -600},
+      {"akst", -540},
+      {"akdt", -480},
+      {"pdt mst", -420},
+      {"mdt", -360},
+      {"est", -300},
+      {"edt ast", -240},
+      {"adt", -180},
+      {"gmt wet", 0},
+      {"cet west bst wat", 60},
+      {"cest eet sast cat", 120},
+      {"eest msk idt eat", 180},
+      {"pkt", 300},
+      {"wib", 420},
+      {"hkt awst", 480},
+      {"jst kst", 540},
+      {"acst", 570},
+      {"aest", 600},
+      {"acdt", 630},
+      {"aedt", 660},
+      {"nzst", 720},
+      {"nzdt", 780},
+  }};
+  const auto* zone =
+      std::ranges::find_if(k_zones, [&](const auto& one) { return lists_word(one.first, name); });
+  return zone != k_zones.end() ? std::optional(zone->second) : std::nullopt;
+}
+
+// The same for the abbreviations of this machine's zone, which may be ambiguous ones (CST, IST).
+std::optional<int> local_zone_minutes(std::string_view name, std::int64_t now_us) {
+  for (const int days : {0, 91, 182, 273}) {  // reaches standard and daylight saving time
+    const auto instant = static_cast<std::time_t>((now_us - days * k_day_us) / k_second_us);
+    std::tm local{};
+    if (::localtime_r(&instant, &local) != nullptr && local.tm_zone != nullptr &&
+        trimmed_lower_case(local.tm_zone) == name) {
+      return static_cast<int>(local.tm_gmtoff / 60);
+    }
+  }
+  return std::nullopt;
+}
+
+// "h:mm[:ss[.fraction]] [am|pm]" and an optional offset or zone, as the time since midnight UTC.
 std::optional<CalendarTime> take_time_of_day(TimeScanner& text) {
-  const auto hour = text.digits(2, 23);
+  auto hour = whole_number<int>(text.take_run(k_decimal_digits, 2));
   const auto minute = text.take(":") ? text.digits(2, 59) : std::nullopt;
   const bool has_seconds = text.take(":");
   const auto second = has_seconds ? text.digits(2, 60) : 0;
   const auto fraction = has_seconds ? text.fraction() : 0;
-  if (!hour || !minute || !second || !fraction) {
+  if (!hour || *hour > 23 || !minute || !second || !fraction) {
     return std::nullopt;
+  }
+  text.skip_spaces();
+  if (const bool after_noon = text.take("pm"); after_noon || text.take("am")) {
+    if (*hour == 0 || *hour > 12) {
+      return std::nullopt;
+    }
+    hour = *hour % 12 + (after_noon ? 12 : 0);
+    text.skip_spaces();
   }
   CalendarTime out{(*hour * 3600 + *minute * 60 + *second) * k_second_us + *fraction, false};
-  text.skip_spaces();
-  if (text.take("z") || text.take("utc") || text.take("gmt")) {
-    return out;
+  std::optional<int> offset;  // in minutes
+  if (const int sign = text.take("+") ? 1 : text.take("-") ? -1 : 0; sign != 0) {
+    const auto hours = text.digits(2, 23);
+    const bool has_minutes = text.take(":") || !(text.done() || text.take(" "));
+    const auto minutes = has_minutes ? text.digits(2, 59) : 0;
+    offset = hours && minutes ? std::optional(sign * (*hours * 60 + *minutes)) : std::nullopt;
+  } else {
+    const std::string_view zone = text.take_run(k_lower_letters);
+    out.lacks_zone = zone.empty();
+    offset = zone.empty() || zone == "z" || zone == "utc" ? 0 : zone_minutes(zone);
+    if (!offset && text.typed_at_us) {
+      offset = local_zone_minutes(zone, *text.typed_at_us);
+    }
   }
-  const int sign = text.take("+") ? 1 : text.take("-") ? -1 : 0;
-  if (sign == 0) {
-    out.lacks_zone = true;
-    return out;
-  }
-  const auto hours = text.digits(2, 23);
-  const bool has_minutes = text.take(":") || !(text.done() || text.take(" "));
-  const auto minutes = has_minutes ? text.digits(2, 59) : 0;
-  if (!hours || !minutes) {
+  if (!offset) {
     return std::nullopt;
   }
-  out.microseconds -= k_second_us * sign * (*hours * 3600 + *minutes * 60);
+  out.microseconds -= k_second_us * 60 * *offset;
   return out;
 }
 
+// "jul" or "july".
 std::optional<int> take_month_name(TimeScanner& text) {
-  constexpr std::array<std::string_view, 12> k_months{"jan", "feb", "mar", "apr", "may", "jun",
-                                                      "jul", "aug", "sep", "oct", "nov", "dec"};
+  constexpr std::array<std::string_view, 12> k_months{
+      "january", "february", "march",     "april",   "may",      "june",
+      "july",    "august",   "september", "october", "november", "december"};
   for (std::size_t i = 0; i < k_months.size(); ++i) {
-    if (text.take(k_months[i])) {
+    if (text.take(k_months[i]) || text.take(k_months[i].substr(0, 3))) {
       text.skip_spaces();
       return static_cast<int>(i) + 1;
     }
@@ -126,21 +186,32 @@ std::optional<int> take_month_name(TimeScanner& text) {
   return std::nullopt;
 }
 
-// What follows the weekday in the output of `date` and `date -R`.
+// A date with the month by name, as `date` prints it in English locales: the weekday is optional,
+// and the year comes before or after the time of day.
 std::optional<CalendarTime> take_spelled_time(TimeScanner& text) {
-  const bool year_first = text.take(",");
-  text.skip_spaces();
+  for (const std::string_view weekday : {"mon", "tue", "wed", "thu", "fri", "sat", "sun"}) {
+    if (text.take(weekday)) {
+      text.take_run(", ");
+      break;
+    }
+  }
   std::optional<int> month = take_month_name(text);
   const auto day = whole_number<int>(text.take_run(k_decimal_digits, 2));
+  const bool separated = !text.take_run(", ").empty();
+  if (!month) {
+    month = take_month_name(text);
+  }
+  TimeScanner after_year = text;
+  std::optional<int> year = after_year.digits(4, 9999);
+  if (year) {
+    text = after_year;
+    text.skip_spaces();
+  }
+  auto time = text.done() ? CalendarTime{} : take_time_of_day(text);
   text.skip_spaces();
-  month = month ? month : take_month_name(text);
-  std::optional<int> year = year_first ? text.digits(4, 9999) : std::nullopt;
-  text.skip_spaces();
-  auto time = take_time_of_day(text);
-  text.skip_spaces();
-  year = year_first ? year : text.digits(4, 9999);
+  year = year ? year : text.digits(4, 9999);
   const auto midnight = midnight_us(year, month, day);
-  if (!time || !midnight) {
+  if (!separated || !time || !midnight) {
     return std::nullopt;
   }
   time->microseconds += *midnight;
@@ -149,14 +220,40 @@ std::optional<CalendarTime> take_spelled_time(TimeScanner& text) {
 
 std::optional<CalendarTime> take_iso_time(TimeScanner& text) {
   const auto year = text.digits(4, 9999);
-  const auto month = text.take("-") ? text.digits(2, 12) : std::nullopt;
-  const auto day = text.take("-") ? text.digits(2, 31) : std::nullopt;
+  const std::string_view separator = text.take("-") ? "-" : text.take("/") ? "/" : "";
+  const auto month = !separator.empty() ? text.digits(2, 12) : std::nullopt;
+  const auto day = text.take(separator) ? text.digits(2, 31) : std::nullopt;
   const auto midnight = midnight_us(year, month, day);
   auto time = text.take("t") || text.take(" ") ? take_time_of_day(text) : CalendarTime{};
   if (!time || !midnight) {
     return std::nullopt;
   }
   time->microseconds += *midnight;
+  return time;
+}
+
+std::optional<CalendarTime> calendar_time(const TimeScanner& start) {
+  for (const auto take : {take_iso_time, take_spelled_time}) {
+    TimeScanner text = start;
+    if (const auto time = take(text); time && text.done()) {
+      return time;
+    }
+  }
+  return std::nullopt;
+}
+
+// "yesterday", or "yesterday 14:00" with an optional offset.
+std::optional<CalendarTime> named_day_time(TimeScanner text, std::int64_t now_us) {
+  const std::string_view name = text.take_run(k_lower_letters);
+  if (!lists_word("yesterday today tomorrow", name)) {
+    return std::nullopt;
+  }
+  auto time = text.take(" ") ? take_time_of_day(text) : CalendarTime{};
+  if (!time || !text.done()) {
+    return std::nullopt;
+  }
+  const std::int64_t today = now_us - (now_us % k_day_us + k_day_us) % k_day_us;
+  time->microseconds += today + (name == "today" ? 0 : name == "tomorrow" ? k_day_us : -k_day_us);
   return time;
 }
 
@@ -184,7 +281,9 @@ std::optional<std::int64_t> duration_us(std::string_view words) {
   TimeScanner text(words);
   std::optional<std::int64_t> total = 0;
   do {
-    const auto count = whole_number<std::int64_t>(text.take_run(k_decimal_digits));
+    const auto count = text.take("a ") || text.take("an ")
+                           ? 1
+                           : whole_number<std::int64_t>(text.take_run(k_decimal_digits));
     text.skip_spaces();
     const std::string_view name = text.take_run(k_lower_letters);
     text.skip_spaces();
@@ -196,11 +295,10 @@ std::optional<std::int64_t> duration_us(std::string_view words) {
 }
 
 std::optional<std::int64_t> relative_time_us(std::string_view text, std::int64_t now_us) {
-  const std::int64_t today = now_us - (now_us % k_day_us + k_day_us) % k_day_us;
   if (text == "now") return now_us;
-  if (text == "today") return today;
-  if (text == "yesterday") return today - k_day_us;
-  if (text == "tomorrow") return today + k_day_us;
+  if (text.starts_with("now-") || text.starts_with("now+")) {
+    text.remove_prefix(3);
+  }
   if (text.ends_with(" ago")) {
     return add_units(now_us, duration_us(text.substr(0, text.size() - 4)), -1);
   }
@@ -268,13 +366,7 @@ TypedTime doubted(std::int64_t microseconds, std::string_view how, std::string_v
 
 std::optional<CalendarTime> parse_calendar_time(std::string_view text) {
   const std::string lower = trimmed_lower_case(text);
-  TimeScanner scanner(lower);
-  const std::string_view weekday = scanner.take_run(k_lower_letters);
-  if (!weekday.empty() && !lists_word("mon tue wed thu fri sat sun", weekday)) {
-    return std::nullopt;
-  }
-  const auto time = weekday.empty() ? take_iso_time(scanner) : take_spelled_time(scanner);
-  return scanner.done() ? time : std::nullopt;
+  return calendar_time(TimeScanner(lower));
 }
 
 std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t now_us) {
@@ -282,8 +374,12 @@ std::optional<TypedTime> parse_typed_time(std::string_view text, std::int64_t no
   if (const auto number = whole_number<std::int64_t>(lower)) {
     return doubted(*number, "microseconds since 1970", likelier_meaning(*number));
   }
-  if (const auto time = parse_calendar_time(lower)) {
-    return doubted(time->microseconds, "UTC", time->lacks_zone ? "add Z or an offset" : "");
+  TimeScanner scanner(lower);
+  scanner.typed_at_us = now_us;
+  for (const auto& time : {calendar_time(scanner), named_day_time(scanner, now_us)}) {
+    if (time) {
+      return doubted(time->microseconds, "UTC", time->lacks_zone ? "add Z or an offset" : "");
+    }
   }
   if (const auto time = relative_time_us(lower, now_us)) {
     return TypedTime{*time, {}};

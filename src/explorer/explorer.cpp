@@ -134,9 +134,12 @@ class Explorer::Call {
     }
     // A list that was begun on an older state of the store goes on in it.
     const std::string generation = store_.generation();
-    const std::string place = (query->after ? "a" + std::to_string(*query->after) : "") +
-                              (query->before ? "b" + std::to_string(*query->before) : "") + 's' +
-                              std::to_string(query->start) + 'l' + std::to_string(query->limit);
+    std::string place = (query->after ? "a" + std::to_string(*query->after) : "") +
+                        (query->before ? "b" + std::to_string(*query->before) : "") + 's' +
+                        std::to_string(query->start) + 'l' + std::to_string(query->limit);
+    for (const std::string& warning : query->warnings) {
+      place += warning;
+    }
     return explorer_.answers_.answer(
         key("records\n" + place + '\n' + query->list_key(), generation),
         [store = &store_, pages = &explorer_.pages_, generation, query = *query](auto sign) {

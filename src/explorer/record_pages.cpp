@@ -235,6 +235,11 @@ Json page_json(const RecordQuery& query, const std::string& generation,
       .set("more", more)
       .set("verdict", to_text(findings.verdict()))
       .set("findings", output::findings_json(findings));
+  Json warnings = Json::array();
+  for (const std::string& warning : query.warnings) {
+    warnings.push(warning);
+  }
+  json.set("warnings", std::move(warnings));
   if (by_seq && !rows.empty() && rows.front().seq && rows.back().seq) {
     json.set("first_seq", *rows.front().seq).set("last_seq", *rows.back().seq);
   }

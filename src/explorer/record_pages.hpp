@@ -35,6 +35,7 @@ struct RecordQuery {
   // After so long a page is given with the rows that it has, if any: where rows lie far apart,
   // nobody should wait for the last of a page to see the first.
   std::chrono::milliseconds soon{800};
+  std::vector<std::string> warnings;  // about times that probably mean a different one
 
   // The same for the same list, whatever its page.
   std::string list_key() const;

@@ -49,15 +49,27 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
   return {};
 }
 
+constexpr std::uint64_t k_max_now_us = 253'402'300'800'000'000;  // the year 10000
+
 Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
-                                                   const std::string& name) {
+                                                   const std::string& name, RecordQuery& query) {
   VARVE_ASSIGN(const std::string text, text_parameter(request, name, k_longest_value));
   if (text.empty()) {
     return std::nullopt;
   }
-  const auto time = base::parse_typed_time(text, io::system_environment().now_us());
+  // A client that repeats a slow request fixes `now`, so that "1h ago" stays the same query.
+  VARVE_ASSIGN(const auto now, unsigned_parameter(request, "now"));
+  if (now > k_max_now_us) {
+    return bad_parameter("now", "must be microseconds since 1970");
+  }
+  const auto time = base::parse_typed_time(
+      text, now ? static_cast<std::int64_t>(*now) : io::system_environment().now_us());
   if (!time) {
     return bad_parameter(name, std::string(base::k_time_forms));
+  }
+  // The page labels its time fields as UTC, so a missing offset needs no warning.
+  if (!time->warning.empty() && !text.contains(':')) {
+    query.warnings.push_back(name + ' ' + text + ": " + time->warning);
   }
   return time->microseconds;
 }
@@ -67,8 +79,8 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
   VARVE_ASSIGN(query.before, unsigned_parameter(request, "before"));
   VARVE_ASSIGN(query.predicate.seq_first, unsigned_parameter(request, "from"));
   VARVE_ASSIGN(query.predicate.seq_last, unsigned_parameter(request, "to"));
-  VARVE_ASSIGN(query.predicate.since_us, time_parameter(request, "since"));
-  VARVE_ASSIGN(query.predicate.until_us, time_parameter(request, "until"));
+  VARVE_ASSIGN(query.predicate.since_us, time_parameter(request, "since", query));
+  VARVE_ASSIGN(query.predicate.until_us, time_parameter(request, "until", query));
   VARVE_ASSIGN(const auto start, unsigned_parameter(request, "start"));
   query.start = start.value_or(0);
   VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
@@ -121,7 +133,7 @@ Result<RecordQuery> parse_record_query(const Format& format, const HttpRequest& 
   VARVE_ASSIGN(query.partial, flag_parameter(request, "partial"));
   VARVE_TRY(take_places(format, request, query));
   constexpr std::string_view k_own =
-      "face reverse partial after before from to since until start limit soon";
+      "face reverse partial after before from to since until now start limit soon";
   for (const auto& [name, value] : request.parameters) {
     if (name.starts_with("f.")) {
       VARVE_TRY(take_term(format, name.substr(2), value, query));

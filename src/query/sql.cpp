@@ -39,8 +39,13 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
     names.emplace_back(sqlite3_column_name(statement, i));
   }
   std::vector<SqlValue> values(static_cast<std::size_t>(columns));
+  bool warned = false;
   for (bool first = true;; first = false) {
     VARVE_ASSIGN(const bool there, connection.step(statement));
+    if (!warned && !connection.time_warning().empty()) {
+      warned = true;
+      sink.warning(connection.time_warning());
+    }
     if (first) {  // not where the statement fails at once
       VARVE_TRY(sink.columns(names));
     }

@@ -26,6 +26,8 @@ class SqlSink {
   virtual Result<void> columns(std::span<const std::string> names) = 0;
   // False to stop.
   virtual Result<bool> row(std::span<const SqlValue> values) = 0;
+  // Called at most once, for a time in the statement that probably means a different one.
+  virtual void warning(const std::string& /*text*/) {}
 };
 
 // Runs the statement; gives the worst verdict of what its scans read. Findings on the way go to the

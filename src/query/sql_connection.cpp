@@ -9,6 +9,7 @@
 
 #include "query/row_counts.hpp"
 #include "query/time_comparison.hpp"
+#include "query/time_function.hpp"
 #include "store/sql_names.hpp"
 
 namespace varve::query {
@@ -65,6 +66,14 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
                       SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
   if (rc == SQLITE_OK) {
     rc = add_tables(out->connection_, tables, observer);
+  }
+  if (rc == SQLITE_OK) {
+    rc =
+        add_time_function(out->connection_, [&first = out->time_warning_](const std::string& text) {
+          if (first.empty()) {
+            first = text;
+          }
+        });
   }
   if (rc == SQLITE_OK && observer.marks_times()) {
     rc = add_time_collation(out->connection_);

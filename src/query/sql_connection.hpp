@@ -71,6 +71,8 @@ class SqlConnection {
   Result<void> check_times(std::string_view statement) const;
   // True if there is a row; false at the end.
   Result<bool> step(sqlite3_stmt* statement);
+  // The first warning of varve_time(), or "".
+  const std::string& time_warning() const { return time_warning_; }
 
  private:
   explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
@@ -81,6 +83,7 @@ class SqlConnection {
 
   SqlObserver& observer_;
   std::vector<std::unique_ptr<StoreTables>> option_tables_;
+  std::string time_warning_;
   sqlite3* connection_ = nullptr;
 };
 

@@ -32,8 +32,8 @@ bool is_date_text(std::string_view text) {
 std::unexpected<Error> refuse_date(const std::string& column, const std::string& value) {
   return fail(ErrorCode::invalid_argument, "sql",
               "sql: " + column + " is an integer and cannot be compared with " + value +
-                  "; write unixepoch('2026-07-01') * 1000000 for a time in microseconds, or * 1000 "
-                  "for one in milliseconds");
+                  "; write varve_time('2026-07-01') for a time in microseconds, and divide it by "
+                  "1000 for one in milliseconds");
 }
 
 std::string date_in_quotes(const std::string& text) { return "'" + text.substr(0, 64) + "'"; }

@@ -23,6 +23,17 @@ TEST(TypedTime, ReadsEveryFormWithoutAWarning) {
       {"Sat, 04 Jul 2026 14:00:00 +0200", 0},
       {"Sat Jul  4 12:00:00 UTC 2026", 0},
       {"Sat Jul  4 15:00:00 +03 2026", 0},
+      {"Sat Jul  4 14:00:00 CEST 2026", 0},
+      {"Sat Jul  4 08:00:00 AM EDT 2026", 0},
+      {"Sat 04 Jul 2026 12:00:00 PM UTC", 0},
+      {"Sat 04 Jul 2026 12:30:00 AM UTC", -23 * k_hour / 2},
+      {"Sat  4 Jul 21:30:00 ACST 2026", 0},
+      {"July 4, 2026 1:00 pm BST", 0},
+      {"4 Jul 2026", -12 * k_hour},
+      {"2026/07/04 12:00Z", 0},
+      {"yesterday 14:00+02", -24 * k_hour},
+      {"an hour ago", -k_hour},
+      {"now-2h", -2 * k_hour},
       {"1783166400000000", 0},
       {"1783166400s", 0},
       {"1783166400000.5ms", 500},
@@ -56,6 +67,7 @@ TEST(TypedTime, WarnsWhenAnotherMeaningIsLikelier) {
       {"20260704", 20'260'704, "write 2026-07-04"},
       {"30s", 30'000'000, "write '30s ago'"},
       {"2026-07-04 12:00", k_noon, "read as UTC"},
+      {"today 9:00", k_noon - 3 * k_hour, "read as UTC"},
   };
   for (const auto& [text, microseconds, advice] : doubts) {
     const auto time = parse_typed_time(text, k_noon);
@@ -81,12 +93,26 @@ TEST(TypedTime, RefusesInvalidAmbiguousAndOverflowingText) {
                            "2026-07-04T12Z",
                            "2026-07-04T12:00+2",
                            "2026-07-04T12:00:00.Z",
-                           "Sat Jul  4 14:00:00 CEST 2026",
+                           "Sat Jul  4 14:00:00 XYZT 2026",
+                           "Sat Jul  4 14:00:00 PM UTC 2026",
+                           "Sat Jul  4 14:00:00 UTC",
+                           "Jul 2026",
+                           "Jul 042026",
+                           "07/04/2026",
+                           "2026/07-04",
+                           "yesterday noon",
+                           "now-",
                            "1 month ago",
                            "99999999999999w ago",
                            "99999999999999999s",
                            "99999999999999999999"}) {
     EXPECT_FALSE(parse_typed_time(text, k_noon)) << text;
+  }
+}
+
+TEST(CalendarTime, RefusesAmbiguousZonesOnEveryMachine) {
+  for (const std::string zone : {"CST", "CDT", "IST", "PST"}) {
+    EXPECT_FALSE(parse_calendar_time("2026-07-04 12:00 " + zone)) << zone;
   }
 }
 

@@ -154,6 +154,37 @@ static void salvage_torn(const char* path, const char* target) {
   read_store(target);
 }
 
+static void parse_times(void) {
+  int64_t microseconds = 0;
+  char* warning = NULL;
+  CHECK(varve_parse_time("1970-01-01 01:01+01", &microseconds, &warning, NULL) == VARVE_OK);
+  CHECK(microseconds == 60000000 && warning == NULL);
+  CHECK(varve_parse_time("1783166400", &microseconds, &warning, NULL) == VARVE_OK);
+  CHECK(microseconds == 1783166400 && warning != NULL && strstr(warning, "seconds") != NULL);
+  varve_text_free(warning);
+  CHECK(varve_parse_time("soon", &microseconds, &warning, NULL) == VARVE_INVALID_ARGUMENT);
+  CHECK(warning == NULL);
+}
+
+static void warn_of_invalid_record(const char* path) {
+  static const char k_empty_type[] =
+      "{\"kind\":\"create\",\"did\":\"did:plc:a\",\"record\":{\"$type\":\"\"}}";
+  static const char k_valid_with_mark[] =
+      "\xef\xbb\xbf{\"kind\":\"create\",\"did\":\"did:plc:a\",\"record\":{}}";
+  varve_writer* writer = NULL;
+  CHECK(varve_create("jss", path, NULL, NULL) == VARVE_OK);
+  CHECK(varve_writer_open(path, NULL, &writer, NULL) == VARVE_OK);
+  CHECK(varve_writer_append(writer, k_empty_type, strlen(k_empty_type), NULL) == VARVE_OK);
+  const char* warning = varve_writer_warning(writer);
+  CHECK(warning != NULL && strstr(warning, "$type") != NULL);
+  CHECK(varve_writer_append(writer, "7", 1, NULL) == VARVE_INVALID_ARGUMENT);
+  CHECK(varve_writer_warning(writer) == NULL);
+  CHECK(varve_writer_append(writer, k_valid_with_mark, strlen(k_valid_with_mark), NULL) ==
+        VARVE_OK);
+  CHECK(varve_writer_warning(writer) == NULL);
+  CHECK(varve_writer_close(writer, NULL) == VARVE_OK);
+}
+
 int main(int argc, char** argv) {
   char path[512], target[512];
   if (argc != 2) {
@@ -166,5 +197,8 @@ int main(int argc, char** argv) {
   read_store(path);
   call_wrongly(path);
   salvage_torn(path, target);
+  parse_times();
+  snprintf(path, sizeof path, "%s/warned.jss", argv[1]);
+  warn_of_invalid_record(path);
   return failures == 0 ? 0 : 1;
 }

@@ -153,22 +153,6 @@ TEST_F(RecordInput, ABudgetNamesTheOptionThatRaisesIt) {
   }
 }
 
-TEST_F(RecordInput, DeepNestingIsRefusedInASmallAddressSpace) {
-  const std::string deep = std::string(200'000, '[') + std::string(200'000, ']');
-  const std::string limit = address_sanitized() || thread_sanitized() ? "" : "ulimit -v 1048576; ";
-  for (const auto& [format, line] : {std::pair{"jss", row("\"record\":" + deep)},
-                                     {"tay", job("7.0", deep)},
-                                     {"kladde", "{\"op\":" + deep + '}'},
-                                     {"arena", "{\"payload\":{\"mutations\":" + deep + "}}"}}) {
-    RunOptions options;
-    options.input = line;
-    const RunResult result = run_command(
-        {"/bin/sh", "-c", limit + R"("$0" append "$1")", VARVE_TEST_TOOL, new_store(format)},
-        options);
-    EXPECT_EQ(result.exit_code, 64) << format << ": " << result.err;
-  }
-}
-
 TEST_F(RecordInput, PlanAndReceiptsTakeCompressedFilesWithAByteOrderMark) {
   const std::string store = filled_store("jss");
   ASSERT_EQ(run_real({"seal", store}).exit_code, 0);

@@ -218,10 +218,11 @@ TEST(SqlConditions, ATimeComparedWithADateInQuotesIsRefused) {
           "on @ > day"}) {
       const RunResult run = ask(statement);
       EXPECT_EQ(run.exit_code, 64) << c.column << ": " << statement;
-      EXPECT_THAT(run.err, HasSubstr("unixepoch(")) << c.column << ": " << statement;
+      EXPECT_THAT(run.err, HasSubstr("varve_time(")) << c.column << ": " << statement;
     }
     for (const char* statement :
          {"select 1 from # where @ >= unixepoch('2026-07-01') * 1000000",
+          "select 1 from # where @ >= varve_time('2026-07-01') or @ < varve_time('1h ago') / 1000",
           "select 1 from # where @ >= strftime('%s', '2026-07-01') * 1000000",
           "select 1 from # where date(@ / 1000000, 'unixepoch') >= '2026-07-01'",
           "select 1 from # where @ > '1783000000000000' or cast(@ as text) = 'x'",
@@ -231,6 +232,38 @@ TEST(SqlConditions, ATimeComparedWithADateInQuotesIsRefused) {
       EXPECT_EQ(run.exit_code, 0) << c.column << ": " << statement << "\n" << run.err;
     }
   }
+}
+
+TEST(SqlConditions, VarveTimeSelectsTheSameRowsAsSince) {
+  VARVE_REQUIRE_SHARED();
+  const std::string store = (shared_path("fixtures") / "jss/plan").string();
+  const auto sql = [&](const std::string& statement) {
+    return run_real({"sql", "--csv", store, statement});
+  };
+  const std::string middle =
+      lines_of(sql("select witnessed_at from log where seq > 1300").out).at(1);
+  for (const std::string& time : {std::to_string(std::stoll(middle)) + "us",
+                                  std::string("2000-01-01 01:00+01"), std::string("+9999w")}) {
+    const RunResult run =
+        sql("select seq from log where witnessed_at >= varve_time('" + time + "')");
+    EXPECT_EQ(run.err, "");
+    EXPECT_EQ(lines_of(run.out).size() - 1,
+              lines_of(run_real({"cat", "--since", time, store}).out).size())
+        << time;
+  }
+  EXPECT_THAT(run_real({"sql", "--plan", store,
+                        "select seq from log where witnessed_at >= varve_time('@7')"})
+                  .out,
+              HasSubstr("\"since\":7000000"));
+  EXPECT_EQ(run_real({"sql", "--json", store, "select varve_time(null) as t"}).out,
+            "{\"t\":null}\n");
+
+  const RunResult doubtful = sql("select varve_time(1783166400 + seq) from log");
+  EXPECT_EQ(doubtful.exit_code, 0);
+  EXPECT_THAT(lines_of(doubtful.err), testing::ElementsAre(HasSubstr("for seconds, write")));
+  const RunResult refused = sql("select varve_time('soon')");
+  EXPECT_EQ(refused.exit_code, 64);
+  EXPECT_THAT(refused.err, HasSubstr("varve_time('soon'): not a time"));
 }
 
 }  // namespace

@@ -189,8 +189,17 @@ TEST_F(SqliteExtension, RefusesATimeComparedWithADateInQuotes) {
     const RunResult run =
         shell("create virtual table e using varve('" + fixture("jss/all_kinds.jss") +
               "');\nselect count(*) from e where " + where + ";\n");
-    EXPECT_THAT(run.err, HasSubstr("unixepoch(")) << where << "\n" << run.out;
+    EXPECT_THAT(run.err, HasSubstr("varve_time(")) << where << "\n" << run.out;
   }
+}
+
+TEST_F(SqliteExtension, ConvertsTimesAndLogsDoubtfulOnes) {
+  const RunResult run = shell(
+      ".log stderr\nselect varve_time('1970-01-01 01:01+01'), varve_time(1783166400);\n"
+      "select varve_time('soon');\n");
+  EXPECT_EQ(run.out, "60000000|1783166400\n");
+  EXPECT_THAT(run.err, HasSubstr("for seconds, write 1783166400s"));
+  EXPECT_THAT(run.err, HasSubstr("varve_time('soon'): not a time"));
 }
 
 TEST_F(SqliteExtension, HonoursTheCollationOfAHostColumn) {

@@ -118,6 +118,16 @@ TEST_F(UserOutput, ATimeInSecondsGetsAWarningUnlessItsUnitIsGiven) {
   EXPECT_EQ(with_unit.err, "");
 }
 
+TEST_F(UserOutput, AnAmbiguousZoneIsAcceptedOnlyIfItIsTheMachinesOwn) {
+  const auto in_zone = [&](const std::string& zone) {
+    return run_command({"env", "TZ=" + zone, VARVE_TEST_TOOL, "sql", "--json", store_,
+                        "select varve_time('Thu Jan  1 12:00:00 CST 1970') / 3600000000 as hour"});
+  };
+  EXPECT_EQ(in_zone("CST-8").out, "{\"hour\":4}\n");
+  EXPECT_EQ(in_zone("CST6CDT,M3.2.0,M11.1.0").out, "{\"hour\":18}\n");
+  EXPECT_EQ(in_zone("UTC0").exit_code, 64);
+}
+
 TEST_F(UserOutput, APackedStoreIsNamedAsSuch) {
   ASSERT_EQ(run_command({"gzip", store_}).exit_code, 0);
   const RunResult result = run_real({"verify", store_ + ".gz"});

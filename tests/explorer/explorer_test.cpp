@@ -64,6 +64,19 @@ class ExplorerOfJss : public testing::Test {
   std::unique_ptr<serve::Explorer> explorer_;
 };
 
+TEST_F(ExplorerOfJss, WarnsOfATimeThatLooksLikeSeconds) {
+  EXPECT_THAT(records({{"since", "1783000000"}}).at("/warnings/0"),
+              testing::HasSubstr("for seconds, write 1783000000s"));
+  const Told page = records({{"since", "1783000000.000094s"}, {"until", "2027-01-01 12:00"}});
+  EXPECT_EQ(page.size("/warnings"), 0U);
+  EXPECT_THAT(seqs(page), testing::ElementsAre("95"));
+}
+
+TEST_F(ExplorerOfJss, ResolvesARelativeTimeAgainstTheGivenNow) {
+  EXPECT_THAT(seqs(records({{"since", "1h ago"}, {"now", "1783003600000093"}})),
+              testing::ElementsAre("94", "95"));
+}
+
 TEST_F(ExplorerOfJss, PagesAreTurnedForwardAndBack) {
   EXPECT_THAT(seqs(records({{"limit", "3"}})), testing::ElementsAre("1", "2", "3"));
   EXPECT_THAT(seqs(records({{"limit", "3"}, {"after", "3"}})), testing::ElementsAre("4", "5", "6"));

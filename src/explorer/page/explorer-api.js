@@ -28,6 +28,8 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
       else if (one === "" && name === "file") query.append(name, "");
     }
   }
+  // Every retry must be the same query, also for a relative time such as "1h ago".
+  if (query.has("since") || query.has("until")) query.set("now", Date.now() * 1000);
   const url = path + (query.size ? `?${query}` : "");
   let shown = false;
   const slow = setTimeout(() => { shown = true; count(1); }, 150);

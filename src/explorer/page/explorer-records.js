@@ -170,7 +170,8 @@ function pageOf(context, told, info, face) {
     context.go("record", key !== null ? { key, face: parameters.face } : place);
   };
   const columns = info.columns ? info.columns[face] : [];
-  return [gaps(context, told), told.rows.length === 0
+  const warnings = told.warnings.map((warning) => el("div", { class: "problem mild" }, el("p", {}, warning)));
+  return [...warnings, gaps(context, told), told.rows.length === 0
     ? empty(Number(told.start) || parameters.after ? "There are no more records." : "No records match.")
     : table(told, columns, open), pager(context, told, bySeq)];
 }

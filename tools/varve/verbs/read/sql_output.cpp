@@ -31,7 +31,7 @@ void append_real(std::string& out, double value) {
 
 class JsonOutput final : public SqlOutput {
  public:
-  explicit JsonOutput(Session& session) : session_(session) {}
+  explicit JsonOutput(Session& session) : SqlOutput(session) {}
 
   // A name that repeats gets a number, so that no value hides another.
   Result<void> columns(std::span<const std::string> names) override {
@@ -82,14 +82,13 @@ class JsonOutput final : public SqlOutput {
     }
   }
 
-  Session& session_;
   std::vector<std::string> keys_;
   std::string line_;
 };
 
 class CsvOutput final : public SqlOutput {
  public:
-  explicit CsvOutput(Session& session) : session_(session), guard_(session.has("spreadsheet")) {}
+  explicit CsvOutput(Session& session) : SqlOutput(session), guard_(session.has("spreadsheet")) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
@@ -130,7 +129,6 @@ class CsvOutput final : public SqlOutput {
     }
   }
 
-  Session& session_;
   output::FormulaGuard guard_;
   std::string line_;
 };
@@ -140,7 +138,7 @@ class CsvOutput final : public SqlOutput {
 class TableOutput final : public SqlOutput {
  public:
   explicit TableOutput(Session& session)
-      : session_(session),
+      : SqlOutput(session),
         fitted_(terminal::is_terminal(session.context().output)),
         max_width_(session.width()) {}
 
@@ -280,7 +278,6 @@ class TableOutput final : public SqlOutput {
     return session_.out().write(line_);
   }
 
-  Session& session_;
   bool fitted_;
   std::size_t max_width_;
   bool shortened_ = false;

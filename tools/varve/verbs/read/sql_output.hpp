@@ -11,8 +11,13 @@ namespace varve::cli {
 
 class SqlOutput : public query::SqlSink {
  public:
+  explicit SqlOutput(Session& session) : session_(session) {}
+  void warning(const std::string& text) override { session_.warn_once(text); }
   // Writes what is held back.
   virtual Result<void> finish() { return {}; }
+
+ protected:
+  Session& session_;
 };
 
 // By --json and --csv; the session outlives it.

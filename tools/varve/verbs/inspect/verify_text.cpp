@@ -255,10 +255,10 @@ std::string receipt_text(const VerifyReport& report) {
     return {};
   }
   std::string out = fmt::format(
-      "receipt: skipped {} (of {}, {} unchanged); checked {}\nbit rot in the skipped bytes is not "
+      "receipt: skipped {} in {} of {}; checked {}\nbit rot in the skipped bytes is not "
       "detected\n",
-      counted(use.bytes_taken, "byte"), counted(use.parts, "part"),
-      counted(use.parts_taken, "part"), counted(report.counts.bytes, "byte"));
+      counted(use.bytes_taken, "byte"), grouped(use.parts_taken), counted(use.parts, "part"),
+      counted(report.counts.bytes, "byte"));
   for (const std::string& reason : use.reasons) {
     out += "receipt: " + printable(reason) + '\n';
   }

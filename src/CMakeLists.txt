@@ -27,7 +27,8 @@ set_source_files_properties(base/compression.cpp output/arrow/arrow_codes.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
-                            query/time_comparison.cpp PROPERTIES UNITY_GROUP query_module)
+                            query/time_comparison.cpp query/time_function.cpp
+                            PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp
                             PROPERTIES UNITY_GROUP query_program)
 target_compile_definitions(varve_objects PRIVATE VARVE_VERSION="${PROJECT_VERSION}")

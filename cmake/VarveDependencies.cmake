@@ -12,10 +12,11 @@ pkg_check_modules(VARVE_ARGON2 REQUIRED IMPORTED_TARGET libargon2)
 pkg_check_modules(VARVE_SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 # Headers alone.
 find_path(VARVE_FLATBUFFERS flatbuffers/flatbuffers.h REQUIRED)
+# Headers alone, too: the library is loaded at the first use of an address.
+find_package(CURL 7.75 REQUIRED)
 find_package(simdjson REQUIRED)
 find_package(fmt REQUIRED)
 if(VARVE_BUILD_TOOL)
   find_package(CLI11 REQUIRED)
-  pkg_check_modules(VARVE_HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
   find_package(wslay REQUIRED)
 endif()

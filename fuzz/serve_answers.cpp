@@ -2,6 +2,7 @@
 // What the server of a remote archive may answer, and what a client may ask it for.
 #include "fuzz/require.hpp"
 #include "remote/remote_archive.hpp"
+#include "remote/remote_objects.hpp"
 
 namespace {
 
@@ -41,6 +42,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto page = serve::parse_segment_page(text)) {
     for (const serve::RemoteSegment& segment : page->segments) {
       require(!segment.name.empty() && segment.checksum != 0);
+    }
+  }
+  if (const auto page = serve::parse_object_page(text)) {
+    for (const serve::ObjectPage::Object& object : page->objects) {
+      require(object.key.size() <= text.size());
     }
   }
   if (const auto range = serve::parse_content_range(text)) {

@@ -4,6 +4,9 @@ file(GLOB_RECURSE varve_sources CONFIGURE_DEPENDS
      base/*.cpp io/*.cpp model/*.cpp engine/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
      store/*.cpp query/*.cpp output/*.cpp
      "${PROJECT_SOURCE_DIR}/bindings/c/*.cpp")
+# The client of remote stores needs HTTP's message types and nothing else of the server.
+file(GLOB client_sources CONFIGURE_DEPENDS remote/*.cpp http/http.cpp)
+list(APPEND varve_sources ${client_sources})
 if(VARVE_BASE_ONLY)
   file(GLOB varve_sources CONFIGURE_DEPENDS base/*.cpp io/*.cpp)
 endif()
@@ -19,7 +22,7 @@ target_link_libraries(varve_objects PUBLIC varve_settings ${varve_libraries})
 target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
-target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}")
+target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS})
 varve_precompile(varve_objects)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.
@@ -52,20 +55,14 @@ if(VARVE_BUILD_SHARED)
   add_library(varve::varve_shared ALIAS varve_shared)
 endif()
 
-# The server and the client of remote archives are the program's, not the library's: who embeds
-# Varve does not inherit an HTTP stack.
+# The server, and the clients that keep local copies, belong to the program, not to the library.
 if(VARVE_BUILD_TOOL)
-  # The client needs HTTP's message types and nothing else of the server.
-  file(GLOB_RECURSE remote_sources CONFIGURE_DEPENDS remote/*.cpp)
-  add_library(varve_remote STATIC ${remote_sources} http/http.cpp)
+  file(GLOB remote_sources CONFIGURE_DEPENDS remote/*/*.cpp)
+  add_library(varve_remote STATIC ${remote_sources})
   target_include_directories(varve_remote PUBLIC "${PROJECT_SOURCE_DIR}/src")
-  target_link_libraries(varve_remote PUBLIC varve
-                        PRIVATE varve_settings $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
-                                PkgConfig::VARVE_HTTPLIB)
+  target_link_libraries(varve_remote PUBLIC varve PRIVATE varve_settings wslay)
   varve_precompile(varve_remote)
   varve_batch(varve_remote)
-  # The kernel's header for TCP cannot stand beside the C library's.
-  set_source_files_properties(remote/received_bytes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
   file(GLOB serve_sources CONFIGURE_DEPENDS http/*.cpp serve/*.cpp explorer/*.cpp)
   list(REMOVE_ITEM serve_sources "${CMAKE_CURRENT_SOURCE_DIR}/http/http.cpp")

@@ -21,7 +21,7 @@ const char* read_authority(RemoteAddress& address) {
   const std::string text = address.authority();
   const bool numeric = text.starts_with('[');  // IPv6
   if (numeric && text.find(']') == std::string::npos) {
-    return "the address has a bracket without its end";
+    return "the address has an unclosed bracket";
   }
   const std::size_t end = std::min(text.find(numeric ? ']' : ':'), text.size());
   address.host = numeric ? text.substr(1, end - 1) : text.substr(0, end);
@@ -35,7 +35,7 @@ const char* read_authority(RemoteAddress& address) {
   }
   const auto port = base::whole_number<std::uint16_t>(std::string_view(rest).substr(1));
   if (!rest.starts_with(':') || !port || *port == 0) {
-    return "a port is a number from 1 to 65535, behind the host and a colon";
+    return "the port must be a number from 1 to 65535";
   }
   address.port = *port;
   return nullptr;
@@ -44,16 +44,29 @@ const char* read_authority(RemoteAddress& address) {
 }  // namespace
 
 bool is_remote(std::string_view store) {
-  return store.starts_with("http://") || store.starts_with("https://");
+  return store.starts_with("http://") || store.starts_with("https://") ||
+         store.starts_with("s3://");
+}
+
+std::string shown_address(std::string_view url) {
+  if (!is_remote(url)) {
+    return std::string(url);
+  }
+  // The key of an object may contain any character.
+  std::string out(url.starts_with("s3://") ? url : url.substr(0, url.find_first_of("?#")));
+  const std::size_t host = out.find("://") + 3;
+  const std::size_t user = out.rfind('@', out.find('/', host));
+  return user == std::string::npos ? out : out.erase(host, user + 1 - host);
 }
 
 Result<RemoteAddress> RemoteAddress::parse(const std::string& url) {
   const auto refuse = [&](const char* why) {
     return fail(ErrorCode::invalid_argument, "usage",
-                std::string(why) + "; a remote archive is http://HOST[:PORT][/PATH]", url);
+                std::string(why) + "; a remote archive is http://HOST[:PORT][/PATH]",
+                shown_address(url));
   };
-  if (!is_remote(url) || url.size() > k_most_url_bytes) {
-    return refuse("this is no address");
+  if (!is_remote(url) || url.starts_with("s3://") || url.size() > k_most_url_bytes) {
+    return refuse("this is not an http(s) address");
   }
   if (!std::ranges::all_of(url, [](char c) {
         return is_plain(c) || std::string_view(":/[]%").find(c) != std::string_view::npos;

@@ -17,16 +17,11 @@ namespace {
 
 using simdjson::dom::element;
 
-std::unexpected<Error> malformed(std::string message) {
-  return fail(ErrorCode::io, "remote-answer",
-              "the server's answer is refused: " + std::move(message));
-}
-
 Result<element> parse_object(simdjson::dom::parser& parser, std::string_view json) {
   element document;
   if (parser.parse(json.data(), json.size()).get(document) != simdjson::SUCCESS ||
       !document.is_object()) {
-    return malformed("it is no JSON object");
+    return invalid_reply("it is not a JSON object");
   }
   return document;
 }
@@ -35,7 +30,7 @@ Result<element> parse_object(simdjson::dom::parser& parser, std::string_view jso
 Result<std::uint64_t> number_of(element object, const char* key) {
   std::int64_t number = 0;
   if (object[key].get_int64().get(number) != simdjson::SUCCESS || number < 0) {
-    return malformed(std::string(key) + " is missing, negative or no integer");
+    return invalid_reply(std::string(key) + " is missing, negative or not an integer");
   }
   return static_cast<std::uint64_t>(number);
 }
@@ -43,7 +38,7 @@ Result<std::uint64_t> number_of(element object, const char* key) {
 Result<std::string_view> text_of(element object, const char* key) {
   std::string_view text;
   if (object[key].get_string().get(text) != simdjson::SUCCESS) {
-    return malformed(std::string(key) + " is missing or no text");
+    return invalid_reply(std::string(key) + " is missing or not a string");
   }
   return text;
 }
@@ -62,11 +57,11 @@ Result<Named> named(element entry) {
   VARVE_ASSIGN(const std::string_view checksum, text_of(entry, "checksum"));
   const auto number = jss::segment_number(name);
   if (!number || *number != out.index) {
-    return malformed("a name is not that of segment " + std::to_string(out.index));
+    return invalid_reply("a name is not that of segment " + std::to_string(out.index));
   }
   const auto hash = base::whole_number<std::uint64_t>(checksum, 16);
   if (checksum.size() != 16 || !hash || *hash == 0) {
-    return malformed("a checksum is not 16 hexadecimal digits");
+    return invalid_reply("a checksum is not 16 hexadecimal digits");
   }
   out.checksum = *hash;
   out.name = name;
@@ -92,7 +87,7 @@ void read_extent(element entry, RemoteSegment& segment) {
 Result<simdjson::dom::array> list_of(element object, const char* key) {
   simdjson::dom::array list;
   if (object[key].get_array().get(list) != simdjson::SUCCESS) {
-    return malformed(std::string(key) + " is missing or no list");
+    return invalid_reply(std::string(key) + " is missing or not an array");
   }
   return list;
 }
@@ -104,15 +99,15 @@ Result<std::vector<jss::SnapshotPlan::Blocks>> runs_of(element entry) {
     VARVE_ASSIGN(const std::uint64_t first, number_of(run, "first"));
     VARVE_ASSIGN(const std::uint64_t last, number_of(run, "last"));
     if (last < first || last >= jss::k_max_blocks) {
-      return malformed("a range of blocks ends before it begins, or beyond every segment");
+      return invalid_reply("a range of blocks is reversed or out of bounds");
     }
     if (!out.empty() && first <= out.back().last) {
-      return malformed("ranges of blocks do not ascend");
+      return invalid_reply("ranges of blocks do not ascend");
     }
     out.push_back({static_cast<std::uint32_t>(first), static_cast<std::uint32_t>(last)});
   }
   if (out.empty()) {
-    return malformed("an entry of mode blocks has no ranges");
+    return invalid_reply("an entry of mode blocks has no ranges");
   }
   return out;
 }
@@ -127,12 +122,12 @@ Result<jss::SnapshotPlan::Segment> plan_entry(element entry) {
   VARVE_ASSIGN(out.max_seq, number_of(entry, "maxSeq"));
   VARVE_ASSIGN(const std::string_view mode, text_of(entry, "mode"));
   if (out.max_seq < out.min_seq) {
-    return malformed("maxSeq is below minSeq");
+    return invalid_reply("maxSeq is below minSeq");
   }
   if (mode == "blocks") {
     VARVE_ASSIGN(out.blocks, runs_of(entry));
   } else if (mode != "segment") {
-    return malformed("an entry has a mode that is unknown");
+    return invalid_reply("an entry has an unknown mode");
   }
   return out;
 }
@@ -164,16 +159,13 @@ Result<SegmentPage> parse_segment_page(std::string_view json) {
     VARVE_ASSIGN(segment.size_bytes, number_of(entry, "sizeBytes"));
     read_extent(entry, segment);
     if (!out.segments.empty() && segment.index <= out.segments.back().index) {
-      return malformed("segments do not ascend");
+      return invalid_reply("segments do not ascend");
     }
     out.segments.push_back(std::move(segment));
   }
   std::string_view cursor;
   if (document["cursor"].get_string().get(cursor) == simdjson::SUCCESS) {
     out.cursor = cursor;
-  }
-  if (!out.cursor.empty() && out.segments.empty()) {
-    return malformed("an empty page says that more follow");
   }
   return out;
 }
@@ -185,7 +177,7 @@ Result<jss::SnapshotPlan> parse_plan(std::string_view json) {
   VARVE_ASSIGN(out.planned_through_seq, number_of(document, "plannedThroughSeq"));
   VARVE_ASSIGN(out.sealed_tip_seq, number_of(document, "sealedTipSeq"));
   if (out.planned_through_seq > out.sealed_tip_seq) {
-    return malformed("plannedThroughSeq is above sealedTipSeq");
+    return invalid_reply("plannedThroughSeq is above sealedTipSeq");
   }
   VARVE_ASSIGN(const simdjson::dom::array segments, list_of(document, "segments"));
   for (const element entry : segments) {

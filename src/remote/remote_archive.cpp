@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_archive.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "base/bytes.hpp"
 #include "jss/codec/layout.hpp"
+#include "jss/codec/names.hpp"
 
 namespace varve::serve {
 
@@ -16,16 +20,27 @@ constexpr std::uint64_t k_most_page_bytes = std::uint64_t{16} << 20;
 // 100,000 entries of a little over 200 bytes, and room for servers with larger pages.
 constexpr std::uint64_t k_most_plan_bytes = std::uint64_t{64} << 20;
 constexpr std::size_t k_most_segments = std::size_t{1} << 20;
-
-std::string text_or_empty(const std::string* text) {
-  return text != nullptr ? *text : std::string();
-}
+constexpr unsigned k_max_empty_pages = 1000;  // in a row
 
 bool is_same_segment(const jss::Header& header, const RemoteSegment& listed) {
   return header.max_seq != 0 && listed.bounds == bounds_of(header);
 }
 
-std::uint64_t last_byte(std::uint64_t offset, std::uint64_t length) { return offset + length - 1; }
+// All zero unless `start` begins as a segment does.
+jss::Header header_in(std::string_view start) {
+  return start.size() >= jss::k_header_bytes && start.starts_with(jss::k_magic)
+             ? jss::load_header(base::as_bytes(start).data())
+             : jss::Header();
+}
+
+// A document that only the closing of the connection ended was cut unless it parses.
+template <auto parse>
+Result<void> check_not_cut(const RemoteAnswer& answer) {
+  if (answer.ends_by_close) {
+    VARVE_TRY(parse(answer.body));
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -43,15 +58,10 @@ bool has_only_rows(const jss::Header& header, const RemoteSegment& listed) {
          (is_same_segment(header, listed) && header.event_count <= listed.rows);
 }
 
-bool is_changed_generation(const Error& error) {
-  return error.code == ErrorCode::locked && error.reason == "changed-while-reading";
-}
-
 Result<std::shared_ptr<RemoteArchive>> RemoteArchive::connect(const RemoteAddress& address,
                                                               RemoteOptions options) {
-  VARVE_ASSIGN(auto http, HttpClient::create(address, std::move(options)));
-  return std::shared_ptr<RemoteArchive>(
-      new RemoteArchive(address.archive_url(), address.base_path, std::move(http)));
+  VARVE_ASSIGN(auto client, HttpClient::create(address, std::move(options)));
+  return std::shared_ptr<RemoteArchive>(new RemoteArchive(address, std::move(client)));
 }
 
 std::string RemoteArchive::target(std::string_view service, std::string_view query) const {
@@ -65,61 +75,94 @@ std::string RemoteArchive::target(std::string_view service, std::string_view que
   return out;
 }
 
-std::unexpected<Error> RemoteArchive::refuse(std::string message) const {
-  return fail(ErrorCode::io, "remote-answer",
-              "the server's answer is refused: " + std::move(message), url_);
-}
-
-Error RemoteArchive::at(Error error, const std::string& segment, std::uint64_t offset) const {
-  error.path = segment.empty() ? url_ : url_ + "/" + segment;
-  error.offset = offset;
-  return error;
+Result<SegmentPage> RemoteArchive::list_page(const std::string& cursor, unsigned limit) {
+  RemoteRequest request;
+  request.target = target("listSegments",
+                          fmt::format("limit={}{}{}", limit,
+                                      cursor.empty() ? "" : "&cursor=", encode_in_query(cursor)));
+  request.max_bytes = k_most_page_bytes;
+  request.check = check_not_cut<parse_segment_page>;
+  VARVE_ASSIGN(const RemoteAnswer answer, http().send(request));
+  return parse_segment_page(answer.body);
 }
 
 Result<std::vector<RemoteSegment>> RemoteArchive::list() {
   std::vector<RemoteSegment> out;
   std::string cursor;
+  unsigned empty_pages = 0;
   do {
-    RemoteRequest request;
-    request.target =
-        target("listSegments",
-               "limit=1000" + (cursor.empty() ? "" : "&cursor=" + encode_in_query(cursor)));
-    request.max_bytes = k_most_page_bytes;
-    auto answer = http_->send(request);
-    if (!answer) {
-      Error error = at(std::move(answer).error(), "", 0);
+    auto page = list_page(cursor, 1000);
+    if (page && page->segments.empty() && !page->cursor.empty() &&
+        (page->cursor == cursor || ++empty_pages > k_max_empty_pages)) {
+      page = invalid_reply("the listing does not advance");
+    }
+    if (!page) {
+      Error error = at(std::move(page).error(), "", 0);
       if (error.system_errno == ENOENT) {
         error.code = ErrorCode::not_a_store;
         error.message = "there is no jss archive at this address: " + error.message;
       }
       return std::unexpected(std::move(error));
     }
-    auto page = parse_segment_page(answer->body);
-    if (!page) {
-      return std::unexpected(at(std::move(page).error(), "", 0));
-    }
     for (RemoteSegment& segment : page->segments) {
       if (!out.empty() && segment.index <= out.back().index) {
-        return refuse("pages of segments do not ascend");
+        return std::unexpected(at(invalid_reply("pages of segments do not ascend").error(), "", 0));
       }
       out.push_back(std::move(segment));
+      empty_pages = 0;
     }
     if (out.size() > k_most_segments) {
-      return fail(ErrorCode::limit, "limit",
-                  "the server lists more segments than an archive may have", url_);
+      return fail(ErrorCode::limit, "limit", "the server lists more than 1,048,576 segments",
+                  url());
     }
     cursor = std::move(page->cursor);
   } while (!cursor.empty());
+  const std::lock_guard lock(mutex_);
+  listed_.clear();
+  for (const RemoteSegment& segment : out) {
+    listed_.emplace(segment.name, segment);
+  }
   return out;
+}
+
+Result<bool> RemoteArchive::responds(const std::string& segment) {
+  Error error;
+  if (segment.empty()) {
+    auto page = list_page("", 1);
+    if (page) {
+      return true;
+    }
+    error = std::move(page).error();
+  } else {
+    // The head of the reply is enough; a server without ranges would send the whole segment.
+    bool found = false;
+    BodyReceiver receiver;
+    receiver.begin = [&](const RemoteAnswer& answer) -> Result<void> {
+      found = !answer.text_of("Content-Type").starts_with("text/html");
+      return invalid_reply("its body is not needed");
+    };
+    auto answer = http().send(range_request(segment, nullptr, 0, 1), &receiver);
+    if (found || answer) {
+      return found;
+    }
+    error = std::move(answer).error();
+  }
+  if (error.reason == "remote-answer" || error.reason == "http-501" ||
+      (error.reason.starts_with("http-4") && error.code != ErrorCode::locked)) {
+    return false;
+  }
+  return std::unexpected(at(std::move(error), segment, 0));
 }
 
 Result<jss::SnapshotPlan> RemoteArchive::plan(const jss::SnapshotRequest& wanted) {
   RemoteRequest request;
   request.method = "POST";
   request.target = target("planSnapshot", "");
-  request.body = plan_request_json(wanted);
+  const std::string body = plan_request_json(wanted);
+  request.body = body;
+  request.check = check_not_cut<parse_plan>;
   request.max_bytes = k_most_plan_bytes;
-  auto answer = http_->send(request);
+  auto answer = http().send(request);
   if (!answer) {
     Error error = at(std::move(answer).error(), "", 0);
     if (error.reason == "http-400") {
@@ -140,137 +183,75 @@ Result<std::string> RemoteArchive::block(const std::string& segment, std::uint32
   request.target = target(
       "getBlock", "segment=" + encode_in_query(segment) + "&blockIndex=" + std::to_string(block));
   request.max_bytes = max_bytes;
-  auto answer = http_->send(request);
+  auto answer = http().send(request);
   if (!answer) {
     return std::unexpected(at(std::move(answer).error(), segment, 0));
   }
   if (answer->status != 200) {
-    return std::unexpected(at(refuse("a block was not sent whole").error(), segment, 0));
+    return std::unexpected(at(invalid_reply("it holds only part of a block").error(), segment, 0));
   }
   return std::move(answer->body);
 }
 
-RemoteRequest RemoteArchive::range_request(const std::string& segment, const Generation* generation,
-                                           std::uint64_t offset, std::uint64_t length) const {
+RemoteRequest RemoteArchive::file_request(const std::string& name) const {
   RemoteRequest request;
-  request.target = target("getSegment", "name=" + encode_in_query(segment));
-  request.headers.emplace(
-      "Range", "bytes=" + std::to_string(offset) + "-" + std::to_string(last_byte(offset, length)));
-  if (generation != nullptr) {
-    request.headers.emplace("If-Range", generation->etag);
-  }
-  request.max_bytes = length;
+  request.target = target("getSegment", "name=" + encode_in_query(name));
   return request;
 }
 
-Result<void> RemoteArchive::check_range(const RemoteAnswer& answer, const std::string& segment,
-                                        const Generation& generation, std::uint64_t offset,
-                                        std::uint64_t length) const {
-  if (answer.status != 206 || text_or_empty(answer.header("ETag")) != generation.etag) {
-    return std::unexpected(at(fail(ErrorCode::locked, "changed-while-reading",
-                                   "the segment was replaced on the server while it was read")
-                                  .error(),
-                              segment, offset));
-  }
-  const auto range = parse_content_range(text_or_empty(answer.header("Content-Range")));
-  if (!range || range->first != offset || range->last != last_byte(offset, length) ||
-      range->size != generation.size_bytes) {
-    return std::unexpected(
-        at(refuse("it holds another range than was asked for").error(), segment, offset));
-  }
-  return {};
+bool RemoteArchive::may_be_file(const std::string& name) {
+  return jss::segment_number(name).has_value();
 }
 
-Result<std::string> RemoteArchive::range(const std::string& segment, const Generation& generation,
-                                         std::uint64_t offset, std::uint64_t length,
-                                         const std::atomic<bool>* cancelled) {
-  const RemoteRequest request = range_request(segment, &generation, offset, length);
-  const auto given_up = [&] { return cancelled != nullptr && *cancelled; };
-  std::string bytes;
-  BodyReceiver receiver;
-  // Looked at before the body: a whole new generation is not downloaded to be thrown away.
-  receiver.begin = [&](const RemoteAnswer& answer) -> Result<void> {
-    VARVE_TRY(check_range(answer, segment, generation, offset, length));
-    bytes.clear();
-    bytes.reserve(length);
-    return {};
-  };
-  receiver.take = [&](std::string_view piece) -> Result<void> {
-    if (given_up()) {
-      return fail(ErrorCode::io, "cancelled", "nobody waits for it any more");
-    }
-    bytes += piece;
-    return {};
-  };
-  RetryPauses pauses(options());
-  for (;;) {
-    auto answer = http_->attempt(request, &receiver);
-    if (answer) {
-      if (answer->status == 416) {
-        VARVE_TRY(check_range(*answer, segment, generation, offset, length));
-      }
-      if (bytes.size() == length) {
-        return bytes;
-      }
-      answer = std::unexpected(RemoteFailure{
-          fail(ErrorCode::io, "remote-answer", "the server's answer ended too early").error(),
-          true,
-          {}});
-    }
-    if (given_up() || !pauses.wait_after(answer.error())) {
-      return std::unexpected(at(std::move(answer).error().error, segment, offset));
-    }
+Result<std::vector<io::DirectoryEntry>> RemoteArchive::entries(const std::string&) {
+  VARVE_ASSIGN(const auto segments, list());
+  std::vector<io::DirectoryEntry> out;
+  out.reserve(segments.size());
+  for (const RemoteSegment& one : segments) {
+    out.push_back({one.name, remote_file_identity(one.checksum, one.size_bytes, one.checksum)});
   }
-}
-
-Result<RangeAnswer> RemoteArchive::probe(const std::string& segment, std::uint64_t length,
-                                         std::uint64_t max_whole_bytes) {
-  RemoteRequest request = range_request(segment, nullptr, 0, length);
-  request.max_bytes = std::max(length, max_whole_bytes);
-  auto answer = http_->send(request);
-  if (!answer) {
-    return std::unexpected(at(std::move(answer).error(), segment, 0));
-  }
-  RangeAnswer out;
-  out.generation.etag = text_or_empty(answer->header("ETag"));
-  if (out.generation.etag.starts_with("W/")) {
-    out.generation.etag.clear();  // a weak one does not tell generations apart
-  }
-  out.bytes = std::move(answer->body);
-  if (answer->status == 200) {
-    out.whole = true;
-    out.generation.size_bytes = out.bytes.size();
-    return out;
-  }
-  const auto range = parse_content_range(text_or_empty(answer->header("Content-Range")));
-  if (answer->status != 206 || !range || range->first != 0 || out.bytes.size() != range->last + 1 ||
-      range->last + 1 != std::min(length, range->size)) {
-    return std::unexpected(
-        at(refuse("it holds another range than was asked for").error(), segment, 0));
-  }
-  out.generation.size_bytes = range->size;
   return out;
 }
 
-RemoteRequest RemoteArchive::whole_request(const std::string& segment,
-                                           std::uint64_t max_bytes) const {
-  RemoteRequest request;
-  request.target = target("getSegment", "name=" + encode_in_query(segment));
-  request.max_bytes = max_bytes;
-  return request;
+std::optional<RemoteSegment> RemoteArchive::listed(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = listed_.find(name);
+  return found == listed_.end() ? std::nullopt : std::optional(found->second);
 }
 
-Result<RangeAnswer> RemoteArchive::whole(const std::string& segment, std::uint64_t max_bytes) {
-  auto answer = http_->send(whole_request(segment, max_bytes));
-  if (!answer) {
-    return std::unexpected(at(std::move(answer).error(), segment, 0));
+// The header checksum distinguishes generations. An earlier generation than the listed one, which a
+// cache may have, passes for it, because its extra rows hide nothing. A later one lacks rows that
+// were dropped for newer ones, which may not be listed yet.
+io::FileIdentity RemoteArchive::identify(const std::string& name, const RangeAnswer& start) {
+  const jss::Header header = header_in(start.bytes);
+  const auto segment = listed(name);
+  const bool as_listed = segment && has_all_rows(header, *segment);
+  return remote_file_identity(header.checksum, start.generation.size_bytes,
+                              as_listed ? segment->checksum : header.checksum);
+}
+
+Result<void> RemoteArchive::check_delivery(const std::string& name, const RemoteAnswer& answer,
+                                           std::string_view start, std::uint64_t size_bytes) {
+  VARVE_TRY(RemoteSource::check_delivery(name, answer, start, size_bytes));
+  const std::uint64_t checksum = header_in(start).checksum;
+  const bool size_is_stated = answer.status == 206 || !answer.ends_by_close;
+  auto segment = listed(name);
+  if (segment && segment->size_bytes == size_bytes) {
+    return {};
   }
-  RangeAnswer out;
-  out.whole = true;
-  out.generation.etag = text_or_empty(answer->header("ETag"));
-  out.bytes = std::move(answer->body);
-  out.generation.size_bytes = out.bytes.size();
-  return out;
+  if (size_is_stated && checksum != 0 && (!segment || segment->checksum != checksum)) {
+    return {};
+  }
+  if (!segment || segment->checksum != checksum) {
+    VARVE_TRY(list());
+    segment = listed(name);
+  }
+  if (segment && segment->size_bytes == size_bytes) {
+    return {};
+  }
+  return invalid_reply(segment ? fmt::format("it has {} bytes, but the listed segment has {}",
+                                             size_bytes, segment->size_bytes)
+                               : "it is not a segment that the server lists");
 }
 
 }  // namespace varve::serve

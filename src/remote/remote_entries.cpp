@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_entries.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace varve::serve {
@@ -11,7 +12,7 @@ Result<std::optional<RemoteEntry>> ListedEntries::next() {
   }
   const std::size_t at = reverse_ ? segments_.size() - 1 - done_ : done_;
   ++done_;
-  return RemoteEntry{segments_[at], {}};
+  return RemoteEntry{segments_[at].name, {}};
 }
 
 Result<std::optional<RemoteEntry>> PlannedEntries::next() {
@@ -23,6 +24,24 @@ Result<std::optional<RemoteEntry>> PlannedEntries::next() {
   }
   jss::SnapshotPlan::Segment& entry = page_.segments[position_++];
   return RemoteEntry{std::move(entry.name), std::move(entry.blocks)};
+}
+
+Result<std::optional<RemoteEntry>> ReversedEntries::next() {
+  while (forward_ != nullptr) {
+    VARVE_ASSIGN(auto entry, forward_->next());
+    if (entry) {
+      std::ranges::reverse(entry->blocks);
+      entries_.push_back(*std::move(entry));
+    } else {
+      forward_ = nullptr;
+    }
+  }
+  if (entries_.empty()) {
+    return std::nullopt;
+  }
+  RemoteEntry last = std::move(entries_.back());
+  entries_.pop_back();
+  return last;
 }
 
 Result<void> PlannedEntries::next_page() {
@@ -39,8 +58,7 @@ Result<void> PlannedEntries::next_page() {
     tip_ = page_.sealed_tip_seq;
   }
   if (page_.planned_through_seq <= cursor_ && cursor_ < *tip_) {
-    return fail(ErrorCode::io, "remote-answer",
-                "the server's answer is refused: the plan does not advance", archive_.url());
+    return std::unexpected(archive_.at(invalid_reply("the plan does not advance").error(), "", 0));
   }
   cursor_ = page_.planned_through_seq;
   return {};

@@ -28,12 +28,12 @@ class RemoteEntries {
 // The list as it stands, or backwards.
 class ListedEntries final : public RemoteEntries {
  public:
-  ListedEntries(const std::vector<std::string>& segments, bool reverse)
+  ListedEntries(const std::vector<RemoteSegment>& segments, bool reverse)
       : segments_(segments), reverse_(reverse) {}
   Result<std::optional<RemoteEntry>> next() override;
 
  private:
-  const std::vector<std::string>& segments_;
+  const std::vector<RemoteSegment>& segments_;
   bool reverse_;
   std::size_t done_ = 0;
 };
@@ -44,6 +44,8 @@ class PlannedEntries final : public RemoteEntries {
   PlannedEntries(RemoteArchive& archive, jss::SnapshotRequest request)
       : archive_(archive), request_(std::move(request)) {}
   Result<std::optional<RemoteEntry>> next() override;
+  // The last seq that the plan covers; known after the first entry was requested.
+  std::uint64_t tip() const { return tip_.value_or(0); }
 
  private:
   Result<void> next_page();
@@ -55,6 +57,17 @@ class PlannedEntries final : public RemoteEntries {
   std::uint64_t cursor_ = 0;
   jss::SnapshotPlan page_;
   std::size_t position_ = 0;
+};
+
+// Other entries, and the runs of blocks within each, from the last to the first.
+class ReversedEntries final : public RemoteEntries {
+ public:
+  explicit ReversedEntries(RemoteEntries& forward) : forward_(&forward) {}
+  Result<std::optional<RemoteEntry>> next() override;
+
+ private:
+  RemoteEntries* forward_;  // null once it is exhausted
+  std::vector<RemoteEntry> entries_;
 };
 
 }  // namespace varve::serve

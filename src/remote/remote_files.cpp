@@ -5,10 +5,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/bytes.hpp"
 #include "base/pipeline.hpp"
-#include "jss/codec/layout.hpp"
-#include "jss/codec/names.hpp"
+#include "io/join.hpp"
+#include "io/same_state.hpp"
 
 namespace varve::serve {
 
@@ -16,47 +15,28 @@ namespace {
 
 constexpr unsigned k_looks_at_once = 16;
 constexpr unsigned k_fetch_threads = 4;
+constexpr std::size_t k_max_noted_failures = 64;
+// The header of a jss segment.
+constexpr std::uint64_t k_first_look_bytes = 256;
 
 std::unexpected<Error> read_only(const std::string& path) {
   Error error = fail_errno(EROFS, "write", path).error();
-  error.message = "a remote archive can only be read";
+  error.message = "a remote store is read-only";
   return std::unexpected(std::move(error));
-}
-
-// The checksum in the header tells generations apart; the server's ETag is made of it.
-io::FileIdentity segment_identity(std::uint64_t checksum, std::uint64_t size_bytes,
-                                  std::uint64_t listed_checksum) {
-  io::FileIdentity out;
-  out.inode = checksum;
-  out.links = 1;
-  out.size_bytes = size_bytes;
-  out.allocated_bytes = size_bytes;
-  // As on disk a reader sees by it that another file took the place of the one that was listed.
-  out.modified_ns = static_cast<std::int64_t>(listed_checksum);
-  out.type = io::FileType::regular;
-  out.mode = 0444;
-  return out;
-}
-
-io::FileIdentity directory_identity() {
-  io::FileIdentity out;
-  out.links = 1;
-  out.type = io::FileType::directory;
-  out.mode = 0555;
-  return out;
 }
 
 class RemoteFile final : public io::File {
  public:
-  RemoteFile(std::string path, const io::FileIdentity& identity, std::shared_ptr<WindowCache> bytes)
-      : path_(std::move(path)), identity_(identity), bytes_(std::move(bytes)) {}
+  RemoteFile(RemoteFileSystem& files, std::string path, const io::FileIdentity& identity,
+             std::shared_ptr<WindowCache> bytes)
+      : files_(files), path_(std::move(path)), identity_(identity), bytes_(std::move(bytes)) {}
   RemoteFile(const RemoteFile&) = delete;
   RemoteFile& operator=(const RemoteFile&) = delete;
   ~RemoteFile() override { bytes_->close(); }
 
   const std::string& path() const override { return path_; }
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
-    return bytes_->read_at(buffer, offset);
+    return files_.noted(bytes_->read_at(buffer, offset));
   }
   Result<void> write_at(std::span<const std::byte>, std::uint64_t) override {
     return read_only(path_);
@@ -79,6 +59,7 @@ class RemoteFile final : public io::File {
   void read_ahead(std::uint64_t, std::uint64_t) const override {}
 
  private:
+  RemoteFileSystem& files_;
   std::string path_;
   io::FileIdentity identity_;
   std::shared_ptr<WindowCache> bytes_;
@@ -86,20 +67,21 @@ class RemoteFile final : public io::File {
 
 class RemoteDirectory final : public io::Directory {
  public:
-  explicit RemoteDirectory(RemoteFileSystem& files) : files_(files), path_(files.archive().url()) {}
+  RemoteDirectory(RemoteFileSystem& files, std::string path, std::string name)
+      : files_(files), path_(std::move(path)), name_(std::move(name)) {}
 
   const std::string& path() const override { return path_; }
-  Result<std::vector<io::DirectoryEntry>> list() const override { return files_.list(); }
-  Result<io::FileIdentity> identity() const override { return directory_identity(); }
+  Result<std::vector<io::DirectoryEntry>> list() const override { return files_.list(name_); }
+  Result<io::FileIdentity> identity() const override { return remote_directory_identity(name_); }
   Result<io::FileIdentity> identity_of(std::string_view name) const override {
-    return files_.identity_of(path_ + "/" + std::string(name));
+    return files_.identity_of(io::join(path_, name));
   }
   Result<std::unique_ptr<io::File>> open_file(std::string_view name,
                                               io::OpenMode mode) const override {
-    return files_.open_segment(std::string(name), mode);
+    return files_.open_file(io::join(path_, name), mode);
   }
   Result<std::unique_ptr<io::Directory>> open_directory(std::string_view name) const override {
-    return fail_errno(ENOENT, "open", path_ + "/" + std::string(name));
+    return files_.open_directory(io::join(path_, name));
   }
   Result<void> make_directory(std::string_view, std::uint32_t) override { return read_only(path_); }
   Result<void> rename(std::string_view, io::Directory&, std::string_view) override {
@@ -115,151 +97,185 @@ class RemoteDirectory final : public io::Directory {
  private:
   RemoteFileSystem& files_;
   std::string path_;
+  std::string name_;
 };
+
+std::string member_name(const std::string& directory, std::string_view name) {
+  return directory.empty() ? std::string(name) : io::join(directory, name);
+}
 
 }  // namespace
 
-RemoteFileSystem::RemoteFileSystem(std::shared_ptr<RemoteArchive> archive,
-                                   std::uint64_t max_memory_bytes)
-    : archive_(std::move(archive)),
-      max_whole_bytes_(std::min(max_memory_bytes, k_most_segment_bytes)),
+RemoteFileSystem::RemoteFileSystem(std::shared_ptr<RemoteSource> source,
+                                   std::uint64_t max_whole_bytes, Prefetch prefetch)
+    : source_(std::move(source)),
+      max_whole_bytes_(max_whole_bytes),
+      prefetch_(prefetch),
       pool_(k_fetch_threads) {}
 
-// The name in a path; empty for the archive itself.
-Result<std::string> RemoteFileSystem::segment_of(const std::string& path) const {
-  const std::string& url = archive_->url();
-  if (!path.starts_with(url)) {
+Result<std::string> RemoteFileSystem::name_of(const std::string& path) const {
+  const std::string& url = source_->url();
+  if (path != url && !path.starts_with(io::join(url, ""))) {
     return fail_errno(ENOENT, "open", path);
   }
-  std::string rest = path.substr(url.size());
-  if (rest.empty() || rest == "/") {
-    return std::string();
+  std::string name;
+  for (std::size_t at = url.size(); at < path.size();) {
+    const std::size_t end = std::min(path.find('/', at), path.size());
+    const std::string_view part = std::string_view(path).substr(at, end - at);
+    if (part == "..") {
+      return fail_errno(ENOENT, "open", path);
+    }
+    if (!part.empty() && part != ".") {
+      name = member_name(name, part);
+    }
+    at = end + 1;
   }
-  rest.erase(0, 1);
-  if (!jss::segment_number(rest)) {
-    return fail_errno(ENOENT, "open", path);
+  return name;
+}
+
+void RemoteFileSystem::note(const Error& error) {
+  if (is_changed_generation(error)) {
+    source_->forget();
   }
-  return rest;
+  const std::lock_guard lock(mutex_);
+  if (is_changed_generation(error)) {
+    looks_.clear();
+  }
+  if (error.system_errno != ENOENT && failures_.size() < k_max_noted_failures) {
+    failures_.push_back(error);
+  }
+}
+
+std::optional<Error> RemoteFileSystem::take_failure(const std::string& store) {
+  const std::lock_guard lock(mutex_);
+  for (Error& error : std::exchange(failures_, {})) {
+    if (error.system_errno != EACCES || error.path.starts_with(io::join(store, ""))) {
+      return std::move(error);
+    }
+  }
+  return std::nullopt;
+}
+
+bool RemoteFileSystem::may_be_cut() {
+  const std::lock_guard lock(mutex_);
+  return only_file_ != nullptr && only_file_->ends_by_close;
 }
 
 Result<io::FileIdentity> RemoteFileSystem::identity_of(const std::string& path) {
-  VARVE_ASSIGN(const std::string name, segment_of(path));
-  if (name.empty()) {
-    return directory_identity();
+  VARVE_ASSIGN(const std::string name, name_of(path));
+  auto directory = source_->is_directory(name);
+  if (directory && *directory) {
+    return remote_directory_identity(name);
   }
-  VARVE_ASSIGN(const auto file, open_segment(name, io::OpenMode::read));
+  // A key may allow reading an object but not listing the bucket.
+  if (!directory && (directory.error().system_errno != EACCES || !source_->may_be_file(name))) {
+    return std::unexpected(noted(std::move(directory)).error());
+  }
+  VARVE_ASSIGN(const auto file, open_member(name, io::OpenMode::read));
   return file->identity();
 }
 
 Result<std::unique_ptr<io::Directory>> RemoteFileSystem::open_directory(const std::string& path) {
-  VARVE_ASSIGN(const std::string name, segment_of(path));
-  if (!name.empty()) {
-    return fail_errno(ENOTDIR, "open", path);
+  VARVE_ASSIGN(std::string name, name_of(path));
+  VARVE_ASSIGN(const bool directory, noted(source_->is_directory(name)));
+  if (!directory) {
+    return fail_errno(ENOENT, "open", path);
   }
-  return std::make_unique<RemoteDirectory>(*this);
+  return std::make_unique<RemoteDirectory>(*this, path, std::move(name));
 }
 
 Result<std::unique_ptr<io::File>> RemoteFileSystem::open_file(const std::string& path,
                                                               io::OpenMode mode) {
-  VARVE_ASSIGN(const std::string name, segment_of(path));
-  if (name.empty()) {
-    return fail_errno(EISDIR, "open", path);
-  }
-  return open_segment(name, mode);
+  VARVE_ASSIGN(const std::string name, name_of(path));
+  return open_member(name, mode);
 }
 
 Result<std::unique_ptr<io::Directory>> RemoteFileSystem::make_directories(const std::string& path) {
   return read_only(path);
 }
 
-Result<std::vector<io::DirectoryEntry>> RemoteFileSystem::list() {
-  VARVE_ASSIGN(const auto segments, archive_->list());
-  {
-    const std::lock_guard lock(mutex_);
-    listed_.clear();
-    for (const RemoteSegment& segment : segments) {
-      listed_.emplace(segment.name, segment);
-    }
+Result<std::vector<io::DirectoryEntry>> RemoteFileSystem::list(const std::string& directory) {
+  VARVE_ASSIGN(auto entries, noted(source_->entries(directory)));
+  if (prefetch_ == Prefetch::headers) {
+    look_at_all(directory, entries);
   }
-  look_at_all(segments);
-  std::vector<io::DirectoryEntry> out;
-  out.reserve(segments.size());
-  for (const RemoteSegment& segment : segments) {
-    out.push_back(
-        {segment.name, segment_identity(segment.checksum, segment.size_bytes, segment.checksum)});
-  }
-  return out;
+  return entries;
 }
 
-// Whoever lists an archive opens every segment of it next, one after the other.
-void RemoteFileSystem::look_at_all(const std::vector<RemoteSegment>& segments) {
-  struct Look {
-    const RemoteSegment* segment = nullptr;
+// A reader that lists a store opens each of its files next, one after the other.
+void RemoteFileSystem::look_at_all(const std::string& directory,
+                                   const std::vector<io::DirectoryEntry>& entries) {
+  struct Probe {
+    std::string name;
+    io::FileIdentity listed;
     Result<RangeAnswer> answer;
   };
+  std::vector<Probe> probes;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const io::DirectoryEntry& entry : entries) {
+      std::string name = member_name(directory, entry.name);
+      const auto known = looks_.find(name);
+      if (entry.identity.type == io::FileType::regular &&
+          (known == looks_.end() || !io::same_state(known->second.listed, entry.identity))) {
+        looks_.erase(name);
+        probes.push_back({std::move(name), entry.identity, {}});
+      }
+    }
+  }
   std::size_t next = 0;
   const auto threads =
-      static_cast<unsigned>(std::clamp<std::size_t>(segments.size(), 1, k_looks_at_once));
-  base::run_ordered_pipeline<Look>(
+      static_cast<unsigned>(std::clamp<std::size_t>(probes.size(), 1, k_looks_at_once));
+  base::run_ordered_pipeline<Probe*>(
       threads, threads,
-      [&]() -> std::optional<Look> {
-        return next < segments.size() ? std::optional(Look{&segments[next++], {}}) : std::nullopt;
+      [&] { return next < probes.size() ? std::optional(&probes[next++]) : std::nullopt; },
+      [&](Probe* probe, unsigned) {
+        probe->answer = source_->probe(probe->name, k_first_look_bytes, 0);
       },
-      [&](Look& look, unsigned) {
-        look.answer = archive_->probe(look.segment->name, jss::k_header_bytes, 0);
-      },
-      [&](Look& look) {
-        if (look.answer && !look.answer->generation.etag.empty()) {
+      [&](Probe* probe) {
+        if (probe->answer && !probe->answer->generation.etag.empty()) {
           const std::lock_guard lock(mutex_);
-          looks_[look.segment->name] = *std::move(look.answer);
+          looks_[probe->name] = {probe->listed, *std::move(probe->answer)};
         }
-        // What failed is asked for again, and told, when the segment is opened.
-        return look.answer.has_value();
+        // A probe that failed is repeated, and reported, when the file is opened.
+        return probe->answer.has_value();
       });
 }
 
-Result<RangeAnswer> RemoteFileSystem::first_look(const std::string& name) {
-  VARVE_ASSIGN(RangeAnswer look, archive_->probe(name, jss::k_header_bytes, max_whole_bytes_));
-  if (!look.whole && look.generation.etag.empty()) {
-    return archive_->whole(name, max_whole_bytes_);
+Result<std::shared_ptr<const RangeAnswer>> RemoteFileSystem::first_look(const std::string& name) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (only_file_ != nullptr) {
+      return only_file_;
+    }
+    if (auto look = looks_.extract(name)) {
+      return std::make_shared<const RangeAnswer>(std::move(look.mapped().start));
+    }
   }
-  return look;
+  VARVE_ASSIGN(RangeAnswer start, source_->probe(name, k_first_look_bytes, max_whole_bytes_));
+  if (start.bytes.size() < start.generation.size_bytes && start.generation.etag.empty()) {
+    VARVE_ASSIGN(start, source_->whole(name, max_whole_bytes_));
+  }
+  auto shared = std::make_shared<const RangeAnswer>(std::move(start));
+  if (name.empty() && shared->whole) {
+    const std::lock_guard lock(mutex_);
+    only_file_ = shared;
+  }
+  return shared;
 }
 
-// An earlier generation than the listed one, which a cache may have, passes for it: what it has
-// besides hides nothing. A later one lacks rows for others that may not be listed.
-io::FileIdentity RemoteFileSystem::identity_of(const std::string& name, const RangeAnswer& look) {
-  jss::Header header;
-  if (look.bytes.size() >= jss::k_header_bytes) {
-    header = jss::load_header(base::as_bytes(look.bytes).data());
-  }
-  const std::lock_guard lock(mutex_);
-  const auto listed = listed_.find(name);
-  const bool as_listed = listed != listed_.end() && has_all_rows(header, listed->second);
-  return segment_identity(header.checksum, look.generation.size_bytes,
-                          as_listed ? listed->second.checksum : header.checksum);
-}
-
-Result<std::unique_ptr<io::File>> RemoteFileSystem::open_segment(const std::string& name,
-                                                                 io::OpenMode mode) {
-  const std::string path = archive_->url() + "/" + name;
+Result<std::unique_ptr<io::File>> RemoteFileSystem::open_member(const std::string& name,
+                                                                io::OpenMode mode) {
+  std::string path = name.empty() ? source_->url() : io::join(source_->url(), name);
   if (mode != io::OpenMode::read) {
     return read_only(path);
   }
-  std::optional<RangeAnswer> look;
-  {
-    const std::lock_guard lock(mutex_);
-    if (const auto found = looks_.find(name); found != looks_.end()) {
-      look = std::move(found->second);
-      looks_.erase(found);
-    }
+  if (!source_->may_be_file(name)) {
+    return fail_errno(ENOENT, "open", std::move(path));
   }
-  if (!look) {
-    VARVE_ASSIGN(look, first_look(name));
-  }
-  const io::FileIdentity identity = identity_of(name, *look);
-  return std::make_unique<RemoteFile>(
-      path, identity, std::make_shared<WindowCache>(archive_, pool_, name, *std::move(look)));
+  VARVE_ASSIGN(const auto start, noted(first_look(name)));
+  return std::make_unique<RemoteFile>(*this, std::move(path), source_->identify(name, *start),
+                                      std::make_shared<WindowCache>(source_, pool_, name, start));
 }
 
 }  // namespace varve::serve

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The HTTP client of remote archives: connections that are kept open and used again, time limits,
-// bounded bodies, and the rules of section 17.5 on what is tried again. Knows no protocol above
-// HTTP.
+// The HTTP client, over libcurl: reused connections, time limits, bounded bodies, redirects that
+// never carry a credential to another origin, retries, pacing and resumed downloads. It knows no
+// protocol above HTTP.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <expected>
@@ -14,12 +15,16 @@
 #include <string_view>
 
 #include "http/http.hpp"
+#include "remote/remote_pacer.hpp"
 #include "varve/result.hpp"
 
 namespace varve::serve {
 
-// True if a STORE is to be read over HTTP: "http://..." or "https://...".
+// True if a STORE is an address: "http://...", "https://..." or "s3://...".
 bool is_remote(std::string_view store);
+
+// The address as messages show it: without a user name, password, query or fragment.
+std::string shown_address(std::string_view url);
 
 // A remote archive's address, taken apart.
 struct RemoteAddress {
@@ -38,56 +43,90 @@ struct RemoteAddress {
   std::string archive_url() const { return origin + base_path; }
 };
 
+// Signs requests with AWS Signature Version 4.
+struct AwsSigner {
+  std::string region;
+  std::string key_id;
+  std::string secret;
+};
+
 struct RemoteOptions {
-  std::string api_key;  // sent as a bearer token; never printed
+  // These three go only to the client's own origin and are never printed.
+  std::string api_key;  // sent as a bearer token
+  HeaderMap secret_headers;
+  std::optional<AwsSigner> signer;
   // PEM certificates, one of which must have signed that of an https server; empty: the system's.
   std::string ca_file;
   std::chrono::milliseconds connect_timeout{10'000};
   // The longest silence of a server, in which nothing of an answer's body comes, and the time until
   // its head must have come.
   std::chrono::milliseconds read_timeout{30'000};
-  std::chrono::milliseconds first_pause{500};       // before the second attempt; then twice as long
-  std::chrono::milliseconds longest_pause{30'000};  // also of what a server asks for
-  unsigned attempts = 5;                            // of one request
-  unsigned connections = 64;                        // at once
+  std::chrono::milliseconds first_pause{500};  // before the second attempt; then twice as long
+  std::chrono::milliseconds longest_pause{30'000};
+  std::chrono::milliseconds max_wait{900'000};  // for a rate limit, without progress
+  unsigned attempts = 5;                        // of one request, without progress
+  unsigned connections = 64;                    // at once
   // Ends requests, and the waiting between attempts, when it says true; may be null. Asked from
   // several threads.
   std::function<bool()> interrupted;
+  // Shared by all clients of one server; if null, a client makes its own.
+  std::shared_ptr<Pacer> pacer;
 };
 
-struct RemoteRequest {
-  std::string method = "GET";
-  std::string target;  // path and query behind the origin, encoded
-  HeaderMap headers;
-  std::string body;             // JSON, of a POST
-  std::uint64_t max_bytes = 0;  // of the answer's body; a longer one is refused
-};
+// A pacer with the limits of these options.
+std::shared_ptr<Pacer> make_pacer(const RemoteOptions& options);
 
 struct RemoteAnswer {
   int status = 0;
   HeaderMap headers;
   std::string body;  // empty if a receiver took it
+  // Only the closing of the connection ended the body, so it may have been cut.
+  bool ends_by_close = false;
+  bool redirected = false;  // to another origin
 
   const std::string* header(std::string_view name) const;
+  // The value of a header; empty if it is absent.
+  std::string text_of(std::string_view name) const;
+  // The ETag if it is a strong one, else empty.
+  std::string strong_etag() const;
+};
+
+struct RemoteRequest {
+  std::string method = "GET";  // or HEAD or POST
+  std::string target;          // path and query behind the origin, encoded
+  HeaderMap headers;
+  std::string_view body;        // of a POST; JSON unless `headers` has a Content-Type
+  std::uint64_t max_bytes = 0;  // of the answer's body; a longer one is refused
+  const std::atomic<bool>* cancelled = nullptr;  // ends the request when it becomes true
+  bool is_secret = false;  // the target holds a signature, which a refusal may quote
+  // For send(): an error means that a complete reply was cut or replaced on its way, and the
+  // request is tried again. May be null.
+  std::function<Result<void>(const RemoteAnswer&)> check;
 };
 
 // Why one attempt gave nothing, and whether another one may.
 struct RemoteFailure {
   Error error;
-  bool may_pass = false;                               // a network error, 5xx, 429
-  std::optional<std::chrono::milliseconds> wait = {};  // asked for by the server
+  bool may_pass = false;  // a network error, 5xx, 429
+  bool paced = false;     // the pacer holds back the next attempt
 };
 
 // Takes the body of an answer as it arrives, instead of RemoteAnswer::body.
 struct BodyReceiver {
-  // Called once, with status 200 or 206 and the headers. An error ends the answer and is final.
+  // Called with status 200 or 206 and the headers. An error ends the answer and is final. send()
+  // calls it again if it cannot resume a cut body; the body then starts over.
   std::function<Result<void>(const RemoteAnswer&)> begin;
   std::function<Result<void>(std::string_view piece)> take;
 };
 
+// The failure that a reply with an error status stands for. Reports a rate limit to the pacer of
+// `options`, if there is one.
+RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& options);
+
 // Thread-safe.
 class HttpClient {
  public:
+  // Errors: ErrorCode::unsupported if libcurl is not installed.
   static Result<std::unique_ptr<HttpClient>> create(const RemoteAddress& address,
                                                     RemoteOptions options);
   ~HttpClient();
@@ -96,11 +135,15 @@ class HttpClient {
 
   const RemoteOptions& options() const;
 
+  // Waits for the pacer, sends the request and follows redirects. A reply of any status is an
+  // answer; of one that is not 200 or 206, only the start of the body is kept.
+  std::expected<RemoteAnswer, RemoteFailure> exchange(const RemoteRequest& request,
+                                                      const BodyReceiver* receiver = nullptr);
   // One attempt. Answers of status 200, 206 and 416 are answers, all others failures.
   std::expected<RemoteAnswer, RemoteFailure> attempt(const RemoteRequest& request,
                                                      const BodyReceiver* receiver = nullptr);
-  // As many attempts as the options allow.
-  Result<RemoteAnswer> send(const RemoteRequest& request);
+  // As many attempts as the options allow. A cut body with a strong ETag resumes at its last byte.
+  Result<RemoteAnswer> send(const RemoteRequest& request, const BodyReceiver* receiver = nullptr);
 
  private:
   struct Impl;
@@ -111,7 +154,8 @@ class HttpClient {
 // The pauses between the attempts of one request.
 class RetryPauses {
  public:
-  explicit RetryPauses(const RemoteOptions& options) : options_(options) {}
+  explicit RetryPauses(const RemoteOptions& options, const std::atomic<bool>* cancelled = nullptr)
+      : options_(options), cancelled_(cancelled) {}
   // Waits before the next attempt; false if there is none.
   bool wait_after(const RemoteFailure& failure);
   // Something was achieved: the attempts count anew.
@@ -119,10 +163,19 @@ class RetryPauses {
 
  private:
   const RemoteOptions& options_;
+  const std::atomic<bool>* cancelled_;
   unsigned made_ = 0;
 };
 
 // Percent-encodes everything but letters, digits and "-._~".
 std::string encode_in_query(std::string_view text);
+
+// "bytes 0-99/1000"; nullopt for anything else, also for an unknown size.
+struct ContentRange {
+  std::uint64_t first = 0;
+  std::uint64_t last = 0;
+  std::uint64_t size = 0;
+};
+std::optional<ContentRange> parse_content_range(std::string_view text);
 
 }  // namespace varve::serve

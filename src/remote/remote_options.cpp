@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "base/bytes.hpp"
+#include "base/whole_number.hpp"
 #include "remote/remote_view.hpp"
 #include "varve/file_system.hpp"
 
@@ -36,7 +37,7 @@ Result<std::string> read_api_key(const std::string& path) {
   }
   if (key.size() >= k_most_key_bytes || !is_plain_key(key) || (key.empty() && !path.empty())) {
     return fail(ErrorCode::invalid_argument, "usage",
-                "the API key is to be one line of plain characters",
+                "the API key must be one line of printable ASCII without spaces",
                 path.empty() ? "VARVE_API_KEY" : path);
   }
   return key;
@@ -54,7 +55,22 @@ Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& o
     // Said now, and not as a failure of the network.
     VARVE_TRY(io::posix_file_system().open_file(remote.ca_file, io::OpenMode::read));
   }
+  if (const char* const text = std::getenv("VARVE_MAX_WAIT"); text != nullptr && *text != '\0') {
+    const auto seconds = base::whole_number<std::uint32_t>(text);
+    if (!seconds) {
+      return fail(ErrorCode::invalid_argument, "usage", "the value must be a number of seconds",
+                  "VARVE_MAX_WAIT");
+    }
+    remote.max_wait = std::chrono::seconds(*seconds);
+  }
   return remote;
+}
+
+OpenOptions without_remote_options(OpenOptions options) {
+  for (const char* const name : {k_api_key_file_option, k_ca_file_option, k_query_option}) {
+    options.options.erase(name);
+  }
+  return options;
 }
 
 }  // namespace varve::serve

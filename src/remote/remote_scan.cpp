@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <mutex>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -29,11 +30,29 @@ constexpr std::size_t k_most_collections = 100;
 
 using Label = std::shared_ptr<const Dictionary>;
 
+constexpr unsigned k_max_catch_up_passes = 10;
+
+// A segment that is opened only if one of its blocks does not decode as getBlock sent it.
+struct SpareSegment {
+  std::once_flag once;
+  Result<std::shared_ptr<RemoteSegmentReader>> reader;
+};
+
+// Whether the listing rules out a segment. Its bounds survive a compaction.
+bool is_out_of_bounds(const RemoteSegment& segment, const jss::RowQuery& query) {
+  const SegmentBounds& bounds = segment.bounds;
+  return bounds.max_seq != 0 && ((query.seq_first && bounds.max_seq < *query.seq_first) ||
+                                 (query.seq_last && bounds.min_seq > *query.seq_last) ||
+                                 (query.since_us && bounds.max_witnessed_at < *query.since_us) ||
+                                 (query.until_us && bounds.min_witnessed_at >= *query.until_us));
+}
+
 // One block on its way, or only findings at their place in the order.
 struct Task {
   std::vector<Finding> before;
   std::string segment;
   std::shared_ptr<RemoteSegmentReader> reader;  // null: the block comes by getBlock, or not at all
+  std::shared_ptr<SpareSegment> spare;          // of a block that comes by getBlock
   bool has_block = false;
   std::uint32_t block = 0;
   Label label;
@@ -73,6 +92,9 @@ class TaskSource {
         const auto& run = entry_.blocks[run_++];
         blocks_.resize(run.last - run.first + 1);
         std::iota(blocks_.begin(), blocks_.end(), run.first);
+        if (request_.reverse) {
+          std::ranges::reverse(blocks_);
+        }
         position_ = 0;
         continue;
       }
@@ -97,6 +119,12 @@ class TaskSource {
 
  private:
   std::optional<Task> begin(RemoteEntry entry) {
+    const auto listed =
+        std::ranges::lower_bound(source_.segments, entry.segment, {}, &RemoteSegment::name);
+    if (listed != source_.segments.end() && listed->name == entry.segment &&
+        is_out_of_bounds(*listed, query_)) {
+      return std::nullopt;
+    }
     entry_ = std::move(entry);
     run_ = 0;
     position_ = 0;
@@ -105,6 +133,7 @@ class TaskSource {
     label->add(entry_.segment);
     label_ = std::move(label);
     if (!entry_.blocks.empty()) {
+      spare_ = std::make_shared<SpareSegment>();
       return std::nullopt;
     }
     auto opened = open_segment();
@@ -152,6 +181,7 @@ class TaskSource {
     task.block = block;
     task.label = label_;
     if (reader_ == nullptr) {
+      task.spare = spare_;
       return task;
     }
     const OpenGeneration& opened = reader_->first();
@@ -192,6 +222,7 @@ class TaskSource {
   RemoteEntry entry_;
   std::size_t run_ = 0;  // of entry_.blocks
   std::shared_ptr<RemoteSegmentReader> reader_;
+  std::shared_ptr<SpareSegment> spare_;
   Label label_;
   std::vector<std::uint32_t> blocks_;
   std::size_t position_ = 0;
@@ -223,8 +254,9 @@ class RemoteScan {
     std::shared_ptr<jss::BatchMemory> memory = pool_.take(worker);
     auto fault = task.reader != nullptr
                      ? task.reader->read(readers_[worker], task.block, memory->block)
-                     : fetch_block(task, decoders_[worker], memory->block);
+                     : fetch_block(task, worker, memory->block);
     task.reader.reset();
+    task.spare.reset();
     if (!fault) {
       task.error = std::move(fault).error();
       return;
@@ -275,7 +307,8 @@ class RemoteScan {
     if (first_unread_) {
       Error error = *first_unread_;
       if (unread_ > 1) {
-        error.message += fmt::format("; so were {} other parts, or what followed", unread_ - 1);
+        error.message +=
+            fmt::format("; {} more blocks or segments could not be fetched", unread_ - 1);
       }
       return std::unexpected(std::move(error));
     }
@@ -283,12 +316,11 @@ class RemoteScan {
   }
 
  private:
-  Result<std::optional<Finding>> fetch_block(const Task& task, jss::FrameDecoder& decoder,
-                                             jss::Block& block) {
-    VARVE_ASSIGN(const std::string frame, source_.files->archive().block(
-                                              task.segment, task.block, request_.max_memory_bytes));
+  Result<std::optional<Finding>> fetch_block(const Task& task, unsigned worker, jss::Block& block) {
+    VARVE_ASSIGN(const std::string frame,
+                 source_.archive->block(task.segment, task.block, request_.max_memory_bytes));
     const auto fault =
-        decoder.decode(std::as_bytes(std::span(frame)), request_.max_memory_bytes, block);
+        decoders_[worker].decode(std::as_bytes(std::span(frame)), request_.max_memory_bytes, block);
     if (!fault) {
       return std::optional<Finding>();
     }
@@ -303,8 +335,24 @@ class RemoteScan {
       finding.code = "limit";
       finding.verdict = Verdict::unknown;
       finding.message = "the block is larger than the memory limit";
+      return std::optional(std::move(finding));
     }
-    return std::optional(std::move(finding));
+    // The reply may have been cut or replaced in transit. Only the segment can prove damage.
+    SpareSegment& spare = *task.spare;
+    std::call_once(spare.once, [&] {
+      jss::WalkOptions options;
+      options.max_memory_bytes = request_.max_memory_bytes;
+      spare.reader = RemoteSegmentReader::open(*source_.files, task.segment, task.segment, options);
+    });
+    VARVE_ASSIGN(const auto segment, spare.reader);
+    if (!segment->first().segment->trusted()) {
+      return std::optional(std::move(finding));
+    }
+    if (task.block >= segment->first().walk.frames.size()) {
+      return std::unexpected(source_.archive->at(
+          invalid_reply("the plan names a block that does not exist").error(), task.segment, 0));
+    }
+    return segment->read(readers_[worker], task.block, block);
   }
 
   bool tell_unread(const Task& task) {
@@ -331,6 +379,28 @@ class RemoteScan {
   ScanSummary summary_;
   model::ScanDelivery delivery_;
 };
+
+Result<ScanSummary> scan_entries(const RemoteScanSource& source, RemoteEntries& entries,
+                                 const ScanRequest& request, BatchSink& sink,
+                                 FindingSink& findings) {
+  VARVE_ASSIGN(const jss::RowQuery query, jss::RowQuery::compile(request.predicate));
+  VARVE_ASSIGN(const jss::Projection projection, jss::make_projection(request.columns));
+  if (request.limit == 0) {
+    return ScanSummary{};
+  }
+  const unsigned workers = std::max(base::thread_count(request.threads), k_blocks_at_once);
+  TaskSource tasks(source, query, request, entries);
+  RemoteScan scan(source, query, request, projection, sink, findings, workers);
+  base::run_ordered_pipeline<Task>(
+      workers, workers, [&] { return tasks.next(); },
+      [&](Task& task, unsigned worker) { scan.work(task, worker); },
+      [&](Task& task) { return scan.consume(task); });
+  VARVE_ASSIGN(const ScanSummary summary, scan.outcome());
+  if (tasks.error()) {
+    return std::unexpected(*tasks.error());
+  }
+  return summary;
+}
 
 }  // namespace
 
@@ -375,33 +445,45 @@ std::optional<jss::SnapshotRequest> plan_request_of(const Predicate& predicate) 
 
 Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRequest& request,
                                     BatchSink& sink, FindingSink& findings) {
-  VARVE_ASSIGN(const jss::RowQuery query, jss::RowQuery::compile(request.predicate));
-  VARVE_ASSIGN(const jss::Projection projection, jss::make_projection(request.columns));
-  if (request.limit == 0) {
-    return ScanSummary{};
+  auto plan = source.single ? std::nullopt : plan_request_of(request.predicate);
+  if (!plan) {
+    ListedEntries listed(source.segments, request.reverse);
+    return scan_entries(source, listed, request, sink, findings);
   }
-  std::optional<jss::SnapshotRequest> plan;
-  if (!request.reverse && !source.single) {
-    plan = plan_request_of(request.predicate);
+  PlannedEntries planned(*source.archive, *std::move(plan));
+  ReversedEntries reversed(planned);
+  return scan_entries(source, request.reverse ? static_cast<RemoteEntries&>(reversed) : planned,
+                      request, sink, findings);
+}
+
+Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,
+                                           BatchSink& sink, FindingSink& findings) {
+  struct Forward final : BatchSink {
+    explicit Forward(BatchSink& to) : next(to) {}
+    Result<bool> consume(Batch batch) override {
+      VARVE_ASSIGN(wants_more, next.consume(std::move(batch)));
+      return wants_more;
+    }
+    BatchSink& next;
+    bool wants_more = true;
+  } forward(sink);
+  ScanSummary total;
+  for (unsigned pass = 0; pass < k_max_catch_up_passes; ++pass) {
+    PlannedEntries planned(*source.archive,
+                           plan_request_of(request.predicate).value_or(jss::SnapshotRequest()));
+    VARVE_ASSIGN(const ScanSummary summary,
+                 scan_entries(source, planned, request, forward, findings));
+    total.rows += summary.rows;
+    total.verdict = worse(total.verdict, summary.verdict);
+    if (!forward.wants_more || request.predicate.seq_last ||
+        planned.tip() < request.predicate.seq_first.value_or(1)) {
+      return total;
+    }
+    request.predicate.seq_first = planned.tip() + 1;
   }
-  std::unique_ptr<RemoteEntries> entries;
-  if (plan) {
-    entries = std::make_unique<PlannedEntries>(source.files->archive(), *std::move(plan));
-  } else {
-    entries = std::make_unique<ListedEntries>(source.segments, request.reverse);
-  }
-  const unsigned workers = std::max(base::thread_count(request.threads), k_blocks_at_once);
-  TaskSource tasks(source, query, request, *entries);
-  RemoteScan scan(source, query, request, projection, sink, findings, workers);
-  base::run_ordered_pipeline<Task>(
-      workers, workers, [&] { return tasks.next(); },
-      [&](Task& task, unsigned worker) { scan.work(task, worker); },
-      [&](Task& task) { return scan.consume(task); });
-  VARVE_ASSIGN(const ScanSummary summary, scan.outcome());
-  if (tasks.error()) {
-    return std::unexpected(*tasks.error());
-  }
-  return summary;
+  return fail(ErrorCode::locked, "changed-while-reading",
+              "the server seals segments faster than they can be read; try again",
+              source.archive->url());
 }
 
 }  // namespace varve::serve

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "remote/remote_archive.hpp"
 #include "remote/remote_files.hpp"
 #include "varve/scan.hpp"
 #include "varve/store.hpp"
@@ -15,8 +16,9 @@ namespace varve::serve {
 
 struct RemoteScanSource {
   RemoteFileSystem* files = nullptr;
+  RemoteArchive* archive = nullptr;
   // All segments of the store, ascending.
-  std::vector<std::string> segments;
+  std::vector<RemoteSegment> segments;
   // The store is one segment, named by the address: findings do not name it again.
   bool single = false;
 };
@@ -25,6 +27,12 @@ struct RemoteScanSource {
 // at its place, what follows is still delivered, and the scan ends in the error of the first one.
 Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRequest& request,
                                     BatchSink& sink, FindingSink& findings);
+
+// The same for a fold, whose filter the planner understands. A compaction during the scan may drop
+// rows in favour of newer ones, so the scan continues until the server has sealed nothing more.
+// Errors: also locked, "changed-while-reading", if that does not happen within ten passes.
+Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,
+                                           BatchSink& sink, FindingSink& findings);
 
 // The request for a plan that names what a predicate may want: as much of it as the protocol can
 // say, so too much rather than too little. nullopt: nothing that a plan could leave out.

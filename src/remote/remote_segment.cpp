@@ -28,6 +28,9 @@ Result<std::shared_ptr<RemoteSegmentReader>> RemoteSegmentReader::open(
       new RemoteSegmentReader(files, std::move(name), std::move(file_name), options));
   for (unsigned attempt = 0;; ++attempt) {
     auto generation = reader->open_generation();
+    if (generation && !(*generation)->segment->trusted()) {
+      generation = reader->open_generation();  // the fault may have occurred in transit
+    }
     if (generation) {
       reader->first_ = *generation;
       reader->newest_ = *std::move(generation);
@@ -40,7 +43,7 @@ Result<std::shared_ptr<RemoteSegmentReader>> RemoteSegmentReader::open(
 }
 
 Result<std::shared_ptr<const OpenGeneration>> RemoteSegmentReader::open_generation() {
-  VARVE_ASSIGN(auto file, files_.open_segment(name_, io::OpenMode::read));
+  VARVE_ASSIGN(auto file, files_.open_member(name_, io::OpenMode::read));
   auto segment = std::make_shared<jss::OpenSegment>();
   VARVE_ASSIGN(segment->file, jss::SegmentFile::adopt(std::move(file), file_name_));
   VARVE_ASSIGN(segment->head, jss::read_head(*segment->file));
@@ -72,7 +75,7 @@ Result<std::shared_ptr<const OpenGeneration>> RemoteSegmentReader::renew(
     return newest_;  // another thread was first
   }
   const auto give_up = [&](const char* why) {
-    return std::unexpected(files_.archive().at(
+    return std::unexpected(files_.source().at(
         fail(ErrorCode::locked, "changed-while-reading", why).error(), name_, 0));
   };
   while (renewals_++ < k_most_renewals) {
@@ -81,14 +84,23 @@ Result<std::shared_ptr<const OpenGeneration>> RemoteSegmentReader::renew(
       return next;
     }
     if (next && !same_blocks(*first_, **next)) {
-      return give_up("the segment on the server is another one than the one that was begun");
+      return give_up("the server replaced the segment with a different one during the read");
     }
     if (next) {
       newest_ = *std::move(next);
       return newest_;
     }
   }
-  return give_up("the segment is replaced on the server again and again");
+  return give_up("the server keeps replacing the segment; try again");
+}
+
+Result<std::shared_ptr<const OpenGeneration>> RemoteSegmentReader::second_download() {
+  const std::lock_guard lock(mutex_);
+  if (second_ == nullptr) {
+    VARVE_ASSIGN(auto opened, open_generation());
+    second_ = same_blocks(*first_, *opened) ? std::move(opened) : newest_;
+  }
+  return second_;
 }
 
 Result<std::optional<Finding>> RemoteSegmentReader::read(jss::BlockReader& reader,
@@ -98,9 +110,14 @@ Result<std::optional<Finding>> RemoteSegmentReader::read(jss::BlockReader& reade
     const std::lock_guard lock(mutex_);
     generation = newest_;
   }
-  for (;;) {
+  for (bool repeated = false;;) {
     auto fault =
         reader.read(*generation->segment, generation->walk.frames[ordinal], ordinal, block);
+    if (fault && *fault && (*fault)->verdict == Verdict::damaged &&
+        !std::exchange(repeated, true)) {
+      VARVE_ASSIGN(generation, second_download());
+      continue;
+    }
     if (fault || !is_changed_generation(fault.error())) {
       return fault;
     }

@@ -49,6 +49,8 @@ class RemoteSegmentReader {
         options_(options) {}
   Result<std::shared_ptr<const OpenGeneration>> open_generation();
   Result<std::shared_ptr<const OpenGeneration>> renew(const OpenGeneration* seen);
+  // The segment with a cache of its own: a block is only damaged if it fails in two downloads.
+  Result<std::shared_ptr<const OpenGeneration>> second_download();
 
   RemoteFileSystem& files_;
   std::string name_;
@@ -57,6 +59,7 @@ class RemoteSegmentReader {
   std::shared_ptr<const OpenGeneration> first_;
   std::mutex mutex_;
   std::shared_ptr<const OpenGeneration> newest_;
+  std::shared_ptr<const OpenGeneration> second_;
   unsigned renewals_ = 0;
 };
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_view.hpp"
 
+#include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "jss/commands/view.hpp"
@@ -55,48 +57,144 @@ class NotedRows final : public ExplainSink {
   ExplainSink& to_;
 };
 
-// Runs a call again, from its beginning, if a segment was replaced under it; never once something
-// was handed out.
-template <class Call, class Used>
-auto with_new_beginnings(Call call, Used used) {
-  auto result = call();
-  for (unsigned i = 0; i < k_most_new_beginnings; ++i) {
-    if (result || !is_changed_generation(result.error()) || used()) {
-      break;
-    }
-    result = call();
-  }
-  return result;
-}
-
-class RemoteView final : public StoreView {
+// A view of a local format over remote files, opened when it is first needed.
+class GuardedView : public StoreView {
  public:
-  RemoteView(std::shared_ptr<RemoteArchive> archive, std::string path, OpenOptions options,
-             RemoteScanSource source)
-      : archive_(archive),
-        files_(std::move(archive), options.max_memory_bytes),
-        path_(std::move(path)),
-        options_(std::move(options)),
-        source_(std::move(source)) {
-    source_.files = &files_;
+  GuardedView(std::unique_ptr<RemoteFileSystem> files, std::string path, ViewOpener opener)
+      : files_(std::move(files)), path_(std::move(path)), opener_(std::move(opener)) {}
+
+  Result<void> open() {
+    if (inner_ == nullptr) {
+      VARVE_ASSIGN(inner_, guarded([&] { return opener_(*files_); }, [] { return false; }));
+    }
+    return {};
   }
 
-  const Schema& schema(Face face) const override { return faces_.schema(face); }
+  // These two need open().
+  const Schema& schema(Face face) const override { return inner_->schema(face); }
   void render(Face face, const Batch& batch, const RenderOptions& options,
               std::string& out) const override {
-    faces_.render(face, batch, options, out);
+    inner_->render(face, batch, options, out);
   }
 
   Result<StoreInfo> info() override {
-    VARVE_ASSIGN(StoreView* const view, inner());
-    return with_new_beginnings([&] { return view->info(); }, [] { return false; });
+    VARVE_TRY(open());
+    return guarded([&] { return inner_->info(); }, [] { return false; });
   }
 
   Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override {
-    VARVE_ASSIGN(StoreView* const view, inner());
+    VARVE_TRY(open());
     NotedFindings noted(findings);
-    return with_new_beginnings([&] { return view->verify(request, noted); },
-                               [&] { return noted.used; });
+    return guarded([&] { return inner_->verify(request, noted); }, [&] { return noted.used; });
+  }
+
+  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                           FindingSink& findings) override {
+    VARVE_TRY(open());
+    NotedFindings noted(findings);
+    NotedBatches batches(sink);
+    return guarded([&] { return inner_->scan(request, batches, noted); },
+                   [&] { return noted.used || batches.used; });
+  }
+
+  Result<Json> plan(const ScanRequest& request) override {
+    VARVE_TRY(open());
+    return guarded([&] { return inner_->plan(request); }, [] { return false; });
+  }
+
+  Result<GetResult> get(const std::string& key, const RenderOptions& options,
+                        FindingSink& findings) override {
+    VARVE_TRY(open());
+    NotedFindings noted(findings);
+    return guarded([&] { return inner_->get(key, options, noted); }, [&] { return noted.used; });
+  }
+
+  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
+                              FindingSink& findings) override {
+    VARVE_TRY(open());
+    NotedFindings noted(findings);
+    NotedRows rows(sink);
+    return guarded([&] { return inner_->explain(request, rows, noted); },
+                   [&] { return noted.used || rows.used; });
+  }
+
+  Result<StatsReport> stats(FindingSink& findings) override {
+    VARVE_TRY(open());
+    NotedFindings noted(findings);
+    return guarded([&] { return inner_->stats(noted); }, [&] { return noted.used; });
+  }
+
+  Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
+    VARVE_TRY(open());
+    return guarded([&] { return inner_->snapshot_plan(request, body); }, [] { return false; });
+  }
+
+ protected:
+  RemoteFileSystem& files() { return *files_; }
+
+ private:
+  // Runs a call again from its start if a file was replaced under it, unless it has delivered
+  // something. A request that failed takes the place of its result.
+  template <class Call, class Used>
+  std::invoke_result_t<Call> guarded(Call call, Used used) {
+    for (unsigned again = 0;; ++again) {
+      files_->take_failure(path_);
+      auto result = call();
+      if (auto failure = files_->take_failure(path_)) {
+        result = std::unexpected(*std::move(failure));
+      }
+      if (result || !is_changed_generation(result.error()) || used() ||
+          again == k_most_new_beginnings) {
+        return result;
+      }
+    }
+  }
+
+  std::unique_ptr<RemoteFileSystem> files_;
+  std::string path_;
+  ViewOpener opener_;
+  std::unique_ptr<StoreView> inner_;
+};
+
+// Whether the listing alone shows that no segment is missing and that none overlap.
+bool is_contiguous(const std::vector<RemoteSegment>& segments) {
+  std::uint64_t last_seq = 0;
+  for (const RemoteSegment& segment : segments) {
+    if (segment.bounds.max_seq != 0 &&
+        segment.bounds.min_seq <= std::exchange(last_seq, segment.bounds.max_seq)) {
+      return false;
+    }
+  }
+  return segments.back().index - segments.front().index == segments.size() - 1;
+}
+
+// An archive behind a server's services, whose listing and planner say what need not be fetched.
+class ArchiveView final : public GuardedView {
+ public:
+  ArchiveView(const std::shared_ptr<RemoteArchive>& archive, const std::string& path,
+              const OpenOptions& options, RemoteScanSource source)
+      : GuardedView(std::make_unique<RemoteFileSystem>(
+                        archive, std::min(options.max_memory_bytes, k_most_segment_bytes)),
+                    path,
+                    [path, options](io::FileSystem& remote) {
+                      return jss::format().open(remote, path, options);
+                    }),
+        source_(std::move(source)),
+        plans_folds_(!source_.single && is_contiguous(source_.segments)),
+        planned_(jss::Archive::of_log(
+                     files(), path,
+                     [this](const ScanRequest& log, BatchSink& sink, FindingSink& findings) {
+                       return scan_remote_log_to_tip(source_, log, sink, findings);
+                     }),
+                 options) {
+    source_.files = &files();
+    source_.archive = archive.get();
+  }
+
+  const Schema& schema(Face face) const override { return planned_.schema(face); }
+  void render(Face face, const Batch& batch, const RenderOptions& options,
+              std::string& out) const override {
+    planned_.render(face, batch, options, out);
   }
 
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
@@ -104,39 +202,27 @@ class RemoteView final : public StoreView {
     if (request.face == Face::log) {
       return scan_remote_log(source_, request, sink, findings);
     }
-    VARVE_ASSIGN(StoreView* const view, inner());
-    NotedFindings noted(findings);
-    NotedBatches batches(sink);
-    return with_new_beginnings([&] { return view->scan(request, batches, noted); },
-                               [&] { return noted.used || batches.used; });
-  }
-
-  Result<Json> plan(const ScanRequest& request) override {
-    VARVE_ASSIGN(StoreView* const view, inner());
-    return with_new_beginnings([&] { return view->plan(request); }, [] { return false; });
+    const auto wanted = plan_request_of(request.predicate);
+    if (plans_folds_ && wanted && !(wanted->dids.empty() && wanted->collections.empty())) {
+      NotedFindings noted(findings);
+      auto summary = planned_.scan(request, sink, noted);
+      if (summary || noted.used || !lacks_planner(summary.error())) {
+        return summary;
+      }
+    }
+    return GuardedView::scan(request, sink, findings);
   }
 
   Result<GetResult> get(const std::string& key, const RenderOptions& options,
                         FindingSink& findings) override {
-    VARVE_ASSIGN(StoreView* const view, inner());
-    NotedFindings noted(findings);
-    return with_new_beginnings([&] { return view->get(key, options, noted); },
-                               [&] { return noted.used; });
-  }
-
-  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
-                              FindingSink& findings) override {
-    VARVE_ASSIGN(StoreView* const view, inner());
-    NotedFindings noted(findings);
-    NotedRows rows(sink);
-    return with_new_beginnings([&] { return view->explain(request, rows, noted); },
-                               [&] { return noted.used || rows.used; });
-  }
-
-  Result<StatsReport> stats(FindingSink& findings) override {
-    VARVE_ASSIGN(StoreView* const view, inner());
-    NotedFindings noted(findings);
-    return with_new_beginnings([&] { return view->stats(noted); }, [&] { return noted.used; });
+    if (plans_folds_ && !key.starts_with('@')) {
+      NotedFindings noted(findings);
+      auto record = planned_.get(key, options, noted);
+      if (record || noted.used || !lacks_planner(record.error())) {
+        return record;
+      }
+    }
+    return GuardedView::get(key, options, findings);
   }
 
   // The server's own answer, one page.
@@ -144,145 +230,109 @@ class RemoteView final : public StoreView {
     for (const char* name : {"max-entries", "whole-segment-share"}) {
       if (request.options.contains(name)) {
         return fail(ErrorCode::invalid_argument, name,
-                    "--" + std::string(name) + ": of a remote archive the server decides");
+                    "--" + std::string(name) + " does not apply: the server makes the plan");
       }
     }
     VARVE_ASSIGN(const jss::SnapshotRequest wanted,
                  jss::snapshot_request_of(request.predicate, body));
-    VARVE_ASSIGN(const jss::SnapshotPlan plan, archive_->plan(wanted));
-    return plan.to_json();
+    VARVE_ASSIGN(const jss::SnapshotPlan page, source_.archive->plan(wanted));
+    return page.to_json();
   }
 
  private:
-  // The archive as one on disk is seen; its headers are read when something first needs them.
-  Result<StoreView*> inner() {
-    if (inner_ == nullptr) {
-      VARVE_ASSIGN(inner_,
-                   with_new_beginnings([&] { return jss::format().open(files_, path_, options_); },
-                                       [] { return false; }));
-    }
-    return inner_.get();
+  static bool lacks_planner(const Error& error) {
+    return error.reason == "http-404" || error.reason == "http-405" || error.reason == "http-501";
   }
 
-  std::shared_ptr<RemoteArchive> archive_;
-  RemoteFileSystem files_;
-  std::string path_;
-  OpenOptions options_;
   RemoteScanSource source_;
-  // Schemas and rendering, which need no archive.
-  jss::View faces_{nullptr, {}};
-  std::unique_ptr<StoreView> inner_;
+  // Otherwise only the segments' own headers can say whether rows are missing.
+  bool plans_folds_;
+  jss::View planned_;  // folds the rows that the planner finds
 };
 
-std::unexpected<Error> refuse_to_write(const std::string& path) {
-  return fail(ErrorCode::unsupported, "not_offered",
-              "a remote archive can only be read; `varve mirror` makes a local copy of it", path);
-}
-
-class RemoteFormat final : public Format {
+class ArchiveFormat final : public RemoteFormat {
  public:
-  std::string_view name() const override { return jss::format().name(); }
-  std::string_view summary() const override { return jss::format().summary(); }
-  std::span<const FilterSpec> filters() const override { return jss::format().filters(); }
-  std::span<const OptionSpec> options() const override { return jss::format().options(); }
-  bool has_seq() const override { return true; }
-  bool has_time() const override { return true; }
-  std::string_view key_help() const override { return jss::format().key_help(); }
-  std::string_view advice(Verdict verdict) const override { return jss::format().advice(verdict); }
-
-  Confidence detect(io::FileSystem&, const std::string& path) const override {
-    return is_remote(path) ? Confidence::by_name : Confidence::none;
-  }
+  ArchiveFormat() : RemoteFormat(jss::format()) {}
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem&, const std::string& path,
-                                          const OpenOptions& options) const override {
-    VARVE_ASSIGN(RemoteOptions remote, remote_options(options.options));
-    return open_remote(path, options, std::move(remote));
-  }
-  // Of files that open_remote_files() gave.
-  Confidence detect_member(io::FileSystem& files, const std::string& path) const override {
-    return jss::format().detect_member(files, path);
-  }
-  Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& path,
-                                     const ExplainRequest& request, const OpenOptions& options,
-                                     ExplainSink& sink, FindingSink& findings) const override {
-    return jss::format().explain_member(files, path, request, options, sink, findings);
+                                          const OpenOptions& given) const override {
+    VARVE_ASSIGN(RemoteOptions remote, remote_options(given.options));
+    return open_remote(path, given, std::move(remote));
   }
 
-  Result<WriteReport> init(io::FileSystem&, const std::string& path,
-                           const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<std::unique_ptr<Appender>> open_appender(io::FileSystem&, const std::string& path,
-                                                  const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<WriteReport> seal(io::FileSystem&, const std::string& path,
-                           const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<WriteReport> recover(io::FileSystem&, const std::string& path,
-                              const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<WriteReport> compact(io::FileSystem&, const std::string& path,
-                              const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<WriteReport> backup(io::FileSystem&, const std::string& path, const std::string&,
-                             const WriteRequest&) const override {
-    return refuse_to_write(path);
-  }
-  Result<SalvageReport> salvage(io::FileSystem&, const std::string& path, const SalvageRequest&,
-                                FindingSink&) const override {
-    return refuse_to_write(path);
+  Result<std::unique_ptr<io::FileSystem>> open_files(
+      const std::string& url, const OpenOptions& given,
+      std::function<bool()> interrupted) const override {
+    VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
+    VARVE_ASSIGN(RemoteOptions remote, remote_options(given.options));
+    remote.interrupted = std::move(interrupted);
+    VARVE_ASSIGN(auto archive, RemoteArchive::connect(address, std::move(remote)));
+    return std::make_unique<RemoteFileSystem>(
+        std::move(archive), std::min(given.max_memory_bytes, k_most_segment_bytes));
   }
 };
 
 }  // namespace
 
+std::unexpected<Error> RemoteFormat::refuse_to_write(const std::string& path) {
+  return fail(ErrorCode::unsupported, "not_offered",
+              path.starts_with("s3://")
+                  ? "a store in a bucket can only be read; copy it to a local directory first"
+                  : "a remote archive can only be read; `varve mirror` makes a local copy of it",
+              shown_address(path));
+}
+
+Result<SalvageReport> RemoteFormat::salvage(io::FileSystem&, const std::string& path,
+                                            const SalvageRequest&, FindingSink&) const {
+  return refuse_to_write(path);
+}
+
+const RemoteFormat& remote_format() {
+  static const ArchiveFormat instance;
+  return instance;
+}
+
 Result<std::unique_ptr<StoreView>> open_remote(const std::string& url, const OpenOptions& options,
                                                RemoteOptions remote) {
   VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
-  VARVE_ASSIGN(auto archive, RemoteArchive::connect(address, std::move(remote)));
+  VARVE_ASSIGN(const auto archive, RemoteArchive::connect(address, std::move(remote)));
   RemoteScanSource source;
   source.single = !address.segment.empty();
   if (source.single) {
-    // Said now rather than by the first call: the server is not there, or has no such segment.
-    VARVE_TRY(archive->probe(address.segment, 1, options.max_memory_bytes));
-    source.segments.push_back(address.segment);
+    // Reported now rather than by the first call: there is no such server or segment.
+    VARVE_TRY(archive->probe(address.segment, jss::k_header_bytes, options.max_memory_bytes));
+    source.segments.emplace_back().name = address.segment;
   } else {
-    VARVE_ASSIGN(const auto segments, archive->list());
-    for (const RemoteSegment& segment : segments) {
-      source.segments.push_back(segment.name);
-    }
-    if (segments.empty()) {
+    VARVE_ASSIGN(source.segments, archive->list());
+    if (source.segments.empty()) {
       return fail(ErrorCode::not_a_store, "not_a_store", "the archive has no sealed segment yet",
                   url);
     }
   }
-  OpenOptions inner = options;
-  inner.options.erase(k_api_key_file_option);
-  inner.options.erase(k_ca_file_option);
-  std::string path =
-      source.single ? address.archive_url() + "/" + address.segment : address.archive_url();
-  return std::make_unique<RemoteView>(std::move(archive), std::move(path), std::move(inner),
-                                      std::move(source));
+  const std::string path = address.archive_url() + (source.single ? "/" + address.segment : "");
+  return std::make_unique<ArchiveView>(archive, path, without_remote_options(options),
+                                       std::move(source));
 }
 
-Result<std::unique_ptr<io::FileSystem>> open_remote_files(const std::string& url,
-                                                          const OpenOptions& options,
-                                                          std::function<bool()> interrupted) {
-  VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
-  VARVE_ASSIGN(RemoteOptions remote, remote_options(options.options));
-  remote.interrupted = std::move(interrupted);
-  VARVE_ASSIGN(auto archive, RemoteArchive::connect(address, std::move(remote)));
-  return std::make_unique<RemoteFileSystem>(std::move(archive), options.max_memory_bytes);
-}
-
-const Format& remote_format() {
-  static const RemoteFormat instance;
-  return instance;
+Result<std::unique_ptr<StoreView>> open_guarded(std::unique_ptr<RemoteFileSystem> files,
+                                                std::string path, ViewOpener open) {
+  RemoteFileSystem& remote = *files;
+  auto view = std::make_unique<GuardedView>(std::move(files), std::move(path), std::move(open));
+  const Result<void> opened = view->open();
+  if (remote.may_be_cut()) {
+    FindingList ignored(0);
+    const auto report = opened ? view->verify({}, ignored) : std::unexpected(opened.error());
+    if (!report || report->verdict != Verdict::clean) {
+      return fail(ErrorCode::io, "remote-answer",
+                  "the file does not verify, and the server states no length, so the download may "
+                  "have been cut; try again, or verify a local copy",
+                  remote.source().url());
+    }
+  }
+  if (!opened) {
+    return std::unexpected(opened.error());
+  }
+  return view;
 }
 
 }  // namespace varve::serve

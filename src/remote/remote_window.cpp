@@ -9,7 +9,9 @@ namespace varve::serve {
 
 namespace {
 
-constexpr std::uint64_t k_first_window_bytes = std::uint64_t{256} << 10;
+constexpr std::uint64_t k_first_window_bytes = std::uint64_t{32} << 10;
+// A read that skips at most this much, such as a length prefix, continues the window before it.
+constexpr std::uint64_t k_max_skip_bytes = 512;
 constexpr std::uint64_t k_largest_window_bytes = std::uint64_t{8} << 20;
 // A reader that went on so often goes through the file.
 constexpr unsigned k_sequential = 2;
@@ -54,17 +56,13 @@ void FetchPool::run() {
   }
 }
 
-WindowCache::WindowCache(std::shared_ptr<RemoteArchive> archive, FetchPool& pool,
-                         std::string segment, RangeAnswer first)
-    : archive_(std::move(archive)),
-      pool_(pool),
-      segment_(std::move(segment)),
-      generation_(std::move(first.generation)),
-      first_bytes_(std::move(first.bytes)) {}
+WindowCache::WindowCache(std::shared_ptr<RemoteSource> source, FetchPool& pool, std::string name,
+                         std::shared_ptr<const RangeAnswer> first)
+    : source_(std::move(source)), pool_(pool), name_(std::move(name)), first_(std::move(first)) {}
 
 Result<std::size_t> WindowCache::read_at(std::span<std::byte> buffer, std::uint64_t offset) {
   std::size_t done = 0;
-  while (done < buffer.size() && offset + done < generation_.size_bytes) {
+  while (done < buffer.size() && offset + done < generation().size_bytes) {
     const std::uint64_t at = offset + done;
     const auto copy = [&](const std::string& from, std::uint64_t from_offset) {
       const std::uint64_t skip = at - from_offset;
@@ -72,8 +70,8 @@ Result<std::size_t> WindowCache::read_at(std::span<std::byte> buffer, std::uint6
       std::memcpy(buffer.data() + done, from.data() + skip, n);
       done += n;
     };
-    if (at < first_bytes_.size()) {
-      copy(first_bytes_, 0);
+    if (at < first_->bytes.size()) {
+      copy(first_->bytes, 0);
       continue;
     }
     VARVE_ASSIGN(const WindowPtr window, window_at(at, buffer.size() - done));
@@ -113,13 +111,26 @@ Result<WindowCache::WindowPtr> WindowCache::window_at(std::uint64_t offset,
 // Under the lock.
 WindowCache::WindowPtr WindowCache::begin_window(std::uint64_t offset, std::uint64_t wanted_bytes) {
   auto window = std::make_shared<Window>();
-  window->offset = offset;
   window->used = ++clock_;
-  const WindowPtr before = offset == 0 ? nullptr : find(offset - 1);
+  WindowPtr before;
+  if (const auto after = windows_.upper_bound(offset); after != windows_.begin()) {
+    before = std::prev(after)->second;
+    before = offset - before->end() <= k_max_skip_bytes ? before : nullptr;
+  }
+  if (before != nullptr) {
+    wanted_bytes += offset - before->end();
+    offset = before->end();
+  }
+  window->offset = offset;
   window->in_a_row = before != nullptr ? before->in_a_row + 1 : 0;
   std::uint64_t length =
       std::max(before != nullptr ? 2 * before->length : k_first_window_bytes, wanted_bytes);
-  length = std::min({length, k_largest_window_bytes, generation_.size_bytes - offset});
+  length = std::min({length, k_largest_window_bytes, generation().size_bytes - offset});
+  // Reading ahead stops at what was fetched before, such as a footer that has been evicted since.
+  if (const auto known = starts_.upper_bound(offset); known != starts_.end()) {
+    length = std::min(length, std::max(*known - offset, wanted_bytes));
+  }
+  starts_.insert(offset);
   const auto next = windows_.lower_bound(offset);
   if (next != windows_.end()) {
     length = std::min(length, next->first - offset);
@@ -133,7 +144,7 @@ WindowCache::WindowPtr WindowCache::begin_window(std::uint64_t offset, std::uint
 void WindowCache::fetch(const WindowPtr& window) {
   Result<std::string> bytes =
       closed_ ? Result<std::string>(fail(ErrorCode::io, "cancelled", "the file was closed"))
-              : archive_->range(segment_, generation_, window->offset, window->length, &closed_);
+              : source_->range(name_, generation(), window->offset, window->length, &closed_);
   {
     const std::lock_guard lock(mutex_);
     if (bytes) {
@@ -154,7 +165,7 @@ void WindowCache::fetch(const WindowPtr& window) {
 void WindowCache::read_ahead_of(const WindowPtr& window) {
   WindowPtr last = window;
   for (unsigned i = 0; i < k_windows_ahead && window->in_a_row >= k_sequential; ++i) {
-    if (last->end() >= generation_.size_bytes) {
+    if (last->end() >= generation().size_bytes) {
       return;
     }
     WindowPtr next = find(last->end());
@@ -162,6 +173,7 @@ void WindowCache::read_ahead_of(const WindowPtr& window) {
       next = begin_window(last->end(), 0);
       pool_.add([self = shared_from_this(), next] { self->fetch(next); });
     }
+    next->used = ++clock_;  // or it could be evicted before it is read
     last = next;
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The bytes of one generation of a remote segment, as far as somebody has asked for them: a bounded
+// The bytes of one generation of a remote file, as far as somebody has asked for them: a bounded
 // cache of stretches ("windows"). What is read here and there costs small requests; what is read in
 // order comes in ever larger windows, the next ones already on their way.
 #pragma once
@@ -13,12 +13,13 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "remote/remote_archive.hpp"
+#include "remote/remote_source.hpp"
 
 namespace varve::serve {
 
@@ -46,10 +47,10 @@ class FetchPool {
 class WindowCache : public std::enable_shared_from_this<WindowCache> {
  public:
   // `first`: what a probe has brought: the generation and its first bytes, or all of them.
-  WindowCache(std::shared_ptr<RemoteArchive> archive, FetchPool& pool, std::string segment,
-              RangeAnswer first);
+  WindowCache(std::shared_ptr<RemoteSource> source, FetchPool& pool, std::string name,
+              std::shared_ptr<const RangeAnswer> first);
 
-  const Generation& generation() const { return generation_; }
+  const Generation& generation() const { return first_->generation; }
   // Reads up to buffer.size() bytes at `offset`; fewer only at the end of the file.
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset);
   // Nobody reads any more: fetches that are on their way are given up.
@@ -76,15 +77,15 @@ class WindowCache : public std::enable_shared_from_this<WindowCache> {
   void read_ahead_of(const WindowPtr& window);
   void make_room();
 
-  std::shared_ptr<RemoteArchive> archive_;
+  std::shared_ptr<RemoteSource> source_;
   FetchPool& pool_;
-  std::string segment_;
-  Generation generation_;
-  std::string first_bytes_;
+  std::string name_;
+  std::shared_ptr<const RangeAnswer> first_;
   std::atomic<bool> closed_ = false;
   std::mutex mutex_;
   std::condition_variable arrived_;
   std::map<std::uint64_t, WindowPtr> windows_;  // by offset; they do not overlap
+  std::set<std::uint64_t> starts_;              // of all windows so far, also the evicted ones
   std::uint64_t clock_ = 0;
 };
 

@@ -4,11 +4,18 @@
 #include <cerrno>
 #include <utility>
 
+#include "remote/remote_http.hpp"
 #include "store/backup_directory.hpp"
+#include "store/remote_store.hpp"
 
 namespace varve::store {
 
 namespace {
+
+// Only a remote file system has addresses as its paths.
+bool is_unresolved_address(const io::FileSystem& files, const std::string& path) {
+  return serve::is_remote(path) && &files == &io::posix_file_system();
+}
 
 Located best_claim(std::span<const Format* const> formats, io::FileSystem& files,
                    const std::string& path) {
@@ -84,6 +91,9 @@ const Format* format_of_member(std::span<const Format* const> formats, io::FileS
 
 Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& files,
                        const std::string& path) {
+  if (is_unresolved_address(files, path)) {
+    return locate_remote(path, "");
+  }
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
   const Located direct = best_claim(formats, files, path);
   if (direct.confidence == Confidence::by_content) {
@@ -123,6 +133,9 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
                 "unknown format '" + std::string(format_name) + "'; the formats are " +
                     format_names(formats));
   }
+  if (is_unresolved_address(files, path)) {
+    return locate_remote(path, format_name);
+  }
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
   Located located{format, path, format->detect(files, path)};
   if (located.confidence == Confidence::none && identity.type == io::FileType::directory) {
@@ -147,7 +160,9 @@ Result<const Format*> detect_format(io::FileSystem& files, const std::string& pa
 
 Result<std::unique_ptr<StoreView>> open_store(const std::string& path, const OpenOptions& options) {
   io::FileSystem& files = io::posix_file_system();
-  VARVE_ASSIGN(const store::Located located, store::locate(formats(), files, path));
+  VARVE_ASSIGN(const store::Located located, serve::is_remote(path)
+                                                 ? store::locate_remote(path, "", options.options)
+                                                 : store::locate(formats(), files, path));
   return store::open_view(*located.format, files, located.path, options);
 }
 

@@ -22,7 +22,8 @@ struct Located {
 
 // Asks each format in the table's order; the first with the highest confidence wins. A directory
 // that `varve backup` wrote stands for the store in it. Errors: what the system says about the path
-// (ENOENT, EACCES...), or ErrorCode::not_a_store.
+// (ENOENT, EACCES...), or ErrorCode::not_a_store. With the system's files, an address is passed to
+// locate_remote().
 Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& files,
                        const std::string& path);
 
@@ -38,6 +39,9 @@ const Format* format_of_member(std::span<const Format* const> formats, io::FileS
 
 // Whether a foreign directory or file among those of a store makes it a damaged one.
 bool owns_directory(const Format& format);
+
+// Whether a store of the format can be a single file.
+bool may_be_one_file(const Format& format);
 
 // The format of that name, or nullptr.
 const Format* find_format(std::span<const Format* const> formats, std::string_view name);

@@ -49,4 +49,8 @@ model::ExplainDifferences store::backup_rule(const Format& format) {
 
 bool store::owns_directory(const Format& format) { return format.name() == tay::format().name(); }
 
+bool store::may_be_one_file(const Format& format) {
+  return format.name() == kladde::format().name() || format.name() == jss::format().name();
+}
+
 }  // namespace varve

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "remote/remote_http.hpp"
 #include "store/backup_directory.hpp"
 
 namespace varve::store {
@@ -12,7 +13,7 @@ namespace {
 
 ViewSource settled(ViewSource source) {
   std::error_code failure;
-  if (source.live) {
+  if (source.live && !serve::is_remote(source.path)) {
     const auto path = std::filesystem::absolute(source.path, failure);
     source.path = failure ? source.path : path.string();
   }

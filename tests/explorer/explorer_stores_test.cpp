@@ -36,7 +36,7 @@ TEST(ExplorerStores, AnArchiveOnAnotherServerIsShownAsOnDisk) {
   const auto archive = make_archive(scratch / "archive", {.segments = 2, .rows = 80});
   std::filesystem::remove(archive / "seg_0000000002.jss");  // what is not sealed is not handed out
   ArchiveServer server(archive);
-  const auto files = open_remote_files(server.url(), {});
+  const auto files = remote_format().open_files(server.url(), {}, {});
   ASSERT_TRUE(files) << files.error().text();
   Explorer explorer(io::posix_file_system(),
                     {{&jss::format(), archive.string(), "here"},
@@ -62,7 +62,7 @@ TEST(ExplorerStores, AServerThatHangsHoldsNoAnswer) {
   ArchiveServer server(make_archive(scratch / "archive", {.segments = 1, .rows = 80}));
   std::atomic<bool> interrupted = false;
   const auto files =
-      open_remote_files(server.url(), {}, [&interrupted] { return interrupted.load(); });
+      remote_format().open_files(server.url(), {}, [&interrupted] { return interrupted.load(); });
   ASSERT_TRUE(files) << files.error().text();
   const auto begin = std::chrono::steady_clock::now();
   {

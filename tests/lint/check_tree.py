@@ -23,7 +23,7 @@ ALLOWED = {
     "model": {"base", "io"},
     "engine": {"base", "io", "model"},
     **{name: CORE for name in FORMATS},
-    "store": CORE | FORMATS,
+    "store": CORE | FORMATS | {"remote"},
     "http": CORE,
     "remote": CORE | {"store", "http", "jss"},
     "query": CORE | {"store"},

@@ -78,6 +78,34 @@ std::string decoded(std::string_view text) {
   return out;
 }
 
+// The `size` bytes at `offset`, or the first range of them that was asked for.
+Answer ranged(const Asked& asked, SegmentOnDisk& file, std::uint64_t offset, std::uint64_t size,
+              const std::string& etag) {
+  Answer out;
+  out.set("Content-Type", "application/octet-stream");
+  out.set("ETag", etag);
+  out.set("Accept-Ranges", "bytes");
+  const std::string range = asked.header("range");
+  const std::string if_range = asked.header("if-range");
+  if (!range.starts_with("bytes=") || (!if_range.empty() && if_range != etag)) {
+    out.body = file.read(offset, size);
+    return out;
+  }
+  const std::uint64_t first = number(std::string_view(range).substr(6));
+  const std::uint64_t last =
+      std::min(number(std::string_view(range).substr(range.find('-') + 1)), size - 1);
+  if (first >= size || last < first) {
+    out.status = 416;
+    out.set("Content-Range", "bytes */" + std::to_string(size));
+    return out;
+  }
+  out.status = 206;
+  out.set("Content-Range", "bytes " + std::to_string(first) + "-" + std::to_string(last) + "/" +
+                               std::to_string(size));
+  out.body = file.read(offset + first, last - first + 1);
+  return out;
+}
+
 }  // namespace
 
 void Answer::set(const std::string& name, const std::string& value) {
@@ -94,6 +122,13 @@ Answer Answer::error(int status, const std::string& name) {
   out.status = status;
   out.set("Content-Type", "application/json");
   out.body = R"({"error":")" + name + R"(","message":"as the test wants it"})";
+  return out;
+}
+
+Answer Answer::redirect(int status, const std::string& location) {
+  Answer out;
+  out.status = status;
+  out.set("Location", location);
   return out;
 }
 
@@ -221,10 +256,17 @@ bool ArchiveServer::read_request(int socket, std::string& buffer, Asked& asked) 
   asked.body = buffer.substr(head + 4, length);
   buffer.erase(0, head + 4 + length);
 
+  asked.target = target;
+  if (target.starts_with("http://")) {  // asked as a proxy
+    target.erase(0, target.find('/', 7));
+  }
   const std::string prefix = base_path_ + "/xrpc/network.bsky.jetstream.";
   const std::size_t question = std::min(target.find('?'), target.size());
   if (target.starts_with(prefix)) {
     asked.service = target.substr(prefix.size(), question - prefix.size());
+  } else if (target.starts_with("/files/")) {
+    asked.service = "file";
+    asked.query["name"] = target.substr(7, question - 7);
   }
   std::istringstream parameters(target.substr(std::min(question + 1, target.size())));
   while (std::getline(parameters, line, '&')) {
@@ -243,6 +285,7 @@ Answer ArchiveServer::answer(Asked& asked) {
   }
   Answer out = asked.service == "listSegments"   ? list(asked)
                : asked.service == "getSegment"   ? segment(asked)
+               : asked.service == "file"         ? segment(asked)
                : asked.service == "getBlock"     ? block(asked)
                : asked.service == "planSnapshot" ? plan(asked)
                                                  : Answer::error(404, "NotFound");
@@ -295,43 +338,18 @@ Answer ArchiveServer::list(const Asked& asked) const {
 
 Answer ArchiveServer::segment(const Asked& asked) const {
   const std::string name = asked.query.contains("name") ? asked.query.at("name") : "";
-  if (!jss::segment_number(name)) {
+  const bool plain = asked.service == "file";
+  if (!plain && !jss::segment_number(name)) {
     return Answer::error(400, "InvalidRequest");
   }
-  if (!fs::exists(directory_ / name)) {
+  if (!fs::is_regular_file(directory_ / name)) {
     return Answer::error(404, "SegmentNotFound");
   }
   SegmentOnDisk file(directory_ / name);
-  if (!file.sealed()) {
+  if (!plain && !file.sealed()) {
     return Answer::error(404, "SegmentNotFound");
   }
-  Answer out;
-  const std::string etag = '"' + hex16(file.header.checksum) + '"';
-  out.set("Content-Type", "application/octet-stream");
-  out.set("ETag", etag);
-  out.set("Accept-Ranges", "bytes");
-  std::string range = asked.header("range");
-  const std::string if_range = asked.header("if-range");
-  if (!if_range.empty() && if_range != etag) {
-    range.clear();
-  }
-  if (!range.starts_with("bytes=")) {
-    out.body = file.read(0, file.size);
-    return out;
-  }
-  const std::uint64_t first = number(std::string_view(range).substr(6));
-  const std::uint64_t last =
-      std::min(number(std::string_view(range).substr(range.find('-') + 1)), file.size - 1);
-  if (first >= file.size || last < first) {
-    out.status = 416;
-    out.set("Content-Range", "bytes */" + std::to_string(file.size));
-    return out;
-  }
-  out.status = 206;
-  out.set("Content-Range", "bytes " + std::to_string(first) + "-" + std::to_string(last) + "/" +
-                               std::to_string(file.size));
-  out.body = file.read(first, last - first + 1);
-  return out;
+  return ranged(asked, file, 0, file.size, '"' + hex16(file.header.checksum) + '"');
 }
 
 Answer ArchiveServer::block(const Asked& asked) const {
@@ -347,10 +365,8 @@ Answer ArchiveServer::block(const Asked& asked) const {
   const std::string raw = file.read(
       file.header.block_index_offset + index * jss::k_index_entry_bytes, jss::k_index_entry_bytes);
   const auto entry = jss::load_index_entry(reinterpret_cast<const std::byte*>(raw.data()));
-  Answer out;
-  out.set("ETag", '"' + hex16(file.header.checksum) + ":" + std::to_string(index) + '"');
-  out.body = file.read(entry.offset + jss::k_length_prefix_bytes, entry.compressed_size);
-  return out;
+  return ranged(asked, file, entry.offset + jss::k_length_prefix_bytes, entry.compressed_size,
+                '"' + hex16(file.header.checksum) + ":" + std::to_string(index) + '"');
 }
 
 Answer ArchiveServer::plan(const Asked& asked) const {
@@ -391,8 +407,11 @@ bool ArchiveServer::send(int socket, const Asked& asked, const Answer& reply) {
     }
     return true;
   };
-  if (!put(head)) {
+  if (!put(reply.raw.empty() ? head : reply.raw) || !reply.raw.empty()) {
     return false;
+  }
+  if (asked.method == "HEAD") {
+    return true;
   }
   const std::string_view body =
       std::string_view(reply.body)
@@ -404,6 +423,7 @@ bool ArchiveServer::send(int socket, const Asked& asked, const Answer& reply) {
     if (!put(piece)) {
       return false;
     }
+    body_bytes_ += reply.status < 300 ? piece.size() : 0;
     if (asked.service == "getSegment") {
       segment_bytes_ += piece.size();
     }

@@ -23,7 +23,8 @@ namespace varve::serve::test {
 
 struct Asked {
   std::string method;
-  std::string service;  // "getSegment"; empty for any other path
+  std::string target;
+  std::string service;  // "getSegment"; "file" for /files/NAME; empty for any other path
   std::map<std::string, std::string> query;
   std::map<std::string, std::string> headers;  // names in lower case
   std::string body;
@@ -45,10 +46,12 @@ struct Answer {
   std::optional<std::uint64_t> cut_after;
   std::chrono::milliseconds stall{0};  // before the head
   std::uint64_t bytes_per_second = 0;  // 0: as fast as it goes
+  std::string raw;                     // sent instead of all the above; then the connection closes
 
   void set(const std::string& name, const std::string& value);
   void drop(const std::string& name);
   static Answer error(int status, const std::string& name);
+  static Answer redirect(int status, const std::string& location);
 };
 
 class ArchiveServer {
@@ -64,6 +67,8 @@ class ArchiveServer {
   void tamper(std::function<void(const Asked&, Answer&)> change);
   // Bytes of segment files that were handed to the system, and requests by service.
   std::uint64_t segment_bytes() const { return segment_bytes_; }
+  // Bytes of all successful replies, including blocks, plans and listings.
+  std::uint64_t body_bytes() const { return body_bytes_; }
   std::uint64_t requests(const std::string& service) const;
   // Requests that were being answered at once, at most.
   unsigned most_at_once() const { return most_at_once_; }
@@ -86,6 +91,7 @@ class ArchiveServer {
   std::uint16_t port_ = 0;
   std::atomic<bool> stopping_ = false;
   std::atomic<std::uint64_t> segment_bytes_ = 0;
+  std::atomic<std::uint64_t> body_bytes_ = 0;
   std::atomic<unsigned> at_once_ = 0;
   std::atomic<unsigned> most_at_once_ = 0;
   mutable std::mutex mutex_;

@@ -78,7 +78,7 @@ TEST(RemoteAnswers, PagesOfSegmentsAscend) {
   EXPECT_EQ(page->cursor, "3");
   EXPECT_EQ(page->segments.size(), 2U);
   EXPECT_FALSE(parse_segment_page(R"({"segments":[)" + two + "," + one + "]}"));
-  EXPECT_FALSE(parse_segment_page(R"({"cursor":"3","segments":[]})"));
+  EXPECT_EQ(parse_segment_page(R"({"cursor":"3","segments":[]})")->cursor, "3");
   EXPECT_FALSE(parse_segment_page("<html>"));
 }
 

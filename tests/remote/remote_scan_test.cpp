@@ -156,7 +156,7 @@ TEST_F(RemoteScan, WhatPassesIsTriedAgain) {
       {"429 with Retry-After",
        [](const Asked&, Answer& a) {
          a = Answer::error(429, "TooManyRequests");
-         a.set("Retry-After", "3000");
+         a.set("Retry-After", "0");
        }},
       {"429 with RateLimit-Reset",
        [](const Asked&, Answer& a) {
@@ -250,10 +250,13 @@ TEST_F(RemoteScan, AFailedBlockIsToldInItsPlaceAndTheNextOnesFollow) {
   server_.tamper([&](const Asked& asked, Answer& answer) {
     if (asked.service == "getBlock" && place_of(asked) == places[1]) {
       answer = Answer::error(404, "BlockNotFound");
-    } else if (asked.service == "getBlock" && place_of(asked) == places[2]) {
-      answer.body[answer.body.size() / 2] ^= 0x10;
     }
   });
+  const std::filesystem::path damaged = archive_ / places[2].first;
+  std::string bytes = varve::test::read_file(damaged);
+  const jss::IndexEntry entry = index_of(bytes)[places[2].second];
+  bytes[entry.offset + entry.compressed_size / 2] ^= 0x10;
+  varve::test::write_file(damaged, bytes);
   const auto some = try_scan(*open_url(server_.url()), request);
   ASSERT_FALSE(some.summary);
   EXPECT_EQ(some.summary.error().system_errno, ENOENT);
@@ -439,9 +442,16 @@ TEST_F(RemoteBehindACache, AListThatStaysOldIsNotAskedForWithoutEnd) {
     }
   });
   FindingList findings;
-  const auto record = open_url(server_.url())->get(any_record(), {}, findings);
-  ASSERT_FALSE(record);
-  EXPECT_EQ(exit_code(record.error()), 75);
+  const auto remote = open_url(server_.url());
+  ScanRequest state;
+  state.face = Face::state;
+  const auto scanned = try_scan(*remote, state);
+  ASSERT_FALSE(scanned.summary);
+  EXPECT_EQ(exit_code(scanned.summary.error()), 75);
+  // The planner knows the newer segment.
+  const auto record = remote->get(any_record(), {}, findings);
+  ASSERT_TRUE(record) << record.error().text();
+  EXPECT_EQ(record->raw, open_view(archive_)->get(any_record(), {}, findings)->raw);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "jss/codec/layout.hpp"
 #include "remote/remote_view.hpp"
 #include "tests/jss/generated_rows.hpp"
 #include "tests/jss/view_support.hpp"
@@ -57,6 +58,18 @@ inline void write_all_again(const std::filesystem::path& archive, const ArchiveS
   }
   ASSERT_TRUE((*writer)->seal());
   ASSERT_TRUE((*writer)->close());
+}
+
+// The block index of a sealed segment, given as its bytes.
+inline std::vector<jss::IndexEntry> index_of(const std::string& segment) {
+  const std::byte* const bytes = base::as_bytes(segment).data();
+  const jss::Header header = jss::load_header(bytes);
+  std::vector<jss::IndexEntry> index(header.block_count);
+  for (std::size_t i = 0; i < index.size(); ++i) {
+    index[i] =
+        jss::load_index_entry(bytes + header.block_index_offset + i * jss::k_index_entry_bytes);
+  }
+  return index;
 }
 
 inline RemoteOptions quick_options() {

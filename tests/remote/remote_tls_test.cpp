@@ -100,6 +100,19 @@ TEST_F(RemoteTls, ReadsFromAHostThatItsCertificateNames) {
   EXPECT_EQ(run_tool({"diff", archive_.string(), copy}).exit_code, 0);
 }
 
+TEST_F(RemoteTls, RefusesARedirectToPlainHttp) {
+  const auto certificate = make_certificate("ours", "IP:127.0.0.1");
+  const TlsProxy proxy(certificate, server_.url());
+  const ArchiveServer plain(archive_);
+  server_.tamper([&](const Asked& asked, Answer& answer) {
+    answer = Answer::redirect(307, plain.url() + asked.target);
+  });
+  const RunResult result = run_tool({"cat", "--ca-file", certificate.string(), proxy.url()});
+  EXPECT_EQ(result.exit_code, 74);
+  EXPECT_NE(result.err.find("insecure"), std::string::npos) << result.err;
+  EXPECT_EQ(plain.requests("listSegments"), 0U);
+}
+
 TEST_F(RemoteTls, RefusesEveryOtherCertificate) {
   const auto ours = make_certificate("ours", "IP:127.0.0.1");
   const auto other = make_certificate("other", "IP:127.0.0.1");
@@ -113,6 +126,10 @@ TEST_F(RemoteTls, RefusesEveryOtherCertificate) {
   expect_refused(run_tool({"mirror", "--ca-file", elsewhere.string(), stranger.url(),
                            (scratch_ / "copy").string()}),
                  "for another host");
+  const auto common = make_certificate("localhost", "DNS:other.test");
+  const TlsProxy named(common, server_.url());
+  expect_refused(run_tool({"cat", "--ca-file", common.string(), named.url("localhost")}),
+                 "a common name does not count beside alternative names");
   EXPECT_EQ(server_.requests("listSegments"), 0U) << "nothing was asked before that was certain";
 
   EXPECT_EQ(run_tool({"cat", "--ca-file", (scratch_ / "none").string(), proxy.url()}).exit_code,

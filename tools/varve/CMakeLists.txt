@@ -5,9 +5,7 @@ file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS cli/*.cpp terminal/*.cpp verbs/*
 add_library(varve_cli OBJECT ${cli_sources})
 target_include_directories(varve_cli PUBLIC
   "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(varve_cli PUBLIC varve_serve varve varve_settings CLI11::CLI11
-                      $<LINK_ONLY:PkgConfig::VARVE_HTTPLIB>
-                      PRIVATE PkgConfig::VARVE_HTTPLIB)
+target_link_libraries(varve_cli PUBLIC varve_serve varve varve_settings CLI11::CLI11)
 varve_precompile(varve_cli)
 varve_batch(varve_cli)
 

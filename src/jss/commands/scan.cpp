@@ -259,6 +259,9 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
 
 Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
                                    FindingSink& findings, bool tell_order) {
+  if (archive_->log_reader()) {
+    return archive_->log_reader()(request, sink, findings);
+  }
   VARVE_ASSIGN(RowQuery query, RowQuery::compile(request.predicate));
   // Rows that the wanted form does not show must not count for the limit.
   if (const auto as = request.options.find("as");

@@ -59,6 +59,13 @@ Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std:
   return archive;
 }
 
+std::unique_ptr<Archive> Archive::of_log(io::FileSystem& files, std::string path,
+                                         LogReader reader) {
+  std::unique_ptr<Archive> archive(new Archive(files, std::move(path), nullptr));
+  archive->log_reader_ = std::move(reader);
+  return archive;
+}
+
 Result<void> Archive::add_directory() {
   VARVE_ASSIGN(directory_, files_.open_directory(path_));
   VARVE_ASSIGN(auto entries, list_entries(*directory_));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 #include "varve/batch.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
+#include "varve/scan.hpp"
 
 namespace varve::jss {
 
@@ -53,6 +55,13 @@ class Archive {
   // `memory`: what earlier looks at the archive learned; may be null.
   static Result<std::unique_ptr<Archive>> open(io::FileSystem& files, const std::string& path,
                                                std::shared_ptr<ArchiveMemory> memory = nullptr);
+
+  using LogReader =
+      std::function<Result<ScanSummary>(const ScanRequest&, BatchSink&, FindingSink&)>;
+  // An archive without members whose rows come from `reader`, for `get` and the state of a remote
+  // archive. The caller has made sure that no segment is missing.
+  static std::unique_ptr<Archive> of_log(io::FileSystem& files, std::string path, LogReader reader);
+  const LogReader& log_reader() const { return log_reader_; }
 
   ArchiveMemory* memory() const { return memory_.get(); }
   io::FileSystem& files() const { return files_; }
@@ -104,6 +113,7 @@ class Archive {
   std::vector<Member> members_;
   std::vector<Finding> notes_;
   bool replaced_ = false;
+  LogReader log_reader_;
 };
 
 }  // namespace varve::jss

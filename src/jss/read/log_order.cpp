@@ -33,7 +33,8 @@ Result<void> LogOrder::follow(BlockRows rows) {
   const bool within = behind.segment == before.segment;
   Error error;
   error.code = ErrorCode::damaged;
-  error.path = std::ranges::find(archive_->members(), behind.segment, &Member::label)->name;
+  const auto member = std::ranges::find(archive_->members(), behind.segment, &Member::label);
+  error.path = member != archive_->members().end() ? member->name : behind.segment;
   error.unit = within ? "block" : "segment";
   error.reason = within ? "block-overlap" : "segment-overlap";
   error.message = "block " + std::to_string(behind.block) + " begins at or below the last seq of " +

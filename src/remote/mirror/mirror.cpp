@@ -117,8 +117,8 @@ Result<void> Mirror::Impl::find_directory() {
     if (now.device != before.device) {
       Error error = fail_errno(EEXIST, "mirror", path).error();
       error.message =
-          "the directory is on another disk than before; nothing was changed; to fill it, start "
-          "the mirror anew";
+          "the directory is now on a different disk; nothing was changed; restart the mirror to "
+          "fill it";
       return std::unexpected(std::move(error));
     }
   }
@@ -212,7 +212,7 @@ Result<std::vector<Fetch>> Mirror::Impl::add_what_is_new(std::vector<Fetch> fetc
     if (lists == k_most_listings) {
       return std::unexpected(
           archive->at(fail(ErrorCode::locked, "changed-while-reading",
-                           "the server compacts faster than this can follow; try again")
+                           "the server compacts faster than the mirror can follow; try again")
                           .error(),
                       "", 0));
     }
@@ -248,28 +248,32 @@ void Mirror::Impl::fetch(Fetch& fetch) {
   download.part_bytes = options.part_bytes;
   download.arrived = [this](std::uint64_t bytes) { arrived(bytes); };
   download.interrupted = options.interrupted;
-  // What an earlier run has left may be less than it noted, after a power cut: then once more.
-  for (bool again = true; again;) {
-    again = false;
+  const auto earlier = fetch.replaces
+                           ? directory->place().open_file(outcome.name, io::OpenMode::read)
+                           : Result<std::unique_ptr<io::File>>();
+  download.earlier = earlier ? earlier->get() : nullptr;
+  // Bytes that an earlier run left, that were copied, or that changed in transit say nothing about
+  // the server's segment. Only a second, full download can.
+  for (bool first = true;; first = false, download.earlier = nullptr) {
     outcome.findings.clear();
-    auto done = download_segment(directory->work(), *archive, fetch.segment.name, download);
-    Result<void> verified = done ? verify(fetch) : std::unexpected(done.error());
-    const bool clean = verified.has_value();
-    if (!clean) {
-      outcome.fate = SegmentFate::failed;
-      outcome.error = std::move(verified).error();
-    }
+    const auto done = download_segment(directory->work(), *archive, outcome.name, download);
     if (done) {
       outcome.bytes = done->bytes;
       outcome.bytes_before = done->bytes_before;
-      if (!clean) {
-        const auto discarded = discard_parts(directory->work(), fetch.segment.name);
-        again = discarded && done->bytes_before != 0;
-      }
+      outcome.bytes_reused = done->bytes_reused;
+      const std::lock_guard lock(mutex);
+      bytes_to_come -= std::min(bytes_to_come, done->bytes_reused);
     }
-    if (again) {
-      outcome.error.reset();
-      outcome.fate = fetch.replaces ? SegmentFate::replaced : SegmentFate::added;
+    Result<void> verified = done ? verify(fetch) : std::unexpected(done.error());
+    if (verified) {
+      return;
+    }
+    const bool again = done && discard_parts(directory->work(), outcome.name) && first &&
+                       (done->bytes_before != 0 || !is_changed_generation(verified.error()));
+    if (!again) {
+      outcome.fate = SegmentFate::failed;
+      outcome.error = std::move(verified).error();
+      return;
     }
   }
 }
@@ -289,6 +293,12 @@ Result<VerifyReport> Mirror::Impl::check(const std::string& file, FindingSink& f
 Result<void> Mirror::Impl::verify(Fetch& fetch) {
   const std::string name = part_file_name(fetch.segment.name);
   VARVE_ASSIGN(fetch.header, directory->header_of_download(name));
+  if (fetch.header.checksum == fetch.segment.checksum &&
+      fetch.outcome.bytes != fetch.segment.size_bytes) {
+    return std::unexpected(
+        archive->at(invalid_reply("its size is not that of the listed segment").error(),
+                    fetch.segment.name, 0));
+  }
   FindingList findings(k_most_segment_findings);
   VARVE_ASSIGN(const VerifyReport verified, check(directory->work_path(name), findings));
   if (verified.verdict == Verdict::clean && fetch.header.checksum != 0) {
@@ -299,17 +309,17 @@ Result<void> Mirror::Impl::verify(Fetch& fetch) {
     finding.file = fetch.segment.name;
   }
   fetch.outcome.findings = std::move(findings.findings());
-  return std::unexpected(
-      archive->at(fail(verified.verdict == Verdict::unknown ? ErrorCode::limit : ErrorCode::damaged,
-                       "not-clean", "what the server sent is not clean; it was not put in place")
-                      .error(),
-                  fetch.segment.name, 0));
+  return std::unexpected(archive->at(
+      fail(verified.verdict == Verdict::unknown ? ErrorCode::limit : ErrorCode::damaged,
+           "not-clean", "the segment that the server sent fails verification and was discarded")
+          .error(),
+      fetch.segment.name, 0));
 }
 
 Error Mirror::Impl::other_generation(const Fetch& fetch) const {
   return archive->at(
       fail(ErrorCode::locked, "changed-while-reading",
-           "the server sent another generation than it lists; it was not put in place")
+           "the server sent a different version of the segment than it lists; try again")
           .error(),
       fetch.segment.name, 0);
 }
@@ -347,7 +357,7 @@ bool Mirror::Impl::settle(Fetch& fetch) {
   failures_in_a_row = error ? failures_in_a_row + 1 : 0;
   if (failures_in_a_row == k_most_failed_downloads) {
     report.error = error;
-    report.error->message += "; so did the segments before it, and the rest was not asked for";
+    report.error->message += "; three segments in a row failed, so the rest was skipped";
   }
   return !ended();
 }
@@ -414,7 +424,7 @@ Result<std::unique_ptr<Mirror>> Mirror::open(io::FileSystem& files, io::Environm
   VARVE_ASSIGN(const RemoteAddress address, RemoteAddress::parse(url));
   if (!address.segment.empty()) {
     return fail(ErrorCode::invalid_argument, "usage",
-                "an archive is mirrored, not one segment of it", url);
+                "mirror takes the address of an archive, not of one segment", url);
   }
   auto impl = std::make_unique<Impl>(files, environment, std::move(options));
   impl->path = directory;

@@ -50,6 +50,7 @@ struct MirroredSegment {
   std::uint64_t bytes_before = 0;      // of them fetched by an earlier run
   std::optional<Error> error = {};     // of a failed one
   std::vector<Finding> findings = {};  // what verifying it found, if that is why it failed
+  std::uint64_t bytes_reused = 0;      // copied from the generation that it replaces
 };
 std::string_view to_text(MirroredSegment::Fate fate);
 

@@ -64,7 +64,7 @@ Result<void> MirrorDirectory::lock(io::FileSystem& files) {
   if (!locked) {
     Error error = std::move(locked).error();
     error.path = path_;
-    error.message = "another mirror is at work in this directory";
+    error.message = "another mirror is running in this directory";
     return std::unexpected(std::move(error));
   }
   return {};
@@ -108,15 +108,14 @@ Result<void> MirrorDirectory::load() {
   std::getline(lines, line);
   if (!line.starts_with(k_first_line)) {
     return fail(ErrorCode::invalid_argument, "mirror",
-                "this is no list of a mirror's segments; nothing is touched",
-                work_path(k_list_name));
+                "this is not a mirror's segment list; nothing was changed", work_path(k_list_name));
   }
   const std::string url = line.substr(k_first_line.size());
   while (std::getline(lines, line)) {
     auto entry = parse_line(line);
     if (!entry) {
       return fail(ErrorCode::invalid_argument, "mirror",
-                  "a line of the list of the mirror's segments is malformed; nothing is touched",
+                  "the mirror's segment list has a malformed line; nothing was changed",
                   work_path(k_list_name));
     }
     own_.insert(*std::move(entry));

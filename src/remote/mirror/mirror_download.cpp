@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "jss/codec/layout.hpp"
 #include "remote/mirror/mirror_parts.hpp"
+#include "remote/mirror/mirror_reuse.hpp"
 
 namespace varve::serve {
 
@@ -22,7 +24,7 @@ constexpr unsigned k_most_new_downloads = 2;
 constexpr std::size_t k_download_piece_bytes = std::size_t{128} << 10;
 
 Error interrupted_error() {
-  return fail(ErrorCode::io, "interrupted", "interrupted; what has arrived is kept").error();
+  return fail(ErrorCode::io, "interrupted", "interrupted; the partial download is kept").error();
 }
 
 // Collects an answer's body into pieces and appends them to a part.
@@ -73,15 +75,18 @@ class Download {
   Result<Downloaded> run() {
     VARVE_ASSIGN(file_, PartFile::resume(work_, segment_, options_.part_bytes));
     Downloaded out;
-    if (file_ != nullptr) {
-      out.bytes_before = file_->received_in_all();
-    } else {
+    out.bytes_before = file_ != nullptr ? file_->received_in_all() : 0;
+    if (options_.earlier != nullptr) {
+      VARVE_TRY(compare_with_earlier());
+    }
+    if (file_ == nullptr) {
       VARVE_TRY(probe());
     }
     if (file_ != nullptr) {
       VARVE_TRY(fetch_parts());
       VARVE_TRY(file_->sync());
       out.bytes = file_->generation().size_bytes;
+      out.bytes_reused = reused_;
       return out;
     }
     VARVE_ASSIGN(out.bytes, fetch_whole());
@@ -92,6 +97,54 @@ class Download {
   // An error of the disk names its own file; every other one is the segment's on the server.
   Error placed(Error error, std::uint64_t offset) const {
     return error.path.empty() ? archive_.at(std::move(error), segment_, offset) : error;
+  }
+
+  // Finds what need not be fetched. Leaves file_ null if the server has no ranges or no ETags.
+  Result<void> compare_with_earlier() {
+    std::string header;
+    if (file_ == nullptr) {
+      auto start = archive_.probe(segment_, jss::k_header_bytes, 0);
+      if (!start && start.error().reason != "remote-answer") {
+        return std::unexpected(std::move(start).error());
+      }
+      if (!start || start->whole || start->generation.etag.empty()) {
+        return {};
+      }
+      VARVE_TRY(check_size(start->generation.size_bytes));
+      VARVE_ASSIGN(file_, PartFile::begin(work_, segment_, start->generation, options_.part_bytes));
+      header = std::move(start->bytes);
+    }
+    const auto has_byte = [&](std::uint64_t offset) {
+      return offset % options_.part_bytes < file_->received(offset / options_.part_bytes);
+    };
+    VARVE_ASSIGN(held_, find_held_ranges(archive_, segment_, file_->generation(), std::move(header),
+                                         options_, has_byte));
+    return {};
+  }
+
+  // Appends to a part what is held of its next bytes. Returns how many must be fetched after them;
+  // 0 if the part is complete.
+  Result<std::uint64_t> copy_what_is_held(std::size_t part) {
+    const std::uint64_t end = file_->part_offset(part) + file_->part_length(part);
+    for (;;) {
+      const std::uint64_t offset = file_->part_offset(part) + file_->received(part);
+      const auto held = std::ranges::upper_bound(
+          held_, offset, {}, [](const HeldRange& one) { return one.offset + one.length; });
+      if (offset == end || held == held_.end() || held->offset > offset) {
+        return std::min(end, held == held_.end() ? end : std::max(held->offset, offset)) - offset;
+      }
+      const std::uint64_t skip = offset - held->offset;
+      std::string bytes(std::min(held->length - skip, end - offset), '\0');
+      if (held->bytes.empty()) {
+        // Unreadable bytes stay zero, so the verification fails and the segment is fetched in full.
+        static_cast<void>(options_.earlier->read_at(std::as_writable_bytes(std::span(bytes)),
+                                                    held->local_offset + skip));
+        reused_ += bytes.size();
+      } else {
+        held->bytes.copy(bytes.data(), bytes.size(), skip);
+      }
+      VARVE_TRY(file_->append(part, bytes));
+    }
   }
 
   // Asks for the first part of whatever there is. Leaves file_ null where the server knows no
@@ -121,10 +174,7 @@ class Download {
                    : std::unexpected(placed(answer.error().error, 0));
       }
       if (answer) {  // 416: there is not one byte
-        return std::unexpected(archive_.at(
-            fail(ErrorCode::io, "remote-answer", "the server says that the segment is empty")
-                .error(),
-            segment_, 0));
+        return std::unexpected(placed(invalid_reply("the segment is empty").error(), 0));
       }
       if (!pauses.wait_after(answer.error())) {
         return std::unexpected(placed(std::move(answer).error().error, 0));
@@ -134,21 +184,18 @@ class Download {
 
   // From the head of the probe's answer. An error where the body is not wanted.
   Result<void> begin_file(const RemoteAnswer& answer, bool& plain) {
-    const std::string* etag = answer.header("ETag");
-    const std::string* stretch = answer.header("Content-Range");
-    const auto range = stretch != nullptr ? parse_content_range(*stretch) : std::nullopt;
-    if (answer.status == 200 || etag == nullptr || etag->starts_with("W/")) {
+    const std::string etag = answer.strong_etag();
+    const auto range = parse_content_range(answer.text_of("Content-Range"));
+    if (answer.status == 200 || etag.empty()) {
       plain = true;
       return fail(ErrorCode::unsupported, "plain", "one plain download");
     }
     if (!range || range->first != 0 ||
         range->last + 1 != std::min(options_.part_bytes, range->size)) {
-      return fail(ErrorCode::io, "remote-answer",
-                  "the server's answer is refused: it holds another range than was asked for");
+      return invalid_reply("it holds a different range than the requested one");
     }
     VARVE_TRY(check_size(range->size));
-    VARVE_ASSIGN(file_,
-                 PartFile::begin(work_, segment_, {*etag, range->size}, options_.part_bytes));
+    VARVE_ASSIGN(file_, PartFile::begin(work_, segment_, {etag, range->size}, options_.part_bytes));
     return {};
   }
 
@@ -198,42 +245,34 @@ class Download {
   // Each attempt begins where the last one broke off.
   Result<void> fetch_part(std::size_t part) {
     PartWriter writer(*file_, part, options_);
-    RetryPauses pauses(archive_.options());
+    RetryPauses pauses(archive_.options(), &failed_);
     for (;;) {
-      const std::uint64_t offset = file_->part_offset(part) + file_->received(part);
-      const std::uint64_t length = file_->part_length(part) - file_->received(part);
+      VARVE_ASSIGN(const std::uint64_t length, copy_what_is_held(part));
       if (length == 0) {
         return {};
       }
+      const std::uint64_t offset = file_->part_offset(part) + file_->received(part);
       const Generation& generation = file_->generation();
       BodyReceiver receiver;
       receiver.begin = [&](const RemoteAnswer& answer) {
         return archive_.check_range(answer, segment_, generation, offset, length);
       };
-      receiver.take = [&](std::string_view bytes) -> Result<void> {
-        if (failed_) {
-          return fail(ErrorCode::io, "cancelled", "another part could not be fetched");
-        }
-        return writer.take(bytes);
-      };
-      auto answer = archive_.http().attempt(
-          archive_.range_request(segment_, &generation, offset, length), &receiver);
+      receiver.take = [&](std::string_view bytes) { return writer.take(bytes); };
+      RemoteRequest request = archive_.range_request(segment_, &generation, offset, length);
+      request.cancelled = &failed_;
+      auto answer = archive_.http().attempt(request, &receiver);
       VARVE_TRY(writer.flush());
       if (answer && answer->status == 416) {
         return archive_.check_range(*answer, segment_, generation, offset, length);
       }
-      if (answer) {
-        if (file_->received(part) == file_->part_length(part)) {
-          return {};
-        }
-        // In good order, and yet less than its head has announced.
-        answer = std::unexpected(RemoteFailure{
-            fail(ErrorCode::io, "remote-answer", "the server's answer ended too early").error(),
-            true,
-            {}});
-      }
       if (writer.advanced()) {
         pauses.begin_again();
+      }
+      if (file_->part_offset(part) + file_->received(part) == offset + length) {
+        continue;
+      }
+      if (answer) {
+        answer = std::unexpected(RemoteFailure{invalid_reply("it ended too early").error(), true});
       }
       if (failed_ || !pauses.wait_after(answer.error())) {
         return std::unexpected(placed(std::move(answer).error().error, offset));
@@ -241,19 +280,20 @@ class Download {
     }
   }
 
-  // Without ranges or ETags: from the beginning each time.
+  // For a server without ranges or ETags.
   Result<std::uint64_t> fetch_whole() {
     VARVE_TRY(discard_parts(work_, segment_));
     VARVE_ASSIGN(const auto data,
                  work_.open_file(part_file_name(segment_), io::OpenMode::create_exclusive));
     std::uint64_t size = 0;
+    std::string start;
     BodyReceiver receiver;
     receiver.begin = [&](const RemoteAnswer& answer) -> Result<void> {
       if (answer.status != 200) {
-        return fail(ErrorCode::io, "remote-answer",
-                    "the server's answer is refused: a part, where all was asked for");
+        return invalid_reply("it holds only part of the segment");
       }
       size = 0;
+      start.clear();
       return data->truncate(0);
     };
     receiver.take = [&](std::string_view bytes) -> Result<void> {
@@ -262,26 +302,23 @@ class Download {
       }
       VARVE_TRY(data->write_at(base::as_bytes(bytes), size));
       size += bytes.size();
+      start += bytes.substr(0, jss::k_header_bytes - start.size());
       if (options_.arrived) {
         options_.arrived(bytes.size());
       }
       return {};
     };
-    const RemoteRequest request = archive_.whole_request(segment_, k_most_segment_bytes);
-    RetryPauses pauses(archive_.options());
-    for (;;) {
-      auto answer = archive_.http().attempt(request, &receiver);
-      if (answer && answer->status == 200) {
-        VARVE_TRY(data->sync());
-        return size;
-      }
-      if (answer || !pauses.wait_after(answer.error())) {
-        return std::unexpected(placed(
-            answer ? fail(ErrorCode::io, "remote-answer", "the server sent no segment").error()
-                   : std::move(answer).error().error,
-            size));
-      }
+    RemoteRequest request = archive_.whole_request(segment_, k_most_segment_bytes);
+    request.check = [&](const RemoteAnswer& answer) {
+      return archive_.check_delivery(segment_, answer, start, size);
+    };
+    auto answer = archive_.http().send(request, &receiver);
+    if (!answer || answer->status != 200) {
+      return std::unexpected(placed(
+          answer ? invalid_reply("it holds no segment").error() : std::move(answer).error(), size));
     }
+    VARVE_TRY(data->sync());
+    return size;
   }
 
   io::Directory& work_;
@@ -289,6 +326,8 @@ class Download {
   const std::string& segment_;
   const DownloadOptions& options_;
   std::unique_ptr<PartFile> file_;
+  std::vector<HeldRange> held_;
+  std::atomic<std::uint64_t> reused_ = 0;
   std::atomic<std::size_t> next_part_ = 0;
   std::atomic<bool> failed_ = false;
   std::mutex mutex_;

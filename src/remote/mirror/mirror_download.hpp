@@ -21,11 +21,14 @@ struct DownloadOptions {
   // Asked between pieces, from several threads; true ends the download with the reason
   // "interrupted". May be null.
   std::function<bool()> interrupted;
+  // An earlier generation of the segment, whose unchanged blocks are copied; may be null.
+  const io::File* earlier = nullptr;
 };
 
 struct Downloaded {
   std::uint64_t bytes = 0;         // of the segment
   std::uint64_t bytes_before = 0;  // of them from an earlier run
+  std::uint64_t bytes_reused = 0;  // of them copied from DownloadOptions::earlier
 };
 
 // Leaves the segment in `NAME.part`, synced. On an error what has arrived stays for the next run.

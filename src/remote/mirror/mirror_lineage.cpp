@@ -73,12 +73,11 @@ bool fits(const LocalSegment& local, const std::vector<RemoteSegment>& segments)
 
 std::string why(const LocalSegment& local) {
   if (local.active) {
-    return "this segment is not sealed, and the server has sealed ones from there on: the "
-           "directory "
-           "is the archive of a writer, or a copy of one; nothing was changed";
+    return "this segment is not sealed, but the server has sealed segments from its number on; "
+           "the directory is a writer's archive or a copy of one; nothing was changed";
   }
   return fmt::format(
-      "this segment (seq {} to {}) is of another archive than the one that the server has now; "
+      "this segment (seq {} to {}) belongs to a different archive than the one on the server; "
       "nothing was changed",
       local.bounds.min_seq, local.bounds.max_seq);
 }

@@ -34,6 +34,9 @@ Json MirrorReport::to_json() const {
         .set("fate", to_text(change.fate))
         .set("bytes", change.bytes)
         .set("bytes_before", change.bytes_before);
+    if (change.bytes_reused != 0) {
+      entry.set("bytes_reused", change.bytes_reused);
+    }
     if (change.error) {
       entry.set("error", change.error->text());
     }

@@ -9,9 +9,11 @@
 #include "base/bytes.hpp"
 #include "base/text_decoder.hpp"
 #include "cli/output_place.hpp"
+#include "cli/remote_session.hpp"
 #include "remote/remote_view.hpp"
 #include "store/backup_directory.hpp"
 #include "store/open.hpp"
+#include "store/remote_store.hpp"
 
 namespace varve::cli {
 
@@ -134,19 +136,23 @@ std::optional<base::Packing> packing_of_file(io::FileSystem& files, const std::s
   return base::packing_of(base::as_text(std::span(head).first(count)));
 }
 
-// An archive that a server holds.
 Result<Target> remote_target(const Session& session, const std::string& url) {
-  const std::string format = session.arguments().value("format");
-  if (!format.empty() && format != serve::remote_format().name()) {
-    return usage("format", fmt::format("--format {}: only {} archives can be read over HTTP",
-                                       format, serve::remote_format().name()));
+  if (session.command().group == Group::write) {  // the format refuses; no request is needed
+    return target_of(session, serve::remote_format(), serve::shown_address(url));
   }
-  VARVE_ASSIGN(Target target, target_of(session, serve::remote_format(), url));
+  std::map<std::string, std::string> options;
   for (const char* const name : {serve::k_api_key_file_option, serve::k_ca_file_option}) {
     if (session.has(name)) {
-      target.options[name] = session.arguments().value(name);
+      options[name] = session.arguments().value(name);
     }
   }
+  if (std::string query = hidden_query(session.arguments(), url); !query.empty()) {
+    options[serve::k_query_option] = std::move(query);
+  }
+  VARVE_ASSIGN(const store::Located located,
+               store::locate_remote(url, session.arguments().value("format"), options));
+  VARVE_ASSIGN(Target target, target_of(session, *located.format, located.path));
+  target.options.merge(options);
   return target;
 }
 
@@ -186,7 +192,8 @@ Result<Target> new_target(const Session& session, const std::string& path) {
   target.format = store::find_format(context.formats, name);
   target.path = path;
   if (serve::is_remote(path)) {
-    return usage("usage", "a store cannot be created at a URL");
+    return fail(ErrorCode::invalid_argument, "usage", "a store cannot be created at a URL",
+                serve::shown_address(path));
   }
   if (target.format == nullptr) {
     return usage("format", fmt::format("--format is required; choose one of {}",

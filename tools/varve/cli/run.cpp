@@ -9,6 +9,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
 #include "cli/parse.hpp"
+#include "cli/remote_session.hpp"
 #include "cli/session.hpp"
 #include "output/report_json.hpp"
 
@@ -42,7 +43,7 @@ int refuse(const Context& context, const std::vector<std::string>& words, std::s
   Error error;
   error.code = ErrorCode::invalid_argument;
   error.reason = "usage";
-  error.message = std::move(message);
+  error.message = without_secrets(std::move(message), words);
   static const Command k_nothing{};
   Arguments arguments;
   if (std::find(words.begin(), words.end(), "--json") != words.end()) {
@@ -106,7 +107,11 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
   if (arguments->has("help")) {
     return print_text(context, *command, *std::move(arguments), command_help_text);
   }
+  if (command->group != Group::write) {
+    hide_queries(*arguments);
+  }
   Session session(context, *command, *std::move(arguments));
+  const serve::PauseObserver pauses = show_pauses(session);
   return finish(session, command->run(session));
 }
 

@@ -1,19 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/export/clickhouse_client.hpp"
 
-#include <httplib.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <chrono>
 #include <cstdlib>
 #include <optional>
-#include <thread>
 
 #include "output/clickhouse/clickhouse.hpp"
-#include "remote/remote_http.hpp"
-#include "varve/file_system.hpp"
+#include "remote/remote_view.hpp"
 
 namespace varve::cli {
 
@@ -28,6 +24,7 @@ constexpr std::chrono::seconds k_answer_time{300};
 constexpr std::array k_passing_codes{159, 202, 203, 209, 210, 225, 241, 242, 244, 252, 279,
                                      285, 286, 319, 394, 425, 439, 473, 574, 745, 999};
 constexpr int k_unknown_format_code = 73;
+constexpr std::uint64_t k_max_reply_bytes = std::uint64_t{256} << 20;
 
 struct ServerException {
   int code = 0;
@@ -36,7 +33,7 @@ struct ServerException {
 
 // A server that has already sent status 200 reports a failure in a header or at the end of the
 // body, as "Code: 60. DB::Exception: ...".
-std::optional<ServerException> exception_in(const httplib::Response& reply) {
+std::optional<ServerException> exception_in(const serve::RemoteAnswer& reply) {
   constexpr std::string_view k_begin = "Code: ";
   const auto number = [](std::string_view text) {
     int code = 0;
@@ -46,7 +43,7 @@ std::optional<ServerException> exception_in(const httplib::Response& reply) {
   const std::string_view body = reply.body;
   const std::size_t at = body.find(k_begin);
   const bool in_body = at != body.npos && (at == 0 || body.find("Exception", at) != body.npos);
-  int code = number(reply.get_header_value("X-ClickHouse-Exception-Code"));
+  int code = number(reply.text_of("X-ClickHouse-Exception-Code"));
   if (code == 0 && in_body) {
     code = number(body.substr(at + k_begin.size()));
   }
@@ -61,17 +58,14 @@ std::optional<ServerException> exception_in(const httplib::Response& reply) {
 
 bool may_pass(int status, int code) {
   return code != 0 ? std::ranges::find(k_passing_codes, code) != k_passing_codes.end()
-                   : status >= 500 || status == 429;
+                   : status >= 500;
 }
 
 }  // namespace
 
 struct ClickHouseClient::Impl {
-  Impl(const std::string& address, unsigned attempts_)
-      : url(address), attempts(attempts_), client(address) {}
   std::string url;
-  unsigned attempts;
-  httplib::Client client;
+  std::unique_ptr<serve::HttpClient> client;
 };
 
 ClickHouseClient::ClickHouseClient(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -81,29 +75,20 @@ ClickHouseClient::~ClickHouseClient() = default;
 Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::string& url,
                                                                    const std::string& ca_file,
                                                                    unsigned attempts) {
-  std::string address = url;
-  if (address.ends_with('/')) {
-    address.pop_back();
-  }
-  const std::size_t host = address.find("://") + 3;
-  const bool known = address.starts_with("http://") || address.starts_with("https://");
-  if (!known || address.find_first_of("/@?", host) != address.npos || host == address.size()) {
+  const auto address = serve::RemoteAddress::parse(url);
+  if (!address || address->origin.size() + (url.ends_with('/') ? 1 : 0) != url.size()) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "--url is http://HOST:PORT or https://HOST:PORT of ClickHouse's HTTP interface");
   }
-  auto impl = std::make_unique<Impl>(address, std::max(attempts, 1U));
-  if (!impl->client.is_valid()) {
-    return fail(ErrorCode::invalid_argument, "usage", "--url: \"" + url + "\" is no address");
-  }
-  if (!ca_file.empty()) {
-    VARVE_TRY(io::posix_file_system().open_file(ca_file, io::OpenMode::read));
-    impl->client.set_ca_cert_path(ca_file);
-  }
-  impl->client.set_keep_alive(true);
-  impl->client.set_connection_timeout(k_connect_time);
-  impl->client.set_read_timeout(k_answer_time);
-  impl->client.set_write_timeout(k_answer_time);
-  httplib::Headers headers;
+  VARVE_ASSIGN(serve::RemoteOptions options,
+               serve::remote_options({{serve::k_ca_file_option, ca_file}}));
+  options.api_key.clear();  // that of archives
+  options.connect_timeout = k_connect_time;
+  options.read_timeout = k_answer_time;
+  options.first_pause = k_first_pause;
+  options.longest_pause = k_longest_pause;
+  options.attempts = attempts;
+  serve::HeaderMap& headers = options.secret_headers;
   const char* const user = std::getenv("CLICKHOUSE_USER");
   const char* const password = std::getenv("CLICKHOUSE_PASSWORD");
   if (user != nullptr || password != nullptr) {
@@ -113,42 +98,53 @@ Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::st
   if (password != nullptr) {
     headers.emplace("X-ClickHouse-Key", password);
   }
-  impl->client.set_default_headers(headers);
+  if (std::ranges::any_of(headers, [](const auto& header) {
+        return header.second.find_first_of("\r\n") != std::string::npos;
+      })) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "CLICKHOUSE_USER and CLICKHOUSE_PASSWORD must not contain line breaks");
+  }
+  auto impl = std::make_unique<Impl>();
+  impl->url = address->origin;
+  VARVE_ASSIGN(impl->client, serve::HttpClient::create(*address, std::move(options)));
   return std::unique_ptr<ClickHouseClient>(new ClickHouseClient(std::move(impl)));
 }
 
 Result<std::string> ClickHouseClient::post(const std::string& sql, const std::string& body) {
-  const std::string path = "/?query=" + serve::encode_in_query(sql);
-  auto pause = k_first_pause;
+  serve::RemoteRequest request;
+  request.method = "POST";
+  request.target = "/?query=" + serve::encode_in_query(sql);
+  request.headers.emplace("Content-Type", "application/octet-stream");
+  request.body = body;
+  request.max_bytes = k_max_reply_bytes;
+  const serve::RemoteOptions& options = impl_->client->options();
+  serve::RetryPauses pauses(options);
   for (unsigned attempt = 1;; ++attempt) {
-    httplib::Result answer = impl_->client.Post(path, body, "application/octet-stream");
-    std::string why = httplib::to_string(answer.error());
+    auto answer = impl_->client->exchange(request);
+    serve::RemoteFailure failure = answer ? serve::RemoteFailure() : answer.error();
     std::string_view reason = "clickhouse";
-    bool transient = true;
     if (answer) {
       const auto exception = exception_in(*answer);
       if (!exception) {
         return std::move(answer->body);
       }
-      why = "HTTP " + std::to_string(answer->status) + (exception->text.empty() ? "" : ": ") +
-            exception->text;
-      transient = may_pass(answer->status, exception->code);
+      if (exception->code == 0 && (answer->status == 429 || answer->status == 503)) {
+        failure = serve::refusal_of(*answer, options);  // a gateway's rate limit
+      } else {
+        failure.error.message = "HTTP " + std::to_string(answer->status) +
+                                (exception->text.empty() ? "" : ": ") + exception->text;
+        failure.may_pass = may_pass(answer->status, exception->code);
+      }
       if (exception->code == k_unknown_format_code) {
         reason = output::k_clickhouse_unknown_format;
       }
-    } else if (answer.error() == httplib::Error::SSLServerVerification ||
-               answer.error() == httplib::Error::SSLLoadingCerts) {
-      why = "the server's certificate could not be verified; name its authority with --ca-file";
-      transient = false;
     }
-    if (attempt == impl_->attempts || !transient) {
-      return fail(
-          ErrorCode::io, std::string(reason),
-          "the request to ClickHouse failed (attempt " + std::to_string(attempt) + "): " + why,
-          impl_->url);
+    if (!pauses.wait_after(failure)) {
+      return fail(ErrorCode::io, std::string(reason),
+                  "the request to ClickHouse failed (attempt " + std::to_string(attempt) +
+                      "): " + failure.error.message,
+                  impl_->url);
     }
-    std::this_thread::sleep_for(pause);
-    pause = std::min(pause * 2, k_longest_pause);
   }
 }
 

@@ -2,9 +2,10 @@
 // `varve explain`: every byte, field by field.
 #include "cli/exit_codes.hpp"
 #include "cli/parse.hpp"
-#include "remote/remote_view.hpp"
+#include "remote/remote_http.hpp"
 #include "store/explain_store.hpp"
 #include "store/open.hpp"
+#include "store/remote_store.hpp"
 #include "verbs/inspect/explain_output.hpp"
 #include "verbs/read/scan_verb.hpp"
 
@@ -36,11 +37,12 @@ Result<int> explain(Session& session, const std::string& path, const std::string
   const ExplainRequest where{parsed.file, parsed.offset};
   std::unique_ptr<io::FileSystem> remote_files;
   if (serve::is_remote(target.path)) {
-    VARVE_ASSIGN(remote_files, serve::open_remote_files(target.path, open_options(target)));
+    VARVE_ASSIGN(remote_files,
+                 store::open_remote_files(*target.format, target.path, open_options(target)));
   }
   const output::ExplainTarget what{
       remote_files != nullptr ? remote_files.get() : &session.context().files, target.format,
-      target.path, open_options(target)};
+      serve::shown_address(target.path), open_options(target)};
   if (session.json()) {
     FindingList findings(limit);
     JsonRows rows(session, target);

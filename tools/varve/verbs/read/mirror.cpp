@@ -35,20 +35,23 @@ std::string note_of(const MirroredSegment& change, const Session& session) {
       return change.error ? change.error->message : std::string();
     case SegmentFate::foreign:
       return change.findings.empty()
-                 ? "not this mirror's own, and not the server's either; left alone"
-                 : "hurt since it was fetched; left alone; delete it to have it fetched again";
+                 ? "not written by this mirror, and different from the server's; left alone"
+                 : "damaged since it was fetched; left alone; delete it to fetch it again";
     case SegmentFate::kept:
-      return std::string(session.has("segments") ? "not of --segments, or no longer on the server"
+      return std::string(session.has("segments") ? "outside --segments, or no longer on the server"
                                                  : "the server no longer has it") +
              (session.has("prune")
-                  ? "; kept, since the server has none at all, or later ones that are not here"
+                  ? "; kept because the server has no segments, or later ones are still missing"
                   : "; --prune removes it");
     case SegmentFate::waiting:
       return "compacted on the server; replaced once all segments after it are here";
     default:
+      if (change.bytes_reused != 0) {
+        return terminal::counted(change.bytes_reused, "byte") + " reused";
+      }
       return change.bytes_before == 0
                  ? std::string()
-                 : terminal::counted(change.bytes_before, "byte") + " of an earlier run";
+                 : terminal::counted(change.bytes_before, "byte") + " from an earlier run";
   }
 }
 
@@ -200,30 +203,29 @@ const Registration k_mirror({
     .name = "mirror",
     .group = Group::write,
     .order = 7,
-    .summary = "keep a local copy of a jss archive that a server holds",
+    .summary = "keep a local copy of a remote jss archive",
     .description =
-        "Downloads the segments that are new or were compacted on the server, in parts and several "
-        "at once, verifies each in full, and puts it in its place only if it is clean. Killed or "
-        "interrupted it goes on where it was. Nothing is removed: a segment that the server no "
-        "longer has is kept, and told, unless --prune.\n\n"
-        "DIR/.varve-mirror has what tells the mirror's own files from others, which it never "
-        "touches. One mirror at a time works in a directory (exit code 75).",
+        "Downloads new segments, and the changed blocks of segments that the server has compacted. "
+        "Each segment is verified in full before it is moved into place. An interrupted run "
+        "resumes where it stopped. A segment that the server no longer has is kept and reported, "
+        "unless you pass --prune.\n\n"
+        "DIR/.varve-mirror records which files the mirror wrote; it never touches others. Only one "
+        "mirror can run in a directory (exit code 75).",
     .operands = {{"URL", "the archive's address: http://HOST[:PORT][/PATH]"},
-                 {"DIR", "the directory of the copy; made if it is missing"}},
+                 {"DIR", "the directory of the copy; created if it is missing"}},
     .examples = {{"mirror http://127.0.0.1:8080/ copy", "fetch what is new"},
-                 {"mirror --watch 60 http://127.0.0.1:8080/ copy", "again every minute"},
+                 {"mirror --watch 60 http://127.0.0.1:8080/ copy", "repeat every minute"},
                  {"verify copy", "the copy is an archive like any other"}},
     .options = {{"once", "", "one round (the default)"},
-                {"watch", "SECONDS", "another round so many seconds after each"},
-                {"prune", "", "remove own segments that the server no longer has"},
-                {"segments", "A..B", "only the segments of these numbers; A.. and ..B too"},
+                {"watch", "SECONDS", "repeat, with this pause between rounds"},
+                {"prune", "", "remove mirrored segments that the server no longer has"},
+                {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},
                 {"threads", "N", "threads that verify (default: all cores)"},
-                {"api-key-file", "FILE", "the server's key (else that of VARVE_API_KEY)", 0, false,
+                {"api-key-file", "FILE", "the server's API key (default: VARVE_API_KEY)", 0, false,
                  "", false, true},
                 {"ca-file", "FILE",
-                 "who may have signed the server's certificate (default: whom the system trusts, "
-                 "or SSL_CERT_FILE names)",
-                 0, false, "", false, true}},
+                 "trusted certificate authorities (default: SSL_CERT_FILE, or the system's)", 0,
+                 false, "", false, true}},
     .shared = k_json_option | k_progress_option,
     .run = run_mirror,
 });

@@ -15,6 +15,7 @@
 #include "cli/session.hpp"
 #include "remote/remote_view.hpp"
 #include "serve/context.hpp"
+#include "store/remote_store.hpp"
 
 namespace varve::cli {
 
@@ -132,13 +133,17 @@ Result<std::vector<serve::ServedStore>> stores_of(const Session& session, FilesO
   std::set<std::string> names;
   for (std::string path : session.arguments().operands) {
     VARVE_ASSIGN(const Target target, locate_target(session, path));
+    if (serve::is_remote(path)) {
+      path = serve::shown_address(target.path);
+    }
     while (path.size() > 1 && path.ends_with('/')) {
       path.pop_back();
     }
     const bool is_remote = serve::is_remote(path);
     if (is_remote) {
       VARVE_TRY(open_view(session, target));  // a server that is not there is told now
-      VARVE_ASSIGN(auto files, serve::open_remote_files(path, open_options(target), [] {
+      VARVE_ASSIGN(auto files,
+                   store::open_remote_files(*target.format, target.path, open_options(target), [] {
                      return SignalGuard::pending() != 0;  // else the end waits for that server
                    }));
       remote.push_back(std::move(files));

@@ -31,6 +31,8 @@ BUFFERED = "arena, with a buffer of 256 KiB"
 
 # Work, goal, measurement, contender, what it is beside.
 RATIOS = [
+    ("jss: `record`, compared with `append` of the same events", 0.5,
+     ("record", "a million events", ""), "record", "append, rows"),
     ("jss: scan of all columns, 1 thread, beside libzstd", 0.92,
      JSS[0], "scan, all columns", "libzstd"),
     ("jss: `cat` as JSON, 1 thread, beside libzstd", 0.35, JSS[0], "cat", "libzstd"),

@@ -127,6 +127,12 @@ if(TARGET varve_tool)
   add_test(NAME serve.curl
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/serve/curl.py"
                    $<TARGET_FILE:varve_tool>)
+  foreach(name record endurance)
+    add_test(NAME record.${name}
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/record/${name}_test.py")
+    set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
+      ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+  endforeach()
   set_tests_properties(docs.cookbook serve.curl PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 

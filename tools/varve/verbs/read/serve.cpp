@@ -16,6 +16,7 @@
 #include "remote/remote_view.hpp"
 #include "serve/context.hpp"
 #include "store/remote_store.hpp"
+#include "verbs/listen_address.hpp"
 
 namespace varve::cli {
 
@@ -59,7 +60,7 @@ Result<void> read_count(const Session& session, const std::string& option, T& ou
 Result<serve::HttpServerOptions> server_options(const Session& session) {
   serve::HttpServerOptions out;
   if (session.has("listen")) {
-    VARVE_TRY(read_address(session.arguments().value("listen"), out));
+    VARVE_TRY(read_listen_address("listen", session.arguments().value("listen"), out));
   }
   out.allowed_hosts = session.arguments().values("allow-host");
   out.cross_origin_sockets = session.has("cross-origin");

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve record`: a local archive that follows a Jetstream server.
+#include "remote/record/record.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "base/whole_number.hpp"
+#include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
+#include "cli/output_place.hpp"
+#include "remote/remote_view.hpp"
+#include "store/open.hpp"
+#include "terminal/numbers.hpp"
+#include "verbs/listen_address.hpp"
+#include "verbs/write/record_status.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+// "90s", "1h 30m", "7d". A bare number is seconds.
+Result<std::chrono::microseconds> parse_duration(const std::string& option,
+                                                 const std::string& text) {
+  constexpr std::chrono::microseconds k_max_duration = std::chrono::years(100);
+  const bool bare = base::whole_number<std::uint64_t>(text).has_value();
+  const auto time = base::parse_typed_time("+" + text + (bare ? "s" : ""), 0);
+  if (!time || (time->microseconds == 0 && option != "idle-exit")) {
+    return fail(ErrorCode::invalid_argument, option,
+                fmt::format("--{} '{}': expected a positive duration, such as 90s, 10m, 36h or 7d",
+                            option, text));
+  }
+  return std::min(std::chrono::microseconds(time->microseconds), k_max_duration);
+}
+
+Result<serve::Retention> parse_retention(const std::vector<std::string>& values) {
+  serve::Retention keep;
+  for (const std::string& text : values) {
+    const auto size = parse_size("keep", text);
+    const auto age = parse_duration("keep", text);
+    // "10m" is ten minutes and "10M" ten mebibytes; a bare number could be either.
+    const bool has_unit = !base::whole_number<std::uint64_t>(text);
+    if (has_unit && size && *size != 0 && !text.ends_with('m') && !keep.bytes) {
+      keep.bytes = *size;
+    } else if (has_unit && age && (!size || text.ends_with('m')) && !keep.age) {
+      keep.age = *age;
+    } else {
+      return fail(ErrorCode::invalid_argument, "keep",
+                  fmt::format("--keep '{}': expected one duration (30m, 36h, 7d), one size (500M, "
+                              "20G), or one of each",
+                              text));
+    }
+  }
+  return keep;
+}
+
+Result<serve::RecordStart> parse_record_start(const Session& session) {
+  const std::string text = session.arguments().value("from");
+  if (const auto cursor = base::whole_number<std::uint64_t>(text)) {
+    return serve::RecordStart::of_cursor(*cursor);
+  }
+  VARVE_ASSIGN(const base::TypedTime time, parse_time("from", text, session.started_us()));
+  if (!time.warning.empty()) {
+    session.warn_once("--from '" + text + "': " + time.warning);
+  }
+  return serve::RecordStart{std::nullopt, time.microseconds};
+}
+
+Result<serve::RecordOptions> record_options(const Session& session) {
+  using std::chrono::milliseconds;
+  const Arguments& arguments = session.arguments();
+  serve::RecordOptions options;
+  for (const char* name : {"did", "collection", "kind"}) {
+    for (std::string& value : arguments.values(name)) {
+      options.filters.push_back({name, std::move(value)});
+    }
+  }
+  options.allow_gap = session.has("allow-gap");
+  options.compress = session.has("compress");
+  options.dictionary_file = arguments.value("zstd-dictionary");
+  VARVE_ASSIGN(options.keep, parse_retention(arguments.values("keep")));
+  if (session.has("from")) {
+    VARVE_ASSIGN(options.from, parse_record_start(session));
+  }
+  if (session.has("seal-size")) {
+    VARVE_ASSIGN(options.seal_bytes, parse_size("seal-size", arguments.value("seal-size")));
+  }
+  if (session.has("seal-age")) {
+    VARVE_ASSIGN(options.seal_age, parse_duration("seal-age", arguments.value("seal-age")));
+  }
+  if (session.has("timeout")) {
+    VARVE_ASSIGN(const auto time, parse_duration("timeout", arguments.value("timeout")));
+    options.silence = std::chrono::ceil<milliseconds>(time);
+  }
+  if (session.has("idle-exit")) {
+    VARVE_ASSIGN(const auto time, parse_duration("idle-exit", arguments.value("idle-exit")));
+    options.idle_exit = std::chrono::ceil<milliseconds>(time);
+  }
+  if (session.has("limit")) {
+    VARVE_ASSIGN(options.limit, parse_count("limit", arguments.value("limit")));
+  }
+  if (session.has("threads")) {
+    VARVE_ASSIGN(const std::uint64_t threads, parse_count("threads", arguments.value("threads")));
+    options.threads = static_cast<unsigned>(std::min<std::uint64_t>(threads, 1024));
+  }
+  return options;
+}
+
+std::string record_summary(const serve::RecordCounters& counters, const std::string& path) {
+  std::string text = fmt::format(
+      "{}: recorded {}, {}", path, terminal::counted(counters.recorded, "event"),
+      counters.durable == counters.recorded ? "all durable"
+                                            : terminal::grouped(counters.durable) + " durable");
+  if (counters.last_seq != 0) {
+    text += fmt::format("; the last seq is {}", counters.last_seq.load());
+  }
+  if (counters.rejected != 0) {
+    text += "; rejected " + terminal::counted(counters.rejected, "event");
+  }
+  return counters.gaps == 0 ? text : text + "; skipped " + terminal::counted(counters.gaps, "gap");
+}
+
+// Segments would damage a store of another format.
+Result<void> check_archive_place(const Session& session, const std::string& path) {
+  const auto found = store::locate(session.context().formats, session.context().files, path);
+  if (found && found->format->name() != serve::remote_format().name()) {
+    Error error = fail_errno(EEXIST, "record", path).error();
+    error.message = fmt::format("this is a {} store, not an archive", found->format->name());
+    return std::unexpected(std::move(error));
+  }
+  return keep_out_of_stores(session, path);
+}
+
+Result<int> record(Session& session) {
+  const Arguments& arguments = session.arguments();
+  const std::string& url = arguments.operands[0];
+  const std::string& path = arguments.operands[1];
+  VARVE_ASSIGN(serve::RecordOptions options, record_options(session));
+  VARVE_ASSIGN(serve::RemoteOptions remote,
+               serve::remote_options(
+                   {{serve::k_api_key_file_option, arguments.value(serve::k_api_key_file_option)},
+                    {serve::k_ca_file_option, arguments.value(serve::k_ca_file_option)}}));
+  VARVE_TRY(check_archive_place(session, path));
+  const SignalGuard guard;
+  serve::RecordCounters counters;
+  RecordStatus status(session, path, counters);
+  if (session.has("metrics")) {
+    serve::HttpServerOptions listen;
+    VARVE_TRY(read_listen_address("metrics", arguments.value("metrics"), listen));
+    VARVE_TRY(status.serve_metrics(std::move(listen)));
+  }
+  remote.interrupted = [] { return SignalGuard::pending() != 0; };
+  options.notify = [&](const std::string& message) { status.say(message); };
+  options.tick = [&] { status.tick(); };
+  const Result<void> outcome =
+      serve::record(session.context().files, session.context().environment, url, path,
+                    std::move(remote), std::move(options), counters);
+  status.clear_line();
+  if (outcome && session.json()) {
+    session.print_json(counters.to_json(url, path));
+  } else if (outcome || counters.recorded != 0) {
+    session.message(record_summary(counters, path));
+  }
+  VARVE_TRY(Result<void>(outcome));
+  // A service that is told to stop has done nothing wrong.
+  return counters.rejected != 0 && SignalGuard::pending() == 0 ? exit_code(Verdict::damaged)
+                                                               : k_done;
+}
+
+int run_record(Session& session) {
+  const auto code = record(session);
+  return code ? *code : session.report(code.error());
+}
+
+const Registration k_record({
+    .name = "record",
+    .group = Group::write,
+    .order = 8,
+    .summary = "keep a jss archive current from a Jetstream server",
+    .description =
+        "Appends the server's events to ARCHIVE, with the server's seq, until SIGINT or SIGTERM. "
+        "It creates the archive if needed and resumes after its last row. Events that are too old "
+        "for the stream are fetched from the server's archive. Rows are durable within a second, "
+        "and `serve`, `follow`, `sql` and `compact` can use the archive meanwhile.\n\n"
+        "Repeated events are dropped. An invalid event, such as one whose CID does not match, is "
+        "saved in ARCHIVE/varve-record-rejected.jsonl. Lost and silent connections are retried "
+        "with backoff. The run ends with code 73 if the server is a different or rebuilt source, "
+        "and with 66 if it no longer has the next events.",
+    .operands = {{"URL", "a server, http(s)://HOST[:PORT], or its v2 or v1 stream, ws(s)://..."},
+                 {"ARCHIVE", "the directory of the archive"}},
+    .examples = {{"record http://127.0.0.1:8480 feed", "record from now on"},
+                 {"record --from '2h ago' --keep 7d http://127.0.0.1:8480 feed",
+                  "backfill, and keep one week"},
+                 {"record --collection app.bsky.feed.post ws://127.0.0.1:8480/subscribe posts",
+                  "only posts, from the v1 stream"}},
+    .options =
+        {{"from", "SEQ|TIME", "where an empty archive starts (default: now)"},
+         {"did", "DID", "only events of this account", 0, true},
+         {"collection", "NSID", "only commits of this collection; NSID.* is a prefix; markers pass",
+          0, true},
+         {"kind", "KIND", "only events of this kind", 0, true,
+          "commit create update delete identity account sync"},
+         {"keep", "DURATION|SIZE",
+          "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all",
+          0, true},
+         {"seal-size", "SIZE", "seal a segment at this size (default 64M, or a quarter of --keep)"},
+         {"seal-age", "DURATION",
+          "seal a segment at this age (default 1h, or a quarter of --keep)"},
+         {"compress", "", "compress the stream with the server's zstd dictionary"},
+         {"zstd-dictionary", "FILE", "compress the stream with this dictionary", 0, false, "",
+          false, true},
+         {"allow-gap", "", "continue past events that the server cannot supply"},
+         {"timeout", "DURATION", "reconnect after this much silence (default 30s)"},
+         {"metrics", "ADDR:PORT", "serve Prometheus metrics at /metrics on this address"},
+         {"limit", "N", "stop after recording N events"},
+         {"idle-exit", "DURATION", "stop when the stream has had no event for this long"},
+         {"threads", "N", "threads that parse and compress (default 2)"},
+         {"api-key-file", "FILE", "read the server's key from FILE (default: VARVE_API_KEY)", 0,
+          false, "", false, true},
+         {"ca-file", "FILE", "trust the certificates in FILE instead of the system's", 0, false, "",
+          false, true}},
+    .shared = k_json_option | k_progress_option,
+    .run = run_record,
+});
+
+}  // namespace
+
+}  // namespace varve::cli

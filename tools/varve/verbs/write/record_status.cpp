@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/write/record_status.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "http/answers.hpp"
+#include "terminal/numbers.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+using serve::RecordCounters;
+
+struct RecordMetric {
+  const char* name;
+  const char* help;
+  RecordCounters::Count RecordCounters::* count;
+};
+constexpr std::array k_record_metrics{
+    RecordMetric{"events_total", "Events recorded.", &RecordCounters::recorded},
+    RecordMetric{"durable_total", "Recorded events that were synced.", &RecordCounters::durable},
+    RecordMetric{"backfilled_total", "Events copied from the server's archive.",
+                 &RecordCounters::backfilled},
+    RecordMetric{"repeated_total", "Events dropped as repeats.", &RecordCounters::repeated},
+    RecordMetric{"rejected_total", "Invalid events that were set aside.",
+                 &RecordCounters::rejected},
+    RecordMetric{"gaps_total", "Places where events may be missing.", &RecordCounters::gaps},
+    RecordMetric{"retries_total", "Failed or lost connections.", &RecordCounters::retries},
+    RecordMetric{"stream_bytes_total", "Bytes of stream messages.", &RecordCounters::stream_bytes},
+    RecordMetric{"segments_sealed_total", "Segments sealed.", &RecordCounters::segments_sealed},
+    RecordMetric{"segments_removed_total", "Segments removed by --keep.",
+                 &RecordCounters::segments_removed},
+    RecordMetric{"last_seq", "The seq of the archive's last row.", &RecordCounters::last_seq}};
+
+}  // namespace
+
+Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
+  for (const RecordMetric& metric : k_record_metrics) {
+    const RecordCounters::Count& count = counters_.*metric.count;
+    metrics_.add({std::string("varve_record_") + metric.name, metric.help,
+                  [&count] { return static_cast<double>(count.load()); },
+                  std::string_view(metric.name).ends_with("_total")});
+  }
+  metrics_.add({"varve_record_live", "1 while the live stream is connected.",
+                [this] { return counters_.state == serve::RecordState::live ? 1.0 : 0.0; }});
+  metrics_.add({"varve_record_lag_seconds", "The age of the last recorded event; 0 without one.",
+                [this] { return lag_s().value_or(0); }});
+  options.max_connections = 16;
+  server_ = std::make_unique<serve::HttpServer>(std::move(options));
+  server_->add("GET", "/metrics", [this](const serve::HttpRequest&) {
+    return serve::text_answer(metrics_.text(), "text/plain; version=0.0.4; charset=utf-8");
+  });
+  VARVE_TRY(server_->start());
+  say("metrics at " + server_->url() + "metrics");
+  return {};
+}
+
+std::optional<double> RecordStatus::lag_s() const {
+  const std::int64_t last_us = counters_.last_time_us;
+  if (last_us == 0) {
+    return std::nullopt;
+  }
+  const auto now_us = static_cast<double>(session_.context().environment.now_us());
+  return std::max(0.0, (now_us - static_cast<double>(last_us)) / 1e6);
+}
+
+void RecordStatus::say(const std::string& message) {
+  const std::lock_guard lock(mutex_);
+  erase_line();
+  session_.message(message);
+  session_.err().flush();
+}
+
+void RecordStatus::tick() {
+  using terminal::ProgressMode;
+  const std::lock_guard lock(mutex_);
+  const ProgressMode mode = session_.progress_mode();
+  const Clock::time_point now = Clock::now();
+  const double seconds = std::chrono::duration<double>(now - shown_at_).count();
+  if (seconds < (mode == ProgressMode::never ? 60 : 0.5) ||
+      session_.arguments().value("progress") == "never") {
+    return;
+  }
+  shown_at_ = now;
+  const std::uint64_t rows = counters_.recorded;
+  const double rate = static_cast<double>(rows - std::exchange(shown_rows_, rows)) / seconds;
+  const std::optional<double> lag = lag_s();
+  const std::string_view state = to_text(counters_.state.load());
+  const std::string line = fmt::format(
+      "{}: {}, {}, {}/s, seq {}, lag {}", path_, state, terminal::counted(rows, "event"),
+      terminal::grouped(static_cast<std::uint64_t>(rate)), counters_.last_seq.load(),
+      lag ? terminal::human_seconds(*lag) : "unknown");
+  if (mode == ProgressMode::json) {
+    Json json = Json::object();
+    json.set("schema", "varve.progress/1")
+        .set("verb", "record")
+        .set("path", path_)
+        .set("done_rows", rows)
+        .set("elapsed_s", std::chrono::duration<double>(now - started_).count())
+        .set("state", state)
+        .set("rows_per_s", rate)
+        .set("last_seq", counters_.last_seq.load())
+        .set("lag_s", lag ? Json(*lag) : Json());
+    session_.err().print(json.text() + '\n');
+  } else if (mode == ProgressMode::line) {
+    const int width = terminal::terminal_width(session_.err().descriptor()) - 1;
+    session_.err().print(
+        "\r" + terminal::printable("record " + line).substr(0, static_cast<std::size_t>(width)) +
+        "\x1b[K");
+    line_shown_ = true;
+  } else {
+    session_.message(line);
+  }
+  session_.err().flush();
+}
+
+void RecordStatus::clear_line() {
+  const std::lock_guard lock(mutex_);
+  erase_line();
+}
+
+void RecordStatus::erase_line() {
+  if (std::exchange(line_shown_, false)) {
+    session_.err().print("\r\x1b[K");
+  }
+}
+
+}  // namespace varve::cli

@@ -188,6 +188,10 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
            COMMAND "${CMAKE_COMMAND}" -E env PYTHONDONTWRITEBYTECODE=1 "${Python_EXECUTABLE}"
                    "${CMAKE_CURRENT_SOURCE_DIR}/python/test_varve.py" $<TARGET_FILE:varve_tool>
                    "${VARVE_WHEEL_DIR}" "${VARVE_SHARED_DIR}")
+  add_test(NAME python.jobs
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_jobs.py")
+  set_tests_properties(python.jobs PROPERTIES
+                       ENVIRONMENT "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python")
 endif()
 
 # Exports as other programs take them; tests/handing_on/run needs packages from outside and is no test

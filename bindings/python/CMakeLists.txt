@@ -5,7 +5,8 @@ set(PYBIND11_FINDPYTHON ON)
 find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module)
 find_package(pybind11 2.10 REQUIRED CONFIG)
 
-pybind11_add_module(varve_python MODULE NO_EXTRAS requests.cpp reading.cpp writing.cpp log.cpp)
+pybind11_add_module(varve_python MODULE NO_EXTRAS requests.cpp reading.cpp writing.cpp log.cpp
+                    jobs.cpp)
 target_link_libraries(varve_python PRIVATE varve varve_settings)
 target_include_directories(varve_python PRIVATE "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_python PROPERTIES OUTPUT_NAME _varve CXX_VISIBILITY_PRESET hidden
@@ -13,7 +14,7 @@ set_target_properties(varve_python PROPERTIES OUTPUT_NAME _varve CXX_VISIBILITY_
 # What the static library has stays inside the module.
 target_link_options(varve_python PRIVATE -Wl,--exclude-libs,ALL)
 set(python_built)
-foreach(file __init__.py __init__.pyi _log.py py.typed)
+foreach(file __init__.py __init__.pyi _jobs.py _log.py py.typed)
   configure_file("varve/${file}" "${CMAKE_CURRENT_BINARY_DIR}/varve/${file}" COPYONLY)
   list(APPEND python_built "${CMAKE_CURRENT_BINARY_DIR}/varve/${file}")
 endforeach()

@@ -135,5 +135,6 @@ PYBIND11_MODULE(_varve, module) {
   });
   define_reading(module);
   define_writing(module);
+  define_jobs(module);
   define_log(module);
 }

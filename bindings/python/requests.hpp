@@ -92,6 +92,7 @@ py::bytes unlocked(Call&& call) {
   return py::bytes(text);
 }
 
+void define_jobs(py::module_& module);
 void define_log(py::module_& module);
 void define_reading(py::module_& module);
 void define_writing(py::module_& module);

@@ -22,7 +22,7 @@ struct SegmentHeader {
     u8 flags [[comment("0")]];
     u16 reserved [[comment("0")]];
     u64 segment_id [[comment("equals the file name")]];
-    u64 first_sequence [[comment("of the first record, present or future")]];
+    u64 first_sequence [[comment("sequence of the first record, even if it is not yet written")]];
     u8 store_id[16] [[comment("equals STORE")]];
     u32 crc [[comment("CRC-32C over [0,40)")]];
     // end of segment_header
@@ -38,11 +38,11 @@ struct Record {
     // fields of record
     u8 magic[4] [[comment("\"TAY\" and a zero byte")]];
     u8 version [[comment("1")]];
-    u8 type [[comment("of the event")]];
+    u8 type [[comment("event type")]];
     u8 flags [[comment("0")]];
-    u8 schema [[comment("of the payload")]];
-    u64 sequence [[comment("one above the record before")]];
-    u32 payload_length [[comment("bytes of the payload")]];
+    u8 schema [[comment("payload schema")]];
+    u64 sequence [[comment("the previous record's sequence plus 1")]];
+    u32 payload_length [[comment("payload size in bytes")]];
     u32 header_crc [[comment("CRC-32C over [0,20)")]];
     // end of record
     u8 payload[payload_length];
@@ -79,7 +79,7 @@ struct Current {
     u8 reserved[3] [[comment("zero")]];
     u8 store_id[16] [[comment("equals STORE")]];
     u8 epoch_id[16] [[comment("names the epoch's directory")]];
-    u8 manifest_sha256[32] [[comment("of the whole MANIFEST")]];
+    u8 manifest_sha256[32] [[comment("SHA-256 of the MANIFEST file")]];
     u32 crc [[comment("CRC-32C over [0,72)")]];
     // end of current
 };
@@ -100,7 +100,7 @@ struct Manifest {
     u8 magic[4] [[comment("\"TAYM\"")]];
     u8 version [[comment("1")]];
     u8 reserved[3] [[comment("zero")]];
-    u32 length [[comment("bytes of the map that follows")]];
+    u32 length [[comment("size of the following map in bytes")]];
     // end of manifest
     u8 map[length];
     u32 crc [[comment("CRC-32C over everything before it")]];

@@ -85,7 +85,7 @@ types:
         doc: "equals the file name"
       - id: first_sequence
         type: u8
-        doc: "of the first record, present or future"
+        doc: "sequence of the first record, even if it is not yet written"
       - id: store_id
         size: 16
         doc: "equals STORE"
@@ -104,19 +104,19 @@ types:
         doc: "1"
       - id: type
         type: u1
-        doc: "of the event"
+        doc: "event type"
       - id: flags
         type: u1
         doc: "0"
       - id: schema
         type: u1
-        doc: "of the payload"
+        doc: "payload schema"
       - id: sequence
         type: u8
-        doc: "one above the record before"
+        doc: "the previous record's sequence plus 1"
       - id: payload_length
         type: u4
-        doc: "bytes of the payload"
+        doc: "payload size in bytes"
       - id: header_crc
         type: u4
         doc: "CRC-32C over [0,20)"
@@ -189,7 +189,7 @@ types:
         doc: "names the epoch's directory"
       - id: manifest_sha256
         size: 32
-        doc: "of the whole MANIFEST"
+        doc: "SHA-256 of the MANIFEST file"
       - id: crc
         type: u4
         doc: "CRC-32C over [0,72)"
@@ -227,7 +227,7 @@ types:
         doc: "zero"
       - id: length
         type: u4
-        doc: "bytes of the map that follows"
+        doc: "size of the following map in bytes"
       # end of manifest
       - id: map
         size: length

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A Tay job store to embed: jobs that survive the process and the machine, in the on-disk format
-// Store v1. For reading a store without owning it see store.hpp and tay_inspect.hpp.
+// Store v1 or Store v2. For reading a store without owning it see store.hpp and tay_inspect.hpp.
 #pragma once
 
 #include <array>
@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -42,6 +43,14 @@ struct JobStoreOptions {
   // JobStore::original_path(). The caller accepts that the incomplete record was never
   // acknowledged.
   bool salvage_torn_tail = false;
+  // What create() makes: 1 for Store v1, 2 for Store v2. open() accepts both.
+  unsigned format_version = 1;
+  // Store v2: how long a job is kept after it ends; at least a minute, or k_keep_forever. It is
+  // stored by create() and by each compaction. Unset: the store's own, and for ever in a new one.
+  std::optional<std::chrono::minutes> retention = std::nullopt;
+  // Store v2: compact automatically when the log has grown by this many bytes since the last
+  // compaction, and has at least doubled. 0: never. Unset: 32 MiB, or never if no job can expire.
+  std::optional<std::uint64_t> compact_after_bytes = std::nullopt;
 };
 
 // The one owner of a store, from recovery to the end. Thread-safe: many threads may call at once,
@@ -110,6 +119,32 @@ class JobStore {
   Result<JobInfo> retry(const JobId& id);
   // Makes every scheduled and retryable job available whose time has come; gives their number.
   Result<std::uint64_t> make_due_available();
+
+  // Batches: one write and one sync for many jobs of one caller. The elements succeed or fail
+  // separately, in order, with the errors of the single calls; a crash may keep any prefix.
+  struct Submission {
+    JobId id{};
+    JobDefinition definition;
+  };
+  Result<std::vector<Result<Insertion>>> insert_all(std::span<const Submission> submissions);
+  // Starts up to `max_jobs` ready jobs, and no more than 4096.
+  Result<std::vector<JobInfo>> start_many(std::string_view queue_key, std::size_t max_jobs);
+  struct Completion {
+    JobId id{};
+    std::uint64_t execution = 0;
+    Outcome outcome = Outcome::success;
+    Failure failure = Failure::returned_error;
+  };
+  Result<std::vector<Result<JobInfo>>> finish_all(std::span<const Completion> completions);
+
+  // Store v2: publishes a new epoch without the expired jobs, whose ids become free again, and
+  // deletes the old one. Other calls wait meanwhile; running jobs are not affected. After a failure
+  // the store continues in its old epoch, unless poisoned() is true. ErrorCode::unsupported for a
+  // Store v1.
+  Result<Compaction> compact();
+  // Why the last compaction failed; unset if it succeeded. An automatic compaction reports its
+  // failure only here, and is tried again after the log has grown by as much again.
+  std::optional<Error> compaction_error() const;
 
   // Seals the active segment and begins the next; ErrorCode::invalid_argument, reason
   // `empty_segment`, if it holds no record. Gives the sealed segment's id.

@@ -54,6 +54,8 @@ struct JobDefinition {
   std::optional<std::uint64_t> scheduled_at_ms;  // since 1970; not to start before
 };
 
+// In a Store v2, `revision`, `cycle` and `execution` count the job's own changes from 1, and
+// `available_order` is a counter of its own.
 struct JobInfo {
   JobId id{};
   JobState state = JobState::scheduled;
@@ -71,6 +73,14 @@ struct JobInfo {
   // Code of section 14.2 for the last run that did not succeed: a Failure, 5 for a timeout, 7 for
   // an interruption.
   std::optional<std::uint8_t> diagnostic;
+};
+
+// What a compaction of a Store v2 did.
+struct Compaction {
+  std::uint64_t jobs = 0;          // in the new epoch
+  std::uint64_t expired_jobs = 0;  // removed, because they ended before the retention period
+  std::uint64_t bytes_before = 0;  // of the old epoch's segments
+  std::uint64_t bytes_after = 0;
 };
 
 }  // namespace varve::tay

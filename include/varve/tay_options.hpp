@@ -2,12 +2,16 @@
 // Budgets of a Tay store's recovery and settings of its writer. None of them is on disk.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <limits>
 
 namespace varve::tay {
 
 inline constexpr std::uint64_t k_no_limit = std::numeric_limits<std::uint64_t>::max();
+
+// The retention `infinity` of a Store v2: jobs that have ended are never removed.
+inline constexpr std::chrono::minutes k_keep_forever = std::chrono::minutes::max();
 
 // What decoding one event payload may cost (Tay specification, section 13).
 struct EventBudget {

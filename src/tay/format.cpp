@@ -25,11 +25,12 @@ bool begins_with(const io::Directory& directory, std::string_view name, std::str
 }
 
 class TayFormat final : public model::WritableFormat<init_store, open_store_appender, recover_store,
-                                                     backup_store, salvage_store> {
+                                                     backup_store, salvage_store>,
+                        public model::JobQueueFormat {
  public:
   std::string_view name() const override { return "tay"; }
   std::string_view summary() const override {
-    return "job store: a directory with STORE and segments/N.tay";
+    return "job store: a directory with STORE and segments/, or CURRENT and epochs/";
   }
   std::span<const FilterSpec> filters() const override { return filter_specs(); }
   std::span<const OptionSpec> options() const override { return option_specs(); }
@@ -42,11 +43,11 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   std::string_view advice(Verdict verdict) const override {
     switch (verdict) {
       case Verdict::torn:
-        return "The format's own engine refuses a store with an unfinished tail: keep it as it is. "
-               "`varve cat` prints every whole record, `varve salvage` makes a store of them.";
+        return "The original engine refuses a store with a torn tail; do not truncate it. `varve "
+               "cat` prints every intact record, and `varve salvage` writes them to a new store.";
       case Verdict::damaged:
         return "Do not truncate, rename or recreate any segment; change only what a finding says. "
-               "`varve cat` prints every record that can be proven.";
+               "`varve cat` prints every intact record.";
       default:
         return {};
     }
@@ -102,6 +103,20 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   Result<WriteReport> seal(io::FileSystem& files, const std::string& path,
                            const WriteRequest& request) const override {
     return seal_store(files, path, request);
+  }
+  Result<WriteReport> compact(io::FileSystem& files, const std::string& path,
+                              const WriteRequest& request) const override {
+    return compact_store(files, path, request);
+  }
+  Result<WriteReport> convert(io::FileSystem& files, const std::string& path,
+                              const std::string& target,
+                              const WriteRequest& request) const override {
+    return convert_store(files, path, target, request);
+  }
+  Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
+                                 const model::JobChange& change,
+                                 const WriteRequest& request) const override {
+    return tay::change_job(files, path, change, request);
   }
 
  private:

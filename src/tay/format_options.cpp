@@ -11,44 +11,55 @@ namespace varve::tay {
 namespace {
 
 constexpr std::string_view k_replaying =
-    "info verify state get export sql recover append seal salvage";
+    "info verify state get export sql recover append seal salvage compact convert job";
 
 constexpr std::array k_options = {
-    OptionSpec{"full", "", "replay the jobs however large the store is", "info"},
+    OptionSpec{"full", "", "replay the jobs regardless of the store's size", "info"},
     OptionSpec{"schedules", "", "the schedules of a Store v2 instead of its jobs", "state export"},
-    OptionSpec{"payload-budget", "BYTES", "largest payload of a record to decode (16777216)",
-               "info verify cat state get stats export sql recover append seal salvage"},
-    OptionSpec{"event-depth", "N", "deepest node of a payload (64)", k_replaying},
-    OptionSpec{"event-nodes", "N", "nodes of a payload (100000)", k_replaying},
-    OptionSpec{"event-bytes", "BYTES", "text and opaque bytes of a payload (16777216)",
+    OptionSpec{"payload-budget", "BYTES", "maximum payload size to decode (16777216)",
+               "info verify cat state get stats export sql recover append seal salvage compact "
+               "convert job"},
+    OptionSpec{"event-depth", "N", "maximum nesting depth of a payload (64)", k_replaying},
+    OptionSpec{"event-nodes", "N", "maximum nodes per payload (100000)", k_replaying},
+    OptionSpec{"event-bytes", "BYTES", "maximum text and opaque bytes per payload (16777216)",
                k_replaying},
-    OptionSpec{"directory-entries", "N", "entries of one directory (100000)",
+    OptionSpec{"directory-entries", "N", "maximum entries per directory (100000)",
                "info verify cat state get explain map stats diff follow export sql serve recover "
-               "append seal salvage"},
-    OptionSpec{"total-segment-bytes", "BYTES", "size of all segments (no limit)",
-               "recover append seal"},
-    OptionSpec{"replay-records", "N", "records to replay (no limit)", "recover append seal"},
-    OptionSpec{"deadline-ms", "MS", "time for recovery (900000)", "recover append seal"},
-    OptionSpec{"retained-jobs", "N", "live jobs (reading: no limit; else 100000)", k_replaying},
+               "append seal salvage compact convert job"},
+    OptionSpec{"total-segment-bytes", "BYTES", "maximum total size of the segments (no limit)",
+               "recover append seal compact convert job"},
+    OptionSpec{"replay-records", "N", "maximum records to replay (no limit)",
+               "recover append seal compact convert job"},
+    OptionSpec{"deadline-ms", "MS", "time limit for recovery (900000)",
+               "recover append seal compact convert job"},
+    OptionSpec{"retained-jobs", "N", "maximum live jobs (reading: no limit; else 100000)",
+               k_replaying},
     OptionSpec{"retained-bytes", "BYTES",
-               "bytes that live jobs are charged (reading: no limit; else 268435456)", k_replaying},
+               "maximum bytes charged to live jobs (reading: no limit; else 268435456)",
+               k_replaying},
     OptionSpec{"retained-nodes", "N",
-               "nodes that live jobs are charged (reading: no limit; else 2000000)", k_replaying},
+               "maximum nodes charged to live jobs (reading: no limit; else 2000000)", k_replaying},
     OptionSpec{"store-id", "HEX", "the new store's id, 32 hex digits (random)", "init"},
+    OptionSpec{"format-version", "N", "1 for Store v1 (the default), 2 for Store v2", "init",
+               "1 2"},
+    OptionSpec{"retention", "TIME",
+               "how long a Store v2 keeps a job that has ended: 30m, 24h, 7d or infinity (default: "
+               "unchanged; infinity for a new store)",
+               "init compact convert"},
     OptionSpec{"existing", "",
-               "also take a directory that holds nothing but an interrupted initialization",
+               "accept a directory that is empty or left from an interrupted initialization",
                "init"},
-    OptionSpec{"durability", "MODE", "when an append counts (default sync)", "append",
+    OptionSpec{"durability", "MODE", "when an append is acknowledged (default sync)", "append",
                "sync write"},
     OptionSpec{"rotation-target", "BYTES",
-               "seal the active segment before it grows beyond (67108864; salvage 1073741824)",
-               "append salvage"},
+               "seal a segment before it exceeds this size (67108864; salvage 1073741824)",
+               "append salvage compact"},
     OptionSpec{"renumber", "",
-               "take every event that is legal behind those before it, with new sequences and "
-               "revisions: for forensic use",
+               "keep every event that is valid after the earlier ones, with new sequences and "
+               "revisions (for forensic use)",
                "salvage"},
     OptionSpec{"unchecked", "",
-               "append any record that fits the frame, without looking at jobs: for test data",
+               "append any well-formed record without checking it against the jobs (for test data)",
                "append"},
 };
 
@@ -97,7 +108,7 @@ Result<std::uint64_t> number_option(const OptionMap& options, const std::string&
                          : suffix == "G" || suffix == "GiB" ? 30
                                                             : 64;
   if (parsed.ec != std::errc() || shift == 64 || value > (k_u64_max >> shift)) {
-    return bad(name, text, "a number is wanted, with K, M or G behind it if you like");
+    return bad(name, text, "expected a number, optionally followed by K, M or G");
   }
   return value << shift;
 }
@@ -108,7 +119,7 @@ Result<ReadBudgets> read_budgets(const OptionMap& options) {
   VARVE_ASSIGN(const std::uint64_t payload,
                number_option(options, "payload-budget", budgets.payload_bytes));
   if (payload > k_max_payload_bytes) {
-    return bad("payload-budget", std::to_string(payload), "at most 16777216");
+    return bad("payload-budget", std::to_string(payload), "must be at most 16777216");
   }
   budgets.payload_bytes = static_cast<std::uint32_t>(payload);
   VARVE_ASSIGN(budgets.event.depth, number_option(options, "event-depth", budgets.event.depth));
@@ -117,7 +128,8 @@ Result<ReadBudgets> read_budgets(const OptionMap& options) {
   // Payloads are printed by a walk that goes down with them.
   constexpr std::uint64_t k_deepest = 4096;
   if (budgets.event.depth == 0 || budgets.event.depth > k_deepest || budgets.event.nodes == 0) {
-    return bad("event-depth", std::to_string(budgets.event.depth), "1 to 4096, and some nodes");
+    return bad("event-depth", std::to_string(budgets.event.depth),
+               "must be from 1 to 4096, and --event-nodes must be positive");
   }
   VARVE_ASSIGN(budgets.directory_entries,
                number_option(options, "directory-entries", budgets.directory_entries));

@@ -18,7 +18,8 @@ def main():
     command = ["nm", "-g", "--defined-only"] + (["-D"] if ".so" in library else [])
     text = subprocess.run([*command, library], capture_output=True, text=True, check=True).stdout
     defined = set(re.findall(r" T (varve_\w+)$", text, re.M))
-    text_of_header = pathlib.Path(header).read_text(encoding="utf-8")
+    headers = [pathlib.Path(header), *pathlib.Path(header).parent.glob("varve/*.h")]
+    text_of_header = "".join(path.read_text(encoding="utf-8") for path in headers)
     code = re.sub(r"/\*.*?\*/", "", text_of_header, flags=re.S)
     declared = set(re.findall(r"\b(varve_\w+)\(", code))
     since = dict(line.split() for line in pathlib.Path(listed).read_text().splitlines())

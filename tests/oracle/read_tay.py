@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Read a Tay v1 data directory strictly, as an offline inspection would.
+"""Read a Tay data directory strictly, as an offline inspection would: Store v1, or Store v2
+without an index.
 
   read_tay.py DIR              one JSON document: expected, segments, jobs, records
   read_tay.py DIR --log        JSON Lines, one event a line
@@ -13,9 +14,11 @@ Exit codes: 0 valid, 2 refused (kind and reason on stderr and under `expected`).
 """
 import argparse
 import json
+import os
 import sys
 
 import dagcbor
+from tay_epoch import Epoch, Replay, fields_of
 from tay_event import EVENTS, STATES, InvalidEvent, InvalidTransition, apply, check_event
 from tay_record import MAX_PAYLOAD, Refused
 from tay_store import Store
@@ -26,13 +29,19 @@ class Inspection:
     """Physical pass, then replay. `refused` is the first refusal or None."""
 
     def __init__(self, path, depth=DEPTH, nodes=NODES, size=BYTES, payload=MAX_PAYLOAD):
-        self.store = Store(path, payload)
+        self.is_v2 = os.path.isfile(os.path.join(path, "CURRENT"))
+        self.store = (Epoch if self.is_v2 else Store)(path, payload)
+        self.results = {}
         self.budgets = (depth, nodes, size)
         self.refused, self.jobs, self.events = self.store.refused, {}, []
         if self.refused is None:
             try:
-                for record in self.store.records():
-                    self._replay(record)
+                if self.is_v2:
+                    replay = Replay(self.store)
+                    self.jobs, self.results = replay.jobs, replay.results
+                else:
+                    for record in self.store.records():
+                        self._replay(record)
             except Refused as refused:
                 self.refused = refused
 
@@ -75,7 +84,8 @@ class Inspection:
                 "state_nodes_charged": sum(job.charge[1] for job in jobs)}
 
     def segments(self):
-        return [{"file": "segments/%020d.tay" % s.number, "id": s.number,
+        prefix = getattr(self.store, "epoch", "") + "/segments/"
+        return [{"file": "%s%020d.tay" % (prefix.lstrip("/"), s.number), "id": s.number,
                  "state": "sealed" if s.sealed else "active", "first_sequence": s.first,
                  "last_sequence": s.last, "record_count": len(s.records), "bytes": len(s.data)}
                 for s in self.store.segments]
@@ -119,10 +129,13 @@ def json_form(value, top=True):
     return value
 
 
-def log_line(record):
-    event = event_of(record)
-    out = {"seq": record.sequence, "type": EVENTS[record.kind] if 1 <= record.kind <= 6
-           else record.kind, "schema": record.schema,
+def log_line(record, is_v2=False):
+    if is_v2:
+        name, event = fields_of(record)
+    else:
+        name = EVENTS[record.kind] if 1 <= record.kind <= 6 else record.kind
+        event = event_of(record)
+    out = {"seq": record.sequence, "type": name, "schema": record.schema,
            "event": None if event is None else json_form(event)}
     if event is None:
         out["payload"] = {"$bytes": dagcbor.b64(record.payload)}
@@ -149,11 +162,14 @@ def main():
     found = Inspection(args.path, args.depth, args.nodes, args.bytes, args.payload)
     if args.log:
         for record in found.store.records():
-            print(compact(log_line(record)))
+            print(compact(log_line(record, found.is_v2 and not found.refused)))
     elif args.state:
         for job in found.sorted_jobs() if not found.refused else ():
             arguments = decode(bytes.fromhex(job["args_hex"]), args.depth, args.nodes, args.bytes)
-            print(compact({**job, "args": json_form(arguments, False)}))
+            line = {**job, "args": json_form(arguments, False)}
+            if bytes.fromhex(job["job_id"]) in found.results:
+                line["result"] = json_form(found.results[bytes.fromhex(job["job_id"])], False)
+            print(compact(line))
     else:
         out = {"expected": found.expected(), "segments": found.segments(),
                "records": list(found.records())}

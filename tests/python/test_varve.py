@@ -396,6 +396,8 @@ class Package(unittest.TestCase):
                     if isinstance(member, ast.FunctionDef):
                         self.assertTrue(hasattr(real, member.name), f"{node.name}.{member.name}")
         stubbed = {node.name for node in tree.body if hasattr(node, "name")}
+        stubbed |= {name.asname for node in tree.body if isinstance(node, ast.ImportFrom)
+                    for name in node.names if name.asname}
         self.assertEqual(stubbed, set(varve.__all__))
 
 

@@ -21,12 +21,14 @@ import typing
 import warnings
 
 from . import _varve
+from ._jobs import Job, JobStore
 from ._log import Log, LogReader, Position, Record
 from ._varve import Error
 
 __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
+__all__ += ["Job", "JobStore"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,

@@ -5,6 +5,9 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, Literal, NamedTuple
 
+from ._jobs import Job as Job
+from ._jobs import JobStore as JobStore
+
 Row = dict[str, Any]
 Document = dict[str, Any]
 Path = str | bytes | os.PathLike[str] | os.PathLike[bytes]

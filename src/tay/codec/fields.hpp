@@ -28,7 +28,8 @@ inline constexpr FieldSpec k_header_fields[] = {
     {"flags", 5, 1, FieldType::u8, "0"},
     {"reserved", 6, 2, FieldType::u16, "0"},
     {"segment_id", 8, 8, FieldType::u64, "equals the file name"},
-    {"first_sequence", 16, 8, FieldType::u64, "of the first record, present or future"},
+    {"first_sequence", 16, 8, FieldType::u64,
+     "sequence of the first record, even if it is not yet written"},
     {"STORE_ID", 24, 16, FieldType::id, "equals STORE"},
     {"crc", 40, 4, FieldType::hex32, "CRC-32C over [0,40)"},
 };
@@ -52,11 +53,11 @@ inline constexpr FieldSpec k_footer_fields[] = {
 inline constexpr FieldSpec k_record_fields[] = {
     {"magic", 0, 4, FieldType::magic, "\"TAY\" and a zero byte"},
     {"version", 4, 1, FieldType::u8, "1"},
-    {"type", 5, 1, FieldType::u8, "of the event"},
+    {"type", 5, 1, FieldType::u8, "event type"},
     {"flags", 6, 1, FieldType::u8, "0"},
-    {"schema", 7, 1, FieldType::u8, "of the payload"},
-    {"sequence", 8, 8, FieldType::u64, "one above the record before"},
-    {"payload_length", 16, 4, FieldType::u32, "bytes of the payload"},
+    {"schema", 7, 1, FieldType::u8, "payload schema"},
+    {"sequence", 8, 8, FieldType::u64, "the previous record's sequence plus 1"},
+    {"payload_length", 16, 4, FieldType::u32, "payload size in bytes"},
     {"header_crc", 20, 4, FieldType::hex32, "CRC-32C over [0,20)"},
 };
 inline constexpr FieldSpec k_record_trailer_fields[] = {
@@ -70,7 +71,7 @@ inline constexpr FieldSpec k_current_fields[] = {
     {"reserved", 5, 3, FieldType::opaque, "zero"},
     {"STORE_ID", 8, 16, FieldType::id, "equals STORE"},
     {"epoch_id", 24, 16, FieldType::id, "names the epoch's directory"},
-    {"manifest_sha256", 40, 32, FieldType::id, "of the whole MANIFEST"},
+    {"manifest_sha256", 40, 32, FieldType::id, "SHA-256 of the MANIFEST file"},
     {"crc", 72, 4, FieldType::hex32, "CRC-32C over [0,72)"},
 };
 inline constexpr FieldSpec k_marker_fields[] = {
@@ -84,7 +85,7 @@ inline constexpr FieldSpec k_manifest_fields[] = {
     {"magic", 0, 4, FieldType::magic, "\"TAYM\""},
     {"version", 4, 1, FieldType::u8, "1"},
     {"reserved", 5, 3, FieldType::opaque, "zero"},
-    {"length", 8, 4, FieldType::u32, "bytes of the map that follows"},
+    {"length", 8, 4, FieldType::u32, "size of the following map in bytes"},
 };
 
 // The header of RECOVERY.

@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/append.hpp"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
-#include "tay/format_options.hpp"
+#include "tay/commands/write_steps.hpp"
 #include "tay/payload/event_fault.hpp"
 #include "tay/payload/event_line.hpp"
+#include "tay/payload/v2_records.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/state/replay.hpp"
-#include "tay/write/activation.hpp"
 #include "tay/write/initialize.hpp"
-#include "tay/write/job_engine.hpp"
 
 namespace varve::tay {
 
@@ -21,57 +22,8 @@ namespace {
 // Records that wait are written, though not synced, before they become more than this.
 constexpr std::size_t k_most_waiting_bytes = std::size_t{16} << 20;
 
-std::string segment_file(std::uint64_t id) { return "segments/" + segment_name(id); }
-
-Result<LogWriterOptions> requested_options(const WriteRequest& request) {
-  LogWriterOptions out;
-  VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
-  out.budgets = budgets.budgets;
-  out.threads = request.threads;
-  out.environment = request.environment;
-  VARVE_ASSIGN(out.rotation_bytes,
-               number_option(request.options, "rotation-target", out.rotation_bytes));
-  if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
-    return fail(ErrorCode::invalid_argument, "rotation-target",
-                "--rotation-target: 16777352 to 1073741824");
-  }
-  const auto mode = request.options.find("durability");
-  if (mode != request.options.end() && mode->second == "write") {
-    out.durability = Durability::write;
-  }
-  return out;
-}
-
-Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
-                            const LogWriterOptions& options, bool semantic) {
-  RecoveryOptions recovery;
-  recovery.budgets = options.budgets;
-  recovery.threads = options.threads;
-  recovery.environment = options.environment;
-  recovery.semantic = semantic;
-  auto candidate = recover(files, path, recovery);
-  if (!candidate) {
-    return std::unexpected(to_error(candidate.error()));
-  }
-  return *std::move(candidate);
-}
-
-Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options) {
-  auto writer = activate(candidate, options);
-  if (!writer) {
-    return std::unexpected(to_error(writer.error()));
-  }
-  return *std::move(writer);
-}
-
-WriteReport report_for(const WriteRequest& request) {
-  WriteReport out;
-  out.dry_run = request.dry_run;
-  return out;
-}
-
-WriteReport::Action begin_segment(std::uint64_t id) {
-  return {segment_file(id), "begin the next segment", 0, k_header_bytes};
+WriteReport::Action begin_segment(const PhysicalFacts& facts, std::uint64_t id) {
+  return {facts.segments_prefix + segment_name(id), "begin the next segment", 0, k_header_bytes};
 }
 
 // Lines of CONTRACT section 5 into a log.
@@ -85,7 +37,7 @@ class LineAppender final : public Appender {
     const std::uint64_t next = engine_.writer().next_sequence();
     if (line.sequence && next != 0 && *line.sequence != next) {
       return fail(ErrorCode::invalid_argument, "sequence",
-                  "\"seq\" is " + std::to_string(*line.sequence) + ", the next one is " +
+                  "\"seq\" is " + std::to_string(*line.sequence) + ", but the next sequence is " +
                       std::to_string(next));
     }
     if (unchecked_) {
@@ -112,7 +64,48 @@ class LineAppender final : public Appender {
   Result<void> close() override { return engine_.writer().commit(false); }
 
  private:
+  static std::unexpected<Error> undecodable(const ValueFault& fault,
+                                            const std::string& cause = {}) {
+    const std::string word = std::string(" (") + fault.word + ')';
+    return fault.limit
+               ? fail(ErrorCode::limit, fault.word,
+                      "the event exceeds a decoding budget" + word + budget_remedy(fault.word))
+               : fail(ErrorCode::invalid_argument, fault.word,
+                      "the event is invalid" + word + cause);
+  }
+
+  Result<RecordPlace> checked_mutation(ByteSpan payload) {
+    V2Mutation mutation;
+    if (const auto fault = decode_mutation(payload, budgets_.event, mutation)) {
+      return undecodable(*fault);
+    }
+    if (const std::uint64_t order = engine_.order_for(mutation.event);
+        mutation.availability_order != order) {
+      return fail(
+          ErrorCode::invalid_argument, "availability_order",
+          "\"availability_order\" must be " + (order == 0 ? "null" : std::to_string(order)));
+    }
+    return engine_.take(mutation.event, payload);
+  }
+
+  Result<RecordPlace> checked_schema2(Schema2Type type, ByteSpan payload) {
+    Schema2Record record;
+    if (const auto fault = decode_schema2(type, payload, budgets_.event, record)) {
+      return undecodable(*fault);
+    }
+    return engine_.take(record, payload);
+  }
+
+  // A Store v2 takes its own records, and stores an event of Store v1 as a mutation.
   Result<RecordPlace> checked(const EventLine& line) {
+    if (engine_.writer().manifest()) {
+      if (line.type == k_type_mutation && line.schema == k_event_schema) {
+        return checked_mutation(line.payload);
+      }
+      if (line.schema == k_schema2 && !schema2_name(line.type).empty()) {
+        return checked_schema2(Schema2Type{line.type}, line.payload);
+      }
+    }
     RecordHeader header;
     header.type = line.type;
     header.schema = line.schema;
@@ -123,10 +116,8 @@ class LineAppender final : public Appender {
       const std::string cause =
           std::string_view(read.word) == "invalid_event"
               ? ": " + describe_invalid_event(static_cast<EventType>(line.type), line.payload)
-              : budget_remedy(read.word);
-      return fail(
-          read.kind == RefusalKind::resource_limit ? ErrorCode::limit : ErrorCode::invalid_argument,
-          read.word, std::string("the event is refused: ") + read.word + cause);
+              : "";
+      return undecodable({read.word, read.kind == RefusalKind::resource_limit, 0}, cause);
     }
     return engine_.take(read.event, line.payload);
   }
@@ -142,10 +133,13 @@ Result<InitializeOptions> initialize_options(const WriteRequest& request) {
   InitializeOptions out;
   out.environment = request.environment;
   out.existing = request.options.contains("existing");
+  VARVE_ASSIGN(const std::uint64_t version, number_option(request.options, "format-version", 1));
+  out.version = static_cast<unsigned>(std::min<std::uint64_t>(version, 3));
+  VARVE_ASSIGN(out.retention, requested_retention(request.options));
   if (const auto digits = request.options.find("store-id"); digits != request.options.end()) {
     const auto bytes = base::from_hex(digits->second);
     if (!bytes || bytes->size() != k_id_bytes) {
-      return fail(ErrorCode::invalid_argument, "store-id", "--store-id: 32 hex digits are wanted");
+      return fail(ErrorCode::invalid_argument, "store-id", "--store-id: expected 32 hex digits");
     }
     out.store_id = load_id(bytes->data());
   }
@@ -159,9 +153,16 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(const InitializeOptions options, initialize_options(request));
   WriteReport report = report_for(request);
   // What an interrupted initialization left is finished, not made.
-  for (const auto& [file, bytes] : {std::pair{std::string(k_lock_name), std::size_t{0}},
-                                    std::pair{segment_file(1), k_header_bytes},
-                                    std::pair{std::string(k_store_name), k_store_bytes}}) {
+  using Members = std::vector<std::pair<std::string, std::size_t>>;
+  const Members members = options.version == 2
+                              ? Members{{std::string(k_lock_name), 0},
+                                        {std::string(k_epochs_name), 0},
+                                        {std::string(k_store_v2_name), k_store_bytes},
+                                        {std::string(k_current_name), k_current_bytes}}
+                              : Members{{std::string(k_lock_name), 0},
+                                        {"segments/" + segment_name(1), k_header_bytes},
+                                        {std::string(k_store_name), k_store_bytes}};
+  for (const auto& [file, bytes] : members) {
     if (!files.identity_of(path + '/' + file)) {
       report.actions.push_back({file, "create", 0, bytes});
     }
@@ -182,10 +183,12 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
     report.detail.set("store_id", base::to_hex(candidate->facts.store_id));
     return {};
   };
-  VARVE_TRY(io::create_or_undo(files, path,
-                               {k_store_name, k_store_stage_prefix, segment_name(1),
-                                k_segment_stage_prefix, k_segments_name, k_lock_name},
-                               create));
+  VARVE_TRY(io::create_or_undo(
+      files, path,
+      {k_current_name, k_store_name, k_store_stage_prefix, k_current_stage_prefix,
+       k_marker_stage_prefix, k_manifest_name, segment_name(1), k_segment_stage_prefix,
+       k_segments_name, k_candidate_prefix, k_epoch_prefix, k_epochs_name, k_lock_name},
+      create));
   return report;
 }
 
@@ -194,22 +197,22 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const WriteRequest& request) {
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   const bool unchecked = request.options.contains("unchecked");
-  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, !unchecked));
-  VARVE_ASSIGN(LogWriter writer, activated(candidate, options));
-  return std::make_unique<LineAppender>(JobEngine(std::move(candidate.jobs), std::move(writer), {}),
-                                        options.budgets, unchecked);
+  VARVE_ASSIGN(Candidate candidate,
+               recovered(files, path, options, unchecked ? Replayed::nothing : Replayed::jobs));
+  VARVE_ASSIGN(JobEngine engine, activated_engine(candidate, options));
+  return std::make_unique<LineAppender>(std::move(engine), options.budgets, unchecked);
 }
 
 Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request) {
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
-  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, true));
+  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, Replayed::jobs));
   WriteReport report = report_for(request);
   const Segment highest = candidate.facts.segments.back();
   const bool exhausted = candidate.facts.exhausted();
   if (exhausted || (!highest.sealed && highest.id == k_u64_max)) {
-    return fail(ErrorCode::limit, "sequence_exhausted", "nothing can follow the active segment",
-                path);
+    return fail(ErrorCode::limit, "sequence_exhausted",
+                "the store has used all its sequence numbers or segment ids", path);
   }
   if (!highest.sealed && highest.records == 0) {
     report.detail.set("why", "the active segment is empty");
@@ -222,17 +225,17 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
     }
   }
   if (!highest.sealed) {
-    report.actions.push_back(
-        {segment_file(highest.id), "write footer", highest.bytes(), k_footer_bytes});
+    report.actions.push_back({candidate.facts.segments_prefix + highest.name, "write footer",
+                              highest.bytes(), k_footer_bytes});
   }
-  report.actions.push_back(begin_segment(highest.id + 1));
+  report.actions.push_back(begin_segment(candidate.facts, highest.id + 1));
   return report;
 }
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
-  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, true));
+  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, Replayed::jobs));
   WriteReport report = report_for(request);
   const std::uint64_t highest = candidate.facts.segments.back().id;
   report.detail.set("records", candidate.facts.totals.records);
@@ -243,7 +246,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   if (!request.dry_run) {
     VARVE_TRY(activated(candidate, options));
   }
-  report.actions.push_back(begin_segment(highest + 1));
+  report.actions.push_back(begin_segment(candidate.facts, highest + 1));
   return report;
 }
 

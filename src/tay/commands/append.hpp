@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "model/job_queue_format.hpp"
 #include "varve/file_system.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
@@ -25,6 +26,14 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
 // Makes the segment that an interrupted rotation still owes, and nothing else.
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request);
+// Store v2: publishes a new epoch without the expired jobs, and removes the older epochs.
+Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
+                                  const WriteRequest& request);
+// See model::JobQueueFormat.
+Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path,
+                                  const std::string& target, const WriteRequest& request);
+Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
+                               const model::JobChange& change, const WriteRequest& request);
 // Section 17's cold copy under the lock. If another process owns the store, a copy of what was
 // whole when it began.
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,

@@ -63,7 +63,8 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   VARVE_ASSIGN(Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
     return fail(ErrorCode::locked, "store_busy",
-                "another process owns the store, and it is not one that can be copied meanwhile",
+                "another process owns the store, and the store has problems that prevent a live "
+                "copy; stop the owner and try again",
                 path);
   }
   LogPassOptions options = reading_options(snapshot, {}, threads);

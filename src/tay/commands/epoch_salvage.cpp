@@ -12,7 +12,7 @@
 #include "tay/read/job_values.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/state/replay.hpp"
-#include "tay/write/segment_series.hpp"
+#include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
 
@@ -74,9 +74,10 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
   VARVE_ASSIGN(out.found, examine(snapshot, examine_with));
   tell_surroundings(snapshot, false, findings);
   if (newer) {
-    return fail(ErrorCode::unsupported, newer->word,
-                "a later release wrote this store; `varve cat` prints its intact records",
-                snapshot.path);
+    return fail(
+        ErrorCode::unsupported, newer->word,
+        "a later release of the engine wrote this store; `varve cat` prints its intact records",
+        snapshot.path);
   }
   if (!snapshot.segments_directory) {
     return fail(ErrorCode::damaged, "missing_epoch",
@@ -157,8 +158,7 @@ class EpochSalvage {
         environment.random(*id);
       }
     }
-    manifest_.captured_at =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(environment.now_us(), 0)) / 1000;
+    manifest_.captured_at = wall_clock_ms(environment);
     manifest_.retention_hours = old.retention_hours;
     manifest_.retention_minutes = old.retention_minutes;
     // The engine obeys a manifest's retention only if the epoch has a source.
@@ -229,57 +229,33 @@ class EpochSalvage {
     for (std::size_t i = 0; i < found_.segments.size() + found_.older.size(); ++i) {
       VARVE_TRY(take_segment(i));
     }
-    if (!series_) {
-      return {};
-    }
-    VARVE_TRY(write_base(*series_));
-    manifest_.base_segments = series_->sealed();
-    manifest_.tail_segment_id = series_->header().segment_id;
-    manifest_.tail_first_sequence = series_->header().first_sequence;
-    return {};
+    return series_ ? write_renumbered_base() : Result<void>();
   }
 
-  // Snapshots by id, with the available jobs numbered from 1; then schedules; then results.
-  Result<void> write_base(SegmentSeries& out) const {
+  // The available jobs are numbered from 1.
+  Result<void> write_renumbered_base() {
     const JobList& jobs = found_.jobs.jobs();
-    std::vector<std::uint32_t> order = found_.jobs.sorted();
     std::vector<std::pair<std::uint64_t, std::uint32_t>> available;
-    for (const std::uint32_t index : order) {
+    for (std::uint32_t index = 0; index < jobs.size(); ++index) {
       if (jobs[index].available_sequence != 0) {
         available.emplace_back(jobs[index].available_sequence, index);
       }
     }
     std::ranges::sort(available);
-    Bytes payload;
-    const auto add = [&](std::uint8_t type, std::uint8_t schema) -> Result<bool> {
-      VARVE_TRY(out.add(type, schema, payload));
-      payload.clear();
-      return true;
+    const auto from_disk = [&](std::span<const std::uint32_t> order, const TakeBaseJob& take) {
+      const auto renumber = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+        Job job = jobs[index];
+        if (job.available_sequence != 0) {
+          const auto rank =
+              std::ranges::upper_bound(available, std::pair(job.available_sequence, index));
+          job.available_sequence = static_cast<std::uint64_t>(rank - available.begin());
+        }
+        VARVE_TRY(take(index, job, values.definition.bytes, values.result));
+        return true;
+      };
+      return for_each_job(snapshot_, found_, order, renumber);
     };
-    const auto add_job = [&](std::uint32_t index, const JobValues& values) {
-      Job job = jobs[index];
-      if (job.available_sequence != 0) {
-        const auto rank =
-            std::ranges::upper_bound(available, std::pair(job.available_sequence, index));
-        job.available_sequence = static_cast<std::uint64_t>(rank - available.begin());
-      }
-      encode_snapshot(job, values.definition.bytes, payload);
-      return add(k_type_snapshot, k_event_schema);
-    };
-    VARVE_TRY(for_each_job(snapshot_, found_, order, add_job));
-    for (const auto& [id, schedule] : found_.epoch.schedules()) {
-      encode_schedule_membership(id, schedule, payload);
-      VARVE_TRY(add(static_cast<std::uint8_t>(Schema2Type::schedule_membership), k_schema2));
-    }
-    std::erase_if(order,
-                  [&](std::uint32_t index) { return found_.epoch.result(index).length == 0; });
-    const auto add_result = [&](std::uint32_t index, const JobValues& values) {
-      encode_job_result(jobs[index].id, jobs[index].revision, found_.epoch.result(index).at,
-                        values.result, payload);
-      return add(static_cast<std::uint8_t>(Schema2Type::result), k_schema2);
-    };
-    VARVE_TRY(for_each_job(snapshot_, found_, order, add_result));
-    return out.seal();
+    return write_base(*series_, found_.epoch, found_.jobs.sorted(), from_disk, manifest_);
   }
 
   Result<void> take_segment(std::size_t index) {
@@ -395,7 +371,7 @@ class EpochSalvage {
                           : again.totals.records == report_.kept.records;
     if (again.first || !same) {
       return fail(ErrorCode::damaged, "salvage_check",
-                  "the new store does not hold what was written", output_->store_path());
+                  "the new store does not contain what was written", output_->store_path());
     }
     return {};
   }

@@ -47,12 +47,12 @@ bool explain_marker(const Snapshot::Marker& marker, const Refusal* refusal,
     const bool holds = base::crc32c(ByteSpan(marker.bytes).first(marker.bytes.size() - 4)) ==
                        base::u32be(rest.data());
     rows.bytes(at, rest, 4, 1, "crc", to_text(Number::hex32(base::u32be(rest.data()))),
-               "CRC-32C over all before it", holds ? Check::holds : Check::fails);
+               "CRC-32C over all preceding bytes", holds ? Check::holds : Check::fails);
     at += 4;
     rest = {};
   }
   rows.bytes(at, rest, size - std::min(at, size), 1, "trailing bytes", "",
-             "behind the end of the object", Check::fails, Class::gap);
+             "past the end of the object", Check::fails, Class::gap);
   return !rows.stopped();
 }
 
@@ -96,7 +96,8 @@ Result<void> explain_index(const io::File& file, std::uint64_t size,
     const std::string tree(k_index_tree_names[static_cast<std::size_t>(page.tree)]);
     rows.unit(offset, page.bytes, "page", refusal_at(offset));
     if (check_value(bytes, {Budgets{}.event.depth * 2, k_no_limit, k_no_limit})) {
-      rows.bytes(offset, bytes, page.bytes, 1, tree, "", "not one canonical value", Check::fails);
+      rows.bytes(offset, bytes, page.bytes, 1, tree, "", "not a single canonical value",
+                 Check::fails);
     } else {
       rows.value(offset, bytes, 1, tree);
     }

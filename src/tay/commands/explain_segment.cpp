@@ -72,7 +72,7 @@ Result<void> SegmentExplainer::hurt(std::uint64_t begin, std::uint64_t end) {
   const Refusal* refusal = refusal_at(begin);
   const std::string word = refusal != nullptr ? refusal->word : "not understood";
   const std::string message =
-      refusal != nullptr ? refusal->message : "bytes that belong to no unit that can be proven";
+      refusal != nullptr ? refusal->message : "bytes outside any intact unit";
   const std::uint64_t length = end - begin;
   VARVE_ASSIGN(const ByteSpan head, at(begin, k_footer_bytes));
   // A copy: the search for stale records moves the window.
@@ -95,9 +95,10 @@ Result<void> SegmentExplainer::hurt(std::uint64_t begin, std::uint64_t end) {
             : rows_.checked_fields(k_footer_fields, begin, bytes.first(fixed));
   if (length > fixed) {
     VARVE_ASSIGN(auto stale, stale_records(begin + fixed, end));
-    rows_.bytes(begin + fixed, bytes.subspan(fixed), length - fixed, 1, "rest", "",
-                is_record ? "payload and record_crc, as far as they are there" : "behind it",
-                Check::none, Class::gap, std::move(stale));
+    rows_.bytes(
+        begin + fixed, bytes.subspan(fixed), length - fixed, 1, "rest", "",
+        is_record ? "the part of the payload and record_crc that is present" : "the bytes after it",
+        Check::none, Class::gap, std::move(stale));
   }
   return {};
 }
@@ -181,7 +182,7 @@ void SegmentExplainer::explain_payload(const RecordHeader& header, std::uint64_t
   if (decodes || !check_value(payload, meaning_.budget)) {
     rows_.value(offset + prefix, payload.subspan(prefix), 2, "event");
   } else {
-    rows_.bytes(offset, payload, payload.size(), 2, "bytes", "", "not one canonical value",
+    rows_.bytes(offset, payload, payload.size(), 2, "bytes", "", "not a single canonical value",
                 Check::fails);
   }
 }

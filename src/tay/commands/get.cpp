@@ -69,11 +69,11 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     VARVE_ASSIGN(const std::optional<std::uint64_t> at,
                  sequence_at(place->segment_id, place->offset));
     if (!at) {
-      return nothing(key, "no record that can be proven lies at");
+      return nothing(key, "there is no intact record at");
     }
     request.predicate.seq_first = request.predicate.seq_last = *at;
   } else {
-    return nothing(key, "a job id of 32 hex digits, a sequence, or @SEGMENT:OFFSET is wanted, not");
+    return nothing(key, "expected a job id of 32 hex digits, a sequence or @SEGMENT:OFFSET, not");
   }
   model::JsonRowSink rows(*this, Face::log, options, model::JsonNumbers::typed);
   VARVE_TRY(scan(request, rows, findings));

@@ -118,10 +118,10 @@ std::string tail_words(const Examination& found) {
            std::to_string(found.first->offset.value_or(0));
   }
   if (highest.hurt) {
-    return "the highest segment is hurt";
+    return "the last segment is damaged";
   }
   if (highest.sealed) {
-    return "sealed; the next segment is made when a writer opens the store";
+    return "sealed; the next segment is created when a writer opens the store";
   }
   return "active, " + std::to_string(highest.records) + " records, " +
          std::to_string(highest.bytes()) + " bytes";

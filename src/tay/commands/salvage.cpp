@@ -192,7 +192,7 @@ class Salvage {
     }
     if (again->facts.totals.records != chooser_.taken()) {
       return fail(ErrorCode::damaged, "salvage_check",
-                  "the new store does not hold what was written", output_->store_path());
+                  "the new store does not contain what was written", output_->store_path());
     }
     return {};
   }
@@ -355,7 +355,7 @@ Result<LogWriterOptions> options_of(const SalvageRequest& request) {
                number_option(request.options, "rotation-target", k_max_sealed_bytes));
   if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
     return fail(ErrorCode::invalid_argument, "rotation-target",
-                "--rotation-target: 16777352 to 1073741824");
+                "--rotation-target must be from 16777352 to 1073741824");
   }
   return out;
 }

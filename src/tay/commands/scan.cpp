@@ -154,9 +154,9 @@ class LogScan {
     if (first_behind == 0 || first_behind == next || segment.hurt) {
       return;
     }
-    Refusal refusal = make_refusal(RefusalKind::continuity, "topology", "first_sequence",
-                                   {segment.id + 1, next, first_behind},
-                                   "the segment does not begin where the one before ends");
+    Refusal refusal = make_refusal(
+        RefusalKind::continuity, "topology", "first_sequence", {segment.id + 1, next, first_behind},
+        "the segment's first sequence does not follow the previous segment");
     refusal.physical_kind = "discovery_error";
     refusal.offset = 0;
     refusal.unit = "header";

@@ -33,9 +33,8 @@ struct StateFilter {
 
 Result<StateFilter> state_filter(const Predicate& predicate) {
   if (predicate.seq_first || predicate.seq_last || predicate.since_us || predicate.until_us) {
-    return fail(
-        ErrorCode::invalid_argument, "filter",
-        "sequence and time choose records of the log; jobs are chosen by state, queue or id");
+    return fail(ErrorCode::invalid_argument, "filter",
+                "sequence and time select log records; select jobs by state, queue or id");
   }
   StateFilter out;
   for (const FilterTerm& term : predicate.terms) {
@@ -43,7 +42,7 @@ Result<StateFilter> state_filter(const Predicate& predicate) {
       const auto state = job_state_of(term.value);
       if (!state) {
         return fail(ErrorCode::invalid_argument, "state",
-                    "--state '" + term.value + "': no job is ever in such a state");
+                    "--state '" + term.value + "': unknown job state");
       }
       out.states.push_back(*state);
     } else if (term.name == "queue") {
@@ -52,7 +51,7 @@ Result<StateFilter> state_filter(const Predicate& predicate) {
       const auto id = parse_id(term.value);
       if (!id) {
         return fail(ErrorCode::invalid_argument, "job",
-                    "--job '" + term.value + "': 32 hex digits are wanted");
+                    "--job '" + term.value + "': expected 32 hex digits");
       }
       out.jobs.push_back(*id);
     } else {

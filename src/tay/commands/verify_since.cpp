@@ -18,7 +18,7 @@ Result<Since> take_from_receipt(const Snapshot& snapshot, model::ReceiptWork& re
   }
   if (snapshot.version == 2) {
     if (receipt.has_since()) {
-      receipt.refuse("the root of a Store v2 is always checked whole");
+      receipt.refuse("a Store v2 is always checked in full");
     }
     return out;
   }
@@ -62,8 +62,8 @@ Finding not_replayed_finding() {
   finding.code = "not-replayed";
   finding.unit = "receipt";
   finding.message =
-      "new records are whole and follow each other; whether their events fit the state of their "
-      "jobs is not checked with a receipt, only by a run without";
+      "the new records are intact and in sequence; to check their events against the state of the "
+      "jobs, verify without a receipt";
   return finding;
 }
 

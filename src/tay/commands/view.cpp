@@ -78,8 +78,8 @@ Result<Json> View::plan(const ScanRequest& request) {
     member.set("file", snapshot_.segments_prefix + segment.name);
     member.set("bytes", segment.bytes());
     member.set("read", read);
-    member.set("why", read ? "its sequences may be asked for"
-                           : "its header shows that its sequences are not asked for");
+    member.set("why", read ? "it may contain the requested sequences"
+                           : "its header shows that it has none of the requested sequences");
     members.push(std::move(member));
   }
   Json out = Json::object();

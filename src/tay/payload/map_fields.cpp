@@ -46,6 +46,17 @@ bool MapFields::expect_tag(ByteSpan item, std::uint8_t tag) {
   return matches;
 }
 
+void MapFields::encode_unread(Bytes& out) const {
+  ValueWriter writer(out);
+  writer.map(static_cast<std::uint32_t>(std::ranges::count(members_, false, &Member::read)));
+  for (const Member& member : members_) {
+    if (!member.read) {
+      writer.text(member.key);
+      out.insert(out.end(), member.value.begin(), member.value.end());
+    }
+  }
+}
+
 bool MapFields::has(std::string_view key) const {
   return std::ranges::find(members_, key, &Member::key) != members_.end();
 }

@@ -23,6 +23,9 @@ class MapFields {
   std::size_t size() const { return members_.size(); }
   bool has_unread() const { return !std::ranges::all_of(members_, &Member::read); }
 
+  // Appends a map of the members that were not read.
+  void encode_unread(Bytes& out) const;
+
   bool has(std::string_view key) const;
   // The encoded value, tag included.
   ByteSpan value(std::string_view key);

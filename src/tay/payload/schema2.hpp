@@ -42,6 +42,8 @@ struct Schedule {
   std::optional<std::string> active_job_id;
   std::vector<std::string> active_job_ids;  // sorted and unique
   bool membership_complete = false;
+
+  friend bool operator==(const Schedule&, const Schedule&) = default;
 };
 
 // One decoded record. The type decides which fields are set. Views point into the payload.

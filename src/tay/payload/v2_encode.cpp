@@ -43,16 +43,16 @@ struct PrefixField {
 constexpr std::array k_snapshot_prefix_fields = {
     PrefixField{"job_id", 16, "the job"},
     PrefixField{"revision", 8, "logical revision"},
-    PrefixField{"cycle_token", 8, "revision of the cycle's beginning"},
+    PrefixField{"cycle_token", 8, "revision at which the cycle began"},
     PrefixField{"executing", 1, "1: an execution token follows"},
     PrefixField{"execution_token", 8, "revision of the start"},
 };
 constexpr std::array k_mutation_prefix_fields = {
     PrefixField{"job_id", 16, "the job"},
-    PrefixField{"kind", 1, "as the event types of v1"},
-    PrefixField{"expected_revision", 8, "logical revision before"},
-    PrefixField{"new_revision", 8, "logical revision behind"},
-    PrefixField{"at", 8, "when the producer decided"},
+    PrefixField{"kind", 1, "event type, as in Store v1"},
+    PrefixField{"expected_revision", 8, "logical revision before the change"},
+    PrefixField{"new_revision", 8, "logical revision after the change"},
+    PrefixField{"at", 8, "time of the change"},
 };
 
 std::span<const PrefixField> prefix_fields(std::uint8_t type) {

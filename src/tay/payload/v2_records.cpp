@@ -196,6 +196,7 @@ std::optional<ValueFault> decode_snapshot(ByteSpan payload, const EventBudget& b
   job.max_attempts = definition.max_attempts;
   job.definition_length = static_cast<std::uint32_t>(definition.bytes.size());
   job.definition_nodes = static_cast<std::uint32_t>(definition.nodes);
+  out.definition = definition.bytes;
   out.queue_key = definition.queue_key;
   out.worker_key = definition.worker_key;
   out.definition_at = static_cast<std::size_t>(definition.bytes.data() - payload.data());

@@ -15,6 +15,7 @@ namespace varve::tay {
 // A job as compaction wrote it. The keys lie in the payload.
 struct V2Snapshot {
   Job job;
+  ByteSpan definition;
   std::string_view queue_key;
   std::string_view worker_key;
   std::size_t definition_at = 0;  // in the payload
@@ -29,6 +30,11 @@ struct V2Mutation {
   std::uint64_t availability_order = 0;  // 0 for nil
   std::size_t definition_at = 0;         // inserted: in the payload
 };
+// Whether the event makes its job available, and so takes the next order number.
+inline bool makes_available(const Event& event) {
+  return event.type == EventType::available || event.type == EventType::retried ||
+         (event.type == EventType::inserted && event.due_at <= event.at);
+}
 std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& budget,
                                           V2Mutation& out);
 // Appends the payload of a mutation, or of a snapshot: the inverse of decoding.

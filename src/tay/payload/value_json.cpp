@@ -42,9 +42,11 @@ std::unexpected<Error> bad_json(std::string message) {
 }
 
 // The keys of events, outside `args`, whose values are integers. Sorted.
-constexpr std::array<std::string_view, 22> k_integer_keys = {"at",
+constexpr std::array<std::string_view, 29> k_integer_keys = {"at",
                                                              "attempt",
+                                                             "availability_order",
                                                              "base_ms",
+                                                             "cancelled_at",
                                                              "cap_ms",
                                                              "code",
                                                              "cycle_token",
@@ -55,12 +57,17 @@ constexpr std::array<std::string_view, 22> k_integer_keys = {"at",
                                                              "execution_token",
                                                              "expected_revision",
                                                              "jitter_divisor",
+                                                             "last_at",
                                                              "max_attempts",
                                                              "mode",
                                                              "new_due_at",
+                                                             "new_revision",
+                                                             "next_at",
                                                              "next_attempt",
                                                              "next_due_at",
                                                              "outcome",
+                                                             "registered_at",
+                                                             "revision",
                                                              "scheduled_at",
                                                              "timeout_ms",
                                                              "version"};
@@ -166,7 +173,7 @@ Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) 
     case element_type::OBJECT:
       return object(element.get_object().value_unsafe(), with_id);
   }
-  return bad_json("a value of an unknown kind");
+  return bad_json("unknown kind of JSON value");
 }
 
 Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element value) {
@@ -193,7 +200,7 @@ Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element va
       return {};
     }
   }
-  in_args_ = key == "args";
+  in_args_ = key == "args" || key == "result" || key == "options";
   auto encoded = element(value, false);
   in_args_ = false;
   return encoded;
@@ -229,7 +236,7 @@ Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
   base::Bytes ordered;
   for (std::size_t i = 0; i < pairs.size(); ++i) {
     if (i != 0 && pairs[i].key == pairs[i - 1].key) {
-      return bad_json("the key \"" + std::string(pairs[i].key) + "\" stands twice in one object");
+      return bad_json("the key \"" + std::string(pairs[i].key) + "\" appears twice in one object");
     }
     ordered.insert(ordered.end(), out_.begin() + static_cast<std::ptrdiff_t>(pairs[i].begin),
                    out_.begin() + static_cast<std::ptrdiff_t>(pairs[i].end));
@@ -264,7 +271,7 @@ Result<void> encode_json(std::string_view json, bool with_id, base::Bytes& out) 
   }
   simdjson::dom::element element;
   if (const auto error = parser.parse(json.data(), json.size()).get(element)) {
-    return bad_json(std::string("not JSON that can be taken: ") + simdjson::error_message(error));
+    return bad_json(std::string("invalid JSON: ") + simdjson::error_message(error));
   }
   return JsonEncoder(out).element(element, with_id);
 }

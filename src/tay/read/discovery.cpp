@@ -62,16 +62,15 @@ bool mentions_suffix(std::string_view name) {
 
 std::string_view message_of(std::string_view word) {
   if (word == "invalid_name_encoding") return "the name is not UTF-8";
-  if (word == "unsupported_entry_type")
-    return "the entry is not of the type that its name asks for";
+  if (word == "unsupported_entry_type") return "the entry has the wrong file type for its name";
   if (word == "hard_link")
     return "the file has a second hard link; remove the other link, or replace this file with a "
            "copy of itself";
   if (word == "invalid_staging_file") return "the name or size is not that of a staging file";
   if (word == "zero_byte_segment") return "the segment is an empty file";
-  if (word == "malformed_segment_name") return "a name with .tay in it that is not a segment's";
-  if (word == "unexpected_directory") return "a directory that has no place here";
-  return "two entries have one name";
+  if (word == "malformed_segment_name") return "the name contains .tay but is not a segment name";
+  if (word == "unexpected_directory") return "the format allows no such directory";
+  return "two entries have the same name";
 }
 
 // Judges one directory's entries.
@@ -116,10 +115,10 @@ class Judge {
   }
   void refuse(const char* word, const std::string& name, Json argument) {
     const bool apple_double = name.starts_with("._") && std::string_view(word) != "hard_link";
-    const std::string_view message =
-        apple_double ? "macOS leaves such ._ metadata files when it copies; it holds no records, "
-                       "so move it out of the store"
-                     : message_of(word);
+    const std::string_view message = apple_double
+                                         ? "macOS leaves such ._ metadata files when it copies; it "
+                                           "contains no records, so move it out of the store"
+                                         : message_of(word);
     out_.problems.push_back(
         discovery_refusal(word, std::move(argument), place(name), std::string(message)));
   }
@@ -186,9 +185,9 @@ class Judge {
 void judge_all(Entries& entries, std::uint64_t entry_limit, bool root, Listing& out) {
   std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
   if (entries.size() > entry_limit) {
-    Refusal refusal = make_refusal(RefusalKind::resource_limit, "listing", "max_directory_entries",
-                                   "the directory has more entries than its budget, which "
-                                   "--directory-entries raises");
+    Refusal refusal =
+        make_refusal(RefusalKind::resource_limit, "listing", "max_directory_entries",
+                     "the directory has too many entries; --directory-entries raises the limit");
     refusal.physical_kind = "io_or_resource_error";
     refusal.file = root ? std::string_view() : k_segments_name;
     refusal.expected = Number::decimal(entry_limit);
@@ -266,7 +265,7 @@ void judge_segments(Entries entries, std::uint64_t entry_limit, Listing& out) {
   if (!contiguous) {
     out.problems.push_back(discovery_refusal("noncontiguous_ids", std::move(ids),
                                              std::string(k_segments_name),
-                                             "the segments' ids are not 1, 2, 3 and so on"));
+                                             "the segment ids are not consecutive from 1"));
   }
 }
 

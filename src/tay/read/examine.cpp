@@ -20,8 +20,8 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
   if (limit == nullptr) {
     return;
   }
-  Refusal refusal = semantic_refusal(RefusalKind::resource_limit, limit,
-                                     "the live jobs are charged more than the budget");
+  Refusal refusal =
+      semantic_refusal(RefusalKind::resource_limit, limit, "the live jobs exceed the budget");
   refusal.unit = "store";
   if (request.retained_given) {
     refuse(std::move(refusal));
@@ -29,8 +29,7 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
   }
   Finding finding = to_finding(refusal);
   finding.severity = Severity::warning;
-  finding.message =
-      "the format's own engine with its default budgets would not take so many live jobs";
+  finding.message = "the live jobs exceed the default budgets of the original engine";
   if (request.warned) {
     request.warned(finding);
   }
@@ -144,7 +143,8 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
     return out;
   }
   if (!along || !along->complete() || out.first) {
-    out.jobs = JobTable();
+    out.jobs = JobTable(request.keep_values);
+    out.epoch = EpochState(request.keep_values);
     VARVE_TRY(replay_by_itself(snapshot, request, refuse, out));
   }
   judge_retained(out, request, refuse);

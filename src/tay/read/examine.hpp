@@ -15,6 +15,7 @@ namespace varve::tay {
 struct ExamineRequest {
   Policy policy = Policy::report;
   bool replay = true;
+  bool keep_values = false;  // Store v2: definitions and results stay in memory
   unsigned threads = 1;
   Budgets budgets;
   bool retained_given = false;                  // see ReadBudgets

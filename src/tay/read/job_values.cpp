@@ -94,7 +94,8 @@ Result<void> for_each_job(
       rest = rest.subspan(job.definition_length + result.size());
       if (!definition || (!result.empty() && check_value(result, k_reread_budget))) {
         return fail(ErrorCode::locked, "changed",
-                    "a job's definition or result is no longer where it was", snapshot.path);
+                    "a job's definition or result changed while the store was being read",
+                    snapshot.path);
       }
       VARVE_ASSIGN(const bool more, take(index, {*definition, result}));
       if (!more) {

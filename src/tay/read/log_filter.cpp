@@ -87,15 +87,16 @@ Result<LogFilter> log_filter(const Predicate& predicate) {
     if (term.name == "type") {
       const auto type = parse_type(term.value);
       if (!type) {
-        return fail(ErrorCode::invalid_argument, "type",
-                    "--type '" + term.value + "': the name of an event, or 1 to 254");
+        return fail(
+            ErrorCode::invalid_argument, "type",
+            "--type '" + term.value + "': expected an event name or a number from 1 to 254");
       }
       out.types.push_back(*type);
     } else if (term.name == "job") {
       const auto id = parse_id(term.value);
       if (!id) {
         return fail(ErrorCode::invalid_argument, "job",
-                    "--job '" + term.value + "': 32 hex digits are wanted");
+                    "--job '" + term.value + "': expected 32 hex digits");
       }
       out.jobs.push_back(*id);
     } else {

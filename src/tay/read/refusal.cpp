@@ -65,12 +65,12 @@ Json reason_detail(const Fault& fault) {
 }
 
 std::string_view record_message(std::string_view word) {
-  if (word == "record_checksum") return "the record's payload does not fit its checksum";
-  if (word == "header_checksum") return "the record's header does not fit its checksum";
+  if (word == "record_checksum") return "the record's payload does not match its checksum";
+  if (word == "header_checksum") return "the record's header does not match its checksum";
   if (word == "invalid_magic") return "neither a record nor a footer begins here";
   if (word == "format") return "the record has a framing version that this build does not know";
   if (word == "flags") return "the record has flags that this build does not know";
-  return "the record's header holds a value that the format forbids";
+  return "the record's header has a value that the format forbids";
 }
 
 }  // namespace
@@ -130,7 +130,7 @@ Finding to_finding(const Refusal& refusal) {
   finding.actual = refusal.actual;
   finding.message = refusal.message;
   if (refusal.verdict == Verdict::torn) {
-    finding.message += "; the format's own engine refuses to open such a store";
+    finding.message += "; the original engine refuses to open such a store";
   }
   return finding;
 }
@@ -216,8 +216,7 @@ Refusal object_refusal(const ObjectFault& fault, std::string unit, std::string f
   const bool store = unit == k_store_name;
   Refusal out = make_refusal(
       unsupported ? RefusalKind::unsupported_physical : RefusalKind::physical_corruption,
-      store ? "store" : "segments", std::string(word),
-      "the " + unit + " breaks a rule of the format");
+      store ? "store" : "segments", std::string(word), "the " + unit + " breaks a format rule");
   if (store) {
     out.physical_kind = "corrupt_store";
   } else if (unit == "footer") {
@@ -235,9 +234,9 @@ Refusal object_refusal(const ObjectFault& fault, std::string unit, std::string f
   if (unsupported) {
     out.message = "the " + unit + " has a version or flags that this build does not know";
   } else if (fault.type == ObjectFault::Class::segment_crc) {
-    out.message = "the segment's bytes do not fit the checksum in its footer";
+    out.message = "the segment does not match the checksum in its footer";
   } else if (word == "checksum") {
-    out.message = "the " + unit + " does not fit its checksum";
+    out.message = "the " + unit + " does not match its checksum";
   }
   out.unit = std::move(unit);
   out.file = std::move(file);
@@ -254,7 +253,7 @@ Refusal record_refusal(const DecodedRecord& record, std::uint64_t offset) {
   if (record.status == RecordStatus::resource_limit) {
     out = make_refusal(RefusalKind::resource_limit, "segments", "resource_limit",
                        {Json(fault.actual), Json(fault.expected)},
-                       "the record's payload is larger than the budget for one");
+                       "the record's payload exceeds the payload budget");
     out.physical_kind = "io_or_resource_error";
   } else {
     const bool unsupported = record.status == RecordStatus::unsupported;
@@ -297,7 +296,7 @@ void make_sealed_history_error(Refusal& refusal) {
 Refusal payload_refusal(const ValueFault& fault) {
   return semantic_refusal(
       fault.limit ? RefusalKind::resource_limit : RefusalKind::invalid_payload, fault.word,
-      fault.limit ? "decoding the payload would cost more than its budget"
+      fault.limit ? "the payload exceeds a decoding budget"
                   : "the payload is not the canonical encoding of an event of its type");
 }
 

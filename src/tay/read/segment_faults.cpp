@@ -90,7 +90,7 @@ Result<bool> SegmentPass::judge_sequence(const WalkStop& stop) {
   const RecordHeader& header = stop.record.header;
   Refusal refusal = make_refusal(RefusalKind::continuity, "segments", "sequence",
                                  {stop.expected_sequence, header.sequence},
-                                 "the record's sequence does not follow the one before");
+                                 "the record's sequence does not follow the previous record");
   refusal.physical_kind = "record_or_sequence_error";
   refusal.unit = "record";
   refusal.offset = at_;

@@ -36,7 +36,7 @@ Refusal header_refusal(const ObjectFault& fault, ByteSpan header) {
   Refusal out = object_refusal(fault, "header", {}, 0, k_header_bytes);
   if (fault.type == ObjectFault::Class::unsupported && !is_newer(fault, header) &&
       holds_with(std::byte{k_version}, header)) {
-    out.message = "the header's version is damaged: its checksum holds with version 1";
+    out.message = "the header's version is damaged: its checksum matches with version 1";
   }
   return out;
 }
@@ -199,9 +199,9 @@ void SegmentPass::check_first_sequence() {
   if (previous_hurt_ && first > expected) {
     return;  // follows from what was already said
   }
-  Refusal refusal = make_refusal(RefusalKind::continuity, "topology", "first_sequence",
-                                 {segment().id, expected, first},
-                                 "the segment does not begin where the one before ends");
+  Refusal refusal = make_refusal(
+      RefusalKind::continuity, "topology", "first_sequence", {segment().id, expected, first},
+      "the segment's first sequence does not follow the previous segment");
   refusal.physical_kind = "discovery_error";
   refusal.offset = 0;
   refusal.unit = "header";
@@ -259,7 +259,7 @@ Result<bool> SegmentPass::merge(WalkedPiece walked) {
     at_ = now.end = walk.end;
     if (strict() && result_.totals.records > options_.record_budget) {
       Refusal refusal = make_refusal(RefusalKind::resource_limit, "segments", "max_replay_records",
-                                     "the store has more records than its budget");
+                                     "the number of records exceeds the budget");
       refusal.physical_kind = "io_or_resource_error";
       refuse(std::move(refusal));
       return false;
@@ -302,7 +302,7 @@ Result<bool> SegmentPass::judge_stop(const WalkStop& stop) {
     case WalkStop::Kind::too_many: {
       Refusal refusal =
           make_refusal(RefusalKind::physical_corruption, "segments", "record_count_exceeds_format",
-                       "the segment holds more records than the format allows");
+                       "the segment has more records than the format allows");
       refusal.physical_kind = "record_or_sequence_error";
       refusal.offset = at_;
       ended_ = true;
@@ -322,8 +322,8 @@ Result<bool> SegmentPass::end_of_file() {
   }
   const char* word = highest ? "active_size_exceeds_format" : "earlier_active_segment";
   Refusal refusal = make_refusal(RefusalKind::physical_corruption, "segments", word,
-                                 highest ? "the active segment leaves no room for its footer"
-                                         : "a segment without footer lies before the highest one");
+                                 highest ? "the active segment is too large to take a footer"
+                                         : "a segment other than the last has no footer");
   refusal.physical_kind = highest ? "record_or_sequence_error" : "sealed_history_error";
   refusal.offset = at_;
   refusal.unit = "footer";

@@ -76,7 +76,7 @@ Result<bool> SegmentPass::go_on_behind_cut() {
   --result_.totals.unknown;  // it is not the log's last unit
   Refusal refusal =
       make_refusal(RefusalKind::physical_corruption, "segments", "records-behind-end",
-                   "whole units stand behind the one that was cut short: the log went on");
+                   "intact units follow the incomplete one, so this is not the end of the log");
   refusal.physical_kind = "record_or_sequence_error";
   refusal.unit = "record";
   refusal.offset = cut;

@@ -49,10 +49,10 @@ void look_at_lock(Snapshot& out) {
 
 Refusal missing_store(const Snapshot& snapshot) {
   const bool unfinished = snapshot.unfinished_initialization();
-  Refusal out = make_refusal(RefusalKind::initialization_required, "store", "missing_store_marker",
-                             unfinished ? "STORE is missing and the only segment is a bare header: "
-                                          "an initialization that was cut short"
-                                        : "the file STORE is missing");
+  Refusal out = make_refusal(
+      RefusalKind::initialization_required, "store", "missing_store_marker",
+      unfinished ? "STORE is missing and the only segment is empty: initialization was interrupted"
+                 : "the file STORE is missing");
   out.verdict = unfinished ? Verdict::torn : Verdict::damaged;
   out.unit = k_store_name;
   out.file = k_store_name;
@@ -188,16 +188,16 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
     if (snapshot.lock_missing) {
       Finding finding =
           surrounding(Severity::warning, "existing_root_or_lock_missing", std::string(k_lock_name),
-                      "the lock file is missing; the format's own engine does not "
-                      "open a store without it; stop every process that uses the store, then "
+                      "the lock file is missing; the original engine does not open a store without "
+                      "it; stop every process that uses the store, then "
                       "create an empty .tay-owner.lock");
       finding.kind = to_text(RefusalKind::ownership_unavailable);
       findings.add(std::move(finding));
     }
     if (snapshot.lock_held) {
-      Finding finding = surrounding(Severity::warning, "store_busy", std::string(k_lock_name),
-                                    "another process holds the lock: what it appends from now on "
-                                    "is not looked at");
+      Finding finding = surrounding(
+          Severity::warning, "store_busy", std::string(k_lock_name),
+          "another process holds the lock: records that it appends from now on are not read");
       finding.kind = to_text(RefusalKind::ownership_busy);
       findings.add(std::move(finding));
     }
@@ -210,7 +210,7 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
   }
   for (const std::string& file : snapshot.listing.staging) {
     findings.add(surrounding(Severity::note, "staging_file", file,
-                             "left over from an interrupted step; it never holds records"));
+                             "left over from an interrupted step; it contains no records"));
   }
   for (const std::string& file : snapshot.listing.ignored) {
     findings.add(surrounding(Severity::note, "unrelated_file", file, "not part of the store"));

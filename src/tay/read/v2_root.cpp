@@ -13,33 +13,17 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::string_view k_epoch_prefix = "e-";
-constexpr std::string_view k_candidate_prefix = ".tay-candidate-";
-
 void note_object(Snapshot& snapshot, const ObjectFault& fault, std::string_view name) {
   Refusal refusal = object_refusal(fault, std::string(k_store_name), std::string(name), 0,
                                    snapshot.marker(name)->identity.size_bytes);
   refusal.unit = name;
-  refusal.message = "the file " + std::string(name) + " breaks a rule of the format";
+  refusal.message = "the file " + std::string(name) + " breaks a format rule";
   snapshot.problems.push_back(std::move(refusal));
 }
 
 bool has_entry(const Snapshot& snapshot, std::string_view name) {
   return std::ranges::any_of(snapshot.listing.root,
                              [name](const io::DirectoryEntry& e) { return e.name == name; });
-}
-
-std::string epoch_name(const Id& id) { return std::string(k_epoch_prefix) + base::to_hex(id); }
-
-std::optional<Id> epoch_id_of(const io::DirectoryEntry& entry) {
-  if (entry.identity.type != io::FileType::directory || !entry.name.starts_with(k_epoch_prefix)) {
-    return std::nullopt;
-  }
-  const auto bytes = base::from_hex(std::string_view(entry.name).substr(k_epoch_prefix.size()));
-  if (!bytes || bytes->size() != k_id_bytes || epoch_name(load_id(bytes->data())) != entry.name) {
-    return std::nullopt;
-  }
-  return load_id(bytes->data());
 }
 
 // Null if there is no such directory.
@@ -81,7 +65,7 @@ void settle_root_names(Snapshot& snapshot) {
   if (snapshot.listing.has_segments) {
     snapshot.problems.push_back(discovery_refusal(
         "segments_beside_epochs", std::string(k_segments_name), std::string(k_segments_name),
-        "the root of a Store v2 has no directory of segments"));
+        "the root of a Store v2 must not contain a segments directory"));
   }
   snapshot.segments.clear();
   snapshot.segments_directory.reset();
@@ -125,11 +109,11 @@ Result<void> read_objects(Snapshot& snapshot, V2State& state) {
 }
 
 void note_manifest_fault(Snapshot& snapshot, const std::string& file, const ManifestFault& fault) {
-  snapshot.problems.push_back(
-      epoch_refusal(fault.word, file,
-                    fault.understood ? "the manifest breaks a rule of the format"
-                                     : "the manifest says more than this build understands",
-                    fault.understood ? Verdict::damaged : Verdict::unknown));
+  snapshot.problems.push_back(epoch_refusal(
+      fault.word, file,
+      fault.understood ? "the manifest breaks a format rule"
+                       : "the manifest has a key or version that this build does not know",
+      fault.understood ? Verdict::damaged : Verdict::unknown));
 }
 
 Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2State& state) {
@@ -185,16 +169,16 @@ void check_epoch_entries(Snapshot& snapshot, const std::vector<io::DirectoryEntr
     } else if (entry.name != k_manifest_name && entry.name != k_segments_name) {
       snapshot.problems.push_back(
           discovery_refusal("unrelated_epoch_entry", entry.name, place + entry.name,
-                            "an epoch holds only its manifest, its segments and the index that "
-                            "the manifest names"));
+                            "an epoch may contain only its manifest, its segments and the index "
+                            "that the manifest names"));
     }
   }
   const std::string file = place + std::string(k_recovery_name);
   const auto found = state.index_files.find(file);
   if (state.index &&
       (found == state.index_files.end() || found->second.size_bytes != state.index->bytes)) {
-    Refusal refusal =
-        epoch_refusal("index_size", file, "the index is missing or not of the manifest's size");
+    Refusal refusal = epoch_refusal("index_size", file,
+                                    "the index is missing, or its size differs from the manifest");
     refusal.expected = Number::decimal(state.index->bytes);
     if (found != state.index_files.end()) {
       refusal.actual = Number::decimal(found->second.size_bytes);
@@ -246,7 +230,7 @@ void check_base_segments(Snapshot& snapshot, const V2State& state) {
     if (found == snapshot.segments.end() || found->bytes() != base.bytes) {
       Refusal refusal =
           epoch_refusal("base_segment_size", snapshot.segments_prefix + segment_name(base.id),
-                        "a base segment is missing or not of the manifest's size");
+                        "a base segment is missing, or its size differs from the manifest");
       refusal.segment_id = base.id;
       refusal.expected = Number::decimal(base.bytes);
       snapshot.problems.push_back(std::move(refusal));
@@ -275,8 +259,9 @@ Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, V2State&
     snapshot.problems.push_back(std::move(problem));
   }
   for (const std::string& name : inner.ignored) {
-    snapshot.problems.push_back(discovery_refusal("unrelated_epoch_entry", name, place + '/' + name,
-                                                  "an epoch's segments have no other company"));
+    snapshot.problems.push_back(
+        discovery_refusal("unrelated_epoch_entry", name, place + '/' + name,
+                          "an epoch's segments directory may contain only segments"));
   }
   for (const std::string& name : inner.staging) {
     snapshot.listing.staging.push_back(place + '/' + name);
@@ -372,6 +357,19 @@ Refusal epoch_refusal(const char* word, std::string file, std::string message, V
   return out;
 }
 
+std::string epoch_name(const Id& id) { return std::string(k_epoch_prefix) + base::to_hex(id); }
+
+std::optional<Id> epoch_id_of(const io::DirectoryEntry& entry) {
+  if (entry.identity.type != io::FileType::directory || !entry.name.starts_with(k_epoch_prefix)) {
+    return std::nullopt;
+  }
+  const auto bytes = base::from_hex(std::string_view(entry.name).substr(k_epoch_prefix.size()));
+  if (!bytes || bytes->size() != k_id_bytes || epoch_name(load_id(bytes->data())) != entry.name) {
+    return std::nullopt;
+  }
+  return load_id(bytes->data());
+}
+
 std::string epoch_path(const Id& epoch_id) {
   return std::string(k_epochs_name) + '/' + epoch_name(epoch_id);
 }
@@ -410,7 +408,7 @@ Result<void> check_base_digests(const Snapshot& snapshot,
     VARVE_ASSIGN(const base::Sha256 digest, sha256_of(*file, base.bytes));
     if (digest != base.digest) {
       Refusal refusal = epoch_refusal("base_segment_digest", snapshot.segments_prefix + found->name,
-                                      "a base segment does not fit the SHA-256 in the manifest");
+                                      "a base segment does not match the SHA-256 in the manifest");
       refusal.segment_id = base.id;
       refusal.length = base.bytes;
       refusal.unit = "segment";
@@ -433,7 +431,7 @@ void check_base_coordinates(const Snapshot& snapshot, const std::vector<Segment>
     }
     Refusal refusal =
         epoch_refusal("base_segment_sequences", snapshot.segments_prefix + found->name,
-                      "a base segment does not hold the sequences that the manifest names");
+                      "a base segment's sequences differ from the manifest");
     refusal.segment_id = base.id;
     refusal.expected = Number::decimal(same_first ? base.last_sequence : base.first_sequence);
     refusal.actual =

@@ -76,6 +76,9 @@ struct V2State {
   }
 };
 
+// "e-<id>", and the id of a directory with such a name.
+std::string epoch_name(const Id& id);
+std::optional<Id> epoch_id_of(const io::DirectoryEntry& entry);
 // "epochs/e-<id>"
 std::string epoch_path(const Id& epoch_id);
 

@@ -55,8 +55,8 @@ Result<void> check_same(const io::File& file, const io::FileIdentity& listed, bo
   const bool same_size =
       may_grow ? now.size_bytes >= listed.size_bytes : now.size_bytes == listed.size_bytes;
   if (!now.same_object(listed) || now.links != listed.links || !same_size) {
-    return fail(ErrorCode::locked, "changed", "the file is not what was listed a moment ago",
-                file.path());
+    return fail(ErrorCode::locked, "changed",
+                "the file was replaced or changed after it was listed", file.path());
   }
   return {};
 }

@@ -62,6 +62,10 @@ bool EpochState::apply(const Schema2Record& record, std::uint64_t sequence, Segm
   place.offset += static_cast<std::uint32_t>(k_record_header_bytes) +
                   static_cast<std::uint32_t>(record.result.data() - payload.data());
   results_[*index] = {place, static_cast<std::uint32_t>(record.result.size()), record.at};
+  if (keep_results_) {
+    values_.resize(results_.size());
+    values_[*index].assign(record.result.begin(), record.result.end());
+  }
   return true;
 }
 

@@ -29,6 +29,9 @@ struct StoredResult {
 
 class EpochState {
  public:
+  // With `keep_results`, the values of results are also held in memory.
+  explicit EpochState(bool keep_results = false) : keep_results_(keep_results) {}
+
   // Applies the record with this sequence, which starts at `place` and was decoded from `payload`.
   // Returns false, and changes nothing, if the state does not allow it.
   bool apply(const Schema2Record& record, std::uint64_t sequence, SegmentPlace place,
@@ -42,12 +45,23 @@ class EpochState {
   StoredResult result(std::uint32_t job) const {
     return job < results_.size() ? results_[job] : StoredResult();
   }
+  // The encoded value of a kept result; empty if the job has none.
+  ByteSpan result_value(std::uint32_t job) const {
+    return job < values_.size() ? ByteSpan(values_[job]) : ByteSpan();
+  }
   const std::map<std::string, Schedule, std::less<>>& schedules() const { return schedules_; }
+
+  // The last availability order number that was assigned; 0 if none was.
+  std::uint64_t last_order() const { return last_order_; }
+  void set_last_order(std::uint64_t order) { last_order_ = order; }
 
  private:
   bool apply_to_schedule(const Schema2Record& record, std::uint64_t sequence, const JobTable& jobs);
 
+  bool keep_results_;
+  std::uint64_t last_order_ = 0;
   std::vector<StoredResult> results_;
+  std::vector<Bytes> values_;
   std::map<std::string, Schedule, std::less<>> schedules_;
 };
 

@@ -30,7 +30,7 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
     return bad_definition("args: " + encoded.error().message);
   }
   if (!is_key(definition.worker_key) || !is_key(definition.queue_key)) {
-    return bad_definition("a worker's or queue's key is 1..255 bytes of UTF-8 without U+0000");
+    return bad_definition("a worker or queue key must be 1 to 255 bytes of UTF-8 without U+0000");
   }
   DefinitionFields fields;
   fields.args = args;
@@ -47,10 +47,6 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
         "most 2^63-1");
   }
   return out;
-}
-
-JobCopy copy_job(const JobTable& jobs, const Job& job) {
-  return {job, jobs.definition(job), jobs.text(job.queue), jobs.text(job.worker)};
 }
 
 JobInfo job_info(const JobCopy& from) {

@@ -152,13 +152,17 @@ void JobTable::keep(Job& job, ByteSpan definition) {
   chunk.insert(chunk.end(), definition.begin(), definition.end());
 }
 
-bool JobTable::add(const Job& given, std::string_view queue_key, std::string_view worker_key) {
+bool JobTable::add(const Job& given, ByteSpan definition, std::string_view queue_key,
+                   std::string_view worker_key) {
   if (find(given.id) != nullptr) {
     return false;
   }
   Job job = given;
   job.queue = intern(queue_key, recent_queue_);
   job.worker = intern(worker_key, recent_worker_);
+  if (keep_definitions_) {
+    keep(job, definition);
+  }
   put(job);
   return true;
 }

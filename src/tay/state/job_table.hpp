@@ -146,7 +146,8 @@ class JobTable {
   std::uint64_t charged_nodes() const { return charged_nodes_; }
 
   // Store v2: adds a job as a snapshot gives it; false if the id is there already.
-  bool add(const Job& job, std::string_view queue_key, std::string_view worker_key);
+  bool add(const Job& job, ByteSpan definition, std::string_view queue_key,
+           std::string_view worker_key);
 
  private:
   // A place in the index. The mark is a part of the id's hash, which tells nearly all other jobs

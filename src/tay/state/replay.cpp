@@ -235,8 +235,7 @@ Result<void> read_run(const io::File& file, const LogRun& run, Bytes& out) {
     crc = base::crc32c(block, crc);
   }
   if (crc != run.crc) {
-    return fail(ErrorCode::locked, "changed", "the file's bytes changed between two looks",
-                file.path());
+    return fail(ErrorCode::locked, "changed", "the file changed between two reads", file.path());
   }
   return {};
 }
@@ -289,7 +288,7 @@ std::optional<Refusal> EventJudge::judge(const ReplayEvent& event, std::uint32_t
     if (strict_ && event.event.type == EventType::inserted) {
       if (const char* limit = exceeded_budget(jobs_, budgets_)) {
         return semantic_refusal(RefusalKind::resource_limit, limit,
-                                "the jobs would be charged more than the budget");
+                                "the live jobs would exceed the budget");
       }
     }
     return std::nullopt;

@@ -16,11 +16,6 @@ Refusal rejected(const char* word, std::string message) {
   return semantic_refusal(RefusalKind::consumer_rejected, word, std::move(message));
 }
 
-bool makes_available(const Event& event) {
-  return event.type == EventType::available || event.type == EventType::retried ||
-         (event.type == EventType::inserted && event.due_at <= event.at);
-}
-
 }  // namespace
 
 std::optional<Refusal> V2Judge::enter(std::uint64_t segment_id,
@@ -68,11 +63,11 @@ std::optional<Refusal> V2Judge::finish() {
   }
   std::ranges::sort(orders);
   const std::uint64_t highest = orders.empty() ? 0 : orders.back();
-  last_order_ = plan_.availability_frontier.value_or(highest);
+  state_.set_last_order(plan_.availability_frontier.value_or(highest));
   if (std::ranges::adjacent_find(orders) != orders.end()) {
     return not_allowed("availability_order", "two jobs of the base have the same order number");
   }
-  if (last_order_ < highest) {
+  if (state_.last_order() < highest) {
     return not_allowed("availability_frontier",
                        "a job of the base has an order number above the manifest's frontier");
   }
@@ -100,7 +95,7 @@ std::optional<Refusal> V2Judge::snapshot(SegmentPlace place, ByteSpan payload) {
   previous_ = found.job.id;
   applied_ = add_snapshot(found, place, jobs_);
   if (!plan_.checkpoint && plan_.base_segments && (!applied_ || !ascending)) {
-    return rejected("snapshot_order", "snapshots stand in ascending order of their jobs' ids");
+    return rejected("snapshot_order", "the snapshots are not in ascending order of job id");
   }
   return std::nullopt;
 }
@@ -112,7 +107,7 @@ std::optional<Refusal> V2Judge::mutation(SegmentPlace place, ByteSpan payload) {
   }
   const std::uint64_t order = found.availability_order;
   const bool order_fits = makes_available(found.event)
-                              ? order != 0 && (!certain_ || order == last_order_ + 1)
+                              ? order != 0 && (!certain_ || order == state_.last_order() + 1)
                               : order == 0;
   EventPlace where;
   where.revision = found.new_revision;
@@ -125,7 +120,7 @@ std::optional<Refusal> V2Judge::mutation(SegmentPlace place, ByteSpan payload) {
     return not_allowed(order_fits ? "invalid_transition" : "availability_order",
                        "the job's state does not allow the mutation");
   }
-  last_order_ = std::max(last_order_, order);
+  state_.set_last_order(std::max(state_.last_order(), order));
   return std::nullopt;
 }
 
@@ -149,7 +144,7 @@ bool add_snapshot(const V2Snapshot& snapshot, SegmentPlace place, JobTable& jobs
   job.definition_segment = place.segment;
   job.definition_offset =
       static_cast<std::uint32_t>(place.offset + k_record_header_bytes + snapshot.definition_at);
-  return jobs.add(job, snapshot.queue_key, snapshot.worker_key);
+  return jobs.add(job, snapshot.definition, snapshot.queue_key, snapshot.worker_key);
 }
 
 }  // namespace varve::tay

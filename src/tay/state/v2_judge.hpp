@@ -57,7 +57,6 @@ class V2Judge {
   bool foreign_ = false;
   bool applied_ = false;
   Id previous_{};
-  std::uint64_t last_order_ = 0;
 };
 
 struct V2Snapshot;  // v2_records.hpp

@@ -31,10 +31,10 @@ std::optional<Refusal> check_successor(const PhysicalFacts& facts, const Budgets
   }
   if (facts.segment_bytes() > budgets.total_segment_bytes ||
       budgets.total_segment_bytes - facts.segment_bytes() < k_header_bytes) {
-    return limit("max_total_segment_bytes", "the next segment would be above the budget");
+    return limit("max_total_segment_bytes", "the next segment would exceed the budget");
   }
   if (facts.listing.segments.size() >= budgets.directory_entries) {
-    return limit("max_directory_entries", "the next segment would be above the budget");
+    return limit("max_directory_entries", "the next segment would exceed the budget");
   }
   return std::nullopt;
 }
@@ -52,13 +52,25 @@ std::optional<Refusal> look_again(Candidate& candidate, const LogWriterOptions& 
   return check_successor(*now, options.budgets);
 }
 
+// Whoever made or copied the epoch may not have synced what leads to it.
+Result<void> sync_epoch(const io::Directory& root, const Id& epoch_id) {
+  VARVE_ASSIGN(const auto epochs, root.open_directory(k_epochs_name));
+  VARVE_ASSIGN(const auto epoch, epochs->open_directory(epoch_name(epoch_id)));
+  VARVE_TRY(sync_file(*epoch, k_manifest_name));
+  VARVE_TRY(epoch->sync());
+  VARVE_TRY(epochs->sync());
+  VARVE_TRY(sync_file(root, k_store_v2_name));
+  return sync_file(root, k_current_name);
+}
+
 // What must be durable before anything is built on it.
-Result<void> sync_foundations(const Ownership& owner) {
+Result<void> sync_foundations(const Ownership& owner, const PhysicalFacts& facts) {
   VARVE_TRY(io::sync_ancestors(owner.files(), owner.path()));
   VARVE_TRY(owner.lock().sync());
   VARVE_TRY(owner.root().sync());
   VARVE_TRY(owner.segments()->sync());
-  return sync_file(owner.root(), k_store_name);
+  return facts.manifest ? sync_epoch(owner.root(), facts.manifest->epoch_id)
+                        : sync_file(owner.root(), k_store_name);
 }
 
 }  // namespace
@@ -78,7 +90,7 @@ std::expected<LogWriter, Refusal> activate(Candidate& candidate, const LogWriter
   }
   const PhysicalFacts& facts = candidate.facts;
   const Segment& highest = facts.segments.back();
-  if (auto synced = sync_foundations(candidate.owner); !synced) {
+  if (auto synced = sync_foundations(candidate.owner, facts); !synced) {
     return uncertain(synced.error());
   }
   std::unique_ptr<io::File> file;

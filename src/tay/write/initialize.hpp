@@ -2,14 +2,25 @@
 // Making a new store (section 9).
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 
 #include "tay/codec/objects.hpp"
+#include "tay/state/epoch_state.hpp"
 #include "tay/write/ownership.hpp"
 #include "varve/file_system.hpp"
+#include "varve/tay_options.hpp"
 
 namespace varve::tay {
+
+// The jobs that a new Store v2 starts with. Both tables keep their values.
+struct InitialJobs {
+  JobTable jobs = JobTable(true);
+  EpochState state = EpochState(true);
+  std::uint64_t source_frontier = 0;  // the last sequence of the store that they come from
+  Budgets budgets;                    // for reading them back
+};
 
 struct InitializeOptions {
   std::optional<Id> store_id;  // else random
@@ -18,6 +29,10 @@ struct InitializeOptions {
   // directory that this call makes itself is taken, since another one may be a lost store.
   bool existing = false;
   io::Environment* environment = nullptr;  // null: the system's
+  unsigned version = 1;                    // of the store format: 1 or 2
+  // Store v2 only. There, `existing` accepts the lock, stages, STORE-V2 and epochs without records.
+  std::optional<std::chrono::minutes> retention;  // unset: k_keep_forever
+  const InitialJobs* initial = nullptr;
 };
 
 // Makes the store and keeps its lock; it is then to be recovered and activated like any other

@@ -6,6 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "tay/payload/v2_records.hpp"
+#include "tay/write/epoch_writer.hpp"
+
 namespace varve::tay {
 
 namespace {
@@ -28,7 +31,7 @@ std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_
 std::unexpected<Error> illegal(const Event& event, const Job* job) {
   const auto type = static_cast<std::uint8_t>(event.type);
   return bad_call("invalid_transition",
-                  std::string(event_name(type)) + " may not follow: the job " +
+                  std::string(event_name(type)) + " is not allowed: the job " +
                       (job == nullptr ? std::string("does not exist")
                                       : "is " + std::string(to_text(job->state)) +
                                             ", or the event does not name its current revision, "
@@ -50,17 +53,28 @@ std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
 
 }  // namespace
 
-JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits)
-    : jobs_(std::move(jobs)), writer_(std::move(writer)), limits_(limits) {
-  for (Index i = 0; i < jobs_.size(); ++i) {
+JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
+                     EpochState epoch)
+    : jobs_(std::make_shared<JobTable>(std::move(jobs))),
+      epoch_(std::move(epoch)),
+      writer_(std::move(writer)),
+      limits_(limits) {
+  index_ready_jobs();
+}
+
+void JobEngine::index_ready_jobs() {
+  ready_ = ReadyIndex();
+  for (Index i = 0; i < jobs_->size(); ++i) {
     ready_.add(job(i), i);
   }
 }
 
-std::uint64_t JobEngine::now_ms() const {
-  const std::int64_t now_us = writer_.options().environment->now_us();
-  return now_us < 0 ? 0 : static_cast<std::uint64_t>(now_us) / 1000;
+JobCopy JobEngine::copy(Index index) const {
+  const Job& one = job(index);
+  return {one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
 }
+
+std::uint64_t JobEngine::now_ms() const { return wall_clock_ms(*writer_.options().environment); }
 
 std::uint64_t JobEngine::elapsed_ms() {
   const std::uint64_t now = now_ms();
@@ -69,9 +83,9 @@ std::uint64_t JobEngine::elapsed_ms() {
   return elapsed_ms_;
 }
 
-void JobEngine::forget_deadline(Index index) {
-  if (const auto found = deadline_of_.find(index); found != deadline_of_.end()) {
-    deadlines_.erase({found->second, index});
+void JobEngine::forget_deadline(const Id& id) {
+  if (const auto found = deadline_of_.find(id); found != deadline_of_.end()) {
+    deadlines_.erase({found->second, id});
     deadline_of_.erase(found);
   }
 }
@@ -91,16 +105,34 @@ std::uint64_t JobEngine::draw(std::uint64_t most) const {
 
 Result<std::optional<JobEngine::Index>> JobEngine::find(const Id& id) const {
   if (writer_.poison()) {
-    return fail(ErrorCode::poisoned, "poisoned", "an earlier write failed; reopen and look");
+    return fail(ErrorCode::poisoned, "poisoned",
+                "an earlier write failed; reopen the store and check the job");
   }
-  return jobs_.index_of(id);
+  return jobs_->index_of(id);
+}
+
+std::uint64_t JobEngine::order_for(const Event& event) const {
+  return makes_available(event) ? epoch_.last_order() + 1 : 0;
 }
 
 Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
-  VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  const bool is_v2 = writer_.manifest().has_value();
   EventPlace place;
-  place.revision = place.order = planned.sequence;
-  const std::optional<Index> before = jobs_.index_of(event.job_id);
+  if (is_v2) {
+    place.revision = event.expected_revision + 1;
+    place.order = order_for(event);
+    if (place.order == 0 && makes_available(event)) {
+      return fail(ErrorCode::limit, "sequence_exhausted", "the order numbers are used up");
+    }
+    payload_.clear();
+    encode_mutation({event, place.revision, place.order, 0}, payload_);
+    payload = payload_;
+  }
+  VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  if (!is_v2) {
+    place.revision = place.order = planned.sequence;
+  }
+  const std::optional<Index> before = jobs_->index_of(event.job_id);
   if (event.type == EventType::inserted && !before) {
     Job added;
     added.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
@@ -113,18 +145,45 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   if (before) {
     ready_.remove(job(*before), *before);
   }
-  const bool applied = jobs_.apply(event, place);
-  const Index index = before.value_or(static_cast<Index>(jobs_.size() - (applied ? 1 : 0)));
+  const bool applied = jobs_->apply(event, place);
+  const Index index = before.value_or(static_cast<Index>(jobs_->size() - (applied ? 1 : 0)));
   if (applied || before) {
     ready_.add(job(index), index);
   }
   if (!applied) {
     return illegal(event, before ? &job(index) : nullptr);
   }
-  forget_deadline(index);
-  auto added = writer_.add(static_cast<std::uint8_t>(event.type), k_event_schema, payload);
+  forget_deadline(event.job_id);
+  epoch_.set_last_order(std::max(epoch_.last_order(), place.order));
+  auto added = writer_.add(is_v2 ? k_type_mutation : static_cast<std::uint8_t>(event.type),
+                           k_event_schema, payload);
   assert(added && added->sequence == planned.sequence);
   return added;
+}
+
+Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payload) {
+  assert(writer_.manifest());
+  VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  // Such a record never changes a waiting or available job, so the ready index stays as it is.
+  if (!epoch_.apply(record, planned.sequence, {}, payload, *jobs_)) {
+    return bad_call("invalid_transition",
+                    "the state or revision of its job or schedule does not allow the record");
+  }
+  forget_deadline(record.job_id);
+  return writer_.add(static_cast<std::uint8_t>(record.type), k_schema2, payload);
+}
+
+Result<Compaction> JobEngine::compact(std::optional<std::chrono::minutes> retention) {
+  Compaction out;
+  out.bytes_before = writer_.history_bytes();
+  VARVE_ASSIGN(NewEpoch made, writer_.compact(*jobs_, epoch_, retention));
+  out.jobs = made.jobs.size();
+  out.expired_jobs = jobs_->size() - made.jobs.size();
+  out.bytes_after = writer_.history_bytes();
+  jobs_ = std::make_shared<JobTable>(std::move(made.jobs));
+  epoch_ = std::move(made.state);
+  index_ready_jobs();
+  return out;
 }
 
 // Fills in what all events but the first have alike.
@@ -132,19 +191,21 @@ Result<void> JobEngine::emit(Event& event, const Job& job) {
   event.job_id = job.id;
   event.expected_revision = job.revision;
   payload_.clear();
-  encode_event(event, payload_);
+  if (!writer_.manifest()) {
+    encode_event(event, payload_);
+  }
   VARVE_TRY(take(event, payload_));
   return {};
 }
 
 std::uint64_t JobEngine::executing() const {
-  return jobs_.states()[static_cast<std::size_t>(JobState::executing)];
+  return jobs_->states()[static_cast<std::size_t>(JobState::executing)];
 }
 
 // Whether the budgets allow one more live job.
 Result<void> JobEngine::check_retained(const Job& added) const {
   const Budgets& budgets = writer_.options().budgets;
-  LiveCharge live = jobs_.live();
+  LiveCharge live = jobs_->live();
   live.add(added);
   if (live.jobs > budgets.retained_jobs) {
     return above("retained_jobs", budgets.retained_jobs, live.jobs,
@@ -182,7 +243,8 @@ Result<void> JobEngine::check_insertion(const Event& event, std::size_t payload_
   const std::uint64_t history =
       writer_.history_bytes() + place.frame_bytes + k_settlement_reserve_bytes * executing();
   if (history > limits_.history_bytes) {
-    return above("history_bytes", limits_.history_bytes, history, "the history would be too long");
+    return above("history_bytes", limits_.history_bytes, history,
+                 "the history would exceed its size limit");
   }
   return {};
 }
@@ -197,11 +259,11 @@ NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
 
 Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
   if (is_zero(id)) {
-    return bad_call("job_id", "a job's id is never all zeros");
+    return bad_call("job_id", "a job id must not be all zeros");
   }
   const auto view = decode_definition(out.definition, {k_u64_max, k_u64_max, k_u64_max});
   if (!view) {
-    return bad_call("invalid_definition", "these bytes are no definition");
+    return bad_call("invalid_definition", "the bytes are not a job definition");
   }
   Event event;
   event.job_id = id;
@@ -222,15 +284,15 @@ Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
 Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
   VARVE_ASSIGN(const auto existing, find(wanted.event.job_id));
   if (existing) {
-    if (!std::ranges::equal(jobs_.definition(job(*existing)), wanted.definition)) {
-      return bad_call("conflict", "the id belongs to a job of another definition");
+    if (!std::ranges::equal(jobs_->definition(job(*existing)), wanted.definition)) {
+      return bad_call("conflict", "the id belongs to a job with a different definition");
     }
     return Insertion{*existing, true};
   }
   VARVE_TRY(wanted.refusal);
   VARVE_TRY(check_insertion(wanted.event, wanted.payload.size()));
   VARVE_TRY(take(wanted.event, wanted.payload));
-  return Insertion{static_cast<Index>(jobs_.size() - 1), false};
+  return Insertion{static_cast<Index>(jobs_->size() - 1), false};
 }
 
 Result<std::uint64_t> JobEngine::make_due_available() {
@@ -250,12 +312,12 @@ Result<std::uint64_t> JobEngine::make_due_available() {
 
 Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
   VARVE_TRY(make_due_available());
-  const auto queue = jobs_.text_index(queue_key);
+  const auto queue = jobs_->text_index(queue_key);
   return queue ? ready_.first_ready(*queue) : std::nullopt;
 }
 
 std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
-  const auto queue = jobs_.text_index(queue_key);
+  const auto queue = jobs_->text_index(queue_key);
   if (queue && ready_.first_ready(*queue)) {
     return 0;
   }
@@ -274,7 +336,8 @@ std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
 
 Result<void> JobEngine::expire_overdue() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
-    const Index index = deadlines_.begin()->second;
+    // An executing job never expires, so it is still in the table.
+    const Index index = jobs_->index_of(deadlines_.begin()->second).value();
     VARVE_TRY(finish(index, job(index).execution, Outcome::timeout, {}));
   }
   return {};
@@ -295,10 +358,10 @@ Result<void> JobEngine::start(Index index) {
     return {};
   }
   if (const auto definition =
-          decode_definition(jobs_.definition(job(index)), {k_u64_max, k_u64_max, k_u64_max})) {
+          decode_definition(jobs_->definition(job(index)), {k_u64_max, k_u64_max, k_u64_max})) {
     const std::uint64_t deadline = elapsed_ms() + definition->timeout_ms;
-    deadlines_.emplace(deadline, index);
-    deadline_of_.emplace(index, deadline);
+    deadlines_.emplace(deadline, job(index).id);
+    deadline_of_.emplace(job(index).id, deadline);
   }
   return {};
 }
@@ -326,7 +389,7 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
     event.due_at = interval.low + draw(interval.high - interval.low);
   }
   if (!is_legal_finish(event)) {
-    return bad_call("outcome", "there is no such outcome or failure");
+    return bad_call("outcome", "unknown outcome or failure");
   }
   return emit(event, now);
 }
@@ -351,7 +414,7 @@ Result<void> JobEngine::retry(Index index) {
 Result<std::uint64_t> JobEngine::settle(bool as_failure) {
   const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
   std::uint64_t count = 0;
-  for (Index i = 0; i < jobs_.size(); ++i) {
+  for (Index i = 0; i < jobs_->size(); ++i) {
     if (job(i).state == JobState::executing) {
       VARVE_TRY(finish(i, job(i).execution, outcome, Failure::died));
       ++count;

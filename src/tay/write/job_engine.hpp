@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -24,15 +25,25 @@ struct NewJob {
   Result<void> refusal;  // why there can be no such job, if so
 };
 
-// Jobs are named by their index in jobs().jobs(), which never changes. What a call adds waits in
-// the log until commit(); the table is ahead by as much. A call that is refused changes nothing.
-// After a failed commit the table is worth nothing.
+// A job as it was at one moment. The views stay valid whatever happens to the engine.
+struct JobCopy {
+  Job job;
+  ByteSpan definition;
+  std::string_view queue_key;
+  std::string_view worker_key;
+  std::shared_ptr<const JobTable> table;  // owns what the views point to
+};
+
+// Jobs are named by their index in jobs().jobs(), which only compact() changes. What a call adds
+// waits in the log until commit(); the table is ahead by as much. A call that is refused changes
+// nothing. After a failed commit the table is worth nothing.
 class JobEngine {
  public:
   using Index = std::uint32_t;
 
   // `jobs` keeps definitions and is what replaying the log gave.
-  JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits);
+  JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
+            EpochState epoch = EpochState());
 
   struct Insertion {
     Index job = 0;
@@ -63,12 +74,20 @@ class JobEngine {
 
   // An event as a whole, from elsewhere: `invalid_transition` unless it may follow, and for an
   // event that makes a job live the budgets. `payload` is its encoding, which the event's spans
-  // lie in.
+  // lie in. A Store v2 gets the corresponding mutation instead, and `payload` is not used.
   Result<RecordPlace> take(const Event& event, ByteSpan payload);
+  // Store v2: the same for a schedule's record or a result, decoded from `payload`.
+  Result<RecordPlace> take(const Schema2Record& record, ByteSpan payload);
+  // Store v2: the availability order that take() gives this event; 0 for none.
+  std::uint64_t order_for(const Event& event) const;
+
+  // See LogWriter::compact(). The tables must keep definitions and results.
+  Result<Compaction> compact(std::optional<std::chrono::minutes> retention);
 
   Result<std::optional<Index>> find(const Id& id) const;
-  const Job& job(Index index) const { return jobs_.jobs()[index]; }
-  const JobTable& jobs() const { return jobs_; }
+  const Job& job(Index index) const { return jobs_->jobs()[index]; }
+  const JobTable& jobs() const { return *jobs_; }
+  JobCopy copy(Index index) const;
   const ReadyIndex& ready() const { return ready_; }
   LogWriter& writer() { return writer_; }
   const LogWriter& writer() const { return writer_; }
@@ -81,33 +100,26 @@ class JobEngine {
   Result<void> check_insertion(const Event& event, std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
   std::uint64_t elapsed_ms();
-  void forget_deadline(Index index);
+  void forget_deadline(const Id& id);
+  void index_ready_jobs();
   std::uint64_t executing() const;
 
-  JobTable jobs_;
+  std::shared_ptr<JobTable> jobs_;  // shared with the copies of its jobs
+  EpochState epoch_;
   LogWriter writer_;
   InsertionLimits limits_;
   ReadyIndex ready_;
   Bytes payload_;  // used again
   bool enforce_timeouts_ = false;
   // Deadlines are times of elapsed_ms(), which ignores steps of the clock backwards.
-  std::set<std::pair<std::uint64_t, Index>> deadlines_;
-  std::map<Index, std::uint64_t> deadline_of_;
+  std::set<std::pair<std::uint64_t, Id>> deadlines_;
+  std::map<Id, std::uint64_t> deadline_of_;
   std::uint64_t elapsed_ms_ = 0;
   std::uint64_t last_clock_ms_ = 0;
 };
 
 // The definition as canonical bytes. ErrorCode::invalid_argument, reason `invalid_definition`.
 Result<Bytes> encode_job_definition(const JobDefinition& definition);
-// A job taken out of the table, whose texts and definition it still looks at: good as long as the
-// table lives, whatever happens to the job.
-struct JobCopy {
-  Job job;
-  ByteSpan definition;
-  std::string_view queue_key;
-  std::string_view worker_key;
-};
-JobCopy copy_job(const JobTable& jobs, const Job& job);
 // A job as a program sees it.
 JobInfo job_info(const JobCopy& from);
 

@@ -29,7 +29,10 @@ std::unexpected<Error> changed(const io::File& file, const char* message) {
 
 LogWriter::LogWriter(Ownership owner, const PhysicalFacts& facts, std::unique_ptr<io::File> active,
                      const LogWriterOptions& options)
-    : owner_(std::move(owner)), options_(options), active_(std::move(active)) {
+    : owner_(std::move(owner)),
+      options_(options),
+      manifest_(facts.manifest),
+      active_(std::move(active)) {
   if (options_.environment == nullptr) {
     options_.environment = &io::system_environment();
   }
@@ -63,7 +66,9 @@ void LogWriter::poison(Error& error) {
   if (!error.message.empty()) {
     error.message += "; ";
   }
-  error.message += "what of it is in the log is unknown: reopen the store and look";
+  error.message +=
+      "the outcome is unknown and the batch may be partly written; reopen the store and check its "
+      "last record";
   poison_ = error;
   waiting_.clear();
   runs_.clear();
@@ -71,7 +76,8 @@ void LogWriter::poison(Error& error) {
 
 std::unexpected<Error> LogWriter::poisoned() const {
   return fail(ErrorCode::poisoned, "poisoned",
-              "an earlier write failed (" + poison_->text() + "); reopen the store and look",
+              "an earlier write failed (" + poison_->text() +
+                  "); reopen the store and check its last record",
               poison_->path);
 }
 
@@ -85,11 +91,11 @@ Result<RecordPlace> LogWriter::plan(std::size_t payload_bytes) const {
     return poisoned();
   }
   if (next_sequence_ == 0 || !active_) {
-    return exhausted("sequence_exhausted", "the store can hold no further record");
+    return exhausted("sequence_exhausted", "the store has used all its sequence numbers");
   }
   if (payload_bytes > k_max_payload_bytes) {
     return fail(ErrorCode::invalid_argument, "payload_length_exceeds_format",
-                "a record's payload has at most 16777216 bytes");
+                "a record's payload must not exceed 16777216 bytes");
   }
   RecordPlace place;
   place.sequence = next_sequence_;
@@ -111,7 +117,8 @@ Result<RecordPlace> LogWriter::add(std::uint8_t type, std::uint8_t schema, ByteS
   VARVE_ASSIGN(const RecordPlace place, plan(payload.size()));
   const std::size_t begin = waiting_.size();
   if (const auto fault = encode_record(type, schema, place.sequence, payload, waiting_)) {
-    return fail(ErrorCode::invalid_argument, fault->word, "no record can hold this");
+    return fail(ErrorCode::invalid_argument, fault->word,
+                "the format does not allow this type, schema or size");
   }
   const bool rotates_before = place.segment_id != planned_id_;
   if (rotates_before) {
@@ -135,14 +142,14 @@ Result<void> LogWriter::check_place(std::uint64_t end) const {
   VARVE_TRY(owner_.check());
   VARVE_ASSIGN(const io::FileIdentity now, owner_.segments()->identity_of(name_));
   if (!now.same_object(identity_) || now.links != 1) {
-    return changed(*active_, "the active segment no longer is the file that was opened");
+    return changed(*active_, "the active segment was replaced after it was opened");
   }
   return check_size(now, end);
 }
 
 Result<void> LogWriter::check_size(const io::FileIdentity& now, std::uint64_t end) const {
   if (now.size_bytes != end) {
-    return changed(*active_, "the active segment does not end where its writer left it");
+    return changed(*active_, "another process changed the size of the active segment");
   }
   return {};
 }

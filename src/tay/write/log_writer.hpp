@@ -3,6 +3,8 @@
 // (section 11). It owns the lock and the only writable descriptor.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "io/publish.hpp"
 #include "tay/write/recovery.hpp"
 
 namespace varve::tay {
@@ -23,6 +26,16 @@ struct LogWriterOptions {
   unsigned threads = 1;                    // of the looks at the whole store around a rotation
   io::Environment* environment = nullptr;  // null: the system's
 };
+
+// Milliseconds since 1970, as the format stores times.
+inline std::uint64_t wall_clock_ms(io::Environment& environment) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(environment.now_us(), 0)) / 1000;
+}
+
+struct NewEpoch;  // epoch_writer.hpp
+
+// The error for an attempt to compact a Store v1.
+std::unexpected<Error> needs_store_v2(const std::string& path);
 
 // Where a record stands, or will.
 struct RecordPlace {
@@ -68,6 +81,11 @@ class LogWriter {
   Result<void> seal();
   // R3 to R7 for a sealed segment that nothing follows yet (activation).
   Result<void> complete_rotation();
+  // Store v2: commits, publishes an epoch that holds `jobs` and `state` without the expired jobs,
+  // and continues in it. `retention` replaces the store's. Only a failure of the commit or of the
+  // switch itself poisons the writer; after any other it continues in the old epoch.
+  Result<NewEpoch> compact(const JobTable& jobs, const EpochState& state,
+                           std::optional<std::chrono::minutes> retention);
 
   // Of the next record added; 0: there can be none.
   std::uint64_t next_sequence() const { return next_sequence_; }
@@ -77,6 +95,10 @@ class LogWriter {
   std::uint64_t segment_bytes() const { return size_; }
   // Of all segments, with what waits.
   std::uint64_t history_bytes() const;
+  // Store v2: of the base segments alone.
+  std::uint64_t base_bytes() const;
+  // Of the current epoch; unset for Store v1.
+  const std::optional<Manifest>& manifest() const { return manifest_; }
   bool writable() const { return active_ != nullptr && !poison_; }
   const std::optional<Error>& poison() const { return poison_; }
   const Ownership& owner() const { return owner_; }
@@ -102,6 +124,7 @@ class LogWriter {
   Result<void> seal_active();
   Result<void> begin_next();
   Result<void> adopt(std::unique_ptr<io::File> file, const Segment& segment);
+  Result<void> enter_epoch(io::StagedFile& current, const PhysicalFacts& facts);
   void plan_from_here();
   std::unexpected<Error> poisoned() const;
 
@@ -122,6 +145,7 @@ class LogWriter {
   Ownership owner_;
   LogWriterOptions options_;
   std::optional<Error> poison_;
+  std::optional<Manifest> manifest_;
   // The active segment.
   std::unique_ptr<io::File> active_;
   io::FileIdentity identity_;

@@ -24,7 +24,7 @@ Refusal missing(const Error& error) {
                        "the data directory or its lock file is missing", error.path);
   }
   if (error.code == ErrorCode::invalid_argument || error.system_errno == ELOOP) {
-    return unavailable("lock_file_type", "the lock is not an ordinary file", error.path);
+    return unavailable("lock_file_type", "the lock is not a regular file", error.path);
   }
   return refusal_of(error, "ownership");
 }
@@ -34,7 +34,7 @@ Refusal missing(const Error& error) {
 std::expected<Ownership, Refusal> Ownership::take(io::FileSystem& files, const std::string& path) {
   if (path.empty() || path == "/") {
     return std::unexpected(make_refusal(RefusalKind::argument, "options", "data_directory",
-                                        "the data directory must be one of its own"));
+                                        "the store needs a directory of its own"));
   }
   auto root = files.open_directory(path);
   if (!root) {
@@ -43,7 +43,8 @@ std::expected<Ownership, Refusal> Ownership::take(io::FileSystem& files, const s
   auto lock = (*root)->open_file(k_lock_name, io::OpenMode::read_write);
   if (!lock) {
     Refusal refusal = missing(lock.error());
-    if (lock.error().system_errno == ENOENT && (*root)->identity_of(k_store_name)) {
+    if (lock.error().system_errno == ENOENT &&
+        ((*root)->identity_of(k_store_name) || (*root)->identity_of(k_current_name))) {
       refusal.message =
           "the lock file is missing; stop every process that uses the store, then create an empty "
           "file of this name";
@@ -89,10 +90,18 @@ void Ownership::hold_segments(std::unique_ptr<io::Directory> segments) {
   segments_ = std::move(segments);
 }
 
+void Ownership::hold_epoch(std::unique_ptr<io::Directory> segments,
+                           const std::string& segments_prefix, const io::FileIdentity& current) {
+  hold_segments(std::move(segments));
+  epoch_segments_path_ = path_ + '/' + segments_prefix;
+  epoch_segments_path_.pop_back();
+  current_identity_ = current;
+}
+
 Result<void> Ownership::check() const {
   const auto lost = [this](const char* what) {
     return fail(ErrorCode::locked, "owner_lost",
-                std::string(what) + " no longer is the one that was opened", path_);
+                std::string(what) + " was replaced after it was opened", path_);
   };
   VARVE_ASSIGN(const io::FileIdentity root, files_->identity_of(path_));
   if (!root.same_object(root_identity_)) {
@@ -102,10 +111,18 @@ Result<void> Ownership::check() const {
   if (!lock.same_object(lock_identity_) || lock.links != 1) {
     return lost("the lock file");
   }
+  if (!epoch_segments_path_.empty()) {
+    VARVE_ASSIGN(const io::FileIdentity current, root_->identity_of(k_current_name));
+    if (!current.same_object(current_identity_)) {
+      return lost("the file CURRENT");
+    }
+  }
   if (segments_) {
-    VARVE_ASSIGN(const io::FileIdentity segments, root_->identity_of(k_segments_name));
+    VARVE_ASSIGN(const io::FileIdentity segments, epoch_segments_path_.empty()
+                                                      ? root_->identity_of(k_segments_name)
+                                                      : files_->identity_of(epoch_segments_path_));
     if (!segments.same_object(segments_identity_)) {
-      return lost("the directory of segments");
+      return lost("the segments directory");
     }
   }
   return {};

@@ -28,6 +28,9 @@ class Ownership {
 
   // The open segments/ directory, once it is known; from then on it is checked too.
   void hold_segments(std::unique_ptr<io::Directory> segments);
+  // The same for the current epoch of a Store v2, whose file CURRENT is then checked too.
+  void hold_epoch(std::unique_ptr<io::Directory> segments, const std::string& segments_prefix,
+                  const io::FileIdentity& current);
   io::Directory* segments() const { return segments_.get(); }
 
   // ErrorCode::locked, reason "owner_lost", unless the path leads to the held directory, the lock's
@@ -45,6 +48,8 @@ class Ownership {
   io::FileIdentity root_identity_;
   io::FileIdentity segments_identity_;
   io::FileIdentity lock_identity_;
+  std::string epoch_segments_path_;  // empty for Store v1
+  io::FileIdentity current_identity_;
 };
 
 }  // namespace varve::tay

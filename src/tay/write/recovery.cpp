@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/window.hpp"
 #include "tay/state/replay.hpp"
@@ -86,17 +87,86 @@ std::optional<Refusal> judge_listing(const Listing& listing, const Budgets& budg
   }
   if (total > budgets.total_segment_bytes) {
     Refusal out = make_refusal(RefusalKind::resource_limit, "listing", "max_total_segment_bytes",
-                               "the segments are larger than their budget");
+                               "the total size of the segments exceeds the budget");
     out.physical_kind = "io_or_resource_error";
     out.expected = Number::decimal(budgets.total_segment_bytes);
     out.actual = Number::decimal(total);
     return out;
   }
-  if (!listing.store) {
+  if (!listing.store && !listing.v2_root) {
     return make_refusal(RefusalKind::initialization_required, "store", "missing_store_marker",
                         "the file STORE is missing");
   }
   return std::nullopt;
+}
+
+// Q2 a to c for a Store v1.
+std::optional<Refusal> open_log(Ownership& owner, std::unique_ptr<io::Directory> segments,
+                                const Budgets& budgets, PhysicalFacts& facts) {
+  if (auto refusal = judge_listing(facts.listing, budgets)) {
+    return refusal;
+  }
+  if (segments) {
+    owner.hold_segments(std::move(segments));
+  }
+  auto store_id = read_store(owner.root(), *facts.listing.store);
+  if (!store_id) {
+    return std::move(store_id).error();
+  }
+  facts.store_id = *store_id;
+  if (facts.listing.canonical.empty()) {
+    return discovery_refusal("missing_history", {}, std::string(k_segments_name),
+                             "the store has no segment");
+  }
+  return std::nullopt;
+}
+
+// The same for a Store v2: its markers, its manifest and the listing of its current epoch.
+std::optional<Refusal> open_current_epoch(Ownership& owner, const Budgets& budgets,
+                                          PhysicalFacts& facts) {
+  auto snapshot = take_snapshot(owner.files(), owner.path(), budgets.directory_entries);
+  if (!snapshot) {
+    return refusal_of(snapshot.error(), "listing");
+  }
+  facts.listing = std::move(snapshot->listing);
+  facts.listing.problems = std::move(snapshot->problems);
+  facts.listing.canonical.clear();
+  for (const Segment& segment : snapshot->segments) {
+    facts.listing.canonical.push_back({segment.id, segment.identity});
+  }
+  if (auto refusal = judge_listing(facts.listing, budgets)) {
+    return refusal;
+  }
+  if (!snapshot->v2 || !snapshot->v2->manifest) {
+    return changed_view("changed_listing", "the directories changed while they were inspected");
+  }
+  facts.manifest = snapshot->v2->manifest;
+  facts.store_id = facts.manifest->store_id;
+  facts.segments_prefix = snapshot->segments_prefix;
+  owner.hold_epoch(std::move(snapshot->segments_directory), facts.segments_prefix,
+                   snapshot->marker(k_current_name)->identity);
+  return std::nullopt;
+}
+
+// Q3 for a Store v2, with the checks of `verify`: digests, index and replay.
+std::optional<Refusal> replay_epoch(const RecoveryOptions& options, Candidate& out) {
+  auto snapshot =
+      take_snapshot(out.owner.files(), out.owner.path(), options.budgets.directory_entries);
+  if (!snapshot) {
+    return refusal_of(snapshot.error(), "replay");
+  }
+  ExamineRequest request;
+  request.threads = options.threads;
+  request.budgets = options.budgets;
+  request.retained_given = true;
+  request.keep_values = options.keep_definitions;
+  auto found = examine(*snapshot, request);
+  if (!found) {
+    return refusal_of(found.error(), "replay");
+  }
+  out.jobs = std::move(found->jobs);
+  out.epoch = std::move(found->epoch);
+  return std::move(found->first);
 }
 
 }  // namespace
@@ -112,7 +182,8 @@ std::optional<Refusal> Deadline::check() const {
   if (environment_.now_us() <= end_us_) {
     return std::nullopt;
   }
-  return make_refusal(RefusalKind::resource_limit, "deadline", word_, "there was not enough time");
+  return make_refusal(RefusalKind::resource_limit, "deadline", word_,
+                      "recovery exceeded its deadline");
 }
 
 std::uint64_t PhysicalFacts::segment_bytes() const {
@@ -135,24 +206,17 @@ std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budg
   if (!listing) {
     return refused(listing.error(), "listing");
   }
-  if (auto refusal = judge_listing(*listing, budgets)) {
-    return std::unexpected(std::move(*refusal));
-  }
   facts.listing = *std::move(listing);
-  if (segments) {
-    owner.hold_segments(std::move(segments));
-  }
-  auto store_id = read_store(owner.root(), *facts.listing.store);
-  if (!store_id) {
-    return std::unexpected(std::move(store_id).error());
-  }
-  facts.store_id = *store_id;
-  if (facts.listing.canonical.empty()) {
-    return std::unexpected(discovery_refusal("missing_history", {}, std::string(k_segments_name),
-                                             "the store has no segment"));
+  const bool is_v2 = facts.listing.v2_root &&
+                     std::ranges::find(facts.listing.root, k_current_name,
+                                       &io::DirectoryEntry::name) != facts.listing.root.end();
+  if (auto refusal = is_v2 ? open_current_epoch(owner, budgets, facts)
+                           : open_log(owner, std::move(segments), budgets, facts)) {
+    return std::unexpected(std::move(*refusal));
   }
   facts.segments = segments_of(facts.listing);
   LogPassOptions options;
+  options.file_prefix = facts.segments_prefix;
   options.store_id = facts.store_id;
   options.threads = threads;
   options.payload_budget = budgets.payload_bytes;
@@ -168,7 +232,8 @@ std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budg
     return std::unexpected(std::move(walked->refusals.front()));
   }
   facts.totals = walked->totals;
-  if (auto refusal = list_again(owner, facts.listing, budgets)) {
+  // An epoch is listed again only by activation.
+  if (auto refusal = is_v2 ? std::nullopt : list_again(owner, facts.listing, budgets)) {
     return std::unexpected(std::move(*refusal));
   }
   return facts;
@@ -196,7 +261,15 @@ std::expected<Candidate, Refusal> recover(Ownership owner, const RecoveryOptions
     return std::unexpected(std::move(facts).error());
   }
   out.facts = *std::move(facts);
-  if (options.semantic) {
+  if (options.semantic && out.facts.manifest) {
+    auto refusal = replay_epoch(options, out);
+    if (!refusal) {
+      refusal = deadline.check();
+    }
+    if (refusal) {
+      return std::unexpected(std::move(*refusal));
+    }
+  } else if (options.semantic) {
     ReplayOptions replay_options;
     replay_options.threads = options.threads;
     replay_options.budgets = options.budgets;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Recovery of a v1 store under its lock (section 12): Q0 to Q3. Whatever it meets, it changes
+// Recovery of a store under its lock (section 12): Q0 to Q3. Whatever it meets, it changes
 // nothing on disk.
 #pragma once
 
@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "tay/read/log_pass.hpp"
-#include "tay/state/job_table.hpp"
+#include "tay/read/v2_root.hpp"
+#include "tay/state/epoch_state.hpp"
 #include "tay/write/ownership.hpp"
 #include "varve/tay_options.hpp"
 
@@ -19,6 +20,8 @@ struct PhysicalFacts {
   Id store_id{};
   std::vector<Segment> segments;
   LogTotals totals;
+  std::optional<Manifest> manifest;  // of the current epoch; unset for Store v1
+  std::string segments_prefix = "segments/";
 
   std::uint64_t segment_bytes() const;
   bool highest_sealed() const { return segments.back().sealed; }
@@ -30,7 +33,7 @@ struct RecoveryOptions {
   Budgets budgets;
   unsigned threads = 1;
   bool semantic = true;           // replay; else the physical pass alone
-  bool keep_definitions = false;  // in the candidate's memory
+  bool keep_definitions = false;  // in the candidate's memory, with the results
   io::Environment* environment = nullptr;
 };
 
@@ -40,6 +43,7 @@ struct Candidate {
   PhysicalFacts facts;
   JobTable jobs;
   std::int64_t recovered_at_us = 0;
+  EpochState epoch = EpochState();  // Store v2
 };
 
 // A clock that refuses once a number of milliseconds has passed.

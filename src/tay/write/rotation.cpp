@@ -25,7 +25,7 @@ Result<void> LogWriter::check_rotation() const {
   }
   if (count_ == 0) {
     return fail(ErrorCode::invalid_argument, "empty_segment",
-                "the active segment holds no record; an empty one is never sealed");
+                "the active segment is empty, and an empty segment cannot be sealed");
   }
   return {};
 }
@@ -64,7 +64,7 @@ Result<PhysicalFacts> LogWriter::look_again() {
   }
   VARVE_TRY(owner_.check());
   if (facts->store_id != header_.store_id || facts->totals.next_sequence != written_sequence_) {
-    return unlike_memory(owner_.root(), "the store is not what its writer made of it");
+    return unlike_memory(owner_.root(), "the store differs from what this process wrote");
   }
   return *std::move(facts);
 }
@@ -75,7 +75,8 @@ Result<void> LogWriter::seal_active() {
   const Segment& found = facts.segments.back();
   if (found.id != header_.segment_id || found.sealed || found.records != count_ ||
       found.bytes() != size_ || found.crc != crc_ || !found.identity.same_object(identity_)) {
-    return unlike_memory(*owner_.segments(), "the active segment is not what its writer remembers");
+    return unlike_memory(*owner_.segments(),
+                         "the active segment differs from what this process wrote");
   }
   SegmentFooter footer;
   footer.segment_id = header_.segment_id;
@@ -101,7 +102,7 @@ Result<void> LogWriter::begin_next() {
   const Segment& found = facts.segments.back();
   // Where it begins, the look has compared: an empty segment has the sequence that comes next.
   if (found.id != next.segment_id || found.records != 0) {
-    return unlike_memory(*owner_.segments(), "the new segment is not what was written");
+    return unlike_memory(*owner_.segments(), "the new segment differs from what was written");
   }
   VARVE_ASSIGN(auto file, owner_.segments()->open_file(found.name, io::OpenMode::read_write));
   earlier_bytes_ += size_;

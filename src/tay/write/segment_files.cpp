@@ -27,7 +27,7 @@ Result<void> publish(io::Directory& directory, std::string stage, std::string_vi
   VARVE_TRY(io::commit_bytes(staged.file(), bytes, 0, {.read_back = true, .sync = false}));
   VARVE_ASSIGN(const io::FileIdentity now, staged.file().identity());
   if (now.size_bytes != bytes.size()) {
-    return fail(ErrorCode::io, "stage_size", "the new file has another size than was written",
+    return fail(ErrorCode::io, "stage_size", "the new file's size differs from what was written",
                 staged.file().path());
   }
   return staged.publish(name, io::Replace::no_under_lock);

@@ -15,6 +15,7 @@ Result<void> SegmentSeries::open() {
   }
   VARVE_ASSIGN(file_, directory_.open_file(segment_name(header_.segment_id),
                                            io::OpenMode::create_exclusive));
+  VARVE_TRY(access_.apply(*file_, io::MadeFor::writing));
   digest_ = std::make_unique<base::Sha256Stream>();
   written_ = 0;
   crc_ = 0;

@@ -3,19 +3,36 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <utility>
 #include <vector>
 
+#include "io/take_after.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace varve::tay {
+
+// The file whose owner, group and mode new members of a store get; see io/take_after.hpp.
+struct AccessPattern {
+  const io::Directory* directory = nullptr;  // null: they keep those of the process
+  std::string name;
+
+  Result<void> apply(io::File& made, io::MadeFor use) const {
+    return directory != nullptr ? io::take_after(made, *directory, name, use) : Result<void>();
+  }
+};
 
 // Every finished file is synced; the directory is the caller's to sync. After an error the files
 // are worthless.
 class SegmentSeries {
  public:
   // `first` is the header of the first segment. `directory` outlives the object.
-  SegmentSeries(io::Directory& directory, const SegmentHeader& first, std::uint64_t rotation_bytes)
-      : directory_(directory), header_(first), rotation_bytes_(rotation_bytes) {}
+  SegmentSeries(io::Directory& directory, const SegmentHeader& first, std::uint64_t rotation_bytes,
+                AccessPattern access = {})
+      : directory_(directory),
+        header_(first),
+        rotation_bytes_(rotation_bytes),
+        access_(std::move(access)) {}
 
   // Adds a record with the next sequence, in a new segment if the current one is full.
   Result<void> add(std::uint8_t type, std::uint8_t schema, ByteSpan payload);
@@ -36,6 +53,7 @@ class SegmentSeries {
   io::Directory& directory_;
   SegmentHeader header_;
   std::uint64_t rotation_bytes_;
+  AccessPattern access_;
   std::vector<BaseSegment> sealed_;
 
   std::unique_ptr<io::File> file_;

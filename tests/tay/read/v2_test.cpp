@@ -459,13 +459,12 @@ TEST_F(V2Root, ImpossibleSnapshotsAreRefused) {
 }
 
 // No verb that writes understands a Store v2.
-TEST_F(V2Root, WritingVerbsLeaveItAlone) {
+TEST_F(V2Root, AWriterSealsItsTail) {
   const std::string path = write(sample());
-  const std::string before = varve::test::tree_snapshot(path);
-  EXPECT_FALSE(format().recover(io::posix_file_system(), path, {}));
-  EXPECT_FALSE(format().seal(io::posix_file_system(), path, {}));
-  EXPECT_FALSE(format().open_appender(io::posix_file_system(), path, {}));
-  EXPECT_EQ(varve::test::tree_snapshot(path), before);
+  EXPECT_TRUE(format().recover(io::posix_file_system(), path, {}).value().actions.empty());
+  ASSERT_TRUE(format().seal(io::posix_file_system(), path, {}));
+  EXPECT_EQ(fs::file_size(fs::path(path) / sample().segment_file(5)), k_header_bytes);
+  EXPECT_TRUE(format().open_appender(io::posix_file_system(), path, {}));
 }
 
 }  // namespace

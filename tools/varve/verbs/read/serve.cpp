@@ -29,25 +29,6 @@ constexpr std::uint64_t k_longest_look_back_h = std::uint64_t{24} * 366 * 100;
 // A stream may be asked for 10,000 DIDs, which stand in the request line.
 constexpr std::size_t k_max_head_bytes = std::size_t{1} << 20;
 
-// "8480", "127.0.0.1:8480", "[::1]:0".
-Result<void> read_address(std::string_view text, serve::HttpServerOptions& out) {
-  const std::size_t colon = text.rfind(':');
-  const std::string_view port = colon == std::string_view::npos ? text : text.substr(colon + 1);
-  std::string_view host = colon == std::string_view::npos ? "" : text.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) {
-    host = host.substr(1, host.size() - 2);
-  }
-  VARVE_ASSIGN(const std::uint64_t number, parse_count("listen", port));
-  if (number > 65535) {
-    return fail(ErrorCode::invalid_argument, "listen", "--listen: the port must be at most 65535");
-  }
-  out.port = static_cast<std::uint16_t>(number);
-  if (!host.empty()) {
-    out.address = host;
-  }
-  return {};
-}
-
 template <class T>
 Result<void> read_count(const Session& session, const std::string& option, T& out) {
   if (session.has(option)) {

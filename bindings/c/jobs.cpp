@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The C interface's job queue.
+#include <bit>
+#include <memory>
+#include <optional>
+#include <stop_token>
+
+#include "handles.hpp"
+#include "varve/tay.hpp"
+#include "varve/tay_jobs.h"
+
+using namespace varve;
+
+struct varve_job_store {
+  std::unique_ptr<tay::JobStore> jobs;
+  std::stop_source stop;
+};
+
+namespace {
+
+static_assert(VARVE_JOB_STATES == tay::k_job_states);
+static_assert(static_cast<int>(tay::JobState::cancelled) == VARVE_JOB_CANCELLED);
+static_assert(static_cast<int>(tay::Outcome::interrupted) == VARVE_JOB_INTERRUPTED);
+
+// The result points into `info`.
+varve_job c_job(const tay::JobInfo& info) {
+  const tay::JobDefinition& definition = info.definition;
+  return {.id = std::bit_cast<varve_job_id>(info.id),
+          .state = static_cast<varve_job_state>(info.state),
+          .worker = definition.worker_key.c_str(),
+          .queue = definition.queue_key.c_str(),
+          .args_json = definition.args_json.c_str(),
+          .max_attempts = definition.max_attempts,
+          .timeout_ms = definition.timeout_ms,
+          .attempt = info.attempt,
+          .diagnostic = info.diagnostic.value_or(0),
+          .execution = info.execution.value_or(0),
+          .revision = info.revision,
+          .scheduled_at_ms = definition.scheduled_at_ms.value_or(0),
+          .eligible_at_ms = info.eligible_at_ms.value_or(0),
+          .inserted_at_ms = info.inserted_at_ms,
+          .attempted_at_ms = info.attempted_at_ms.value_or(0),
+          .completed_at_ms = info.completed_at_ms.value_or(0)};
+}
+
+struct OwnedJob : varve_job {
+  tay::JobInfo info;
+};
+
+tay::JobId native_job_id(varve_job_id id) { return std::bit_cast<tay::JobId>(id); }
+
+// Runs `call`, which returns a job or an optional one, and hands that to the caller.
+template <class Call>
+varve_code with_job(varve_job_store* store, varve_job** job, varve_error** error, Call call) {
+  if (job != nullptr) {
+    *job = nullptr;
+  }
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr, "store"));
+    // Allocated first, so that a job is not started and then lost for lack of memory.
+    auto owned = std::make_unique<OwnedJob>();
+    VARVE_ASSIGN(std::optional<tay::JobInfo> info, call(*store->jobs));
+    if (info && job != nullptr) {
+      owned->info = *std::move(info);
+      static_cast<varve_job&>(*owned) = c_job(owned->info);
+      *job = owned.release();
+    }
+    return {};
+  });
+}
+
+Result<tay::JobStoreOptions> native_job_options(const varve_job_store_options* given) {
+  VARVE_ASSIGN(const varve_job_store_options options, c::read_options(given));
+  const auto or_default = [](auto value, auto fallback) { return value != 0 ? value : fallback; };
+  tay::JobStoreOptions out;
+  out.format_version = or_default(options.format_version, out.format_version);
+  if (options.retention_minutes == VARVE_JOB_NEVER) {
+    out.retention = tay::k_keep_forever;
+  } else if (options.retention_minutes != 0) {
+    out.retention = std::chrono::minutes(static_cast<std::int64_t>(options.retention_minutes));
+  }
+  if (options.compact_after_bytes != 0) {
+    out.compact_after_bytes =
+        options.compact_after_bytes == VARVE_JOB_NEVER ? 0 : options.compact_after_bytes;
+  }
+  out.durability = options.no_sync != 0 ? tay::Durability::write : tay::Durability::sync;
+  out.crash_counts_as_attempt = options.crash_counts_as_attempt != 0;
+  out.enforce_timeouts = options.enforce_timeouts != 0;
+  out.salvage_torn_tail = options.salvage_torn_tail != 0;
+  out.budgets.retained_jobs = or_default(options.retained_jobs, out.budgets.retained_jobs);
+  out.budgets.retained_bytes = or_default(options.retained_bytes, out.budgets.retained_bytes);
+  out.budgets.retained_nodes = or_default(options.retained_nodes, out.budgets.retained_nodes);
+  return out;
+}
+
+Result<tay::JobDefinition> native_job_definition(const varve_job_definition* given) {
+  VARVE_ASSIGN(const varve_job_definition definition, c::read_options(given));
+  VARVE_TRY(c::require(definition.worker != nullptr, "the definition and its worker"));
+  tay::JobDefinition out;
+  out.worker_key = definition.worker;
+  if (definition.queue != nullptr) {
+    out.queue_key = definition.queue;
+  }
+  if (definition.args_json != nullptr) {
+    out.args_json = definition.args_json;
+  }
+  out.max_attempts = definition.max_attempts != 0 ? definition.max_attempts : out.max_attempts;
+  out.timeout_ms = definition.timeout_ms != 0 ? definition.timeout_ms : out.timeout_ms;
+  if (definition.scheduled_at_ms != 0) {
+    out.scheduled_at_ms = definition.scheduled_at_ms;
+  }
+  return out;
+}
+
+varve_code open_job_store(const char* path, const varve_job_store_options* options, bool create,
+                          varve_job_store** store, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && store != nullptr, "path and store"));
+    *store = nullptr;
+    VARVE_ASSIGN(const tay::JobStoreOptions native, native_job_options(options));
+    io::FileSystem& files = io::posix_file_system();
+    VARVE_ASSIGN(auto jobs, create ? tay::JobStore::create(files, path, native)
+                                   : tay::JobStore::open(files, path, native));
+    *store = new varve_job_store{std::move(jobs), std::stop_source()};
+    return {};
+  });
+}
+
+}  // namespace
+
+extern "C" {
+
+varve_code varve_job_store_create(const char* path, const varve_job_store_options* options,
+                                  varve_job_store** store, varve_error** error) {
+  return open_job_store(path, options, true, store, error);
+}
+
+varve_code varve_job_store_open(const char* path, const varve_job_store_options* options,
+                                varve_job_store** store, varve_error** error) {
+  return open_job_store(path, options, false, store, error);
+}
+
+void varve_job_store_stop(varve_job_store* store) {
+  if (store != nullptr) {
+    store->stop.request_stop();
+  }
+}
+
+void varve_job_store_close(varve_job_store* store) { delete store; }
+
+varve_code varve_job_store_compact(varve_job_store* store, uint64_t* expired, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr, "store"));
+    VARVE_ASSIGN(const tay::Compaction done, store->jobs->compact());
+    if (expired != nullptr) {
+      *expired = done.expired_jobs;
+    }
+    return {};
+  });
+}
+
+varve_code varve_job_store_compaction_error(varve_job_store* store, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr, "store"));
+    if (auto failure = store->jobs->compaction_error()) {
+      return std::unexpected(*std::move(failure));
+    }
+    return {};
+  });
+}
+
+varve_code varve_job_store_counts(varve_job_store* store, uint64_t* counts, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr && counts != nullptr, "store and counts"));
+    VARVE_ASSIGN(const auto states, store->jobs->states());
+    std::ranges::copy(states, counts);
+    return {};
+  });
+}
+
+void varve_job_free(varve_job* job) { delete static_cast<OwnedJob*>(job); }
+
+varve_code varve_job_insert(varve_job_store* store, const varve_job_id* id,
+                            const varve_job_definition* definition, varve_job** job,
+                            varve_error** error) {
+  return with_job(store, job, error, [&](tay::JobStore& jobs) -> Result<tay::JobInfo> {
+    VARVE_ASSIGN(const tay::JobDefinition native, native_job_definition(definition));
+    VARVE_ASSIGN(auto inserted,
+                 jobs.insert(id != nullptr ? native_job_id(*id) : jobs.new_id(), native));
+    return std::move(inserted.job);
+  });
+}
+
+varve_code varve_job_start_next(varve_job_store* store, const char* queue, uint32_t wait_ms,
+                                varve_job** job, varve_error** error) {
+  return with_job(
+      store, job, error, [&](tay::JobStore& jobs) -> Result<std::optional<tay::JobInfo>> {
+        VARVE_TRY(c::require(job != nullptr, "job"));
+        return jobs.wait_next(queue != nullptr ? queue : "default",
+                              std::chrono::milliseconds(wait_ms), store->stop.get_token());
+      });
+}
+
+varve_code varve_job_finish(varve_job_store* store, varve_job_id id, uint64_t execution,
+                            int outcome, varve_job** job, varve_error** error) {
+  return with_job(store, job, error, [&](tay::JobStore& jobs) -> Result<tay::JobInfo> {
+    if (outcome < VARVE_JOB_SUCCESS || outcome > VARVE_JOB_INTERRUPTED) {
+      return fail(ErrorCode::invalid_argument, "outcome", "the outcome is not a varve_job_outcome");
+    }
+    return jobs.finish(native_job_id(id), execution, static_cast<tay::Outcome>(outcome));
+  });
+}
+
+varve_code varve_job_cancel(varve_job_store* store, varve_job_id id, varve_job** job,
+                            varve_error** error) {
+  return with_job(store, job, error,
+                  [&](tay::JobStore& jobs) { return jobs.cancel(native_job_id(id)); });
+}
+
+varve_code varve_job_retry(varve_job_store* store, varve_job_id id, varve_job** job,
+                           varve_error** error) {
+  return with_job(store, job, error,
+                  [&](tay::JobStore& jobs) { return jobs.retry(native_job_id(id)); });
+}
+
+varve_code varve_job_find(varve_job_store* store, varve_job_id id, varve_job** job,
+                          varve_error** error) {
+  return with_job(store, job, error,
+                  [&](const tay::JobStore& jobs) { return jobs.find(native_job_id(id)); });
+}
+
+varve_code varve_job_list(varve_job_store* store, varve_job_fn take, void* user,
+                          varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr && take != nullptr, "store and take"));
+    VARVE_ASSIGN(const auto all, store->jobs->jobs());
+    for (const tay::JobInfo& info : all) {
+      if (const varve_job job = c_job(info); take(user, &job) != 0) {
+        break;
+      }
+    }
+    return {};
+  });
+}
+
+}  // extern "C"

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a format whose stores are job queues offers besides the Format interface.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// A change to one job. Unset fields get the format's defaults.
+struct JobChange {
+  enum class Action : std::uint8_t { add, retry, cancel };
+  Action action = Action::add;
+  std::string id;  // add: empty for a random one
+  // The rest is for `add`.
+  std::string worker;
+  std::optional<std::string> queue;
+  std::optional<std::string> args_json;
+  std::optional<std::uint64_t> max_attempts;
+  std::optional<std::uint64_t> timeout_ms;
+  std::optional<std::uint64_t> scheduled_at_ms;
+};
+
+// Both calls take the store's lock: ErrorCode::locked while another process owns it.
+class JobQueueFormat {
+ public:
+  virtual ~JobQueueFormat() = default;
+
+  // Makes the change durable. The report's detail has the text members `job_id` and `state`.
+  virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
+                                         const JobChange& change,
+                                         const WriteRequest& request) const = 0;
+  // Writes the jobs into the new directory `target`, in the format's latest version. `target`
+  // appears complete or not at all, and `path` is not changed.
+  virtual Result<WriteReport> convert(io::FileSystem& files, const std::string& path,
+                                      const std::string& target,
+                                      const WriteRequest& request) const = 0;
+};
+
+// ErrorCode::unsupported, reason "not_offered", for a format that has no jobs.
+inline Result<const JobQueueFormat*> as_job_queue(const Format& format) {
+  if (const auto* queue = dynamic_cast<const JobQueueFormat*>(&format)) {
+    return queue;
+  }
+  return fail(
+      ErrorCode::unsupported, "not_offered",
+      "this command is for job stores, and the store has the format " + std::string(format.name()));
+}
+
+}  // namespace varve::model

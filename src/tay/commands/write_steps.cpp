@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/commands/write_steps.hpp"
+
+#include <charconv>
+#include <utility>
+
+#include "tay/write/activation.hpp"
+#include "tay/write/epoch_writer.hpp"
+
+namespace varve::tay {
+
+Result<LogWriterOptions> requested_options(const WriteRequest& request) {
+  LogWriterOptions out;
+  VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
+  out.budgets = budgets.budgets;
+  out.threads = request.threads;
+  out.environment =
+      request.environment != nullptr ? request.environment : &io::system_environment();
+  VARVE_ASSIGN(out.rotation_bytes,
+               number_option(request.options, "rotation-target", out.rotation_bytes));
+  if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
+    return fail(ErrorCode::invalid_argument, "rotation-target",
+                "--rotation-target must be from 16777352 to 1073741824");
+  }
+  const auto mode = request.options.find("durability");
+  if (mode != request.options.end() && mode->second == "write") {
+    out.durability = Durability::write;
+  }
+  return out;
+}
+
+Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
+                            const LogWriterOptions& options, Replayed replayed) {
+  RecoveryOptions recovery;
+  recovery.budgets = options.budgets;
+  recovery.threads = options.threads;
+  recovery.environment = options.environment;
+  recovery.semantic = replayed != Replayed::nothing;
+  recovery.keep_definitions = replayed == Replayed::jobs_and_values;
+  auto candidate = recover(files, path, recovery);
+  if (!candidate) {
+    return std::unexpected(to_error(candidate.error()));
+  }
+  return *std::move(candidate);
+}
+
+Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options) {
+  auto writer = activate(candidate, options);
+  if (!writer) {
+    return std::unexpected(to_error(writer.error()));
+  }
+  return *std::move(writer);
+}
+
+WriteReport report_for(const WriteRequest& request) {
+  WriteReport out;
+  out.dry_run = request.dry_run;
+  return out;
+}
+
+Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options) {
+  VARVE_ASSIGN(LogWriter writer, activated(candidate, options));
+  return JobEngine(std::move(candidate.jobs), std::move(writer), {}, std::move(candidate.epoch));
+}
+
+Result<std::optional<std::chrono::minutes>> requested_retention(const OptionMap& options) {
+  const auto found = options.find("retention");
+  if (found == options.end()) {
+    return std::nullopt;
+  }
+  const std::string& text = found->second;
+  if (text == "infinity") {
+    return k_keep_forever;
+  }
+  std::int64_t count = 0;
+  const char* const end = text.data() + text.size();
+  const auto parsed = std::from_chars(text.data(), end, count);
+  const std::string_view unit(parsed.ptr, end);
+  const std::int64_t factor = unit == "m" ? 1 : unit == "h" ? 60 : unit == "d" ? 24 * 60 : 0;
+  if (parsed.ec != std::errc() || factor == 0 || count <= 0 ||
+      count >= k_keep_forever.count() / factor) {
+    return fail(
+        ErrorCode::invalid_argument, "retention",
+        "--retention '" + text + "': expected a duration such as 30m, 24h or 7d, or infinity");
+  }
+  const std::chrono::minutes retention(count * factor);
+  VARVE_TRY(check_retention(retention));
+  return retention;
+}
+
+std::string retention_text(std::chrono::minutes retention) {
+  if (retention == k_keep_forever) {
+    return "infinity";
+  }
+  const auto minutes = retention.count();
+  return minutes % 60 == 0 ? std::to_string(minutes / 60) + 'h' : std::to_string(minutes) + 'm';
+}
+
+}  // namespace varve::tay

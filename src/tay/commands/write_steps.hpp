@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The steps that the writing commands share.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+
+#include "tay/format_options.hpp"
+#include "tay/write/job_engine.hpp"
+
+namespace varve::tay {
+
+// The environment of the result is never null.
+Result<LogWriterOptions> requested_options(const WriteRequest& request);
+// The option `retention`: "infinity", or a number followed by m, h or d.
+Result<std::optional<std::chrono::minutes>> requested_retention(const OptionMap& options);
+// The same form.
+std::string retention_text(std::chrono::minutes retention);
+
+// What recovery leaves in memory.
+enum class Replayed : std::uint8_t { nothing, jobs, jobs_and_values };
+
+// Takes the lock and recovers. Changes nothing.
+Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
+                            const LogWriterOptions& options, Replayed replayed);
+Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options);
+// Activates the store. Executing jobs are not settled.
+Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options);
+
+WriteReport report_for(const WriteRequest& request);
+
+}  // namespace varve::tay

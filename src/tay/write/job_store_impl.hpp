@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What an open JobStore consists of.
+#pragma once
+
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+#include "io/group_commit.hpp"
+#include "tay/write/job_engine.hpp"
+#include "varve/tay.hpp"
+
+namespace varve::tay {
+
+// What one caller wants, and the answer.
+struct JobOperation {
+  enum class Kind : std::uint8_t {
+    insert,
+    next_ready,
+    start_next,
+    start,
+    finish,
+    cancel,
+    retry,
+    make_due_available,
+  };
+  Kind kind = Kind::insert;
+  JobId id{};
+  const NewJob* new_job = nullptr;
+  std::string_view queue_key;
+  std::uint64_t execution = 0;
+  Outcome outcome = Outcome::success;
+  Failure failure = Failure::returned_error;
+
+  Result<void> refusal;
+  // Turned into a JobInfo by its own caller, not while all others wait.
+  std::optional<JobCopy> job;
+  bool existed = false;
+  std::uint64_t count = 0;
+};
+
+struct JobStore::Impl {
+  Impl(JobEngine made, const JobStoreOptions& options);
+
+  Result<void> commit(std::span<JobOperation* const> batch);
+  Result<void> perform_all(std::span<JobOperation* const> batch);
+  Result<void> perform(JobOperation& operation);
+  // False if the deadline passed or a stop was requested first.
+  bool sleep_until_work(std::string_view queue_key, std::chrono::steady_clock::time_point deadline,
+                        const std::stop_token& stop);
+  Result<void> perform_on(JobOperation& operation, JobEngine::Index index);
+  // These three are called with the mutex held.
+  Result<Compaction> compact();
+  void compact_if_due();
+  // Sets `compact_at_bytes` for a log that has `from_bytes` now.
+  void plan_compaction(std::uint64_t from_bytes);
+  Result<JobInfo> submit_for_job(JobOperation operation);
+  Result<std::optional<JobInfo>> submit_for_queue(JobOperation::Kind kind,
+                                                  std::string_view queue_key);
+  Result<void> check_poison() const {
+    const auto& poison = engine.writer().poison();
+    return poison ? fail(ErrorCode::poisoned, "poisoned",
+                         "an earlier write failed (" + poison->text() +
+                             "); reopen the store and check the job")
+                  : Result<void>();
+  }
+
+  mutable std::mutex mutex;         // of the engine; held while a batch is written
+  std::condition_variable changed;  // a job changed, or the writer failed
+  JobEngine engine;
+  std::uint64_t settled = 0;
+  std::string original_path;
+  std::optional<std::chrono::minutes> retention;  // replaces the store's
+  std::uint64_t compact_after_bytes = 0;          // 0: only on request
+  std::uint64_t compact_at_bytes = k_no_limit;    // the size of the log that triggers it
+  std::optional<Error> compaction_error;
+  io::GroupCommit<JobOperation> queue;
+};
+
+}  // namespace varve::tay

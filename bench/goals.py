@@ -80,6 +80,9 @@ RATIOS = [
       for work in ("inserts", "lookups")
       for kind, other, goal in (("peers", "LMDB", 1), ("peers", "SQLite", 2),
                                 ("growth", "varve, 100,000 keys", 0.67))),
+    ("kladde: `find_all` at one million keys, compared with 100,000", 0.67,
+     ("kladde_map", "map lookups in batches", ""), "varve, find_all",
+     "varve, find_all, 100,000 keys"),
 ]
 
 

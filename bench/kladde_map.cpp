@@ -46,8 +46,18 @@ class KladdeMap {
     }
   }
 
- private:
+ protected:
   Result<MapFile> document_;
+};
+
+struct BatchedKladdeMap : KladdeMap {
+  using KladdeMap::KladdeMap;
+  void find(Keys keys) {
+    for (std::size_t at = 0; at < keys.size(); at += k_inserts_per_transaction) {
+      const auto found = document_->root().find_all(keys.subspan(at, k_inserts_per_transaction));
+      bench::must(found && std::ranges::count(*found, k_value) == std::ssize(*found), "find_all");
+    }
+  }
 };
 
 struct LmdbMap : bench::Lmdb {
@@ -124,6 +134,11 @@ int main(int argc, char** argv) {
   runner.compare({"map inserts, growth", "inserts", k_keys}, {small.inserting(), ours.inserting()});
   runner.compare({"map lookups, growth", "lookups", k_keys, bench::Timing::cpu},
                  {small.finding(), ours.finding()});
+  Subject<BatchedKladdeMap> batched("varve, find_all", bench::k_ours, directory, k_keys);
+  Subject<BatchedKladdeMap> small_batched("varve, find_all, 100,000 keys", bench::k_limit,
+                                          directory, k_keys / 10);
+  runner.compare({"map lookups in batches, growth", "lookups", k_keys, bench::Timing::cpu},
+                 {small_batched.finding(), batched.finding()});
   runner.compare({"map inserts, peers", "inserts", k_keys},
                  {ours.inserting(), lmdb.inserting(), sqlite.inserting()});
   runner.compare({"map lookups, peers", "lookups", k_keys, bench::Timing::cpu},

@@ -67,6 +67,10 @@ Result<Input> input_at(const Location& location);
 Result<std::size_t> variant_index(const Location& choice);
 // The bytes of the value of `key`; null if the map does not have it.
 Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key);
+// The same for up to k_keys_per_batch keys.
+inline constexpr std::size_t k_keys_per_batch = 256;
+Result<void> find_entries(const Location& map, std::span<const std::span<const std::byte>> keys,
+                          const std::byte** values);
 enum class Counted : std::uint8_t { bytes, elements, entries };
 Result<std::size_t> count_of(const Location& container, Counted what);
 Result<void> assign(const Location& location, Encoder value);
@@ -115,21 +119,17 @@ class RefBase {
 
   // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
   Result<T> get() const {
-    VARVE_ASSIGN(const Input in, input_at(location_));
-    return decode<T>(in);
+    VARVE_ASSIGN(Input in, input_at(location_));
+    T value{};
+    if (!Codec<T>::decode(in, value)) {
+      return nested_too_deeply();
+    }
+    return value;
   }
   // Replaces the value and frees all that the old one owned.
   Result<void> set(const T& value) const { return assign(location_, encoder_of(value)); }
 
  protected:
-  template <class U>
-  static Result<U> decode(Input in) {
-    U value{};
-    if (!Codec<U>::decode(in, value)) {
-      return nested_too_deeply();
-    }
-    return value;
-  }
   const Location& location() const { return location_; }
 
  private:
@@ -251,12 +251,24 @@ class Ref<M> : public detail::RefBase<M> {
   Result<std::optional<V>> find(const K& key) const {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
-    if (bytes == nullptr) {
-      return std::optional<V>();
+    return value_at(bytes);
+  }
+  // As find() for each key. Faster in a large map, because the cache misses overlap.
+  Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
+    std::vector<std::optional<V>> found;
+    found.reserve(keys.size());
+    std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
+    std::array<const std::byte*, detail::k_keys_per_batch> values{};
+    while (!keys.empty()) {
+      const std::size_t count = std::min(keys.size(), batch.size());
+      std::ranges::transform(keys.first(count), batch.begin(), detail::key_bytes<K>);
+      VARVE_TRY(detail::find_entries(this->location(), {batch.data(), count}, values.data()));
+      for (std::size_t i = 0; i < count; ++i) {
+        VARVE_ASSIGN(found.emplace_back(), value_at(values[i]));
+      }
+      keys = keys.subspan(count);
     }
-    const detail::Input in{this->location().heap, bytes, false, 0};
-    VARVE_ASSIGN(V value, this->template decode<V>(in));
-    return std::optional<V>(std::in_place, std::move(value));
+    return found;
   }
   // Inserts the key or replaces its value.
   Result<void> put(const K& key, const V& value) const {
@@ -265,6 +277,16 @@ class Ref<M> : public detail::RefBase<M> {
   // Returns whether the map had the key.
   Result<bool> erase(const K& key) const {
     return detail::erase_entry(this->location(), detail::key_bytes(key));
+  }
+
+ private:
+  Result<std::optional<V>> value_at(const std::byte* bytes) const {
+    std::optional<V> value;
+    detail::Input in{this->location().heap, bytes, false, 0};
+    if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
+      return detail::nested_too_deeply();
+    }
+    return value;
   }
 };
 

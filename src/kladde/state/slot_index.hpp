@@ -37,6 +37,8 @@ class SlotIndex {
     return std::nullopt;
   }
 
+  void prefetch(std::uint64_t hash) const { __builtin_prefetch(&cells_[home(hash)]); }
+
   void insert(std::uint64_t hash, std::uint32_t slot) {
     std::uint32_t at = home(hash);
     while (cells_[at] != 0) {

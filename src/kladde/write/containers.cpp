@@ -57,9 +57,34 @@ class MapSlots {
     if (map_.image() == nullptr) {
       return std::nullopt;
     }
-    return index().find(base::xxh3_64(key), [&](std::uint32_t slot) {
-      return base::as_text(key_in(slot)) == base::as_text(key);
-    });
+    return find(base::xxh3_64(key), key);
+  }
+
+  // A pipeline of three stages, each of which prefetches what the next one reads.
+  void find_all(std::span<const base::ByteSpan> keys, const std::byte** values) const {
+    if (map_.image() == nullptr) {
+      std::fill_n(values, keys.size(), nullptr);
+      return;
+    }
+    const SlotIndex& slots = index();
+    std::array<std::uint64_t, k_keys_per_batch> hashes{};
+    constexpr std::size_t k_lag = 8;  // keys between two stages
+    for (std::size_t step = 0; step < keys.size() + 2 * k_lag; ++step) {
+      if (step < keys.size()) {
+        hashes[step] = base::xxh3_64(keys[step]);
+        slots.prefetch(hashes[step]);
+      }
+      if (const std::size_t i = step - k_lag; step >= k_lag && i < keys.size()) {
+        if (const auto likely = slots.find(hashes[i], [](std::uint32_t) { return true; })) {
+          __builtin_prefetch(bytes_in(*likely));
+          __builtin_prefetch(bytes_in(*likely) + slot_bytes_ - 1);
+        }
+      }
+      if (const std::size_t i = step - 2 * k_lag; step >= 2 * k_lag) {
+        const auto slot = find(hashes[i], keys[i]);
+        values[i] = slot ? value_bytes(*slot) : nullptr;
+      }
+    }
   }
 
   // The map must not have the key. Needs an open scope, as erase() does.
@@ -95,6 +120,11 @@ class MapSlots {
   }
 
  private:
+  std::optional<std::uint32_t> find(std::uint64_t hash, base::ByteSpan key) const {
+    return index().find(hash, [&](std::uint32_t slot) {
+      return base::as_text(key_in(slot)) == base::as_text(key);
+    });
+  }
   const std::byte* bytes_in(std::uint32_t slot) const {
     return map_.bytes().data() + slot * slot_bytes_;
   }
@@ -220,6 +250,13 @@ Result<const std::byte*> find_entry(const Location& map, std::span<const std::by
   const MapSlots slots(*map.heap, std::move(place));
   const auto slot = slots.find(key);
   return slot ? slots.value_bytes(*slot) : nullptr;
+}
+
+Result<void> find_entries(const Location& map, std::span<const std::span<const std::byte>> keys,
+                          const std::byte** values) {
+  VARVE_ASSIGN(ValuePlace place, place_of(map));
+  MapSlots(*map.heap, std::move(place)).find_all(keys, values);
+  return {};
 }
 
 Result<std::size_t> count_of(const Location& container, Counted what) {

@@ -310,6 +310,24 @@ TEST(Containers, AJournalCutAtAnyByteGivesAValueOfTheHistory) {
   cut_the_journal_at_every_byte<Shed>(20);
 }
 
+TEST(Containers, FindAllAgreesWithFindAcrossBatches) {
+  io::SimulatedFileSystem files({nullptr, false});
+  auto document = must(Document<std::map<std::string, std::uint32_t>>::create(files, k_path));
+  const auto map = document.root();
+  std::vector<std::string> keys;
+  std::vector<std::optional<std::uint32_t>> expected(600);
+  for (std::uint32_t i = 0; i < expected.size(); ++i) {
+    keys.push_back(std::to_string(i));
+  }
+  EXPECT_EQ(must(map.find_all(keys)), expected);
+  for (std::uint32_t i = 0; i < expected.size(); i += 3) {
+    must(map.put(keys[i], expected[i].emplace(i)));
+  }
+  must(map.erase("3"));
+  expected[3].reset();
+  EXPECT_EQ(must(map.find_all(keys)), expected);
+}
+
 TEST(Containers, ASmallStringSpillsAbove128BytesAndReturnsBelow64) {
   io::SimulatedFileSystem files({nullptr, false});
   auto document = must(Document<SmallString>::create(files, k_path, std::string(128, 'a')));

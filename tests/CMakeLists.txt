@@ -133,7 +133,10 @@ if(TARGET varve_tool)
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()
-  set_tests_properties(docs.cookbook serve.curl PROPERTIES SKIP_RETURN_CODE 77)
+  add_test(NAME remote.buckets
+           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/buckets.py"
+                   $<TARGET_FILE:varve_tool>)
+  set_tests_properties(docs.cookbook serve.curl remote.buckets PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 
 # The C and C++ blocks of the manual, all in one program (docs/README.md).
@@ -165,6 +168,8 @@ if(TARGET varve_tool)
                      $<TARGET_FILE:varve_tool> ${ARGN})
   endfunction()
   varve_docs_test(examples ${example_options})
+  varve_docs_test(check_pages)
+  varve_docs_test(reference --check)
   varve_docs_test(runner_test)
 endif()
 

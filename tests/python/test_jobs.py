@@ -38,7 +38,7 @@ class Jobs(unittest.TestCase):
             self.assertEqual([row["args"] for row in view.state()], [args])
 
     def test_a_scheduled_job_waits_and_can_be_cancelled(self):
-        due = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
+        due = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
         job = self.store.insert("mail", queue="slow", scheduled_at=due)
         self.assertEqual(job.eligible_at, 4102444800000)
         self.assertIsNone(self.store.start_next("slow", wait=0.01))

@@ -129,7 +129,7 @@ Result<FilterTerm> filter_term(const Format& format, const std::string& text) {
     for (const FilterSpec& filter : format.filters()) {
       names += (names.empty() ? "" : ", ") + std::string(filter.name);
     }
-    return refuse("filters: '" + text + "' is no 'name=value' with a name of: " + names);
+    return refuse("filters: '" + text + "' must be 'name=value' with one of these names: " + names);
   }
   return FilterTerm{name, text.substr(equals + 1)};
 }
@@ -244,7 +244,7 @@ Result<void> fill(Scan& scan, DuckdbHandle chunk) {
     scan.next_row = 0;
     if (damage.first() && !scan.skip_damage) {
       Error error = to_error(*damage.first());
-      error.message += " (skip_damage := true reads what is whole)";
+      error.message += " (skip_damage := true reads the intact rows)";
       return std::unexpected(std::move(error));
     }
     if (!scan.batch) {
@@ -331,7 +331,7 @@ bool load(DuckdbHandle info, const ExtensionAccess& access) {
   });
   duckdb().disconnect(&connection);
   if (!done) {
-    access.set_error(info, "varve: the database takes no table functions");
+    access.set_error(info, "varve: the database rejected the table functions");
   }
   return done;
 }

@@ -95,7 +95,7 @@ RenderOptions render_of(const std::string& payload,
   RenderOptions render;
   const auto form = forms.find(payload);
   if (form == forms.end()) {
-    refuse("payload", "payload is one of json, base64, hex, sha256, none");
+    refuse("payload", "payload must be one of json, base64, hex, sha256, none");
   }
   render.payload = form->second;
   if (const auto as = options.find("as"); as != options.end()) {

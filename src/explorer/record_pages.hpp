@@ -24,7 +24,7 @@ namespace varve::serve {
 struct RecordQuery {
   Face face = Face::log;
   bool newest_first = false;
-  bool partial = false;  // state: fold what can be read although the format refuses the log
+  bool partial = false;  // state: use the intact records of a damaged log
   Predicate predicate;
   // Where the page begins: behind or before the row of that seq in the order of the list (formats
   // with seq, face log), or behind so many rows.

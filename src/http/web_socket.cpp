@@ -212,7 +212,7 @@ void Session::queue_close(std::uint16_t code, std::string_view reason) {
 // What is due whether the session sends or receives: the end of the server, and pings.
 Result<void> Session::keep_up() {
   if (over_) {
-    return over("closed", "the connection is over");
+    return over("closed", "the connection is closed");
   }
   if (stopping_.raised()) {
     queue_close(WSLAY_CODE_GOING_AWAY, "the server is shutting down");
@@ -321,14 +321,14 @@ HttpResponse web_socket_answer(const HttpRequest& request, const std::string& su
   const std::string* key = request.header("Sec-WebSocket-Key");
   if (!header_has(request, "Upgrade", "websocket") ||
       !header_has(request, "Connection", "upgrade") || version == nullptr || *version != "13") {
-    HttpResponse answer = error_answer(426, "this is a WebSocket (version 13)");
+    HttpResponse answer = error_answer(426, "this route requires a WebSocket (version 13)");
     answer.headers.emplace_back("Upgrade", "websocket");
     answer.headers.emplace_back("Sec-WebSocket-Version", "13");
     return answer;
   }
   const auto raw = key != nullptr ? base::from_base64(*key) : std::nullopt;
   if (!raw || raw->size() != 16) {
-    return error_answer(400, "Sec-WebSocket-Key is no 16 bytes of base64");
+    return error_answer(400, "Sec-WebSocket-Key is not 16 bytes in base64");
   }
   HttpResponse answer;
   answer.status = 101;

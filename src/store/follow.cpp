@@ -228,8 +228,8 @@ class Follower {
     }
     if (cursor_.epoch && cursor_.epoch != *epoch) {
       output_.restarted(
-          "the log began anew since the last look; records that it had by then may "
-          "be missing here (`varve state` has what they led to)");
+          "the log restarted since the last poll; records from before that may "
+          "be missing here (`varve state` shows their effect)");
       cursor_ = {};
     }
     cursor_.epoch = *epoch;

@@ -201,7 +201,7 @@ class Store:
         return json.loads(self._get(key, payload)[0])
 
     def get_bytes(self, key=""):
-        """The bytes of what has bytes of its own (an allocation, a payload), else None."""
+        """The raw bytes of an allocation or payload, or None."""
         return self._get(key, "json")[1]
 
     def value(self, path: str = "/") -> typing.Any:

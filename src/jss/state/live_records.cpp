@@ -20,9 +20,9 @@ constexpr std::uint64_t k_most_cache_bytes = std::uint64_t{64} << 20;
 constexpr std::uint64_t k_sign_bit = std::uint64_t{1} << 63;
 
 std::unexpected<Error> database_error(sqlite3* database) {
-  return fail(ErrorCode::io, "temporary-database",
-              std::string("the temporary database that holds what memory does not: ") +
-                  sqlite3_errmsg(database));
+  return fail(
+      ErrorCode::io, "temporary-database",
+      std::string("cannot spill the state to a temporary database: ") + sqlite3_errmsg(database));
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ Result<io::StagedFile> stage(io::Directory& directory, const std::string& name) 
     }
     staged->keep();  // what has the name by now may be another writer's
   }
-  return fail(ErrorCode::locked, "staging", "another writer is making the segment",
+  return fail(ErrorCode::locked, "staging", "another writer is creating the segment",
               directory.path());
 }
 

@@ -119,7 +119,7 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
   for (const FrameRef& frame : walk.frames) {
     if (frame.prefix_differs()) {
       return damage(file, frame.offset, frame.prefix_bytes, "block", k_corrupt_segment,
-                    "the length prefix of a whole frame is wrong");
+                    "the length prefix of an intact frame is wrong");
     }
   }
   if (!walk.gaps.empty() && walk.gaps.front().is_header()) {
@@ -128,14 +128,14 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
   }
   if (!walk.gaps.empty()) {
     return damage(file, walk.gaps.front().offset, walk.gaps.front().length, "block",
-                  k_corrupt_segment, "bytes between frames that are no frame");
+                  k_corrupt_segment, "unexpected bytes between frames");
   }
   if (walk.too_many) {
     return damage(file, walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
   }
   if (walk.tail == TailState::unreadable) {
     return damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
-                  "what follows the last whole frame is no tail that a crash explains");
+                  "a crash does not explain the bytes after the last complete frame");
   }
   return std::nullopt;
 }

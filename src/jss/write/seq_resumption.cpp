@@ -40,7 +40,7 @@ Result<std::optional<Header>> sealed_header(SegmentFile& file) {
     error.reason = k_checksum_mismatch;
     error.expected = Number::hex64(head.header.checksum);
     error.actual = Number::hex64(checksum);
-    error.message = "the checksum of the segment's header and footer does not hold";
+    error.message = "the checksum of the segment's header and footer does not match";
   }
   error.path = file.path();
   return std::unexpected(std::move(error));

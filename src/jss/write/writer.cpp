@@ -42,9 +42,9 @@ std::uint64_t next_after(std::uint64_t last, std::uint64_t least) {
 
 std::string text_of(const Fault& fault) {
   if (std::string_view(fault.word) == k_invalid_kind) {
-    return "kind " + to_text(fault.actual) + " is none of 1 to 7";
+    return "kind " + to_text(fault.actual) + " is not between 1 and 7";
   }
-  return "a field of " + to_text(fault.actual) + " bytes; the format holds " +
+  return "a field of " + to_text(fault.actual) + " bytes exceeds the format's limit of " +
          to_text(fault.expected);
 }
 
@@ -59,7 +59,7 @@ Result<void> refuse_member(const StorePlace& place) {
   }
   return fail(ErrorCode::invalid_argument, "archive-member",
               "the file is a segment of the archive " + place.directory->path() +
-                  ", whose numbers go on from segment to segment: append to the archive",
+                  ", whose sequence numbers span its segments; append to the archive",
               *place.single_file);
 }
 
@@ -187,7 +187,7 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
   }
   if (next_seq == 0 || event.seq < next_seq) {
     return refused_row("seq", "sequence number " + std::to_string(event.seq) +
-                                  " is not above all before; the next one is " +
+                                  " is not above the previous ones; the next one is " +
                                   std::to_string(next_seq));
   }
   const std::uint64_t row_bytes = k_row_fixed_bytes + event.did.size() + event.collection.size() +
@@ -265,7 +265,7 @@ Result<void> Writer::Impl::commit(Slot& slot) {
     return seal_active();
   }
   return has_room() ? Result<void>()
-                    : Result<void>(fail(ErrorCode::limit, "limit", "a segment has no room for more",
+                    : Result<void>(fail(ErrorCode::limit, "limit", "the segment is full",
                                         *place.single_file));
 }
 

@@ -65,7 +65,7 @@ void set_buffers(ArrowArray* out, ArrayHolder& holder, std::initializer_list<con
 std::unexpected<Error> too_long(const Field& field) {
   return fail(ErrorCode::limit, "arrow_offsets",
               "column '" + field.name +
-                  "' of one batch passes 2 GiB, the reach of Arrow's "
+                  "' of one batch exceeds 2 GiB, the limit of Arrow's "
                   "32-bit offsets");
 }
 

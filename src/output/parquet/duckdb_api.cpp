@@ -9,7 +9,7 @@ namespace {
 
 std::unexpected<Error> missing(const std::string& why) {
   return fail(ErrorCode::unsupported, "duckdb_missing",
-              "Parquet is written by DuckDB, which is not here (" + why +
+              "Parquet export needs DuckDB, which was not found (" + why +
                   "); scripts/with-duckdb installs it, or VARVE_DUCKDB names its libduckdb.so");
 }
 

@@ -68,7 +68,7 @@ struct ParquetWriter::Impl {
 
 ParquetWriter::Impl::~Impl() {
   if (thread.joinable()) {
-    queue.end(fail(ErrorCode::io, "scan", "the scan did not come to its end"));
+    queue.end(fail(ErrorCode::io, "scan", "the scan did not finish"));
     thread.join();
   }
 }

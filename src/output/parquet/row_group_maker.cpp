@@ -104,7 +104,7 @@ Result<void> RowGroupMaker::set_up() {
   const bool failed = duckdb().register_table_function(connection_, function) != 0;
   duckdb().destroy_table_function(&function);
   if (failed) {
-    return fail(ErrorCode::io, "duckdb", "DuckDB takes no table function");
+    return fail(ErrorCode::io, "duckdb", "DuckDB rejected the table function");
   }
   return {};
 }
@@ -113,7 +113,7 @@ Result<void> RowGroupMaker::run(const std::string& sql) {
   DuckdbResult result{};
   const bool failed = duckdb().query(connection_, sql.c_str(), &result) != 0;
   const char* said = failed ? duckdb().result_error(&result) : nullptr;
-  const std::string error = said != nullptr ? said : "it does not say why";
+  const std::string error = said != nullptr ? said : "no reason given";
   duckdb().destroy_result(&result);
   if (failed) {
     return fail(ErrorCode::io, "duckdb", "DuckDB: " + error);

@@ -315,7 +315,8 @@ class Download {
     auto answer = archive_.http().send(request, &receiver);
     if (!answer || answer->status != 200) {
       return std::unexpected(placed(
-          answer ? invalid_reply("it holds no segment").error() : std::move(answer).error(), size));
+          answer ? invalid_reply("it contains no segment").error() : std::move(answer).error(),
+          size));
     }
     VARVE_TRY(data->sync());
     return size;

@@ -79,8 +79,7 @@ Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
   const bool all_there = std::ranges::all_of(
       key, [&](std::size_t at) { return std::ranges::find(columns, at) != columns.end(); });
   if (key.empty() || !all_there) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--key names the columns that tell rows apart; they must be among --columns");
+    return fail(ErrorCode::invalid_argument, "usage", "the --key columns must be among --columns");
   }
   return key;
 }
@@ -89,7 +88,7 @@ Result<std::unique_ptr<Exporter>> make_clickhouse(const ExportJob& job) {
   const Arguments& arguments = job.session.arguments();
   if (!job.session.has("url") || !job.session.has("table") || job.file != nullptr) {
     return fail(ErrorCode::invalid_argument, "usage",
-                "--to clickhouse needs --url and --table, and has no -o");
+                "--to clickhouse needs --url and --table, and does not take -o");
   }
   VARVE_ASSIGN(auto names, typed_columns(job, "clickhouse"));
   output::ClickHouseTable table;
@@ -117,7 +116,7 @@ Result<std::unique_ptr<Exporter>> make_clickhouse(const ExportJob& job) {
 
 const ExportTargetRegistration k_clickhouse(
     {"clickhouse", make_clickhouse,
-     "send it again: rows that come twice become one, or leave out with --seq what is there"});
+     "repeat the load, since duplicate rows are merged, or skip the loaded rows with --seq"});
 
 }  // namespace
 

@@ -69,8 +69,7 @@ class ParquetExport final : public StagedExporter {
     file_.emplace(job_.out);
     if (begun() && !go_on()) {
       return fail(ErrorCode::invalid_argument, "resume",
-                  "--resume: what is left there cannot be gone on with; remove it",
-                  job_.file->path());
+                  "--resume: the partial output cannot be resumed; remove it", job_.file->path());
     }
     wanted.schema = &schema;
     wanted.layout = layout_;
@@ -79,7 +78,7 @@ class ParquetExport final : public StagedExporter {
       VARVE_ASSIGN(wanted.row_group_rows,
                    parse_count("row-group", job_.session.arguments().value("row-group")));
       if (wanted.row_group_rows == 0) {
-        return fail(ErrorCode::invalid_argument, "usage", "--row-group is at least 1");
+        return fail(ErrorCode::invalid_argument, "usage", "--row-group must be at least 1");
       }
     }
     VARVE_ASSIGN(writer_, output::ParquetWriter::start(

@@ -21,8 +21,8 @@ constexpr std::chrono::seconds k_keep_every{5};
 
 std::unexpected<Error> changed() {
   return fail(ErrorCode::invalid_argument, std::string(k_changed),
-              "--resume: the store has changed since, and what is written of it does not fit any "
-              "more; with --force the export begins anew");
+              "--resume: the store has changed and no longer matches the partial "
+              "output; pass --force to start again");
 }
 
 }  // namespace

@@ -82,7 +82,7 @@ Result<ExportOutcome> push_rows(const ExportJob& job, const ExportTarget& to, Sc
   VARVE_TRY(sink.end());
   if (const int signal = sink.interrupted(); signal != 0) {
     job.session.message(
-        fmt::format("interrupted after {}; the same with --resume goes on from there",
+        fmt::format("interrupted after {}; repeat the command with --resume to continue",
                     terminal::counted(sink.kept_rows(), "row")));
     return ExportOutcome{128 + signal, false};
   }
@@ -99,7 +99,7 @@ Result<int> run_export(const ExportJob& job, const ExportTarget& to, const ScanR
   const bool resume = session.has("resume");
   if (resume && !to.no_resume.empty()) {
     return fail(ErrorCode::invalid_argument, "usage",
-                fmt::format("--to {} has no --resume: {}", to.name, to.no_resume));
+                fmt::format("--to {} does not support --resume: {}", to.name, to.no_resume));
   }
   if (resume && path.empty()) {
     return fail(ErrorCode::invalid_argument, "usage", "--resume needs a file: -o FILE");

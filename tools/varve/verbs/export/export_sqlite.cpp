@@ -42,8 +42,8 @@ class SqliteExport final : public Exporter {
     }
     if (!finished && !job_.file->force()) {
       return fail(ErrorCode::invalid_argument, "resume",
-                  "--resume: what is left there is of an export with other options; with --force "
-                  "this one begins anew",
+                  "--resume: the partial output was written with other options; pass --force "
+                  "to start again",
                   job_.file->path());
     }
     file_.reset();

@@ -64,7 +64,7 @@ class Csv final : public StagedExporter {
 
 Result<std::unique_ptr<Exporter>> make_json_lines(const ExportJob& job) {
   if (job.session.has("columns")) {
-    return fail(ErrorCode::invalid_argument, "usage", "--columns has no meaning for --to jsonl");
+    return fail(ErrorCode::invalid_argument, "usage", "--columns does not apply to --to jsonl");
   }
   return std::make_unique<JsonLines>(job);
 }
@@ -73,7 +73,7 @@ Result<std::unique_ptr<Exporter>> make_csv(const ExportJob& job) {
   for (const char* option : {"payload", "int64"}) {
     if (job.session.has(option)) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  std::string("--") + option + " has no meaning for --to csv");
+                  std::string("--") + option + " does not apply to --to csv");
     }
   }
   VARVE_ASSIGN(auto columns, export_columns(job.session, job.view.schema(job.face)));

@@ -9,7 +9,7 @@ Result<std::vector<std::string>> typed_columns(const ExportJob& job, std::string
   for (const char* option : {"payload", "int64"}) {
     if (job.session.has(option)) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  std::string("--") + option + " has no meaning for --to " + std::string(to));
+                  std::string("--") + option + " does not apply to --to " + std::string(to));
     }
   }
   const Schema& schema = job.view.schema(job.face);

@@ -132,9 +132,9 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
   VARVE_ASSIGN(const Target a, locate_target(session, path_a));
   VARVE_ASSIGN(const Target b, locate_target(session, path_b));
   if (a.format->name() != b.format->name()) {
-    return fail(
-        ErrorCode::invalid_argument, "format",
-        fmt::format("stores of two formats: {} and {}", a.format->name(), b.format->name()));
+    return fail(ErrorCode::invalid_argument, "format",
+                fmt::format("the stores have different formats: {} and {}", a.format->name(),
+                            b.format->name()));
   }
   // Kept until both scans are over: they run side by side.
   FindingList findings_a(limit);
@@ -195,21 +195,23 @@ const Registration k_diff({
     .name = "diff",
     .group = Group::read,
     .order = 5,
-    .summary = "what one store has that another has not, in log and state",
+    .summary = "compare the logs and states of two stores",
     .description =
-        "Compares the logs of two stores of one format record by record, then what they add up "
-        "to. Where a record stands does not matter, only what it says and in which order. Rows "
-        "of A that B has not are printed with '-', those of B that A has not with '+'. If both "
+        "Compares the logs of two stores of one format record by record, then their "
+        "states. Only content and order matter, not where a record is stored. Rows "
+        "that are only in A are printed with '-', and those only in B with '+'. If both "
         "have a typed root value, the parts of it that differ follow, each with its path.\n\n"
-        "Both stores are read once for each face, in bounded memory: a row that moved more than "
-        "20,000 rows is told as missing on one side and new on the other. The exit code is 0 if "
-        "they are equal, 4 if not; where no difference was found but one of them could not be read "
-        "whole, that of the fault.",
+        "Both stores are read once for the log and once for the state, in bounded memory: a row "
+        "that moved more than "
+        "20,000 rows is reported as missing on one side and new on the other. The exit code is 0 "
+        "if "
+        "they are equal and 4 if not. If no difference was found but a store could not be read "
+        "completely, it is the exit code of that fault.",
     .operands = {{"A", "file or directory of any format"}, {"B", "another of the same format"}},
-    .examples = {{"diff broken.jss whole.jss", "what a salvage could not keep"},
-                 {"diff --only state --brief before after", "do they add up to the same?"}},
-    .options = {{"only", "FACE", "compare only this", 0, false, "log state"},
-                {"brief", "", "only the numbers"}},
+    .examples = {{"diff broken.jss salvaged.jss", "what a salvage could not keep"},
+                 {"diff --only state --brief before after", "check whether the states are equal"}},
+    .options = {{"only", "FACE", "compare only the log or the state", 0, false, "log state"},
+                {"brief", "", "print only the counts"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_diff,
 });

@@ -17,18 +17,18 @@ const Registration k_state({
     .name = "state",
     .group = Group::read,
     .order = 2,
-    .summary = "print what the log adds up to: jobs, allocations, documents, live records",
+    .summary = "print the current state: jobs, allocations, documents, live records",
     .description =
-        "Folds the log and prints the live things it leaves, one JSON object a line, sorted by "
+        "Replays the log and prints the live entries, one JSON object per line, sorted by "
         "id.\n\n"
-        "A log that its format refuses is refused here too (exit code 2, also where `verify` says "
-        "torn), unless --partial is given: then everything that can be proven is folded.",
+        "A log that the original engine would refuse is refused (exit code 2, even if `verify` "
+        "says "
+        "torn), unless --partial is given: then every intact record is replayed.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"state jobs/", "every live thing"},
-                 {"state --partial hurt/",
-                  "what can be proven, although the format refuses the log"}},
-    .options = {{"json", "", "print a failure as a document on stdout too (lines are JSON anyway)"},
-                {"partial", "", "fold what can be read although the format refuses the log"},
+    .examples = {{"state jobs/", "print every live job"},
+                 {"state --partial damaged/", "print the state of the intact records"}},
+    .options = {{"json", "", "also print a failure as JSON on stdout"},
+                {"partial", "", "use the intact records of a damaged log"},
                 {"limit", "N", "at most N lines"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<print_state>,

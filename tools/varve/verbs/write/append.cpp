@@ -67,8 +67,8 @@ void say_result(Session& session, const Target& target, const Appender& appender
                     target.path, terminal::counted(feed.skipped(), "line")));
   }
   if (failed) {
-    session.message(fmt::format("{}: {} durable; what is in the store of {} more is unknown",
-                                target.path, terminal::counted(feed.durable(), "record"),
+    session.message(fmt::format("{}: {} durable; {} more may or may not be stored", target.path,
+                                terminal::counted(feed.durable(), "record"),
                                 terminal::grouped(feed.in_doubt())));
     return;
   }

@@ -200,7 +200,7 @@ TEST(ResumeUsage, NeedsAFileAndAFormThatHasIt) {
   EXPECT_EQ(run_fake({"export", "--to", "csv", store, "--resume"}).exit_code, 64);
   const RunResult sent = run_fake({"export", "--to", "clickhouse", store, "--resume", "-o", out});
   EXPECT_EQ(sent.exit_code, 64);
-  EXPECT_NE(sent.err.find("--to clickhouse has no --resume: send it again"), std::string::npos)
+  EXPECT_NE(sent.err.find("--to clickhouse does not support --resume: repeat"), std::string::npos)
       << sent.err;
   // A mark that is garbage is none, and what it stood beside is written anew.
   write_file(scratch / ".out.partial", "garbage");

@@ -96,7 +96,7 @@ TEST_F(OddRows, AKindThatThereIsNotIsRefused) {
   for (const std::uint8_t kind : std::array<std::uint8_t, 2>{0, 8}) {
     const auto refused = (*writer)->append(row(kind, "a.b.c").event());
     ASSERT_FALSE(refused);
-    EXPECT_NE(refused.error().message.find("none of 1 to 7"), std::string::npos);
+    EXPECT_NE(refused.error().message.find("not between 1 and 7"), std::string::npos);
   }
   ASSERT_TRUE((*writer)->append(row(3, "a.b.c").event()));
   ASSERT_TRUE((*writer)->close());

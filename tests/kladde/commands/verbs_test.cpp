@@ -194,7 +194,7 @@ TEST_F(Verbs, FollowTellsThatALogCameAndWent) {
        "(sleep 1; echo '{\"op\":\"resize\",\"id\":5,\"size\":8}' | " + tool + "append" + store +
            " 2>/dev/null) & " + tool + "follow --idle-exit 4" + store});
   EXPECT_EQ(followed.exit_code, 0) << followed.err;
-  EXPECT_THAT(followed.err, HasSubstr("the log began anew"));
+  EXPECT_THAT(followed.err, HasSubstr("the log restarted"));
 }
 
 TEST_F(Verbs, BackupCopiesAStoreWithItsJournal) {

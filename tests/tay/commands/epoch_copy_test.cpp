@@ -81,7 +81,7 @@ TEST_F(EpochCopy, FollowStartsAgainInANewEpoch) {
   const auto run = varve::test::run_command(
       {"/bin/sh", "-c", script, VARVE_TEST_TOOL, source, compacted / "CURRENT"});
   EXPECT_THAT(run.out, HasSubstr(R"({"seq":1,"type":"snapshot")"));
-  EXPECT_THAT(run.err, HasSubstr("began anew"));
+  EXPECT_THAT(run.err, HasSubstr("the log restarted"));
 }
 
 TEST_F(EpochCopy, ATornTailLosesOnlyItsLastRecord) {

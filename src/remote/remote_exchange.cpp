@@ -126,6 +126,12 @@ class Reception {
 
   bool begin() {
     begun_ = true;
+    // Some S3 servers, rclone 1.73 among them, send a range with status 200. Taken for the entire
+    // file, it would look truncated.
+    if (answer_.status == 200 && request_.headers.contains("Range") &&
+        parse_content_range(answer_.text_of("Content-Range"))) {
+      answer_.status = 206;
+    }
     const bool chunked = answer_.header("Transfer-Encoding") != nullptr;
     const auto length = base::whole_number<std::uint64_t>(answer_.text_of("Content-Length"));
     answer_.ends_by_close = !chunked && !length;

@@ -91,7 +91,7 @@ TEST_F(RemotePlainFile, AddressesThatDifferOnlyInTheQueryAreDifferentStores) {
   });
   const std::string url = address("x") + "?version=";
   EXPECT_EQ(run_tool({"diff", url + "0", url + "0"}).exit_code, 0);
-  EXPECT_EQ(run_tool({"diff", url + "0", url + "1"}).exit_code, 1);
+  EXPECT_EQ(run_tool({"diff", url + "0", url + "1"}).exit_code, 4);
 }
 
 TEST_F(RemotePlainFile, TheKeyIsSentOnlyIfTheServerAsksForIt) {
@@ -116,6 +116,14 @@ TEST_F(RemotePlainFile, WorksWithoutETagsOrRanges) {
       answer.body = varve::test::read_file(local("heap"));
     }
   });
+  expect_as_on_disk("heap");
+}
+
+TEST_F(RemotePlainFile, TakesARangeThatArrivesWithStatus200) {
+  server_.tamper([](const Asked&, Answer& answer) {
+    answer.status = answer.status == 206 ? 200 : answer.status;
+  });
+  expect_as_on_disk("a+b=c.jss");
   expect_as_on_disk("heap");
 }
 

@@ -27,17 +27,17 @@ struct Header {
 
 struct BlockFrame {
     // fields of length_prefix
-    u64 block_len [[comment("bytes of the frame")]];
+    u64 block_len [[comment("frame size in bytes")]];
     // end of length_prefix
     u8 frame[block_len] [[comment("zstd: the columns of the block")]];
 };
 
 struct BlockIndexEntry {
     // fields of block_index_entry
-    u64 offset [[comment("of the frame's length prefix")]];
-    u32 compressed_size [[comment("bytes of the frame")]];
-    u32 uncompressed_size [[comment("bytes of the body")]];
-    u32 event_count [[comment("rows of the block")]];
+    u64 offset [[comment("offset of the frame's length prefix")]];
+    u32 compressed_size [[comment("frame size in bytes")]];
+    u32 uncompressed_size [[comment("body size in bytes")]];
+    u32 event_count [[comment("number of rows in the block")]];
     u64 min_seq [[comment("lowest seq, or lower after a compaction")]];
     u64 max_seq [[comment("highest seq, or higher after a compaction")]];
     s64 min_witnessed_at [[comment("earliest witnessed_at, or earlier after a compaction")]];
@@ -48,7 +48,7 @@ struct BlockIndexEntry {
 struct Bloom {
     // fields of bloom
     u8 version [[comment("1")]];
-    u32 k [[comment("bits a key, 3 to 17")]];
+    u32 k [[comment("bits per key, 3 to 17")]];
     u64 num_blocks [[comment("number of 64-byte bit blocks")]];
     u64 count [[comment("insertions")]];
     // end of bloom
@@ -58,18 +58,18 @@ struct Bloom {
 
 struct BloomRegion {
     // fields of bloom_region
-    u32 block_count [[comment("the header's")]];
-    u32 bloom_size_bytes [[comment("bytes of each bloom")]];
+    u32 block_count [[comment("same as in the header")]];
+    u32 bloom_size_bytes [[comment("bytes per bloom filter")]];
     // end of bloom_region
     Bloom blooms[block_count];
 };
 
 struct CollectionIndex {
     // fields of collection_index
-    u32 collection_count [[comment("names in the table")]];
-    u32 block_count [[comment("the header's")]];
+    u32 collection_count [[comment("number of names in the table")]];
+    u32 block_count [[comment("same as in the header")]];
     u32 bitmask_len [[comment("bytes per block mask")]];
-    u32 uncompressed_size [[comment("bytes of the body")]];
+    u32 uncompressed_size [[comment("body size in bytes")]];
     // end of collection_index
     u8 frame[std::mem::size() - $] [[comment("zstd: names, counts and a mask for each block")]];
 };

@@ -97,7 +97,7 @@ types:
       # fields of length_prefix
       - id: block_len
         type: u8
-        doc: "bytes of the frame"
+        doc: "frame size in bytes"
       # end of length_prefix
       - id: frame
         size: block_len
@@ -107,16 +107,16 @@ types:
       # fields of block_index_entry
       - id: offset
         type: u8
-        doc: "of the frame's length prefix"
+        doc: "offset of the frame's length prefix"
       - id: compressed_size
         type: u4
-        doc: "bytes of the frame"
+        doc: "frame size in bytes"
       - id: uncompressed_size
         type: u4
-        doc: "bytes of the body"
+        doc: "body size in bytes"
       - id: event_count
         type: u4
-        doc: "rows of the block"
+        doc: "number of rows in the block"
       - id: min_seq
         type: u8
         doc: "lowest seq, or lower after a compaction"
@@ -138,7 +138,7 @@ types:
         doc: "1"
       - id: k
         type: u4
-        doc: "bits a key, 3 to 17"
+        doc: "bits per key, 3 to 17"
       - id: num_blocks
         type: u8
         doc: "number of 64-byte bit blocks"
@@ -156,10 +156,10 @@ types:
       # fields of bloom_region
       - id: block_count
         type: u4
-        doc: "the header's"
+        doc: "same as in the header"
       - id: bloom_size_bytes
         type: u4
-        doc: "bytes of each bloom"
+        doc: "bytes per bloom filter"
       # end of bloom_region
       - id: blooms
         size: bloom_size_bytes
@@ -171,16 +171,16 @@ types:
       # fields of collection_index
       - id: collection_count
         type: u4
-        doc: "names in the table"
+        doc: "number of names in the table"
       - id: block_count
         type: u4
-        doc: "the header's"
+        doc: "same as in the header"
       - id: bitmask_len
         type: u4
         doc: "bytes per block mask"
       - id: uncompressed_size
         type: u4
-        doc: "bytes of the body"
+        doc: "body size in bytes"
       # end of collection_index
       - id: frame
         size-eos: true

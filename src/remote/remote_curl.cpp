@@ -113,7 +113,7 @@ void CurlHandle::prepare(const std::string& url, const RemoteOptions& options) {
     return;
   }
   // The curl program reads these variables; its library does not.
-  for (const char* const name : {"SSL_CERT_FILE", "CURL_CA_BUNDLE"}) {
+  for (const char* const name : {"CURL_CA_BUNDLE", "SSL_CERT_FILE"}) {  // the last one wins
     if (const char* const file = nonempty_variable(name)) {
       set(CURLOPT_CAINFO, file);
     }

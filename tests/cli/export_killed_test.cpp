@@ -88,7 +88,7 @@ TEST(InterruptedExport, OfFewColumnsSeesThatTheStoreHasChanged) {
   ASSERT_EQ(run_tool({"compact", archive}).exit_code, 0);
   const RunResult resumed = run_tool(words);
   EXPECT_EQ(resumed.exit_code, 64);
-  EXPECT_NE(resumed.err.find("the store has changed since"), std::string::npos) << resumed.err;
+  EXPECT_NE(resumed.err.find("the store has changed"), std::string::npos) << resumed.err;
   // As the message says.
   words.emplace_back("--force");
   EXPECT_EQ(run_tool(words).exit_code, 0);

@@ -115,7 +115,7 @@ TEST_P(Replace, TheProgramKeepsTheOriginalAndTheModes) {
   const std::size_t at = run.out.find(label);
   ASSERT_NE(at, std::string::npos) << run.out << run.err;
   const std::string kept =
-      run.out.substr(at + label.size(), run.out.find('\n', at) - at - label.size());
+      run.out.substr(at + label.size(), run.out.find('\n', at + 1) - at - label.size());
   const io::FileIdentity now = io::posix_file_system().identity_of(kept).value();
   EXPECT_TRUE(now.same_object(original));
   EXPECT_EQ(now.modified_ns, original.modified_ns);

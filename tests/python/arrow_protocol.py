@@ -114,7 +114,7 @@ class ArrowProtocol:
             array.release(array)
         self.assertNotEqual(code, 0)
         self.assertFalse(array.release)
-        self.assertIn("shorter", stream[0].get_last_error(stream).decode())
+        self.assertIn("truncated", stream[0].get_last_error(stream).decode())
 
     def test_pandas_takes_the_rows(self):
         """Debian's pandas is older than the protocol: it takes the rows as dicts."""

@@ -64,7 +64,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     const std::string aside = saved_tails(place.single_file.value_or(segment.name));
     for (const RewrittenSegment::Range& range : segment.saved_aside) {
       report.actions.push_back(
-          {segment.name, "save aside into " + aside, range.offset, range.length});
+          {segment.name, "save a copy in " + aside, range.offset, range.length});
     }
     report.actions.push_back(
         {segment.name, "rewrite", 0, request.dry_run ? segment.bytes_before : segment.bytes_after});

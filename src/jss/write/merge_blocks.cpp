@@ -158,7 +158,7 @@ Result<void> merge_sealed_segments(io::FileSystem& files, const std::string& pat
     VARVE_ASSIGN(const auto aside, save_unknown_bytes(held, *place.directory, request.dry_run));
     for (const RewrittenSegment::Range& range : aside) {
       report.actions.push_back(
-          {member.name, "save aside into " + saved_tails(place.single_file.value_or(member.name)),
+          {member.name, "save a copy in " + saved_tails(place.single_file.value_or(member.name)),
            range.offset, range.length});
     }
     std::uint64_t bytes = held.segment->file->size();

@@ -302,7 +302,7 @@ TEST(ArenaProgram, AFileSizeLimitIsAnErrorAndNoSignal) {
       input);
   EXPECT_EQ(done.exit_code, 74) << done.err;
   EXPECT_TRUE(done.out.ends_with("{\"acknowledged\":50}\n")) << done.out;
-  EXPECT_NE(done.err.find("50 records durable; what is in the store of 10 more is unknown"),
+  EXPECT_NE(done.err.find("50 records durable; 10 more may or may not be stored"),
             std::string::npos)
       << done.err;
   const auto rows = varve::test::run_tool({"cat", "--payload", "none", store});

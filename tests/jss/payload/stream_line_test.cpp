@@ -93,7 +93,7 @@ TEST_F(JssStreamLines, RefusesWhatWouldBeLostOrIsWrong) {
       {commit + R"(,"record":{},"cid":"bafyother"}})", "does not match"},
       {commit + R"(,"record":{},"prev":1}})", "\"prev\""},
       {commit + R"(,"record":{}},"host":1})", "\"host\""},
-      {commit + R"(,"record":{"a":1.5}}})", "floats"},
+      {commit + R"(,"record":{"a":1.5}}})", "floating-point"},
       {v2 + R"(label","did":"d"}})", "\"label\""},
       {v2 + R"(sync","did":"d","time":"soon"}})", "RFC 3339"},
       {v2 + R"(sync","did":"d"}})", "no time"},

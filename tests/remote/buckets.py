@@ -5,7 +5,7 @@
     buckets.py VARVE [unittest arguments]
 
 Exits 77 if rclone is not installed. VARVE_TEST_BUCKET_MIB is the size of the archive in which one
-DID is looked up (default 8).
+DID is looked up (default 48).
 """
 
 import base64
@@ -200,8 +200,8 @@ class Buckets(unittest.TestCase):
         self.varve("verify", url[:-1] + "01"[url.endswith("0")], code=77)
 
     def test_one_did_costs_under_five_percent(self):
-        size = int(os.environ.get("VARVE_TEST_BUCKET_MIB", "8")) << 20
-        block_rows = 4096 if size >= 256 << 20 else 512
+        size = int(os.environ.get("VARVE_TEST_BUCKET_MIB", "48")) << 20
+        block_rows = 4096
         archive = self.bucket / "large"
         self.varve("init", "--format", "jss", archive)
         options = ["--block-rows", str(block_rows), "--rotation-bytes", str(size // 4)]

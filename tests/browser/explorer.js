@@ -175,7 +175,7 @@ async function bytes(page, shot) {
   }
   await page.fill('input[name="offset"]', "nowhere");
   await page.keyboard.press("Enter");
-  assert.match(await page.textContent('.form [role="alert"]'), /number/);
+  assert.match(await page.textContent('.form [role="alert"]'), /Enter an offset/);
   await page.fill('input[name="offset"]', "0x7fffffffffff");
   await page.keyboard.press("Enter");
   await page.waitForFunction(() =>

@@ -42,6 +42,8 @@ def lines(measurement):
 def main():
     for name in sys.argv[1:]:
         result = json.loads(pathlib.Path(name).read_text(encoding="utf-8"))
+        if not result["measurements"]:
+            continue
         print(f"\n### {result['bench']}\n\n"
               "| work | Varve | spread | beside | its figure | ratio |\n"
               "|---|---|---|---|---|---|")

@@ -42,6 +42,8 @@ struct Field {
   // Made from other columns at some cost: a scan fills it only if its request names it.
   bool computed = false;
   ColumnRole role = ColumnRole::value;
+  // A computed column that exports and SQL's `select *` leave out unless it is named.
+  bool on_request = false;
 };
 
 struct Schema {

@@ -76,6 +76,7 @@ class Writer {
   const std::vector<std::string>& sealed_segments() const;
 
  private:
+  friend class WholeBlocks;
   struct Impl;
   explicit Writer(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;

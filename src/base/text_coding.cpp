@@ -5,6 +5,10 @@
 
 #include <array>
 
+#if defined(__x86_64__)
+#include <tmmintrin.h>
+#endif
+
 namespace varve::base {
 
 namespace {
@@ -82,6 +86,32 @@ constexpr std::uint64_t eight_base64_digits(std::uint64_t group) {
          at_least(x, 63) * ('/' - '+' - 1);
 }
 
+#if defined(__x86_64__)
+// Encodes 12 bytes at a time while 16 can be read, and returns the number of bytes encoded. The
+// method is that of Mula and Lemire, "Faster Base64 Encoding and Decoding Using AVX2 Instructions".
+__attribute__((target("ssse3"))) std::size_t write_base64_vectors(char* to, ByteSpan bytes) {
+  const __m128i spread = _mm_setr_epi8(1, 0, 2, 1, 4, 3, 5, 4, 7, 6, 8, 7, 10, 9, 11, 10);
+  constexpr char k_digit = '0' - 52;
+  const __m128i letters =
+      _mm_setr_epi8('a' - 26, k_digit, k_digit, k_digit, k_digit, k_digit, k_digit, k_digit,
+                    k_digit, k_digit, k_digit, '+' - 62, '/' - 63, 'A', 0, 0);
+  std::size_t done = 0;
+  for (; done + 16 <= bytes.size(); done += 12, to += 16) {
+    const __m128i in = _mm_shuffle_epi8(
+        _mm_loadu_si128(reinterpret_cast<const __m128i*>(bytes.data() + done)), spread);
+    const __m128i digits = _mm_or_si128(
+        _mm_mulhi_epu16(_mm_and_si128(in, _mm_set1_epi32(0x0FC0FC00)), _mm_set1_epi32(0x04000040)),
+        _mm_mullo_epi16(_mm_and_si128(in, _mm_set1_epi32(0x003F03F0)), _mm_set1_epi32(0x01000010)));
+    const __m128i capital =
+        _mm_and_si128(_mm_cmpgt_epi8(_mm_set1_epi8(26), digits), _mm_set1_epi8(13));
+    const __m128i range = _mm_or_si128(_mm_subs_epu8(digits, _mm_set1_epi8(51)), capital);
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to),
+                     _mm_add_epi8(digits, _mm_shuffle_epi8(letters, range)));
+  }
+  return done;
+}
+#endif
+
 char* write_first_digits(char* to, std::uint64_t digits, std::size_t count) {
   for (; count > 0; --count) {
     *to++ = static_cast<char>(digits >> 56);
@@ -148,6 +178,12 @@ std::optional<Bytes> from_hex(std::string_view text) {
 
 char* write_base64(char* to, ByteSpan bytes) {
   std::size_t i = 0;
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("ssse3") != 0) {
+    i = write_base64_vectors(to, bytes);
+    to += base64_size(i);
+  }
+#endif
   for (; i + 6 <= bytes.size(); i += 6) {
     const std::byte* from = bytes.data() + i;
     const std::uint64_t group = static_cast<std::uint64_t>(u32be(from)) << 16 | u16be(from + 4);

@@ -11,6 +11,7 @@
 
 #include "io/fallbacks.hpp"
 #include "io/posix_calls.hpp"
+#include "io/read_meter.hpp"
 #include "io/system_file.hpp"
 #include "varve/file_system.hpp"
 
@@ -83,6 +84,7 @@ class PosixFile final : public SystemFile {
       }
       done += static_cast<std::size_t>(n);
     }
+    read_meter().count(done);
     return done;
   }
 

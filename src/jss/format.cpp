@@ -27,11 +27,27 @@ constexpr FilterSpec k_filters[] = {
      "create_resync",
      true, "cat state export plan follow sql",
      "commit create update delete create_resync identity account sync"},
+    {"partition",
+     "I/N",
+     "only accounts whose DID has a CRC-32 of I modulo N; I counts from 0",
+     false,
+     "cat state export sql",
+     {}},
 };
 
 constexpr OptionSpec k_options[] = {
     {"as", "FORM", "print rows in the format of the v1 or v2 public stream", "cat follow", "v1 v2"},
     {"block-rows", "N", "rows per block, 1 to 262144 (default 4096)", "append", {}},
+    {"unordered",
+     "",
+     "produce the state in no particular order, with far less scratch space",
+     "state export sql",
+     {}},
+    {"scratch-dir",
+     "DIR",
+     "where a large state is sorted (default: $TMPDIR, else /var/tmp)",
+     "state export sql diff",
+     {}},
     {"rotation-bytes",
      "N",
      "seal an archive's segment and start the next after this many bytes of frames (default "

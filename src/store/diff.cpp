@@ -10,6 +10,7 @@
 
 #include "model/batch_slice.hpp"
 #include "model/column_types.hpp"
+#include "model/unit_cache.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve::store {
@@ -20,13 +21,89 @@ namespace {
 constexpr std::size_t k_window_rows = 20'000;
 constexpr std::size_t k_window_bytes = std::size_t{32} << 20;
 
+bool identifies_row(const Field& field) {
+  return field.role != ColumnRole::position && field.role != ColumnRole::derived;
+}
+
+// The values of a column from one row on.
+struct ColumnTail {
+  const Column& column;
+  std::size_t first;
+  std::size_t width;  // 0 for text and bytes
+
+  bool is_null(std::size_t row) const {
+    return column.layout == Column::Layout::absent || column.is_null(first + row);
+  }
+  std::string_view fixed(std::size_t row, std::size_t rows, std::size_t bytes) const {
+    return {static_cast<const char*>(column.values) + (first + row) * bytes, rows * bytes};
+  }
+  std::string_view value(std::size_t row) const {
+    return width != 0 ? fixed(row, 1, width) : column.bytes(first + row);
+  }
+};
+
+// Compares whole arrays. False also where the layouts do not allow that.
+bool same_arrays(const ColumnTail& a, const ColumnTail& b, std::size_t rows) {
+  const auto same = [](std::string_view x, std::string_view y) {
+    return x.size() == y.size() && (x.data() == y.data() || x == y);
+  };
+  if (a.column.layout != b.column.layout || a.column.validity != nullptr ||
+      b.column.validity != nullptr || a.column.dictionary != b.column.dictionary) {
+    return false;
+  }
+  if (a.column.layout == Column::Layout::variable) {
+    const std::uint32_t* const x = a.column.offsets + a.first;
+    const std::uint32_t* const y = b.column.offsets + b.first;
+    return same({a.column.data + x[0], x[rows] - x[0]}, {b.column.data + y[0], y[rows] - y[0]}) &&
+           (x == y || std::equal(x, x + rows, y, [&](std::uint32_t i, std::uint32_t j) {
+              return i - x[0] == j - y[0];
+            }));
+  }
+  const std::size_t bytes = a.column.layout == Column::Layout::fixed         ? a.width
+                            : a.column.layout == Column::Layout::dictionary8 ? 1
+                                                                             : 4;
+  return a.column.layout == Column::Layout::absent ||
+         same(a.fixed(0, rows, bytes), b.fixed(0, rows, bytes));
+}
+
+// The number of rows that are equal in both batches, from the given rows on.
+std::size_t equal_rows(const Batch& a, std::size_t first_a, const Batch& b, std::size_t first_b) {
+  std::size_t rows = std::min(a.rows - first_a, b.rows - first_b);
+  for (std::size_t i = 0; i < a.columns.size() && rows != 0; ++i) {
+    const Field& field = a.schema->fields[i];
+    const ColumnTail x{a.columns[i], first_a, model::width_of(field.type)};
+    const ColumnTail y{b.columns[i], first_b, x.width};
+    if (!identifies_row(field) || same_arrays(x, y, rows)) {
+      continue;
+    }
+    std::size_t row = 0;
+    while (row < rows && x.is_null(row) == y.is_null(row) &&
+           (x.is_null(row) || x.value(row) == y.value(row))) {
+      ++row;
+    }
+    rows = row;
+  }
+  return rows;
+}
+
+class SharingQueue final : public model::UnitSharingSink {
+ public:
+  SharingQueue(BatchSink& next, model::UnitCache& cache) : next_(next), cache_(cache) {}
+  Result<bool> consume(Batch batch) override { return next_.consume(std::move(batch)); }
+  model::UnitCache& units() override { return cache_; }
+
+ private:
+  BatchSink& next_;
+  model::UnitCache& cache_;
+};
+
 // An unambiguous encoding of the columns that identify a row.
 std::string diff_key(const Batch& batch, std::size_t row) {
   std::string key;
   for (std::size_t i = 0; i < batch.columns.size(); ++i) {
     const Field& field = batch.schema->fields[i];
     const Column& column = batch.columns[i];
-    if (field.role == ColumnRole::position || field.role == ColumnRole::derived) {
+    if (!identifies_row(field)) {
       continue;
     }
     const bool null = column.layout == Column::Layout::absent || column.is_null(row);
@@ -50,8 +127,31 @@ struct DiffRow {
 // The rows of one store, with a searchable window of those ahead.
 class DiffSide {
  public:
-  DiffSide(const DiffInput& input, const ScanRequest& request)
-      : findings_(input.findings), stream_(input.view, request) {}
+  // `census`, which may be null, gets each batch.
+  DiffSide(const DiffInput& input, const ScanRequest& request, model::UnitCache& units,
+           model::StateCensus* census)
+      : findings_(input.findings),
+        census_(census),
+        stream_([&input, &request, &units](BatchSink& sink, FindingSink& findings) {
+          SharingQueue queue(sink, units);
+          return input.view->scan(request, queue, findings);
+        }) {}
+
+  // Consumes the equal rows at the front of both sides, unless a window is in use.
+  std::uint64_t skip_equal(DiffSide& other) {
+    std::uint64_t skipped = 0;
+    while (rows_.empty() && other.rows_.empty() && fill_batch() && other.fill_batch() &&
+           batch_->columns.size() == other.batch_->columns.size()) {
+      const std::size_t rows = equal_rows(*batch_, next_row_, *other.batch_, other.next_row_);
+      if (rows == 0) {
+        break;
+      }
+      next_row_ += rows;
+      other.next_row_ += rows;
+      skipped += rows;
+    }
+    return skipped;
+  }
 
   // True if there is a row at the front.
   bool fill_one() { return !rows_.empty() || read(); }
@@ -80,14 +180,16 @@ class DiffSide {
     return (found != index_.end() && found->first == key ? found->second : end) - taken_;
   }
 
+  bool failed() const { return error_.has_value(); }
   // The result of the scan, once its last row has been read.
   Result<Verdict> outcome() const {
     return error_ ? Result<Verdict>(std::unexpect, *error_) : stream_.verdict();
   }
 
  private:
-  bool read() {
-    while (batch_ == nullptr || next_row_ == batch_->rows) {
+  // True if the current batch has a row left.
+  bool fill_batch() {
+    while (!error_ && (batch_ == nullptr || next_row_ == batch_->rows)) {
       auto next = stream_.next(findings_);
       if (!next) {
         error_ = std::move(next).error();
@@ -99,6 +201,16 @@ class DiffSide {
       }
       batch_ = std::make_shared<const Batch>(*std::move(batch));
       next_row_ = 0;
+      if (auto added = census_ != nullptr ? census_->add(*batch_) : Result<void>(); !added) {
+        error_ = std::move(added).error();
+      }
+    }
+    return !error_;
+  }
+
+  bool read() {
+    if (!fill_batch()) {
+      return false;
     }
     rows_.push_back({batch_, next_row_, diff_key(*batch_, next_row_)});
     bytes_ += rows_.back().key.size();
@@ -107,6 +219,7 @@ class DiffSide {
   }
 
   FindingSink& findings_;
+  model::StateCensus* census_;
   RowStream stream_;
   std::optional<Error> error_;
   std::shared_ptr<const Batch> batch_;
@@ -216,12 +329,24 @@ Result<void> diff_values(const Json& a, const Json& b, const RenderOptions& rend
 }
 
 Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
-                         const RenderOptions& render, const DiffHandler& handler) {
-  DiffSide side_a(a, request);
-  DiffSide side_b(b, request);
+                         const RenderOptions& render, const DiffHandler& handler,
+                         DiffCensus census) {
+  model::StateCensus* const counting = request.face == Face::log ? census.census : nullptr;
+  model::StateCensus* const counted = request.face == Face::state ? census.census : nullptr;
+  const auto place = [&](const DiffSide& side) {
+    const DiffRow& row = side.rows().front();
+    return counted != nullptr ? counted->rows_before(*row.batch, row.row) : 0;
+  };
+  model::UnitCache units;
+  DiffSide side_a(a, request, units, counting);
+  DiffSide side_b(b, request, units, nullptr);
   DiffSummary summary;
-  // Both sides must be filled, whatever the first one returns.
-  while (std::max(side_a.fill_one(), side_b.fill_one())) {
+  for (;;) {
+    summary.same += side_a.skip_equal(side_b);
+    // Both sides must be filled, whatever the first one returns.
+    if (!std::max(side_a.fill_one(), side_b.fill_one()) || side_a.failed() || side_b.failed()) {
+      break;
+    }
     if (!side_a.rows().empty() && !side_b.rows().empty() &&
         side_a.rows().front().key == side_b.rows().front().key) {
       side_a.pop();
@@ -231,22 +356,27 @@ Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanReque
     }
     side_a.fill_window();
     side_b.fill_window();
-    const auto [skip_a, skip_b] = nearest_common(side_a, side_b);
-    for (std::size_t i = 0; i < skip_a + skip_b; ++i) {
-      const bool in_a = i < skip_a;
+    auto [skip_a, skip_b] = nearest_common(side_a, side_b);
+    while (skip_a + skip_b != 0) {
+      const bool in_a = skip_b == 0 || (skip_a != 0 && place(side_a) <= place(side_b));
       DiffSide& side = in_a ? side_a : side_b;
+      const DiffRow& row = side.rows().front();
+      --(in_a ? skip_a : skip_b);
       ++(in_a ? summary.only_a : summary.only_b);
+      if (counting != nullptr) {
+        counting->exclude(*row.batch, row.row);
+        summary.stopped = census.stop_if_abandoned && counting->abandoned();
+      }
       if (handler) {
-        const DiffRow& row = side.rows().front();
         std::string line;
         (in_a ? a : b)
             .view->render(request.face, model::slice_batch(*row.batch, row.row, 1), render, line);
         VARVE_ASSIGN(const bool more,
                      handler(in_a, std::string_view(line).substr(0, line.find('\n'))));
-        if (!more) {
-          summary.stopped = true;
-          return summary;
-        }
+        summary.stopped = summary.stopped || !more;
+      }
+      if (summary.stopped) {
+        return summary;
       }
       side.pop();
     }

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "model/resumable_sink.hpp"
 #include "store/change_watch.hpp"
 
 namespace varve::store {
@@ -56,14 +57,63 @@ struct FollowCursor {
   std::optional<std::uint64_t> epoch;  // of the log that they stand in, if the format counts them
 };
 
+// Where the format may resume its scan, with FollowCursor's count and digest at that place.
+struct FollowBookmark {
+  std::any place;
+  std::uint64_t rows = 0;
+  std::size_t digest = 0;
+};
+
+// A log that restarted between two polls may look like the previous one, above all if both are
+// empty. Returns true if it did.
+bool enter_epoch(std::uint64_t epoch, FollowCursor& cursor, FollowOutput& output) {
+  const bool restarted = cursor.epoch && cursor.epoch != epoch;
+  if (restarted) {
+    output.restarted(
+        "the log restarted since the last poll; records appended just before that may be missing "
+        "here (`varve state` includes their effect)");
+    cursor = {};
+  }
+  cursor.epoch = epoch;
+  return restarted;
+}
+
 // Prints the rows behind the cursor and moves it on.
-class FollowSink final : public BatchSink {
+class FollowSink final : public model::ResumableSink {
  public:
   FollowSink(FollowOutput& output, StoreView& view, const RenderOptions& render,
-             FollowCursor& cursor, std::uint64_t& left)
-      : output_(output), view_(view), render_(render), cursor_(cursor), left_(left) {}
+             FollowCursor& cursor, FollowBookmark& bookmark, std::uint64_t& left)
+      : output_(output),
+        view_(view),
+        render_(render),
+        cursor_(cursor),
+        bookmark_(bookmark),
+        left_(left) {}
+
+  void resume() override {
+    seen_ = bookmark_.rows;
+    digest_ = bookmark_.digest;
+    resumed_ = true;
+  }
+  void set_bookmark(std::any place) override { reached_ = std::move(place); }
+  void set_epoch(std::uint64_t epoch) override {
+    // The format may begin its scan again, as long as it has delivered nothing.
+    seen_ = digest_ = 0;
+    resumed_ = false;
+    reached_.reset();
+    enter_epoch(epoch, cursor_, output_);
+  }
+  // To be called after a successful scan.
+  void move_bookmark() {
+    if (reached_.has_value() && !stopped_) {
+      bookmark_ = {std::move(reached_), seen_, digest_};
+    } else if (!resumed_) {
+      bookmark_ = {};
+    }
+  }
 
   Result<bool> consume(Batch batch) override {
+    stopped_ = true;
     std::string text;
     view_.render(Face::log, batch, render_, text);
     const std::vector<Field>& fields = batch.schema->fields;
@@ -87,12 +137,15 @@ class FollowSink final : public BatchSink {
         return false;
       }
     }
+    stopped_ = false;
     return true;
   }
   // Whether the log, looked at to its end, is another one than that whose rows were printed.
   bool rewritten() const { return rewritten_ || seen_ < cursor_.rows; }
 
  private:
+  const std::any& last_bookmark() const override { return bookmark_.place; }
+
   // Of a log without sequences: whether the row is behind those that were printed.
   bool is_new(std::string_view line) {
     const bool is_behind = seen_++ >= cursor_.rows;
@@ -110,7 +163,11 @@ class FollowSink final : public BatchSink {
   StoreView& view_;
   const RenderOptions& render_;
   FollowCursor& cursor_;
+  FollowBookmark& bookmark_;
   std::uint64_t& left_;
+  std::any reached_;
+  bool resumed_ = false;
+  bool stopped_ = false;
   std::uint64_t seen_ = 0;
   std::size_t digest_ = 0;
   bool rewritten_ = false;
@@ -198,41 +255,33 @@ class Follower {
       request.predicate.seq_first =
           std::max(*cursor_.next_seq, request.predicate.seq_first.value_or(0));
     }
-    FollowSink sink(output_, *view, request_.render, cursor_, left_);
+    FollowSink sink(output_, *view, request_.render, cursor_, bookmark_, left_);
     VARVE_ASSIGN(const ScanSummary summary, view->scan(request, sink, findings_));
     if (!format_.has_seq() && left_ != 0 && summary.verdict <= Verdict::torn && sink.rewritten()) {
-      output_.restarted("the log was rewritten; printed from its beginning");
+      output_.restarted("the log was rewritten; printing it from the beginning");
       cursor_ = {};
+      bookmark_ = {};
       return look_once();
     }
+    sink.move_bookmark();
     if (summary.verdict != Verdict::torn) {
       verdict_ = worse(verdict_, summary.verdict);
     }
     return {};
   }
 
-  // A log that began anew between two looks may look like the one before, above all if both are
-  // empty. What was appended to the old one behind the last look is in no log any more.
+  // Of a log with sequence numbers; the scan of any other reports the epoch itself.
   void note_epoch(StoreView& view, ScanRequest request) {
-    if (format_.has_seq()) {
-      if (std::exchange(asked_for_epoch_, true) && !cursor_.epoch) {
-        return;  // the sequences of this store never start again
-      }
-      request.predicate.seq_first = UINT64_MAX;  // the cheapest plan
+    if (!format_.has_seq() || (std::exchange(asked_for_epoch_, true) && !cursor_.epoch)) {
+      return;
     }
+    request.predicate.seq_first = UINT64_MAX;  // the cheapest plan
     const auto plan = view.plan(request);
     const Json* const member = plan ? plan->find("epoch") : nullptr;
     const std::uint64_t* const epoch = member != nullptr ? member->as_uint64() : nullptr;
-    if (epoch == nullptr) {
-      return;  // a format without them, or a store whose scan will say what is wrong
+    if (epoch != nullptr && enter_epoch(*epoch, cursor_, output_)) {
+      bookmark_ = {};
     }
-    if (cursor_.epoch && cursor_.epoch != *epoch) {
-      output_.restarted(
-          "the log restarted since the last poll; records from before that may "
-          "be missing here (`varve state` shows their effect)");
-      cursor_ = {};
-    }
-    cursor_.epoch = *epoch;
   }
 
   bool asked_for_epoch_ = false;
@@ -242,6 +291,7 @@ class Follower {
   FollowOutput& output_;
   NewFindings findings_;
   FollowCursor cursor_;
+  FollowBookmark bookmark_;
   std::uint64_t left_ = request_.scan.limit;
   std::optional<FollowClock::time_point> failing_since_;
   bool news_ = false;

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Delivers the log of a store, and then each record that a writer appends.
 //
-// The store is polled and opened again whenever its files change. A log with sequence numbers is
-// resumed after the last one delivered. Any other log is read from its start, and a digest of the
-// rows already delivered shows whether it was rewritten.
+// The store is polled and opened again whenever its files change. Each scan starts at the bookmark
+// that the previous one left (model/resumable_sink.hpp). Where that no longer applies, a log with
+// sequence numbers is resumed after the last one delivered. Any other log is read from its start,
+// and a digest of the rows already delivered shows whether it was rewritten.
 #pragma once
 
 #include <chrono>

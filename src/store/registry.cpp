@@ -7,10 +7,13 @@
 #include "jss/commands/backup.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/sql_names.hpp"
+#include "jss/state/census.hpp"
 #include "kladde/commands/backup.hpp"
 #include "kladde/commands/view.hpp"
 #include "store/backup_rules.hpp"
+#include "store/diff.hpp"
 #include "store/open.hpp"
+#include "store/read_passes.hpp"
 #include "store/sql_names.hpp"
 #include "tay/commands/backup.hpp"
 #include "tay/commands/view.hpp"
@@ -45,6 +48,29 @@ model::ExplainDifferences store::backup_rule(const Format& format) {
          : &format == &tay::format()    ? tay::explain_backup_differences
          : &format == &jss::format()    ? jss::explain_backup_differences
                                         : nullptr;
+}
+
+Result<std::unique_ptr<model::StateCensus>> store::state_census(const Format& format,
+                                                                const ScanRequest& request) {
+  if (format.name() != jss::format().name()) {
+    return nullptr;
+  }
+  return jss::make_census(request);
+}
+
+double store::read_passes(const Format& format, std::string_view verb) {
+  struct Usual {
+    std::string_view format;
+    std::string_view verb;
+    double passes;
+  };
+  static constexpr Usual k_usual[] = {{"jss", "backup", 1}};
+  for (const Usual& usual : k_usual) {
+    if (usual.format == format.name() && usual.verb == verb) {
+      return usual.passes;
+    }
+  }
+  return 1;
 }
 
 bool store::owns_directory(const Format& format) { return format.name() == tay::format().name(); }

@@ -3,10 +3,32 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
+#include "base/sha256_each.hpp"
 #include "base/text_coding.hpp"
+#include "tests/base/random_bytes.hpp"
 
 namespace varve::base {
 namespace {
+
+TEST(Sha256Each, AgreesWithSingleHashesAtEveryLength) {
+  std::mt19937_64 random(1);
+  std::vector<Bytes> messages;
+  for (std::size_t size = 0; size < 300; ++size) {
+    messages.push_back(random_bytes(random, size));
+  }
+  messages.push_back(random_bytes(random, 100'000));
+  std::ranges::shuffle(messages, random);
+  const std::vector<ByteSpan> all(messages.begin(), messages.end());
+  for (const std::size_t count : {std::size_t{0}, std::size_t{1}, std::size_t{2}, all.size()}) {
+    const std::vector<Sha256> digests = sha256_each(std::span(all).first(count));
+    ASSERT_EQ(digests.size(), count);
+    for (std::size_t i = 0; i < count; ++i) {
+      EXPECT_EQ(digests[i], all[i].empty() ? Sha256() : sha256(all[i])) << all[i].size();
+    }
+  }
+}
 
 TEST(Crc, CheckValues) {
   EXPECT_EQ(crc32(as_bytes("123456789")), 0xCBF43926U);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "arena/commands/bookmark.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
@@ -168,6 +169,7 @@ class ForwardScan final : public LogWalkBase {
       : LogWalkBase(request.strict, summary, findings),
         maker_(maker),
         mapper_(request.mapper),
+        follower_(dynamic_cast<model::ResumableSink*>(&sink)),
         delivery_(request, sink, findings, summary) {}
 
   void begin(Output& output, const RawChunk& chunk) {
@@ -197,14 +199,22 @@ class ForwardScan final : public LogWalkBase {
   }
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     count(frames.size());
+    if (follower_ != nullptr && !frames.empty()) {
+      const std::uint64_t end = frames.back().offset + frames.back().header.frame_bytes();
+      VARVE_ASSIGN(FrameBookmark bookmark,
+                   bookmark_at(*context_, {context_->position, end, number_, index_}));
+      follower_->set_bookmark(std::move(bookmark));
+    }
     unfiltered_ += output.unfiltered;
     return delivery_.deliver(std::move(output.batch));
   }
   std::uint64_t unfiltered() const { return unfiltered_; }
+  model::ResumableSink* follower() const { return follower_; }
 
  private:
   RowMaker& maker_;
   const BatchMapper* mapper_;
+  model::ResumableSink* follower_;
   model::ScanDelivery delivery_;
   std::uint64_t unfiltered_ = 0;
 };
@@ -293,7 +303,10 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   const LogRequest wanted = log_request(request);
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
-  VARVE_TRY(walk_requested(map_, request, options, scan));
+  VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
+  if (!resumed.has_value()) {
+    VARVE_TRY(walk_requested(map_, request, options, scan));
+  }
   report_unfiltered(scan.unfiltered(), map_, summary, findings);
   return summary;
 }

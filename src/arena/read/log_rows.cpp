@@ -41,7 +41,11 @@ const Schema& log_schema() {
       {.name = "at.segment", .type = ColumnType::uint32, .role = ColumnRole::position},
       {.name = "at.offset", .type = ColumnType::uint64, .role = ColumnRole::position},
       {.name = "at.global", .type = ColumnType::uint64, .role = ColumnRole::position},
-      {.name = "mutations", .nullable = true, .computed = true, .role = ColumnRole::derived},
+      {.name = "mutations",
+       .nullable = true,
+       .computed = true,
+       .role = ColumnRole::derived,
+       .on_request = true},
   }};
   return schema;
 }

@@ -2,6 +2,7 @@
 #include "jss/codec/bloom.hpp"
 
 #include <array>
+#include <utility>
 
 #include "base/checksum.hpp"
 #include "jss/codec/bloom_partitions.hpp"
@@ -16,20 +17,26 @@ std::uint64_t block_of(std::uint64_t high, std::uint64_t blocks) {
   return static_cast<std::uint64_t>((static_cast<Product>(high) * blocks) >> 64);
 }
 
-// Calls visit(bit) for the key's bits in its block until it returns false.
-template <class Visit>
-bool for_each_bit(std::uint32_t hash_count, std::uint32_t folded, Visit visit) {
-  const auto parts = bloom_parts(hash_count);
-  const auto reciprocals = bloom_reciprocals(hash_count);
+// Unrolled and without branches, because `verify` asks twice for every DID of every block.
+template <std::uint32_t HashCount>
+bool has_all_bits(const std::byte* block, std::uint32_t folded) {
+  constexpr auto k_parts = bloom_parts(HashCount);
+  constexpr auto k_reciprocals = bloom_reciprocals(HashCount);
+  std::uint64_t all = 1;
   std::uint32_t offset = 0;
-  for (std::size_t i = 0; i < parts.size(); ++i) {
-    if (!visit(offset + bloom_remainder(folded, parts[i], reciprocals[i]))) {
-      return false;
-    }
-    offset += parts[i];
+#pragma GCC unroll 17
+  for (std::size_t i = 0; i < HashCount; ++i) {
+    const std::uint32_t bit = offset + bloom_remainder(folded, k_parts[i], k_reciprocals[i]);
+    all &= base::u64le(block + std::size_t{8} * (bit / 64)) >> (bit % 64);
+    offset += k_parts[i];
   }
-  return true;
+  return all != 0;
 }
+
+// Indexed by the hash count less k_min_hash_count.
+constexpr auto k_bit_tests = []<std::uint32_t... I>(std::integer_sequence<std::uint32_t, I...>) {
+  return std::array{&has_all_bits<k_min_hash_count + I>...};
+}(std::make_integer_sequence<std::uint32_t, k_max_hash_count - k_min_hash_count + 1>{});
 
 }  // namespace
 
@@ -85,9 +92,7 @@ void BloomView::prefetch(const BloomKey& key) const {
 
 bool BloomView::may_contain(const BloomKey& key) const {
   const std::byte* block = bits_ + k_bloom_block_bytes * block_of(key.high, parameters_.blocks);
-  return for_each_bit(parameters_.hash_count, key.folded, [&](std::uint32_t bit) {
-    return ((base::u8(block[bit / 8]) >> (bit % 8)) & 1) != 0;
-  });
+  return k_bit_tests[parameters_.hash_count - k_min_hash_count](block, key.folded);
 }
 
 BloomBuilder::BloomBuilder(BloomParameters parameters)
@@ -95,10 +100,14 @@ BloomBuilder::BloomBuilder(BloomParameters parameters)
 
 void BloomBuilder::insert(const BloomKey& key) {
   std::uint64_t* block = words_.data() + 8 * block_of(key.high, parameters_.blocks);
-  for_each_bit(parameters_.hash_count, key.folded, [&](std::uint32_t bit) {
+  const auto parts = bloom_parts(parameters_.hash_count);
+  const auto reciprocals = bloom_reciprocals(parameters_.hash_count);
+  std::uint32_t offset = 0;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    const std::uint32_t bit = offset + bloom_remainder(key.folded, parts[i], reciprocals[i]);
     block[bit / 64] |= std::uint64_t{1} << (bit % 64);
-    return true;
-  });
+    offset += parts[i];
+  }
   ++count_;
 }
 

@@ -7,6 +7,7 @@
 
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/commands/append_groups.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/event_line.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -44,11 +45,14 @@ Result<std::optional<std::int64_t>> latest_time(io::FileSystem& files, const std
 }
 
 // Lines of CONTRACT section 5, or of either stream, into a writer.
-class LineAppender final : public model::SkippingAppender, public model::LineWarnings {
+class LineAppender final : public model::SkippingAppender,
+                           public model::LineWarnings,
+                           public BlockGroups {
  public:
   LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment, io::FileSystem& files,
                std::string path)
-      : writer_(std::move(writer)),
+      : BlockGroups(*writer, environment),
+        writer_(std::move(writer)),
         environment_(environment),
         files_(files),
         path_(std::move(path)) {}
@@ -82,8 +86,11 @@ class LineAppender final : public model::SkippingAppender, public model::LineWar
  private:
   Result<void> append(const Event& event) {
     VARVE_TRY(writer_->append(event));
-    latest_ = std::max(latest_, std::optional(event.witnessed_at));
+    appended_up_to(event.witnessed_at);
     return {};
+  }
+  void appended_up_to(std::int64_t witnessed_at) override {
+    latest_ = std::max(latest_, std::optional(witnessed_at));
   }
 
   // Streams deliver at least once, so an event with a used seq is a repeat. If it is newer than the

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "base/pipeline.hpp"
@@ -14,6 +15,8 @@
 #include "jss/read/log_order.hpp"
 #include "jss/read/row_batch.hpp"
 #include "jss/read/scan_plan.hpp"
+#include "model/resumable_sink.hpp"
+#include "model/unit_cache.hpp"
 
 namespace varve::jss {
 
@@ -33,6 +36,15 @@ struct Task {
   Batch batch;
 };
 
+// The end of the last member, as an earlier scan found it (model/resumable_sink.hpp).
+struct BlockBookmark {
+  std::string label;
+  bool sealed = false;
+  model::FileMark mark;      // after the last frame, or after the header of a sealed segment
+  std::uint32_t blocks = 0;  // before the mark
+  std::optional<BlockRows> last_rows = std::nullopt;
+};
+
 // Gives the tasks of all members, in order.
 class TaskSource {
  public:
@@ -42,6 +54,32 @@ class TaskSource {
     options_.walk.policy = request.strict ? WalkPolicy::strict : WalkPolicy::report;
     options_.walk.max_memory_bytes = request.max_memory_bytes;
   }
+
+  // Leaves out what precedes the bookmark, if that still applies. `last` may be null. From now on
+  // the source also finds the next bookmark.
+  bool resume(const BlockBookmark* last) {
+    bookmarks_ = true;
+    const std::vector<Member>& members = archive_.members();
+    const auto member =
+        last != nullptr ? std::ranges::find(members, last->label, &Member::label) : members.end();
+    if (member == members.end()) {
+      return false;
+    }
+    const auto index = static_cast<std::size_t>(member - members.begin());
+    const auto segment = archive_.open_file(index);
+    if (!segment || (*segment)->file->size() < last->mark.offset() ||
+        !last->mark.matches((*segment)->file->file())) {
+      return false;
+    }
+    first_member_ = members_done_ = last->sealed && index + 1 == members.size() ? index + 1 : index;
+    if (!last->sealed && (*segment)->head.state == SegmentState::active) {
+      resumed_ = *last;
+    }
+    return true;
+  }
+  // Whether the first blocks directly follow those of the earlier scan.
+  bool resumes_within_segment() const { return resumed_.has_value(); }
+  std::optional<BlockBookmark>& bookmark() { return bookmark_; }
 
   // Errors end the input; the caller looks at error() then.
   std::optional<Task> next() {
@@ -61,14 +99,14 @@ class TaskSource {
       }
       const std::size_t step = members_done_++;
       member_ = request_.reverse ? archive_.members().size() - 1 - step : step;
-      auto plan = plan_member(archive_, member_, query_, options_);
+      auto plan = plan_next();
       if (!plan) {
         error_ = std::move(plan).error();
         return std::nullopt;
       }
       position_ = 0;
       Task task;
-      if (auto gap = step != 0 ? gap_passed() : std::nullopt) {
+      if (auto gap = step != first_member_ ? gap_passed() : std::nullopt) {
         task.before.push_back(*std::move(gap));
       }
       if (plan->segment) {
@@ -86,6 +124,40 @@ class TaskSource {
   const std::optional<Error>& error() const { return error_; }
 
  private:
+  Result<MemberPlan> plan_next() {
+    first_block_ = 0;
+    VARVE_ASSIGN(MemberPlan plan, resumed_ && member_ == first_member_
+                                      ? plan_after(*resumed_)
+                                      : plan_member(archive_, member_, query_, options_));
+    if (bookmarks_ && member_ + 1 == archive_.members().size()) {
+      VARVE_ASSIGN(const auto segment, plan.segment ? plan.segment : archive_.open_file(member_));
+      const bool sealed = segment->head.state == SegmentState::sealed;
+      if (sealed || segment->head.state == SegmentState::active) {
+        VARVE_ASSIGN(const model::FileMark mark,
+                     model::FileMark::at(segment->file->file(),
+                                         sealed ? k_header_bytes : plan.walk.frames_end));
+        bookmark_ = {archive_.members()[member_].label, sealed, mark,
+                     first_block_ + static_cast<std::uint32_t>(plan.walk.frames.size())};
+      }
+    }
+    return plan;
+  }
+
+  Result<MemberPlan> plan_after(const BlockBookmark& last) {
+    PlanOptions from_mark = options_;
+    from_mark.walk.from = last.mark.offset();
+    VARVE_ASSIGN(MemberPlan plan, plan_member(archive_, member_, query_, from_mark));
+    if (plan.segment && plan.segment->head.state == SegmentState::active &&
+        plan.walk.tail == TailState::whole && plan.walk.gaps.empty()) {
+      first_block_ = last.blocks;
+      return plan;
+    }
+    // Only a walk over all frames can distinguish an unfinished footer from damage.
+    VARVE_ASSIGN(plan, plan_member(archive_, member_, query_, options_));
+    std::erase_if(plan.frames, [&](std::uint32_t frame) { return frame < last.blocks; });
+    return plan;
+  }
+
   // Of segments that are missing between this member and the one looked at before it, if rows of
   // theirs were asked for.
   std::optional<Finding> gap_passed() const {
@@ -105,14 +177,14 @@ class TaskSource {
     task.segment = plan_->segment;
     task.member = member_;
     task.frame = plan_->walk.frames[at];
-    task.block = static_cast<std::uint32_t>(at);
+    task.block = first_block_ + static_cast<std::uint32_t>(at);
     const auto& gaps = plan_->walk.gaps;
     const auto gap = std::ranges::lower_bound(gaps, at, {}, &WalkGap::before_frame);
     if (gap != gaps.end() && gap->before_frame == at) {
       task.before.push_back(gap_finding(*task.segment->file, *gap));
     }
     if (task.frame.prefix_differs()) {
-      task.before.push_back(prefix_finding(*task.segment->file, task.frame, at));
+      task.before.push_back(prefix_finding(*task.segment->file, task.frame, task.block));
     }
     return task;
   }
@@ -142,6 +214,11 @@ class TaskSource {
   std::optional<MemberPlan> plan_;
   std::size_t position_ = 0;
   std::optional<Error> error_;
+  bool bookmarks_ = false;
+  std::size_t first_member_ = 0;
+  std::uint32_t first_block_ = 0;         // of plan_'s walk
+  std::optional<BlockBookmark> resumed_;  // within first_member_
+  std::optional<BlockBookmark> bookmark_;
 };
 
 // What the workers and the ordered end of one scan share.
@@ -159,6 +236,10 @@ class LogScan {
     for (unsigned i = 0; i < base::thread_count(request.threads); ++i) {
       readers_.emplace_back(request.max_memory_bytes);
     }
+    if (auto* const sharing = dynamic_cast<model::UnitSharingSink*>(&sink)) {
+      units_ = &sharing->units();
+      decoders_.resize(readers_.size());
+    }
   }
 
   // On a worker.
@@ -166,15 +247,18 @@ class LogScan {
     if (!task.segment) {
       return;
     }
-    std::shared_ptr<BatchMemory> memory = pool_.take(worker);
-    auto fault = readers_[worker].read(*task.segment, task.frame, task.block, memory->block);
-    if (!fault) {
-      task.error = std::move(fault).error();
-      return;
-    }
-    if (*fault) {
-      task.fault = *std::move(fault);
-      return;
+    std::shared_ptr<BatchMemory> memory = shared_block(task, worker);
+    if (!memory) {
+      memory = pool_.take(worker);
+      auto fault = readers_[worker].read(*task.segment, task.frame, task.block, memory->block);
+      if (!fault) {
+        task.error = std::move(fault).error();
+        return;
+      }
+      if (*fault) {
+        task.fault = *std::move(fault);
+        return;
+      }
     }
     const Member& member = archive_.members()[task.member];
     const BlockColumns& columns = memory->block.columns;
@@ -221,14 +305,54 @@ class LogScan {
 
   const std::optional<Error>& error() const { return error_; }
   ScanSummary summary() const { return summary_; }
+  const std::optional<BlockRows>& last_rows() const { return last_rows_; }
+  // The rows that precede the scan's first block.
+  void start_after(const BlockRows& rows) {
+    last_rows_ = rows;
+    std::ignore = order_.follow(rows);
+  }
 
  private:
+  // The block, decoded by this scan or by another that met the same bytes. Null if it is large or
+  // fails, which the ordinary read then reports.
+  std::shared_ptr<BatchMemory> shared_block(const Task& task, unsigned worker) {
+    constexpr std::uint64_t k_max_shared_bytes = std::uint64_t{4} << 20;
+    const std::uint64_t max_bytes = std::min(k_max_shared_bytes, request_.max_memory_bytes);
+    if (units_ == nullptr || task.frame.frame_bytes > max_bytes) {
+      return nullptr;
+    }
+    base::Buffer frame;
+    const auto size = static_cast<std::size_t>(task.frame.frame_bytes);
+    if (!task.segment->file->read({frame.reserve(size), size}, task.frame.zstd_offset())) {
+      return nullptr;
+    }
+    frame.set_size(size);
+    struct Borrower {
+      model::UnitCache::Decoded decoded;
+      BatchMemory memory;
+    };
+    const auto borrower = std::make_shared<Borrower>();
+    borrower->decoded = units_->decoded(std::move(frame), [&](base::ByteSpan bytes) {
+      std::shared_ptr<BatchMemory> own = pool_.take(worker);
+      return decoders_[worker].decode(bytes, max_bytes, own->block) ? nullptr : own;
+    });
+    if (!borrower->decoded) {
+      return nullptr;
+    }
+    borrower->memory.block.columns =
+        static_cast<const BatchMemory*>(borrower->decoded.get())->block.columns;
+    return {borrower, &borrower->memory};
+  }
+
   // Once a segment: all blocks of an old copy come again. False stops the scan.
   bool tell_overlap(Task& task) {
     if (!task.rows) {
       return true;
     }
-    const auto follows = order_.follow(*std::move(task.rows));
+    const auto follows = order_.follow(*task.rows);
+    if (follows) {
+      last_rows_ = std::move(task.rows);
+    }
     if (follows || overlapping_ == follows.error().path) {
       return true;
     }
@@ -242,7 +366,10 @@ class LogScan {
   const Projection& projection_;
   BatchPool pool_;
   std::deque<BlockReader> readers_;  // one a worker
+  model::UnitCache* units_ = nullptr;
+  std::vector<FrameDecoder> decoders_;  // one per worker, for units_
   LogOrder order_;
+  std::optional<BlockRows> last_rows_;
   bool tell_order_;
   std::string overlapping_;  // the segment that was told last
   std::optional<Error> error_;
@@ -280,6 +407,14 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
+  auto* const follower = dynamic_cast<model::ResumableSink*>(&sink);
+  if (follower != nullptr && source.resume(follower->bookmark<BlockBookmark>())) {
+    follower->resume();
+    if (const auto& rows = follower->bookmark<BlockBookmark>()->last_rows;
+        rows && source.resumes_within_segment()) {
+      scan.start_after(*rows);
+    }
+  }
   // Each of a thread's two blocks may keep a segment open, in up to four scans of a join or diff.
   const unsigned threads =
       io::threads_within_descriptor_limit(base::thread_count(request.threads), 2 * 4);
@@ -292,6 +427,10 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   if (source.error()) {
     return std::unexpected(*source.error());
+  }
+  if (follower != nullptr && source.bookmark()) {
+    source.bookmark()->last_rows = scan.last_rows();
+    follower->set_bookmark(*std::move(source.bookmark()));
   }
   return scan.summary();
 }

@@ -59,12 +59,23 @@ std::optional<base::Bytes> parse_cid(std::string_view text) {
   return cid;
 }
 
-void append_record_cid(std::string& out, base::ByteSpan payload) {
+char* write_record_cid(char* to, const base::Sha256& digest) {
   std::array<std::byte, k_record_prefix.size() + sizeof(base::Sha256)> cid;
-  const base::Sha256 digest = base::sha256(payload);
   std::memcpy(cid.data(), k_record_prefix.data(), k_record_prefix.size());
   std::memcpy(cid.data() + k_record_prefix.size(), digest.data(), digest.size());
-  append_cid_text(out, cid);
+  *to = 'b';
+  return base::write_base32(to + 1, cid);
+}
+
+void append_digest_cid(std::string& out, const base::Sha256& digest) {
+  const std::size_t before = out.size();
+  out.resize_and_overwrite(before + k_record_cid_chars, [&](char* data, std::size_t) {
+    return static_cast<std::size_t>(write_record_cid(data + before, digest) - data);
+  });
+}
+
+void append_record_cid(std::string& out, base::ByteSpan payload) {
+  append_digest_cid(out, base::sha256(payload));
 }
 
 }  // namespace varve::jss

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 
 namespace varve::jss {
 
@@ -25,5 +26,9 @@ std::optional<base::Bytes> parse_cid(std::string_view text);
 
 // Appends the text of the CID of a record block: dag-cbor, SHA-256 of `payload`.
 void append_record_cid(std::string& out, base::ByteSpan payload);
+// The same from the payload's digest.
+void append_digest_cid(std::string& out, const base::Sha256& digest);
+// Writes k_record_cid_chars characters and returns their end.
+char* write_record_cid(char* to, const base::Sha256& digest);
 
 }  // namespace varve::jss

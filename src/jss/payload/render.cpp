@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Rows as JSON Lines (CONTRACT section 5). On the hot path of `cat`: the short fields of a row are
-// written into one piece of memory without checks between them.
+// Rows as JSON Lines (CONTRACT sections 5 and 6). On the hot path of `cat` and `state`: the short
+// fields of a row are written into one piece of memory without checks between them.
+#include <algorithm>
+#include <array>
 #include <charconv>
 #include <string>
 #include <string_view>
 
 #include "base/escaped_text.hpp"
 #include "base/json_writer.hpp"
+#include "base/sha256_each.hpp"
+#include "engine/json_line.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/payload/cid.hpp"
+#include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/render_payload.hpp"
 #include "jss/payload/render_streams.hpp"
@@ -17,7 +23,7 @@ namespace varve::jss {
 
 namespace {
 
-// More than the keys, numbers and kind of a line take.
+// More than the keys, numbers, kind and CID of a line take.
 constexpr std::size_t k_fixed_room_bytes = 320;
 
 char* put(char* to, std::string_view text) {
@@ -25,30 +31,44 @@ char* put(char* to, std::string_view text) {
   return to + text.size();
 }
 
-template <class T>
-char* put_number(char* to, T value) {
-  return std::to_chars(to, to + 24, value).ptr;
-}
-
-// Writes rows of one batch.
+// Writes rows of one batch of either face.
 class LineWriter {
  public:
-  LineWriter(const Batch& batch, const RenderOptions& options, std::string& out)
-      : c_(batch.columns), options_(options), out_(out) {
-    at_ = ",\"at\":{\"segment\":";
-    base::append_json_text_or_bytes(at_, c_[k_log_at_segment].bytes(0));
-    at_ += ",\"block\":";
-    base::append_integer(at_, number<std::uint32_t>(k_log_at_block, 0));
-    at_ += ",\"row\":";
+  LineWriter(Face face, const Batch& batch, const RenderOptions& options, std::string& out)
+      : log_(face == Face::log),
+        c_(batch.columns),
+        texts_(&c_[log_ ? std::size_t{k_log_did} : k_state_did]),
+        payloads_(c_[log_ ? std::size_t{k_log_payload} : k_state_payload]),
+        options_(options),
+        out_(out) {
+    if (log_) {
+      at_ = ",\"at\":{\"segment\":";
+      base::append_json_text_or_bytes(at_, c_[k_log_at_segment].bytes(0));
+      at_ += ",\"block\":";
+      base::append_integer(at_, number<std::uint32_t>(k_log_at_block, 0));
+      at_ += ",\"row\":";
+    }
   }
 
-  void write(std::size_t row) {
-    const base::ByteSpan payload = base::as_bytes(text(k_log_payload, row));
-    write_fields(row);
-    append_payload_members(out_, is_materialization(kind_of(row)), payload, options_);
-    out_ += at_;
-    base::append_integer(out_, number<std::uint32_t>(k_log_at_row, row));
-    out_ += "}}\n";
+  void write_all(std::size_t rows) {
+    std::vector<base::ByteSpan> records(rows);
+    std::size_t payload_bytes = 0;
+    for (std::size_t row = 0; row < rows; ++row) {
+      if (!log_ || is_materialization(kind_of(row))) {
+        records[row] = base::as_bytes(payloads_.bytes(row));
+        payload_bytes += records[row].size();
+      }
+    }
+    const std::vector<base::Sha256> digests = base::sha256_each(records);
+    const std::size_t printed_bytes = options_.payload == PayloadForm::none ? 0 : payload_bytes;
+    out_.reserve(out_.size() + rows * (k_fixed_room_bytes + 100) + printed_bytes * 3 / 2);
+    for (std::size_t row = 0; row < rows; ++row) {
+      const base::Sha256* const digest = records[row].empty() ? nullptr : &digests[row];
+      if (digest == nullptr || !write_plain(row, records[row], *digest)) {
+        write_any(row, digest);
+      }
+      write_end(row);
+    }
   }
 
   Event event(std::size_t row) const {
@@ -57,111 +77,163 @@ class LineWriter {
     e.witnessed_at = number<std::int64_t>(k_log_witnessed_at, row);
     e.indexed_at = number<std::int64_t>(k_log_indexed_at, row);
     e.kind = kind_of(row);
-    e.did = text(k_log_did, row);
-    e.collection = text(k_log_collection, row);
-    e.rkey = text(k_log_rkey, row);
-    e.rev = text(k_log_rev, row);
-    e.payload = base::as_bytes(text(k_log_payload, row));
+    e.did = c_[k_log_did].bytes(row);
+    e.collection = c_[k_log_collection].bytes(row);
+    e.rkey = c_[k_log_rkey].bytes(row);
+    e.rev = c_[k_log_rev].bytes(row);
+    e.payload = base::as_bytes(payloads_.bytes(row));
     return e;
   }
 
  private:
   // A column that the scan was not asked for reads as zeros and empty texts.
   template <class T>
-  T number(LogColumn column, std::size_t row) const {
+  T number(std::size_t column, std::size_t row) const {
     return c_[column].layout == Column::Layout::absent ? T{} : c_[column].value<T>(row);
   }
-  std::string_view text(LogColumn column, std::size_t row) const { return c_[column].bytes(row); }
   std::uint8_t kind_of(std::size_t row) const { return number<std::uint8_t>(k_log_kind, row); }
+
+  // fill(to) writes at most `most` bytes and returns their end, or null to keep none of them.
+  template <class Fill>
+  bool append(std::size_t most, Fill fill) {
+    const std::size_t before = out_.size();
+    out_.resize_and_overwrite(before + most, [&](char* data, std::size_t) {
+      const char* const end = fill(data + before);
+      return end != nullptr ? static_cast<std::size_t>(end - data) : before;
+    });
+    return out_.size() != before;
+  }
 
   template <class T>
   char* put_wide(char* to, T value) const {
-    if (!options_.int64_as_string) {
-      return put_number(to, value);
-    }
-    *to++ = '"';
-    to = put_number(to, value);
-    *to++ = '"';
-    return to;
+    *to = '"';
+    to += options_.int64_as_string ? 1 : 0;
+    to = std::to_chars(to, to + 24, value).ptr;
+    *to = '"';
+    return to + (options_.int64_as_string ? 1 : 0);
   }
 
-  // Everything before the payload. Strings that are no UTF-8 (rare) take the slow way.
-  void write_fields(std::size_t row) {
-    const std::string_view strings[] = {text(k_log_did, row), text(k_log_collection, row),
-                                        text(k_log_rkey, row), text(k_log_rev, row)};
-    std::size_t room = k_fixed_room_bytes;
-    for (const std::string_view s : strings) {
-      room += s.size() * base::k_max_escaped_bytes + base::k_copy_slack_bytes;
+  // Up to the key of the DID.
+  char* put_start(char* to, std::size_t row) const {
+    if (!log_) {
+      return put(to, "{\"did\":");
     }
-    const std::size_t before = out_.size();
-    bool fits = true;
-    out_.resize_and_overwrite(before + room, [&](char* data, std::size_t) {
-      char* to = put_numbers(data + before, row);
-      static constexpr std::string_view k_keys[] = {",\"did\":\"", ",\"collection\":\"",
-                                                    ",\"rkey\":\"", ",\"rev\":\""};
-      for (std::size_t i = 0; i < 4 && fits; ++i) {
-        to = put(to, k_keys[i]);
-        char* const end = base::write_escaped(to, strings[i]);
-        fits = end != nullptr;
-        to = fits ? end : to;
-        *to++ = '"';
-      }
-      return fits ? static_cast<std::size_t>(to - data) : before;
-    });
-    if (!fits) {
-      write_fields_slowly(row, strings);
-    }
-  }
-
-  char* put_numbers(char* to, std::size_t row) const {
     to = put_wide(put(to, "{\"seq\":"), number<std::uint64_t>(k_log_seq, row));
     to = put_wide(put(to, ",\"witnessed_at\":"), number<std::int64_t>(k_log_witnessed_at, row));
     to = put_wide(put(to, ",\"indexed_at\":"), number<std::int64_t>(k_log_indexed_at, row));
-    to = put(put(to, ",\"kind\":\""), k_kind_names[kind_of(row)]);
-    *to++ = '"';
-    return to;
+    return put(put(put(to, ",\"kind\":\""), k_kind_names[kind_of(row)]), "\",\"did\":");
   }
 
-  void write_fields_slowly(std::size_t row, const std::string_view (&strings)[4]) {
-    const std::size_t before = out_.size();
-    out_.resize_and_overwrite(before + k_fixed_room_bytes, [&](char* data, std::size_t) {
-      return static_cast<std::size_t>(put_numbers(data + before, row) - data);
-    });
-    static constexpr std::string_view k_keys[] = {
-        ",\"did\":", ",\"collection\":", ",\"rkey\":", ",\"rev\":"};
-    for (std::size_t i = 0; i < 4; ++i) {
-      out_ += k_keys[i];
-      base::append_json_text_or_bytes(out_, strings[i]);
+  // The common row: texts without escapes, and a record that becomes JSON. False for any other,
+  // with nothing written.
+  bool write_plain(std::size_t row, base::ByteSpan record, const base::Sha256& digest) {
+    if (options_.payload != PayloadForm::json || record.size() == 1) {
+      return false;
     }
+    const std::string_view did = texts_[0].bytes(row);
+    const std::string_view collection = texts_[1].bytes(row);
+    const std::string_view rkey = texts_[2].bytes(row);
+    const std::string_view rev = texts_[3].bytes(row);
+    const std::size_t before = out_.size();
+    const auto fields = [&](char* to) {
+      bool plain = true;
+      const auto put_text = [&](char* at, std::string_view text) {
+        plain = base::detail::copy_plain(at, text) && plain;
+        return at + text.size();
+      };
+      to = put_text(put(put_start(to, row), "\""), did);
+      to = put_text(put(to, "\",\"collection\":\""), collection);
+      to = put_text(put(to, "\",\"rkey\":\""), rkey);
+      to = put_text(put(to, "\",\"rev\":\""), rev);
+      to = put(write_record_cid(put(to, "\",\"cid\":\""), digest), "\",\"record\":");
+      return plain ? to : nullptr;
+    };
+    if (append(k_fixed_room_bytes + did.size() + collection.size() + rkey.size() + rev.size(),
+               fields) &&
+        !append_dag_cbor_json(out_, record)) {
+      return true;
+    }
+    out_.resize(before);
+    return false;
   }
 
+  void write_any(std::size_t row, const base::Sha256* digest) {
+    static constexpr std::array<std::string_view, 4> k_keys = {
+        "", ",\"collection\":", ",\"rkey\":", ",\"rev\":"};
+    append(k_fixed_room_bytes, [&](char* to) { return put_start(to, row); });
+    for (std::size_t i = 0; i < k_keys.size(); ++i) {
+      const std::string_view text = texts_[i].bytes(row);
+      const bool is_text =
+          append(k_fixed_room_bytes + text.size() * base::k_max_escaped_bytes, [&](char* to) {
+            to = base::write_escaped(put(put(to, k_keys[i]), "\""), text);
+            return to != nullptr ? put(to, "\"") : nullptr;
+          });
+      if (!is_text) {
+        base::append_json_bytes(out_ += k_keys[i], base::as_bytes(text));
+      }
+    }
+    append_payload_members(out_, digest, base::as_bytes(payloads_.bytes(row)), options_);
+  }
+
+  void write_end(std::size_t row) {
+    append(at_.size() + 40, [&](char* to) {
+      if (!log_) {
+        return put(put_wide(put(to, ",\"seq\":"), number<std::uint64_t>(k_state_seq, row)), "}\n");
+      }
+      to = put(to, at_);
+      return put(std::to_chars(to, to + 24, number<std::uint32_t>(k_log_at_row, row)).ptr, "}}\n");
+    });
+  }
+
+  bool log_;
   const std::vector<Column>& c_;
+  const Column* texts_;  // did, collection, rkey and rev
+  const Column& payloads_;
   const RenderOptions& options_;
   std::string& out_;
   std::string at_;  // the part of `at` that all rows of a block share
 };
 
+bool has_all_state_fields(const Batch& batch) {
+  return std::ranges::none_of(
+      std::array{k_state_did, k_state_collection, k_state_rkey, k_state_rev, k_state_seq},
+      [&](StateColumn column) { return batch.columns[column].layout == Column::Layout::absent; });
+}
+
+// Fields that the scan left out are null.
+void render_projected_state(const Batch& batch, const RenderOptions& options, std::string& out) {
+  model::JsonLine line(out, options);
+  for (std::size_t row = 0; row < batch.rows; ++row) {
+    const base::ByteSpan payload = base::as_bytes(batch.columns[k_state_payload].bytes(row));
+    const base::Sha256 digest = base::sha256(payload);
+    line.columns(batch, k_state_did, k_state_rev, row);
+    append_payload_members(out, payload.empty() ? nullptr : &digest, payload, options);
+    line.column(batch, k_state_seq, row);
+    line.end_line();
+  }
+}
+
 }  // namespace
 
 void View::render(Face face, const Batch& batch, const RenderOptions& options,
                   std::string& out) const {
-  if (face == Face::state) {
-    render_state(batch, options, out);
-    return;
-  }
   if (batch.rows == 0) {
     return;
   }
-  LineWriter writer(batch, options, out);
+  if (face == Face::state && !has_all_state_fields(batch)) {
+    render_projected_state(batch, options, out);
+    return;
+  }
+  LineWriter writer(face, batch, options, out);
+  if (face == Face::state || options.as.empty()) {
+    writer.write_all(batch.rows);
+    return;
+  }
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    if (options.as.empty()) {
-      writer.write(row);
-    } else if (options.as == "v1") {
-      if (append_stream_v1(out, writer.event(row))) {
-        out += '\n';
-      }
-    } else {
+    if (options.as != "v1") {
       append_stream_v2(out, writer.event(row));
+      out += '\n';
+    } else if (append_stream_v1(out, writer.event(row))) {
       out += '\n';
     }
   }

@@ -11,15 +11,15 @@ namespace {
 
 constexpr std::byte k_cbor_null{0xF6};
 
-void append_record(std::string& out, bool wants_cid, base::ByteSpan payload) {
+void append_record(std::string& out, const base::Sha256* digest, base::ByteSpan payload) {
   if (payload.empty()) {
     out += ",\"cid\":null,\"record\":null";
     return;
   }
   const std::size_t before = out.size();
-  if (wants_cid) {
+  if (digest != nullptr) {
     out += ",\"cid\":\"";
-    append_record_cid(out, payload);
+    append_digest_cid(out, *digest);
     out += "\",\"record\":";
   } else {
     out += ",\"cid\":null,\"record\":";
@@ -37,17 +37,16 @@ void append_record(std::string& out, bool wants_cid, base::ByteSpan payload) {
 
 }  // namespace
 
-void append_payload_members(std::string& out, bool is_record, base::ByteSpan payload,
+void append_payload_members(std::string& out, const base::Sha256* digest, base::ByteSpan payload,
                             const RenderOptions& options) {
-  const bool wants_cid = is_record && !payload.empty();
   if (options.payload == PayloadForm::json) {
-    append_record(out, wants_cid, payload);
+    append_record(out, digest, payload);
     return;
   }
   out += ",\"cid\":";
-  if (wants_cid && !check_dag_cbor(payload)) {
+  if (digest != nullptr && !check_dag_cbor(payload)) {
     out += '"';
-    append_record_cid(out, payload);
+    append_digest_cid(out, *digest);
     out += '"';
   } else {
     out += "null";

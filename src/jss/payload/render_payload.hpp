@@ -4,14 +4,14 @@
 
 #include <string>
 
-#include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::jss {
 
-// Appends `,"cid":...` and the payload in the form asked for. `is_record`: the row carries a
-// record, which has a CID.
-void append_payload_members(std::string& out, bool is_record, base::ByteSpan payload,
+// Appends `,"cid":...` and the payload in the form asked for. `digest` is that of the payload if
+// the row carries a record, and else null.
+void append_payload_members(std::string& out, const base::Sha256* digest, base::ByteSpan payload,
                             const RenderOptions& options);
 
 }  // namespace varve::jss

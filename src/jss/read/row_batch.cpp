@@ -6,6 +6,7 @@
 #include <numeric>
 #include <utility>
 
+#include "base/sha256_each.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 
@@ -82,7 +83,8 @@ class BatchMaker {
 
   std::vector<Column> make() {
     std::vector<Column> columns(k_log_columns);
-    for (std::size_t i = 0; i < k_log_columns; ++i) {
+    // Backwards, so that `cid` can take from `record` which payloads decode.
+    for (std::size_t i = k_log_columns; i-- > 0;) {
       if ((*request_.projection)[i]) {
         columns[i] = make_column(static_cast<LogColumn>(i));
       }
@@ -162,16 +164,30 @@ class BatchMaker {
     return string_column(to.offsets.data(), to.data.data());
   }
 
-  // Appends the value of one row; false if it is null.
-  bool append_computed(LogColumn column, std::uint32_t row, std::string& out) const {
-    const base::ByteSpan payload = base::as_bytes(c_.payload.at(row));
+  std::size_t block_row(std::size_t i) const { return gather_ ? memory_.selection[i] : i; }
+
+  void hash_records() {
+    std::vector<base::ByteSpan> records(rows_);
+    for (std::size_t i = 0; i < rows_; ++i) {
+      if (is_materialization(c_.kind[block_row(i)])) {
+        records[i] = base::as_bytes(c_.payload.at(block_row(i)));
+      }
+    }
+    digests_ = base::sha256_each(records);
+  }
+
+  // Appends the value of one row of the batch; false if it is null.
+  bool append_computed(LogColumn column, std::size_t i, std::string& out) const {
+    const base::ByteSpan payload = base::as_bytes(c_.payload.at(block_row(i)));
     if (column == k_log_record) {
       return !payload.empty() && !append_dag_cbor_json(out, payload);
     }
-    if (!is_materialization(c_.kind[row]) || check_dag_cbor(payload)) {
+    const bool has_record = (*request_.projection)[k_log_record] &&
+                            ((memory_.strings[k_log_record].validity[i / 8] >> (i % 8)) & 1) != 0;
+    if (!is_materialization(c_.kind[block_row(i)]) || (!has_record && check_dag_cbor(payload))) {
       return false;
     }
-    append_record_cid(out, payload);
+    append_digest_cid(out, digests_[i]);
     return true;
   }
 
@@ -180,12 +196,14 @@ class BatchMaker {
     to.data.clear();
     to.offsets.assign(1, 0);
     to.validity.assign((rows_ + 7) / 8, 0);
+    if (column == k_log_cid) {
+      hash_records();
+    }
     for (std::size_t i = 0; i < rows_; ++i) {
-      const auto row = gather_ ? memory_.selection[i] : static_cast<std::uint32_t>(i);
       // JSON of a payload is at most a few times its size, and a block at most 1 GiB; what would
       // not fit 32-bit positions any more is null.
       const std::size_t before = to.data.size();
-      const bool fits = before < k_max_column_bytes && append_computed(column, row, to.data);
+      const bool fits = before < k_max_column_bytes && append_computed(column, i, to.data);
       if (fits && to.data.size() <= k_max_column_bytes) {
         to.validity[i / 8] |= static_cast<std::uint8_t>(1U << (i % 8));
       } else {
@@ -205,6 +223,7 @@ class BatchMaker {
   const BlockColumns& c_;
   std::size_t rows_ = 0;
   bool gather_ = false;
+  std::vector<base::Sha256> digests_;  // by row of the batch
 };
 
 }  // namespace

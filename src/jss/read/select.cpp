@@ -4,9 +4,33 @@
 #include <algorithm>
 #include <string>
 
+#include "base/checksum.hpp"
+#include "base/whole_number.hpp"
+
 namespace varve::jss {
 
+namespace {
+
+Result<Partition> parse_partition(std::string_view text) {
+  const std::size_t slash = std::min(text.find('/'), text.size());
+  const auto index = base::whole_number<std::uint32_t>(text.substr(0, slash));
+  const auto count =
+      base::whole_number<std::uint32_t>(text.substr(std::min(slash + 1, text.size())));
+  if (!index || !count || *index >= *count) {
+    return fail(ErrorCode::invalid_argument, "partition",
+                "partition \"" + std::string(text) + "\": expected I/N, with I from 0 to N-1");
+  }
+  return Partition{*index, *count};
+}
+
+}  // namespace
+
+bool Partition::contains(std::string_view did) const {
+  return base::crc32(base::as_bytes(did)) % count == index;
+}
+
 Result<RowQuery> RowQuery::compile(const Predicate& predicate) {
+  std::optional<Partition> share;
   std::vector<std::string> kinds;
   std::vector<std::string> dids;
   std::vector<std::string> collections;
@@ -17,12 +41,18 @@ Result<RowQuery> RowQuery::compile(const Predicate& predicate) {
       dids.push_back(term.value);
     } else if (term.name == "collection") {
       collections.push_back(term.value);
+    } else if (term.name == "partition") {
+      if (share) {
+        return fail(ErrorCode::invalid_argument, "partition", "only one partition can be given");
+      }
+      VARVE_ASSIGN(share, parse_partition(term.value));
     } else {
       return fail(ErrorCode::invalid_argument, "filter", "unknown filter: " + term.name);
     }
   }
   RowQuery query;
   VARVE_ASSIGN(query.filter, RowFilter::compile(kinds, dids, collections));
+  query.partition = share.value_or(Partition());
   query.seq_first = predicate.seq_first;
   query.seq_last = predicate.seq_last;
   query.since_us = predicate.since_us;

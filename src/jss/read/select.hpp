@@ -12,6 +12,14 @@
 
 namespace varve::jss {
 
+// One of `count` shares of the accounts: those whose DID has a CRC-32 of `index` modulo `count`.
+struct Partition {
+  std::uint32_t index = 0;
+  std::uint32_t count = 1;
+
+  bool contains(std::string_view did) const;
+};
+
 // What a request asks of rows, compiled.
 struct RowQuery {
   RowFilter filter;
@@ -19,6 +27,7 @@ struct RowQuery {
   std::optional<std::uint64_t> seq_last;   // inclusive
   std::optional<std::int64_t> since_us;    // inclusive, of witnessed_at
   std::optional<std::int64_t> until_us;    // exclusive
+  Partition partition;
 
   // ErrorCode::invalid_argument if a term is unknown or its value is not valid.
   static Result<RowQuery> compile(const Predicate& predicate);
@@ -26,10 +35,11 @@ struct RowQuery {
              std::string_view collection) const {
     return !(seq_first && seq < *seq_first) && !(seq_last && seq > *seq_last) &&
            !(since_us && witnessed_at < *since_us) && !(until_us && witnessed_at >= *until_us) &&
-           filter.wants(kind, did, collection);
+           filter.wants(kind, did, collection) && (partition.count == 1 || partition.contains(did));
   }
   bool takes_all() const {
-    return filter.empty() && !seq_first && !seq_last && !since_us && !until_us;
+    return filter.empty() && !seq_first && !seq_last && !since_us && !until_us &&
+           partition.count == 1;
   }
 };
 

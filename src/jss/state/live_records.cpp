@@ -1,281 +1,289 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/state/live_records.hpp"
 
-#include <sqlite3.h>
-
 #include <algorithm>
+#include <ranges>
 #include <utility>
-#include <vector>
+
+#include "base/pipeline.hpp"
+#include "jss/codec/layout.hpp"
+#include "jss/payload/log_schema.hpp"
+#include "jss/state/tombstones.hpp"
+#include "model/options.hpp"
+#include "model/state_census.hpp"
 
 namespace varve::jss {
 
 namespace {
 
-// What a path and an account take beside their texts: nodes, pointers, allocation overhead.
-constexpr std::uint64_t k_path_bytes = 256;
-constexpr std::uint64_t k_account_bytes = 192;
-// The database's own cache, taken from the budget.
-constexpr std::uint64_t k_most_cache_bytes = std::uint64_t{64} << 20;
-// SQLite's integers have a sign: with this bit turned, they sort as the numbers do.
-constexpr std::uint64_t k_sign_bit = std::uint64_t{1} << 63;
+constexpr std::uint64_t k_fold_mib = std::uint64_t{1} << 20;
+// The fastest level that codes literals; DIDs, CIDs and revisions consist of little else.
+constexpr int k_scratch_level = 1;
+// One thread copies all rows and writes all output, so more threads than this only cost memory.
+constexpr unsigned k_max_default_fold_threads = 8;
 
-std::unexpected<Error> database_error(sqlite3* database) {
-  return fail(
-      ErrorCode::io, "temporary-database",
-      std::string("cannot spill the state to a temporary database: ") + sqlite3_errmsg(database));
+// Merges all ranges. prepare(range, worker) runs on any thread; take(range, what prepare()
+// returned) runs on the calling thread, in key order.
+template <class Prepare, class Take>
+Result<void> merge_ranges(RangeCutter& cutter, unsigned threads, Prepare prepare, Take take) {
+  struct Item {
+    std::shared_ptr<KeyRange> range;
+    Result<base::Bytes> prepared;
+  };
+  std::vector<base::ZstdDecoder> decoders(threads);
+  Result<void> outcome;
+  base::run_ordered_pipeline<Item>(
+      threads, 2 * threads,
+      [&]() -> std::optional<Item> {
+        auto range = cutter.next();
+        if (!range) {
+          outcome = std::unexpected(std::move(range).error());
+        }
+        return range && *range ? std::optional(Item{*std::move(range), {}}) : std::nullopt;
+      },
+      [&](Item& item, unsigned worker) {
+        auto merged = item.range->merge(decoders[worker]);
+        item.prepared = merged ? Result<base::Bytes>(prepare(*item.range, worker))
+                               : std::unexpected(std::move(merged).error());
+      },
+      [&](Item& item) {
+        if (outcome) {
+          outcome = item.prepared ? take(*item.range, *item.prepared)
+                                  : std::unexpected(std::move(item.prepared).error());
+        }
+        return outcome.has_value();
+      });
+  return outcome;
 }
 
 }  // namespace
 
-// A private file of SQLite's that nobody else sees and that is gone when it is closed.
-class LiveRecords::Database {
- public:
-  static Result<std::unique_ptr<Database>> open(std::uint64_t cache_bytes) {
-    std::unique_ptr<Database> out(new Database);
-    if (sqlite3_open("", &out->database_) != SQLITE_OK) {
-      return database_error(out->database_);
-    }
-    const std::string setup =
-        "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA cache_size=-" +
-        std::to_string(cache_bytes / 1024) +
-        "; CREATE TABLE live(did BLOB, collection BLOB, rkey BLOB, seq INTEGER, time INTEGER,"
-        " kind INTEGER, rev BLOB, payload BLOB, PRIMARY KEY(did, collection, rkey)) WITHOUT ROWID";
-    VARVE_TRY(out->run(setup.c_str()));
-    VARVE_TRY(
-        out->prepare("INSERT INTO live VALUES(?,?,?,?,?,?,?,?) ON CONFLICT DO UPDATE SET"
-                     " seq=excluded.seq, time=excluded.time, kind=excluded.kind,"
-                     " rev=excluded.rev, payload=excluded.payload"
-                     " WHERE excluded.seq >= live.seq",
-                     out->put_));
-    VARVE_TRY(
-        out->prepare("DELETE FROM live WHERE did=? AND collection=? AND rkey=?", out->remove_));
-    VARVE_TRY(out->prepare("DELETE FROM live WHERE did=?", out->remove_account_));
-    VARVE_TRY(out->prepare("SELECT * FROM live ORDER BY did, collection, rkey", out->select_));
-    return out;
+Result<FoldSettings> fold_settings(const ScanRequest& request) {
+  FoldSettings settings;
+  settings.threads = request.threads != 0
+                         ? base::thread_count(request.threads)
+                         : std::min(base::available_cores(), k_max_default_fold_threads);
+  // With the default limit of 1 GiB on units, the process stays within 256 MiB. A higher limit
+  // raises the budget in proportion.
+  constexpr std::uint64_t k_default_limit = 1024 * k_fold_mib;
+  const std::uint64_t limit = std::min(request.max_memory_bytes, 256 * k_default_limit);
+  const std::uint64_t mib = 200 - 12 * std::min(settings.threads, k_max_default_fold_threads);
+  VARVE_ASSIGN(const std::uint64_t folds,
+               model::number_option(request.options, model::k_concurrent_folds_option, 1));
+  settings.memory_bytes = std::min(limit / 2, std::max(limit, k_default_limit) / 1024 * mib) /
+                          std::max<std::uint64_t>(folds, 1);
+  settings.end_wins_ties = request.partial;
+  if (const auto directory = request.options.find("scratch-dir");
+      directory != request.options.end()) {
+    settings.scratch_directory = directory->second;
+    VARVE_TRY(ScratchFile::create(*settings.scratch_files, settings.scratch_directory));
   }
-  Database(const Database&) = delete;
-  Database& operator=(const Database&) = delete;
-  ~Database() {
-    for (sqlite3_stmt* statement : {put_, remove_, remove_account_, select_}) {
-      sqlite3_finalize(statement);
-    }
-    sqlite3_close(database_);
-  }
-
-  Result<void> run(const char* sql) {
-    return sqlite3_exec(database_, sql, nullptr, nullptr, nullptr) == SQLITE_OK
-               ? Result<void>()
-               : Result<void>(database_error(database_));
-  }
-  Result<void> put(std::string_view did, std::string_view collection, std::string_view rkey,
-                   const Value& value) {
-    bind(put_, 1, did);
-    bind(put_, 2, collection);
-    bind(put_, 3, rkey);
-    sqlite3_bind_int64(put_, 4, static_cast<sqlite3_int64>(value.seq ^ k_sign_bit));
-    sqlite3_bind_int64(put_, 5, value.witnessed_at);
-    sqlite3_bind_int(put_, 6, value.kind);
-    bind(put_, 7, value.rev);
-    bind(put_, 8, value.payload);
-    return step(put_);
-  }
-  Result<void> remove(std::string_view did, std::string_view collection, std::string_view rkey) {
-    bind(remove_, 1, did);
-    bind(remove_, 2, collection);
-    bind(remove_, 3, rkey);
-    return step(remove_);
-  }
-  Result<void> remove_account(std::string_view did) {
-    bind(remove_account_, 1, did);
-    return step(remove_account_);
-  }
-  Result<void> visit(const Visit& visit) {
-    for (;;) {
-      const int status = sqlite3_step(select_);
-      if (status == SQLITE_DONE) {
-        return {};
-      }
-      if (status != SQLITE_ROW) {
-        return database_error(database_);
-      }
-      LiveRecord record;
-      record.did = text(0);
-      record.collection = text(1);
-      record.rkey = text(2);
-      record.seq = static_cast<std::uint64_t>(sqlite3_column_int64(select_, 3)) ^ k_sign_bit;
-      record.witnessed_at = sqlite3_column_int64(select_, 4);
-      record.kind = static_cast<std::uint8_t>(sqlite3_column_int(select_, 5));
-      record.rev = text(6);
-      record.payload = text(7);
-      VARVE_ASSIGN(const bool more, visit(record));
-      if (!more) {
-        return {};
-      }
-    }
-  }
-
- private:
-  Database() = default;
-  Result<void> prepare(const char* sql, sqlite3_stmt*& out) {
-    return sqlite3_prepare_v2(database_, sql, -1, &out, nullptr) == SQLITE_OK
-               ? Result<void>()
-               : Result<void>(database_error(database_));
-  }
-  // The text outlives the step. An empty one is a blob of no bytes, never NULL.
-  static void bind(sqlite3_stmt* statement, int index, std::string_view text) {
-    sqlite3_bind_blob64(statement, index, text.empty() ? "" : text.data(), text.size(),
-                        SQLITE_STATIC);
-  }
-  Result<void> step(sqlite3_stmt* statement) {
-    const int status = sqlite3_step(statement);
-    sqlite3_reset(statement);
-    return status == SQLITE_DONE ? Result<void>() : Result<void>(database_error(database_));
-  }
-  std::string_view text(int column) const {
-    const void* bytes = sqlite3_column_blob(select_, column);
-    return {static_cast<const char*>(bytes),
-            static_cast<std::size_t>(sqlite3_column_bytes(select_, column))};
-  }
-
-  sqlite3* database_ = nullptr;
-  sqlite3_stmt* put_ = nullptr;
-  sqlite3_stmt* remove_ = nullptr;
-  sqlite3_stmt* remove_account_ = nullptr;
-  sqlite3_stmt* select_ = nullptr;
-};
-
-LiveRecords::LiveRecords(std::uint64_t max_memory_bytes) : max_memory_bytes_(max_memory_bytes) {}
-LiveRecords::~LiveRecords() = default;
-
-LiveRecords::Account& LiveRecords::account(std::string_view did) {
-  auto found = accounts_.find(did);
-  if (found == accounts_.end()) {
-    memory_bytes_ += k_account_bytes + did.size();
-    found = accounts_.emplace(std::string(did), Account{}).first;
-  }
-  return found->second;
+  return settings;
 }
 
-LiveRecords::Value& LiveRecords::value_at(Account& account, std::string_view collection,
-                                          std::string_view rkey) {
-  auto found = account.paths.find(PathView{collection, rkey});
-  if (found == account.paths.end()) {
-    memory_bytes_ += k_path_bytes + collection.size() + rkey.size();
-    found = account.paths.emplace(Path{std::string(collection), std::string(rkey)}, Value{}).first;
+std::optional<FoldFields> fold_key_of(const Batch& log, std::size_t row) {
+  const std::vector<Column>& c = log.columns;
+  const auto kind = c[k_log_kind].value<std::uint8_t>(row);
+  FoldFields fields{FoldRole::account_end, c[k_log_seq].value<std::uint64_t>(row),
+                    c[k_log_did].bytes(row)};
+  if (!is_commit(kind)) {
+    return ends_account(kind, base::as_bytes(c[k_log_payload].bytes(row))) ? std::optional(fields)
+                                                                           : std::nullopt;
   }
-  return found->second;
+  fields.role = is_materialization(kind) ? FoldRole::record : FoldRole::tombstone;
+  fields.collection = c[k_log_collection].bytes(row);
+  fields.rkey = c[k_log_rkey].bytes(row);
+  return fields;
 }
 
-Result<void> LiveRecords::put(const LiveRecord& record) {
-  Value& value = value_at(account(record.did), record.collection, record.rkey);
-  if (record.seq < value.seq) {
+LiveRecords::LiveRecords(FoldSettings settings) : settings_(std::move(settings)) {
+  const auto share = [&](std::uint64_t divisor, std::uint64_t least, std::uint64_t most) {
+    return static_cast<std::size_t>(std::clamp(settings_.memory_bytes / divisor, least, most));
+  };
+  chunk_bytes_ = share(64, 256, k_fold_mib / 8);
+  slab_bytes_ = share(64, 256, 2 * k_fold_mib);
+  part_rows_ = share(256 * sizeof(FoldRow), 64, 16 * k_fold_mib);
+  max_runs_ = share(4 * chunk_bytes_, 2, 128);
+  // Several times what is wanted, so that ordinary deletions leave enough.
+  max_records_ =
+      settings_.wanted_records
+          ? 4 * std::min<std::uint64_t>(*settings_.wanted_records, UINT32_MAX) + part_rows_
+          : UINT64_MAX;
+}
+
+char* LiveRecords::allocate(std::size_t bytes) {
+  if (slabs_.empty() || slab_used_ + bytes > slabs_.back().bytes) {
+    if (bytes <= slab_bytes_ && !spare_slabs_.empty()) {
+      slabs_.push_back(std::move(spare_slabs_.back()));
+      spare_slabs_.pop_back();
+    } else {
+      const std::size_t size = std::max(bytes, slab_bytes_);
+      slabs_.push_back({std::make_unique_for_overwrite<char[]>(size), size});
+    }
+    slab_used_ = 0;
+    used_bytes_ += slabs_.back().bytes;
+    while (!spare_slabs_.empty() &&
+           used_bytes_ + spare_slabs_.size() * slab_bytes_ > settings_.memory_bytes + slab_bytes_) {
+      spare_slabs_.pop_back();
+    }
+  }
+  return slabs_.back().memory.get() + std::exchange(slab_used_, slab_used_ + bytes);
+}
+
+void LiveRecords::index(FoldRow row) {
+  if (parts_.empty() || parts_.back().size() == part_rows_) {
+    parts_.emplace_back().reserve(part_rows_);
+  }
+  row.arrival = next_arrival_++;
+  parts_.back().push_back(row);
+  used_bytes_ += sizeof row;
+  records_ += row.role() == FoldRole::record ? 1U : 0U;
+}
+
+Result<void> LiveRecords::add(const FoldFields& fields) {
+  const std::uint64_t rank = did_rank(fields.did);
+  if (rank > cutoff_rank_) {
     return {};
   }
-  memory_bytes_ -= value.payload.size() + value.rev.size();
-  value.removed = false;
-  value.kind = record.kind;
-  value.seq = record.seq;
-  value.witnessed_at = record.witnessed_at;
-  value.rev = record.rev;
-  value.payload = record.payload;
-  memory_bytes_ += value.payload.size() + value.rev.size();
-  return spill_if_large();
-}
-
-Result<void> LiveRecords::remove(std::string_view did, std::string_view collection,
-                                 std::string_view rkey) {
-  const auto found = accounts_.find(did);
-  const bool below = spilled() && (found == accounts_.end() || !found->second.emptied);
-  if (below) {
-    Value& value = value_at(account(did), collection, rkey);
-    memory_bytes_ -= value.payload.size() + value.rev.size();
-    value = Value{.removed = true};
-    return spill_if_large();
-  }
-  if (found == accounts_.end()) {
+  const std::size_t bytes = fields.bytes();
+  char* const to = allocate(bytes);
+  fields.write(to);
+  const FoldRow row{rank, to, static_cast<std::uint32_t>(bytes), 0};
+  if (cutoff_ && compare_keys(row, cutoff_->row()) > 0) {
+    slab_used_ -= bytes;
     return {};
   }
-  auto& paths = found->second.paths;
-  if (const auto at = paths.find(PathView{collection, rkey}); at != paths.end()) {
-    memory_bytes_ -= k_path_bytes + collection.size() + rkey.size() + at->second.payload.size() +
-                     at->second.rev.size();
-    paths.erase(at);
+  index(row);
+  if (records_ >= max_records_ && levels_.empty() && used_bytes_ <= settings_.memory_bytes / 2) {
+    drop_above_cutoff();
   }
-  return {};
+  return used_bytes_ > settings_.memory_bytes ? spill() : Result<void>();
 }
 
-Result<void> LiveRecords::remove_account(std::string_view did) {
-  const auto found = accounts_.find(did);
-  if (found != accounts_.end()) {
-    for (const auto& [path, value] : found->second.paths) {
-      memory_bytes_ -= k_path_bytes + path.collection.size() + path.rkey.size() +
-                       value.payload.size() + value.rev.size();
+void LiveRecords::clear_memory() {
+  for (Slab& slab : slabs_) {
+    if (slab.bytes == slab_bytes_) {
+      spare_slabs_.push_back(std::move(slab));
     }
-    found->second.paths.clear();
   }
-  if (spilled()) {
-    account(did).emptied = true;
-    return spill_if_large();
-  }
-  return {};
+  slabs_.clear();
+  parts_.clear();
+  used_bytes_ = records_ = 0;
+  next_arrival_ = RangeCutter::k_first_memory_arrival;
 }
 
-Result<void> LiveRecords::spill_if_large() {
-  return memory_bytes_ > max_memory_bytes_ ? spill() : Result<void>();
+// Lowers the cutoff to the median key of the records.
+void LiveRecords::drop_above_cutoff() {
+  std::vector<FoldRow> records;
+  for (const std::vector<FoldRow>& part : parts_) {
+    std::ranges::copy_if(part, std::back_inserter(records),
+                         [](const FoldRow& row) { return row.role() == FoldRole::record; });
+  }
+  const auto median = records.begin() + std::ssize(records) / 2;
+  std::nth_element(records.begin(), median, records.end(), FoldOrder());
+  const FoldRow last = *median;
+  cutoff_.emplace(last);
+  cutoff_rank_ = last.rank;
+  const std::vector<Slab> old_slabs = std::exchange(slabs_, {});
+  const std::vector<std::vector<FoldRow>> old_parts = std::exchange(parts_, {});
+  clear_memory();
+  for (const std::vector<FoldRow>& part : old_parts) {
+    for (FoldRow row : part) {
+      if (compare_keys(row, last) <= 0) {
+        row.data = std::copy_n(row.data, row.bytes, allocate(row.bytes)) - row.bytes;
+        index(row);
+      }
+    }
+  }
+  // Many versions of one path cannot be halved.
+  max_records_ = std::max(max_records_, records_ + records_ / 2);
+}
+
+void LiveRecords::sort_parts() {
+  std::size_t next = 0;
+  base::run_ordered_pipeline<std::size_t>(
+      parts_.size() > 1 ? settings_.threads : 1, parts_.size(),
+      [&] { return next < parts_.size() ? std::optional(next++) : std::nullopt; },
+      [&](std::size_t part, unsigned) {
+        std::sort(parts_[part].begin(), parts_[part].end(), FoldOrder());
+      },
+      [](std::size_t) { return true; });
+}
+
+MergeSettings LiveRecords::merge_settings(bool discard_input) const {
+  return {chunk_bytes_, settings_.end_wins_ties, discard_input};
+}
+
+Result<void> LiveRecords::write_run(RangeCutter cutter, std::size_t level) {
+  levels_.resize(std::max(levels_.size(), level + 1));
+  Level& target = levels_[level];
+  if (!target.file) {
+    VARVE_ASSIGN(target.file,
+                 ScratchFile::create(*settings_.scratch_files, settings_.scratch_directory));
+  }
+  const std::uint64_t begin = target.file->size();
+  std::vector<base::ZstdEncoder> encoders;
+  for (unsigned i = 0; i < settings_.threads; ++i) {
+    encoders.emplace_back(k_scratch_level);
+  }
+  const auto encode = [&](const KeyRange& range, unsigned worker) {
+    base::Bytes chunks;
+    chunks.reserve(8 * chunk_bytes_);
+    encode_chunks(range.rows, range.account_end, chunk_bytes_, encoders[worker], chunks);
+    return chunks;
+  };
+  VARVE_TRY(merge_ranges(
+      cutter, settings_.threads, encode,
+      [&](const KeyRange&, const base::Bytes& chunks) { return target.file->append(chunks); }));
+  target.runs.push_back({target.file.get(), begin, target.file->size()});
+  return {};
 }
 
 Result<void> LiveRecords::spill() {
-  if (!database_) {
-    VARVE_ASSIGN(database_, Database::open(std::min(max_memory_bytes_ / 4, k_most_cache_bytes)));
-  }
-  VARVE_TRY(database_->run("BEGIN"));
-  std::vector<const std::pair<const std::string, Account>*> sorted;
-  for (const auto& entry : accounts_) {
-    sorted.push_back(&entry);
-  }
-  std::ranges::sort(sorted, {},
-                    [](const auto* entry) -> const std::string& { return entry->first; });
-  for (const auto* entry : sorted) {
-    const auto& [did, account] = *entry;
-    if (account.emptied) {
-      VARVE_TRY(database_->remove_account(did));
-    }
-    for (const auto& [path, value] : account.paths) {
-      VARVE_TRY(value.removed ? database_->remove(did, path.collection, path.rkey)
-                              : database_->put(did, path.collection, path.rkey, value));
-    }
-  }
-  VARVE_TRY(database_->run("COMMIT"));
-  accounts_.clear();
-  memory_bytes_ = 0;
-  return {};
-}
-
-Result<void> LiveRecords::visit_memory(const Visit& visit) const {
-  std::vector<const std::string*> dids;
-  for (const auto& [did, account] : accounts_) {
-    dids.push_back(&did);
-  }
-  std::ranges::sort(dids, {}, [](const std::string* did) -> const std::string& { return *did; });
-  for (const std::string* did : dids) {
-    for (const auto& [path, value] : accounts_.find(*did)->second.paths) {
-      VARVE_ASSIGN(const bool more,
-                   visit({*did, path.collection, path.rkey, value.seq, value.witnessed_at,
-                          value.kind, value.rev, value.payload}));
-      if (!more) {
-        return {};
-      }
-    }
+  sort_parts();
+  VARVE_ASSIGN(RangeCutter from_memory, RangeCutter::open({}, parts_, merge_settings(false)));
+  VARVE_TRY(write_run(std::move(from_memory), 0));
+  clear_memory();
+  for (std::size_t level = 0; levels_[level].runs.size() == max_runs_; ++level) {
+    spare_slabs_.clear();  // the merge needs their memory
+    const Level full = std::exchange(levels_[level], {});
+    VARVE_ASSIGN(RangeCutter from_disk, RangeCutter::open(full.runs, {}, merge_settings(true)));
+    VARVE_TRY(write_run(std::move(from_disk), level + 1));
   }
   return {};
 }
 
-Result<void> LiveRecords::visit(const Visit& visit) {
-  if (!spilled()) {
-    return visit_memory(visit);
+Result<RangeCutter> LiveRecords::finish() {
+  const auto oldest_first = [&] {
+    std::vector<DiskRun> runs;
+    for (const Level& level : std::views::reverse(levels_)) {
+      runs.insert(runs.end(), level.runs.begin(), level.runs.end());
+    }
+    return runs;
+  };
+  // A merge holds about three chunks per run.
+  if (!parts_.empty() &&
+      used_bytes_ + oldest_first().size() * 3 * chunk_bytes_ > settings_.memory_bytes) {
+    VARVE_TRY(spill());
   }
-  VARVE_TRY(spill());
-  return database_->visit(visit);
+  spare_slabs_.clear();
+  sort_parts();
+  return RangeCutter::open(oldest_first(), parts_, merge_settings(false));
+}
+
+Result<void> LiveRecords::for_each(const std::function<void(const FoldRow&)>& visit) {
+  VARVE_ASSIGN(RangeCutter cutter, finish());
+  return merge_ranges(
+      cutter, settings_.threads,
+      [](KeyRange& range, unsigned) {
+        std::erase_if(range.rows,
+                      [](const FoldRow& row) { return row.role() != FoldRole::record; });
+        return base::Bytes();
+      },
+      [&](const KeyRange& range, const base::Bytes&) {
+        std::ranges::for_each(range.rows, std::cref(visit));
+        return Result<void>();
+      });
 }
 
 }  // namespace varve::jss

@@ -3,109 +3,109 @@
 // delete of the path, and no later sync or deletion of the account, has ended (section 14.3).
 #include "jss/state/state.hpp"
 
-#include <algorithm>
+#include <array>
 #include <optional>
-#include <unordered_map>
 #include <utility>
 
-#include "engine/json_line.hpp"
+#include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
-#include "jss/payload/cid.hpp"
-#include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
-#include "jss/payload/render_payload.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/fold.hpp"
+#include "jss/state/live_marks.hpp"
 #include "jss/state/live_records.hpp"
-#include "jss/state/tombstones.hpp"
 
 namespace varve::jss {
 
 namespace {
 
-constexpr std::size_t k_batch_rows = 4096;
-constexpr std::size_t k_batch_bytes = std::size_t{16} << 20;
 // How often the log is followed because a compaction ran meanwhile.
 constexpr int k_most_passes = 10;
+// Up to this limit the sorted fold is the cheaper one, also where no order is asked for.
+constexpr std::uint64_t k_max_sorted_limit = 50'000;
 
-LiveRecord record_of(const std::vector<Column>& c, std::size_t row) {
-  return {.did = c[k_log_did].bytes(row),
-          .collection = c[k_log_collection].bytes(row),
-          .rkey = c[k_log_rkey].bytes(row),
-          .seq = c[k_log_seq].value<std::uint64_t>(row),
-          .witnessed_at = c[k_log_witnessed_at].value<std::int64_t>(row),
-          .kind = c[k_log_kind].value<std::uint8_t>(row),
-          .rev = c[k_log_rev].bytes(row),
-          .payload = c[k_log_payload].bytes(row)};
-}
-
-// Takes a log whose blocks must ascend.
-class Folder final : public Fold {
- public:
-  Folder(const Archive& archive, LiveRecords& records) : Fold(archive), records_(records) {}
-
-  Result<bool> consume(Batch batch) override {
-    VARVE_TRY(follow(batch));
-    for (const std::size_t row : rows_by_seq(batch)) {
-      VARVE_TRY(fold(record_of(batch.columns, row)));
-    }
-    return true;
-  }
-
- private:
-  Result<void> fold(const LiveRecord& row) {
-    if (is_materialization(row.kind)) {
-      return records_.put(row);
-    }
-    if (row.kind == std::uint8_t(Kind::remove)) {
-      return records_.remove(row.did, row.collection, row.rkey);
-    }
-    if (ends_account(row.kind, base::as_bytes(row.payload))) {
-      return records_.remove_account(row.did);
-    }
-    return {};
-  }
-
-  LiveRecords& records_;
+// What is kept of a record in addition to its key.
+struct FoldedValue {
+  bool payload = false;
+  LiveMarks* marks = nullptr;  // if set, only the row's number
 };
 
-// Takes a log in any order: of each path the row of the highest seq stays, deletes too, so that no
-// older row that comes later brings a record back.
-class PartialFolder final : public Fold {
+// Adds the rows of the log to the live records. Blocks that do not ascend are an error, or a
+// finding if the request is partial.
+class Folder final : public Fold {
  public:
-  PartialFolder(const Archive& archive, LiveRecords& records, FindingSink& findings)
-      : Fold(archive), records_(records), findings_(findings) {}
+  Folder(const Archive& archive, const RowQuery& query, FoldedValue value, LiveRecords& records,
+         FindingSink* overlaps_to)
+      : Fold(archive), query_(query), value_(value), records_(records), overlaps_to_(overlaps_to) {}
 
   Result<bool> consume(Batch batch) override {
-    if (auto follows = follow(batch); !follows && !overlaps_) {
-      overlaps_ = true;
-      findings_.add(to_finding(follows.error()));
+    if (auto follows = follow(batch); !follows) {
+      if (overlaps_to_ == nullptr) {
+        return std::unexpected(std::move(follows).error());
+      }
+      if (!std::exchange(overlaps_, true)) {
+        overlaps_to_->add(to_finding(follows.error()));
+      }
     }
+    const std::uint64_t first = value_.marks != nullptr ? value_.marks->number_rows(batch) : 0;
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      const LiveRecord record = record_of(batch.columns, row);
-      if (is_commit(record.kind)) {
-        VARVE_TRY(records_.put(record));
-      } else if (ends_account(record.kind, base::as_bytes(record.payload))) {
-        std::uint64_t& ended = ended_[std::string(record.did)];
-        ended = std::max(ended, record.seq);
+      if (auto fields = fold_key_of(batch, row)) {
+        if (fields->role == FoldRole::record) {
+          add_value(batch.columns, row, first + row, *fields);
+        }
+        VARVE_TRY(records_.add(*fields));
       }
     }
     return true;
   }
 
-  bool is_live(const LiveRecord& record) const {
-    const auto ended = ended_.find(std::string(record.did));
-    return is_materialization(record.kind) && (ended == ended_.end() || ended->second < record.seq);
-  }
   bool overlaps() const { return overlaps_; }
 
  private:
+  void add_value(const std::vector<Column>& c, std::size_t row, std::uint64_t number,
+                 FoldFields& fields) {
+    // A record that the filters reject still replaces the older ones of its path.
+    if (!query_.takes_all() &&
+        !query_.wants(fields.seq, c[k_log_witnessed_at].value<std::int64_t>(row),
+                      c[k_log_kind].value<std::uint8_t>(row), fields.did, fields.collection)) {
+      fields.role = FoldRole::tombstone;
+    } else if (value_.marks != nullptr) {
+      base::store_le(number_.data(), number);
+      fields.payload = {number_.data(), number_.size()};
+    } else {
+      fields.rev = c[k_log_rev].bytes(row);
+      fields.payload = value_.payload ? c[k_log_payload].bytes(row) : std::string_view();
+    }
+  }
+
+  const RowQuery& query_;
+  FoldedValue value_;
   LiveRecords& records_;
-  FindingSink& findings_;
-  std::unordered_map<std::string, std::uint64_t> ended_;  // accounts, by the seq of their last end
+  FindingSink* overlaps_to_;
   bool overlaps_ = false;
+  std::array<char, sizeof(std::uint64_t)> number_{};
 };
+
+// Passes the batches of the second scan of an unordered state on.
+class MarkedRowsSink final : public BatchSink {
+ public:
+  explicit MarkedRowsSink(model::ScanDelivery& delivery) : delivery_(delivery) {}
+  Result<bool> consume(Batch batch) override {
+    VARVE_ASSIGN(wants_more, delivery_.deliver(std::move(batch)));
+    return wants_more;
+  }
+  bool wants_more = true;
+
+ private:
+  model::ScanDelivery& delivery_;
+};
+
+std::unexpected<Error> changed_between_scans(const Archive& archive) {
+  return fail(ErrorCode::locked, "changed-while-reading",
+              "segments changed while the unordered state was read; try again, or omit --unordered",
+              archive.path());
+}
 
 // Passes findings on and keeps the first that the state cannot be told for.
 class Watch final : public FindingSink {
@@ -153,44 +153,19 @@ Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& find
 
 // The log that must be folded for a request: filters on accounts and collections leave whole paths
 // out and every marker in; all others are asked of what is left.
-ScanRequest log_request(const ScanRequest& request) {
+ScanRequest log_request(const ScanRequest& request, unsigned threads) {
   ScanRequest log;
   for (const FilterTerm& term : request.predicate.terms) {
-    if (term.name == "did" || term.name == "collection") {
+    if (term.name == "did" || term.name == "collection" || term.name == "partition") {
       log.predicate.terms.push_back(term);
     }
   }
   log.columns = {"seq",  "witnessed_at", "kind",    "did",        "collection",
                  "rkey", "rev",          "payload", "at.segment", "at.block"};
   log.partial = request.partial;
-  log.threads = request.threads;
+  log.threads = threads;
   log.max_memory_bytes = request.max_memory_bytes;
   return log;
-}
-
-Result<bool> add_state_row(model::RowBatcher& rows, const LiveRecord& record) {
-  const auto text = [&](StateColumn column, std::string_view value) {
-    if (rows.wants(column)) {
-      rows.builder().add_bytes(column, value);
-    }
-  };
-  text(k_state_did, record.did);
-  text(k_state_collection, record.collection);
-  text(k_state_rkey, record.rkey);
-  text(k_state_rev, record.rev);
-  text(k_state_payload, record.payload);
-  const base::ByteSpan payload = base::as_bytes(record.payload);
-  std::string json;
-  if ((rows.wants(k_state_cid) || rows.wants(k_state_record)) && !payload.empty() &&
-      !append_dag_cbor_json(json, payload)) {
-    text(k_state_record, json);
-    std::string cid;
-    append_record_cid(cid, payload);
-    text(k_state_cid, cid);
-  }
-  rows.builder().add_u64(k_state_seq, record.seq);
-  rows.builder().end_row();
-  return rows.row_added();
 }
 
 }  // namespace
@@ -209,17 +184,6 @@ const Schema& state_schema() {
   return schema;
 }
 
-void render_state(const Batch& batch, const RenderOptions& options, std::string& out) {
-  model::JsonLine line(out, options);
-  for (std::size_t row = 0; row < batch.rows; ++row) {
-    line.columns(batch, k_state_did, k_state_rev, row);
-    append_payload_members(out, true, base::as_bytes(batch.columns[k_state_payload].bytes(row)),
-                           options);
-    line.column(batch, k_state_seq, row);
-    line.end_line();
-  }
-}
-
 Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& findings,
                                   ScanSummary& summary) const {
   std::unique_ptr<View> now;
@@ -227,7 +191,7 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
   for (int pass = 1; seen->replaced(); ++pass) {
     if (pass == k_most_passes) {
       return fail(ErrorCode::locked, "changed-while-reading",
-                  "segments are rewritten faster than their log can be followed; try again",
+                  "segments are being rewritten faster than they can be read; try again",
                   archive_->path());
     }
     VARVE_ASSIGN(auto archive, seen->as_it_is_now());
@@ -248,39 +212,70 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
                                      FindingSink& findings) {
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
   VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
+  VARVE_ASSIGN(FoldSettings settings, fold_settings(request));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {
     return std::unexpected(*std::move(overlap));
   }
   if (!request.partial) {
     VARVE_TRY(check_complete(*archive_, false, findings));  // before the long scan
   }
-  // Half of the budget is for the scan's blocks.
-  LiveRecords records(request.max_memory_bytes / 2);
-  Folder folder(*archive_, records);
-  PartialFolder partial(*archive_, records, findings);
-  Fold& fold = request.partial ? static_cast<Fold&>(partial) : folder;
-  Watch watch(findings);
-  VARVE_ASSIGN(ScanSummary summary, scan_log(log_request(request), fold, watch, false));
-  VARVE_TRY(fold_what_came(log_request(request), fold, watch, summary));
-  if (watch.refusal() && !request.partial) {
-    return std::unexpected(*watch.refusal());
-  }
-  if (partial.overlaps()) {
-    summary.verdict = Verdict::damaged;
-  }
-  summary.rows = 0;
-  if (request.limit == 0) {
+  ScanSummary summary;
+  model::ScanDelivery delivery(request, sink, findings, summary);
+  const StateBatchMaker maker(request);
+  ScanRequest log = log_request(request, settings.threads);
+  const auto fold = [&](LiveRecords& records, FoldedValue value, FindingSink& to) -> Result<void> {
+    Folder folder(*archive_, query, value, records, request.partial ? &to : nullptr);
+    Watch watch(to);
+    VARVE_ASSIGN(ScanSummary folded, scan_log(log, folder, watch, false));
+    VARVE_TRY(fold_what_came(log, folder, watch, folded));
+    if (watch.refusal() && !request.partial) {
+      return std::unexpected(*watch.refusal());
+    }
+    summary.verdict = worse(summary.verdict, folder.overlaps() ? Verdict::damaged : folded.verdict);
+    return {};
+  };
+  FindingList repeated(0);  // a second scan meets the findings of the first
+
+  if (request.options.contains("unordered") && request.limit > k_max_sorted_limit) {
+    for (const Member& member : archive_->members()) {
+      io::read_meter().expect(member.identity.size_bytes);
+    }
+    LiveMarks marks(maker);
+    {
+      LiveRecords records(settings);
+      VARVE_TRY(fold(records, {false, &marks}, findings));
+      if (archive_->replaced()) {
+        return changed_between_scans(*archive_);
+      }
+      VARVE_TRY(records.for_each(
+          [&](const FoldRow& row) { marks.mark(base::u64le(row.fields().payload.data())); }));
+    }
+    log.mapper = &marks;
+    MarkedRowsSink marked(delivery);
+    VARVE_TRY(scan_log(log, marked, repeated, false));
+    if (marked.wants_more && summary.rows != marks.marked()) {
+      return changed_between_scans(*archive_);
+    }
     return summary;
   }
-  model::RowBatcher rows(state_schema(), request, sink, k_batch_rows, k_batch_bytes);
-  VARVE_TRY(records.visit([&](const LiveRecord& record) -> Result<bool> {
-    return (!request.partial || partial.is_live(record)) &&
-                   query.wants(record.seq, record.witnessed_at, record.kind, record.did,
-                               record.collection)
-               ? add_state_row(rows, record)
-               : Result<bool>(true);
-  }));
-  VARVE_ASSIGN(summary.rows, rows.finish());
+
+  // With a limit, only the lowest keys are folded. If too few of them stay live, a second fold
+  // supplies the rest.
+  settings.wanted_records = request.limit;
+  std::optional<FoldKey> delivered_up_to;
+  do {
+    LiveRecords records(settings);
+    VARVE_TRY(
+        fold(records, {maker.needs_payload(), nullptr}, delivered_up_to ? repeated : findings));
+    if (request.limit == 0) {
+      break;
+    }
+    VARVE_ASSIGN(RangeCutter ranges, records.finish());
+    VARVE_ASSIGN(const bool wants_more, deliver_sorted(std::move(ranges), delivered_up_to, maker,
+                                                       settings.threads, delivery));
+    delivered_up_to = wants_more ? records.cutoff() : std::nullopt;
+    settings.wanted_records.reset();
+  } while (delivered_up_to);
   return summary;
 }
 

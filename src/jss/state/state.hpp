@@ -2,10 +2,9 @@
 // The state face: the live records of an archive (CONTRACT section 6).
 #pragma once
 
-#include <string>
+#include <cstddef>
 
 #include "varve/batch.hpp"
-#include "varve/scan.hpp"
 
 namespace varve::jss {
 
@@ -22,8 +21,5 @@ enum StateColumn : std::size_t {
 };
 
 const Schema& state_schema();
-
-// Appends the rows of a batch of the state as JSON Lines.
-void render_state(const Batch& batch, const RenderOptions& options, std::string& out);
 
 }  // namespace varve::jss

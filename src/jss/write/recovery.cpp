@@ -124,18 +124,18 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
   }
   if (!walk.gaps.empty() && walk.gaps.front().is_header()) {
     return damage(file, 0, walk.gaps.front().length, "header", k_corrupt_segment,
-                  "the header lacks bytes: the first frame begins too early");
+                  "the header is too short: the first frame begins too early");
   }
   if (!walk.gaps.empty()) {
     return damage(file, walk.gaps.front().offset, walk.gaps.front().length, "block",
-                  k_corrupt_segment, "unexpected bytes between frames");
+                  k_corrupt_segment, "the bytes between two frames are not a frame");
   }
   if (walk.too_many) {
     return damage(file, walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
   }
   if (walk.tail == TailState::unreadable) {
     return damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
-                  "a crash does not explain the bytes after the last complete frame");
+                  "a crash cannot explain the bytes after the last intact frame");
   }
   return std::nullopt;
 }

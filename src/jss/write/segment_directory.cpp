@@ -130,11 +130,10 @@ Result<void> refuse_link(const io::Directory& directory, const io::DirectoryEntr
   if (segment.identity.type != io::FileType::symlink) {
     return {};
   }
-  return fail(
-      ErrorCode::unsupported, "not-a-regular-file",
-      "the segment is a symbolic link, and those are not followed here: name the file itself, or "
-      "put it in the link's place",
-      directory.path() + "/" + segment.name);
+  return fail(ErrorCode::unsupported, "not-a-regular-file",
+              "the segment is a symbolic link, which is not followed; name the file itself, or "
+              "replace the link with it",
+              directory.path() + "/" + segment.name);
 }
 
 Result<std::vector<io::DirectoryEntry>> list_entries(const io::Directory& directory) {

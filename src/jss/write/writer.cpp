@@ -16,6 +16,7 @@
 #include "jss/write/active_segment.hpp"
 #include "jss/write/segment_directory.hpp"
 #include "jss/write/seq_resumption.hpp"
+#include "jss/write/whole_blocks.hpp"
 #include "varve/jss.hpp"
 
 namespace varve::jss {
@@ -40,11 +41,16 @@ std::uint64_t next_after(std::uint64_t last, std::uint64_t least) {
              : std::max({least, last + 1, std::uint64_t{1}});
 }
 
-std::string text_of(const Fault& fault) {
+std::string text_of(const Fault& fault, const Event& event) {
   if (std::string_view(fault.word) == k_invalid_kind) {
     return "kind " + to_text(fault.actual) + " is not between 1 and 7";
   }
-  return "a field of " + to_text(fault.actual) + " bytes exceeds the format's limit of " +
+  const std::string field = event.did.size() > k_max_did_bytes                 ? "did"
+                            : event.collection.size() > k_max_collection_bytes ? "collection"
+                            : event.rkey.size() > k_max_collection_bytes       ? "rkey"
+                            : event.rev.size() > k_max_collection_bytes        ? "rev"
+                                                                               : "record";
+  return '"' + field + "\" is " + to_text(fault.actual) + " bytes long; the maximum is " +
          to_text(fault.expected);
 }
 
@@ -59,7 +65,7 @@ Result<void> refuse_member(const StorePlace& place) {
   }
   return fail(ErrorCode::invalid_argument, "archive-member",
               "the file is a segment of the archive " + place.directory->path() +
-                  ", whose sequence numbers span its segments; append to the archive",
+                  ", whose sequence numbers continue across segments; append to the archive",
               *place.single_file);
 }
 
@@ -108,7 +114,7 @@ struct Writer::Impl {
   Result<std::uint64_t> append(Event event);
   void end_block();
   Result<void> press_waiting();
-  Result<void> commit(Slot& slot);
+  Result<void> commit(const PressedBlock& block);
   bool must_rotate() const;
   bool has_room() const;
   Result<void> seal_active();
@@ -169,7 +175,7 @@ Result<void> Writer::Impl::begin_segment() {
   if (!made) {
     // Nothing was locked while there was no active segment, so another writer may have begun it.
     return made.error().system_errno == EEXIST
-               ? fail(ErrorCode::locked, "locked", "another writer has begun the next segment",
+               ? fail(ErrorCode::locked, "locked", "another writer has created the next segment",
                       place.directory->path())
                : std::unexpected(std::move(made).error());
   }
@@ -187,7 +193,7 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
   }
   if (next_seq == 0 || event.seq < next_seq) {
     return refused_row("seq", "sequence number " + std::to_string(event.seq) +
-                                  " is not above the previous ones; the next one is " +
+                                  " is not above all earlier ones; the next one is " +
                                   std::to_string(next_seq));
   }
   const std::uint64_t row_bytes = k_row_fixed_bytes + event.did.size() + event.collection.size() +
@@ -196,7 +202,7 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
     end_block();
   }
   if (const auto fault = filling->rows.append(event)) {
-    return refused_row(fault->word, text_of(*fault));
+    return refused_row(fault->word, text_of(*fault, event));
   }
   ++appended;
   next_seq = event.seq + 1;
@@ -240,7 +246,7 @@ Result<void> Writer::Impl::press_waiting() {
         press_block(slot->rows, encoders[worker], slot->body, slot->pressed);
       },
       [&](Slot* slot) {
-        outcome = commit(*slot);
+        outcome = commit(slot->pressed);
         return outcome.has_value();
       });
   for (std::unique_ptr<Slot>& slot : slots) {
@@ -250,11 +256,11 @@ Result<void> Writer::Impl::press_waiting() {
   return outcome;
 }
 
-Result<void> Writer::Impl::commit(Slot& slot) {
+Result<void> Writer::Impl::commit(const PressedBlock& block) {
   if (!active) {
     VARVE_TRY(begin_segment());
   }
-  active->add(slot.pressed);
+  active->add(block);
   if (active->unwritten_bytes() >= k_max_waiting_bytes) {
     VARVE_TRY(active->write());
   }
@@ -346,6 +352,28 @@ Result<std::uint64_t> Writer::append(const Event& event) {
     impl_->poison = result.error();
   }
   return result;
+}
+
+std::uint32_t WholeBlocks::block_rows(const Writer& writer) {
+  return writer.impl_->filling->rows.empty() ? writer.impl_->options.block_rows : 0;
+}
+
+Result<bool> WholeBlocks::append(Writer& writer, const PressedBlock& block) {
+  Writer::Impl& impl = *writer.impl_;
+  const IndexEntry& entry = block.entry;
+  if (impl.poison || (!impl.active && !impl.place.is_archive()) || impl.next_seq == 0 ||
+      entry.min_seq < impl.next_seq || entry.event_count > block_rows(writer) ||
+      entry.uncompressed_size > impl.options.block_bytes) {
+    return false;
+  }
+  return impl.guarded([&]() -> Result<bool> {
+    impl.appended += entry.event_count;
+    impl.next_seq = entry.max_seq + 1;
+    VARVE_TRY(impl.press_waiting());
+    VARVE_TRY(impl.commit(block));
+    VARVE_TRY(impl.active ? impl.active->write() : Result<void>());
+    return true;
+  });
 }
 
 Result<void> Writer::flush() {

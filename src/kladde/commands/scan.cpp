@@ -5,8 +5,10 @@
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/verdict_sink.hpp"
+#include "kladde/commands/bookmark.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/contents.hpp"
+#include "kladde/read/live.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/read/rows.hpp"
 
@@ -186,18 +188,24 @@ void note_lost_statements(const World& world, FindingSink& findings) {
 
 }  // namespace
 
-Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& out) {
+Result<ScanSummary> View::scan_log(const ScanRequest& request, SettledSink& sink,
+                                   FindingSink& out) {
   ScanSummary summary;
   model::VerdictSink findings(&out);
   const Policy policy = request.strict ? Policy::strict(path_) : Policy::report(findings);
   const bool full = request.options.contains("full");
-  const LoadRequest load_options = load_request(full, request.threads);
+  LoadRequest load_options = load_request(full, request.threads);
   VARVE_ASSIGN(auto ids, wanted_ids(request.predicate));
-  VARVE_ASSIGN(const auto world, load(load_options, policy));
+  const JournalFollower follower(*file_, dynamic_cast<model::ResumableSink*>(&sink.next()));
+  VARVE_ASSIGN(auto world, follower.load_header(generation_));
+  if (!world) {
+    VARVE_ASSIGN(world, load(load_options, policy));
+  }
   if (!world || request.limit == 0) {
     summary.verdict = findings.verdict();
     return summary;
   }
+  load_options.journal_start = follower.resume(*world);
   const bool filtered = !ids.empty();
   LogRows rows(std::move(ids), request, sink);
   bool go_on = true;
@@ -218,6 +226,9 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink, 
                                                      }));
     summary.verdict = journal.went_on ? Verdict::torn : Verdict::clean;
     VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
+    if (!full && findings.verdict() == Verdict::clean) {
+      VARVE_TRY(follower.set_bookmark(*world, journal));
+    }
   }
   VARVE_ASSIGN(summary.rows, rows.finish());
   summary.verdict = worse(summary.verdict, findings.verdict());

@@ -24,6 +24,7 @@ model::SqlNames sql_names();
 Result<Dialect> dialect_option(const std::map<std::string, std::string>& options);
 Result<Generation> generation_option(const std::map<std::string, std::string>& options);
 
+class SettledSink;
 struct SpanObserver;
 struct SpanWorld;
 
@@ -88,7 +89,8 @@ class View final : public StoreView {
   Result<ScanSummary> explain_once(const ExplainRequest& request, ExplainSink& sink,
                                    FindingSink& findings);
   Result<StatsReport> stats_once(FindingSink& findings);
-  Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings);
+  Result<ScanSummary> scan_log(const ScanRequest& request, SettledSink& sink,
+                               FindingSink& findings);
   Result<ScanSummary> scan_state(const ScanRequest& request, BatchSink& sink,
                                  FindingSink& findings);
 

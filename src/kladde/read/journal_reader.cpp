@@ -44,8 +44,9 @@ class JournalRead {
         take_(take),
         see_malformed_(malformed),
         pages_(file, world.page_count, request.threads),
-        walker_(pages_, world.header.epoch + 1, world.header.journal_pointer,
-                request.max_memory_bytes) {}
+        start_(request.journal_start.value_or(JournalPosition{
+            {{world.header.journal_pointer, 0}, chain_start(world.header.epoch + 1)}})),
+        walker_(pages_, start_.checkpoint, request.max_memory_bytes) {}
 
   Result<Journal> run() {
     out_.epoch = world_.header.epoch + 1;
@@ -59,8 +60,12 @@ class JournalRead {
     if (request_.sum_journal_pages) {
       walker_.record_sums(out_.sums);
     }
+    out_.transactions = start_.transactions;
     for (;;) {
-      VARVE_ASSIGN(const auto transaction, walker_.next());
+      VARVE_ASSIGN(auto transaction, walker_.next());
+      if (transaction) {
+        transaction->index += start_.transactions;
+      }
       VARVE_ASSIGN(const bool more, transaction ? take(*transaction) : examine_stop());
       if (!more) {
         break;
@@ -234,6 +239,7 @@ class JournalRead {
   Result<void> fill_in() {
     out_.stop = walker_.stop_reason();
     out_.stop_place = walker_.stop_place();
+    out_.stop_chain = walker_.chain();
     if (walker_.went_on() && !out_.corrupt) {
       VARVE_ASSIGN(const bool live, is_written_to());
       out_.went_on = !live;
@@ -289,6 +295,7 @@ class JournalRead {
   const TakeTransaction& take_;
   const SeeMalformed& see_malformed_;
   PageReader pages_;
+  JournalPosition start_;
   JournalWalker walker_;
   Journal out_;
   std::vector<Record> records_;

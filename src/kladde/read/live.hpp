@@ -59,6 +59,7 @@ class SettledSink final : public BatchSink {
     findings_.release();
     return next_.consume(std::move(batch));
   }
+  BatchSink& next() const { return next_; }
 
  private:
   const io::File& file_;

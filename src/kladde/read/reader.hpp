@@ -20,6 +20,12 @@
 
 namespace varve::kladde {
 
+// A place between two transactions of a journal.
+struct JournalPosition {
+  Checkpoint checkpoint;
+  std::uint64_t transactions = 0;  // before it
+};
+
 struct LoadRequest {
   Dialect dialect = Dialect::a;
   Generation generation = Generation::newer;
@@ -31,6 +37,9 @@ struct LoadRequest {
   unsigned threads = 1;
   // Called now and then with the bytes checked so far; may be null.
   std::function<void(std::uint64_t done)> progress;
+  // Where read_journal() starts instead of the beginning. Of what precedes it, the result counts
+  // only the transactions.
+  std::optional<JournalPosition> journal_start = std::nullopt;
 };
 
 // A data page that winning Refs use, and the part of it that they reach into.
@@ -85,6 +94,7 @@ struct Journal {
   std::uint64_t epoch = 0;  // of the segment
   StopReason stop = StopReason::none;
   Place stop_place;
+  std::uint32_t stop_chain = 0;   // the chain value there
   bool went_on = false;           // see JournalWalker; false while a writer is at work
   bool tail_is_zero = true;       // what follows the last whole transaction in its page
   std::vector<PageNumber> pages;  // up to the last whole transaction

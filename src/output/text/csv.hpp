@@ -25,9 +25,12 @@ class FormulaGuard {
   // Whether such a field was written as it is.
   bool wrote_formula() const { return wrote_formula_; }
 
- private:
-  void guard(std::string& out, std::size_t at) const;
+  // The same into memory with space for max_field_bytes(). They return the end of the field.
+  char* write_text(char* to, std::string_view text) const;
+  char* write_bytes(char* to, std::string_view bytes) const;
+  static constexpr std::size_t max_field_bytes(std::size_t bytes) { return 2 * bytes + 24; }
 
+ private:
   bool defuse_;
   mutable std::atomic<bool> wrote_formula_{false};
 };

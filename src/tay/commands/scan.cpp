@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "tay/commands/bookmark.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/read/refusal.hpp"
@@ -98,9 +99,15 @@ class LogScan {
     return more && rows_left() != 0;
   }
 
-  Result<void> forwards(const SegmentRange& range) {
+  Result<void> forwards(SegmentRange range) {
+    auto* const follower = dynamic_cast<model::ResumableSink*>(&sink_);
+    const std::optional<ProvenRun> known = resume_at_bookmark(snapshot_, follower, range);
     std::vector<Segment> segments = part(range);
     LogPassOptions options = pass_options(range);
+    if (known) {
+      options.proven.resize(segments.size());
+      options.proven.front() = *known;
+    }
     options.make_collector = [&](std::size_t segment) {
       return std::make_unique<LogCollector>(filter_, meaning_, segments[segment].id, wanted_,
                                             rows_left(), request_.mapper);
@@ -117,8 +124,9 @@ class LogScan {
       }
       return hand_over(segments[segment], *static_cast<LogCollector*>(collector));
     };
-    VARVE_TRY(run_log_pass(*snapshot_.segments_directory, segments, options));
-    return {};
+    VARVE_ASSIGN(const LogPassResult pass,
+                 run_log_pass(*snapshot_.segments_directory, segments, options));
+    return pass.stopped ? Result<void>() : set_bookmark(snapshot_, segments, follower);
   }
 
   // Segment by segment from the newest: proven forwards, delivered backwards.

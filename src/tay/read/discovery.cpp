@@ -53,11 +53,13 @@ bool is_v2_stage(std::string_view name) {
          is_stage(name, k_current_stage_prefix);
 }
 
-bool mentions_suffix(std::string_view name) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  const auto found =
-      std::ranges::search(name, k_segment_suffix, [&](char a, char b) { return lower(a) == b; });
-  return !found.empty();
+// Not by iterators of k_segment_suffix: under AddressSanitizer, clang 19 may take its begin() and
+// end() from two copies of the literal.
+bool mentions_suffix(std::string name) {
+  for (char& c : name) {
+    c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
+  }
+  return name.contains(k_segment_suffix);
 }
 
 std::string_view message_of(std::string_view word) {

@@ -9,7 +9,6 @@
 #include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/payload/dag_cbor.hpp"
-#include "jss/state/live_records.hpp"
 #include "tests/jss/frames.hpp"
 #include "tests/jss/generated_rows.hpp"
 #include "tests/jss/sealed_file.hpp"
@@ -118,36 +117,33 @@ TEST(JssState, SpillsWithTheSameResult) {
   ScanRequest small;
   small.max_memory_bytes = 100'000;
   EXPECT_EQ(state_lines(*made.view, small), lines);
-  // Far too little, row after row through the database.
-  LiveRecords records(1);
-  for (const Row& row : made.rows) {
-    if (is_materialization(row.kind)) {
-      ASSERT_TRUE(records.put({row.did, row.collection, row.rkey, row.seq, row.witnessed_at,
-                               row.kind, row.rev, row.payload}));
-    } else if (row.kind == 3) {
-      ASSERT_TRUE(records.remove(row.did, row.collection, row.rkey));
-    } else if (row.kind == 6 ||
-               (row.kind == 5 && is_account_deletion(base::as_bytes(row.payload)))) {
-      ASSERT_TRUE(records.remove_account(row.did));
+}
+
+// A compaction between the two scans drops rows that the first one has numbered.
+TEST(JssState, UnorderedFailsWhenSegmentsAreRewrittenMeanwhile) {
+  MadeHistory made(3000);
+  class Compacting final : public BatchSink {
+   public:
+    explicit Compacting(io::FileSystem& files) : files_(files) {}
+    Result<bool> consume(Batch) override {
+      if (!std::exchange(done_, true)) {
+        VARVE_TRY(format().compact(files_, "/a", {}));
+      }
+      return true;
     }
-  }
-  EXPECT_TRUE(records.spilled());
-  const auto live = live_rows(made.rows);
-  auto next = live.begin();
-  ASSERT_TRUE(records.visit([&](const LiveRecord& record) -> Result<bool> {
-    EXPECT_NE(next, live.end());
-    const Row& row = next->second;
-    EXPECT_EQ(record.did, row.did);
-    EXPECT_EQ(record.collection, row.collection);
-    EXPECT_EQ(record.rkey, row.rkey);
-    EXPECT_EQ(record.seq, row.seq);
-    EXPECT_EQ(record.witnessed_at, row.witnessed_at);
-    EXPECT_EQ(record.kind, row.kind);
-    EXPECT_EQ(record.rev, row.rev);
-    EXPECT_EQ(record.payload, row.payload);
-    return ++next != live.end();
-  }));
-  EXPECT_EQ(next, live.end());
+
+   private:
+    io::FileSystem& files_;
+    bool done_ = false;
+  } sink(made.files);
+  ScanRequest request;
+  request.face = Face::state;
+  request.threads = 1;
+  request.options["unordered"] = "1";
+  FindingList findings;
+  const auto summary = made.view->scan(request, sink, findings);
+  ASSERT_FALSE(summary);
+  EXPECT_EQ(summary.error().reason, "changed-while-reading");
 }
 
 TEST(JssState, FiltersWhatIsLeftNotWhatIsFolded) {

@@ -10,6 +10,7 @@
 #include "cli/help.hpp"
 #include "cli/parse.hpp"
 #include "cli/remote_session.hpp"
+#include "cli/read_progress.hpp"
 #include "cli/session.hpp"
 #include "output/report_json.hpp"
 
@@ -112,7 +113,12 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
   }
   Session session(context, *command, *std::move(arguments));
   const serve::PauseObserver pauses = show_pauses(session);
-  return finish(session, command->run(session));
+  ReadProgress progress(session);
+  const int code = command->run(session);
+  if (code < k_usage) {
+    progress.complete();
+  }
+  return finish(session, code);
 }
 
 int confess(const Context& context, const char* what) {

@@ -58,6 +58,11 @@ void Progress::show(std::string line) {
 }
 
 void Progress::update_rows(std::uint64_t rows) {
+  if (SharedProgress* const shared = err_.shared()) {
+    const std::scoped_lock lock(shared->mutex);
+    shared->rows = rows;
+    return;
+  }
   if (!due()) {
     return;
   }
@@ -78,23 +83,31 @@ void Progress::update_rows(std::uint64_t rows) {
                    grouped(static_cast<std::uint64_t>(static_cast<double>(rows) / seconds))));
 }
 
-void Progress::update(std::uint64_t done, std::uint64_t total) {
+void Progress::print_json(std::uint64_t done, std::uint64_t total,
+                          std::optional<std::uint64_t> rows) {
+  Json json = Json::object();
+  json.set("schema", "varve.progress/1")
+      .set("verb", verb_)
+      .set("path", path_)
+      .set("done_bytes", done)
+      .set("total_bytes", total);
+  if (rows) {
+    json.set("done_rows", *rows);
+  }
+  const std::uint64_t percent = done >= total ? 100 : done * 100 / total;
+  err_.print(json.set("elapsed_s", elapsed_s()).set("percent", percent).text() + '\n');
+  err_.flush();
+}
+
+bool Progress::update(std::uint64_t done, std::uint64_t total, std::optional<std::uint64_t> rows) {
   if (!due()) {
-    return;
+    return false;
+  }
+  if (mode_ == ProgressMode::json) {
+    print_json(done, total, rows);
+    return true;
   }
   const double seconds = elapsed_s();
-  if (mode_ == ProgressMode::json) {
-    Json json = Json::object();
-    json.set("schema", "varve.progress/1")
-        .set("verb", verb_)
-        .set("path", path_)
-        .set("done_bytes", done)
-        .set("total_bytes", total)
-        .set("elapsed_s", seconds);
-    err_.print(json.text() + '\n');
-    err_.flush();
-    return;
-  }
   const double rate = static_cast<double>(done) / seconds;
   std::string line =
       fmt::format("{} {}: {} of {}", verb_, printable(path_),
@@ -105,7 +118,15 @@ void Progress::update(std::uint64_t done, std::uint64_t total) {
     line += fmt::format(", {:.0f} %, {}/s, {} left", share * 100, human_bytes(rate),
                         human_seconds(left_s));
   }
-  show(std::move(line));
+  show(rows ? line + ", " + counted(*rows, "row") : line);
+  return true;
+}
+
+void Progress::complete(std::uint64_t bytes, std::optional<std::uint64_t> rows) {
+  finish();
+  if (mode_ == ProgressMode::json) {
+    print_json(bytes, bytes, rows);
+  }
 }
 
 void Progress::finish() {

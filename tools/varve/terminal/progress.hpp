@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,9 +26,11 @@ class Progress {
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
 
-  // Bytes done and bytes to do. From one thread at a time.
-  void update(std::uint64_t done, std::uint64_t total);
-  // Rows done, where nobody knows how many there will be.
+  // Bytes done and bytes to do. From one thread at a time. False if it is too soon to show them.
+  bool update(std::uint64_t done, std::uint64_t total, std::optional<std::uint64_t> rows = {});
+  // Removes the line, or prints a last JSON line of 100 percent.
+  void complete(std::uint64_t bytes, std::optional<std::uint64_t> rows);
+  // Rows done, where the total is unknown. If the stream is shared, its owner shows them.
   void update_rows(std::uint64_t rows);
   // Removes the line.
   void finish();
@@ -38,6 +41,7 @@ class Progress {
   // True if it is time to say something again.
   bool due();
   void show(std::string line);
+  void print_json(std::uint64_t done, std::uint64_t total, std::optional<std::uint64_t> rows);
 
   OutputStream& err_;
   ProgressMode mode_;

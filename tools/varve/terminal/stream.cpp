@@ -20,6 +20,12 @@ constexpr std::size_t k_buffer_bytes = 64 * 1024;
 OutputStream::~OutputStream() { flush(); }
 
 void OutputStream::write_now(std::string_view bytes) {
+  std::unique_lock<std::mutex> lock;
+  if (shared_ != nullptr && !bytes.empty()) {
+    lock = std::unique_lock(shared_->mutex);
+    shared_->erase_line();
+    shared_->within_line = !bytes.ends_with('\n');
+  }
   while (!bytes.empty() && usable()) {
     const ssize_t n = ::write(descriptor_, bytes.data(), bytes.size());
     if (n >= 0) {

@@ -3,6 +3,10 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -10,6 +14,14 @@
 #include "output/byte_sink.hpp"
 
 namespace varve::terminal {
+
+// What a thread that shows progress shares with the streams that write to the same place.
+struct SharedProgress {
+  std::mutex mutex;  // guards the rest, and each write
+  std::function<void()> erase_line;
+  bool within_line = false;  // the last write did not end its line
+  std::optional<std::uint64_t> rows;
+};
 
 class OutputStream final : public output::ByteSink {
  public:
@@ -32,6 +44,9 @@ class OutputStream final : public output::ByteSink {
   bool closed_within(std::chrono::milliseconds wait);
   bool usable() const { return !closed_ && failed_errno_ == 0; }
   int descriptor() const { return descriptor_; }
+  // From now on each write erases the progress line first. Null ends that.
+  void share(SharedProgress* shared) { shared_ = shared; }
+  SharedProgress* shared() const { return shared_; }
 
  private:
   void write_now(std::string_view bytes);
@@ -40,6 +55,7 @@ class OutputStream final : public output::ByteSink {
   std::string buffer_;
   bool closed_ = false;
   int failed_errno_ = 0;
+  SharedProgress* shared_ = nullptr;
 };
 
 bool is_terminal(int descriptor);

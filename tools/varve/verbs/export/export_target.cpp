@@ -62,11 +62,7 @@ Result<std::vector<std::size_t>> export_columns(const Session& session, const Sc
   }
   std::vector<std::size_t> columns(schema.fields.size());
   std::iota(columns.begin(), columns.end(), std::size_t{0});
-  // An arena's decoded payloads are exported only on request: they cost several times the rest,
-  // and readers of the released layout do not expect the column.
-  std::erase_if(columns, [&](std::size_t at) {
-    return schema.fields[at].computed && schema.fields[at].name == "mutations";
-  });
+  std::erase_if(columns, [&](std::size_t at) { return schema.fields[at].on_request; });
   return columns;
 }
 

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
+#include "base/cores.hpp"
 #include "cli/exit_codes.hpp"
 #include "store/diff.hpp"
 #include "terminal/numbers.hpp"
@@ -41,18 +43,88 @@ store::DiffHandler begin_face(Session& session, const char* name) {
   };
 }
 
-Result<store::DiffSummary> compare_face(Session& session, const Target& a, const Target& b,
-                                        Face face, FindingSink& findings_a,
-                                        FindingSink& findings_b) {
-  VARVE_ASSIGN(auto view_a, open_view(session, a));
-  VARVE_ASSIGN(auto view_b, open_view(session, b));
-  VARVE_ASSIGN(ScanRequest request, scan_request(session, a, face));
-  request.partial = true;
-  const char* name = face == Face::log ? "log" : "state";
-  return store::diff({std::move(view_a), findings_a}, {std::move(view_b), findings_b}, request,
-                     render_options(session, a),
-                     session.has("brief") ? nullptr : begin_face(session, name));
-}
+// Compares the faces of two stores, the log first. Where the format has a census, the state is
+// folded only where the logs differ.
+class FaceComparison {
+ public:
+  FaceComparison(Session& session, const Target& a, const Target& b, FindingList& findings_a,
+                 FindingList& findings_b)
+      : session_(session), a_(a), b_(b), findings_a_(findings_a), findings_b_(findings_b) {}
+
+  Result<store::DiffSummary> compare(Face face) {
+    VARVE_ASSIGN(ScanRequest request, scan_request(session_, a_, face));
+    request.partial = true;
+    // One thread compares, so more threads than this only cost memory.
+    constexpr unsigned k_max_default_threads = 4;
+    if (request.threads == 0) {
+      request.threads = std::min(base::available_cores(), k_max_default_threads);
+    }
+    if (session_.arguments().value("only") != "log" && !std::exchange(census_made_, true)) {
+      VARVE_ASSIGN(census_, store::state_census(*a_.format, request));
+    }
+    return face == Face::log ? run(request, findings_a_, findings_b_, true, {census_.get()})
+                             : compare_state(std::move(request));
+  }
+
+ private:
+  Result<store::DiffSummary> run(const ScanRequest& request, FindingSink& to_a, FindingSink& to_b,
+                                 bool print, store::DiffCensus census) {
+    VARVE_ASSIGN(auto view_a, open_view(session_, a_));
+    VARVE_ASSIGN(auto view_b, open_view(session_, b_));
+    return store::diff({std::move(view_a), to_a}, {std::move(view_b), to_b}, request,
+                       render_options(session_, a_), print ? handler(request.face) : nullptr,
+                       census);
+  }
+
+  store::DiffHandler handler(Face face) {
+    return session_.has("brief") ? nullptr
+                                 : begin_face(session_, face == Face::log ? "log" : "state");
+  }
+
+  // Takes the census without reporting the log. False if the logs have findings, which a scan of a
+  // part of the state might not meet.
+  Result<bool> count_quietly(ScanRequest request) {
+    request.face = Face::log;
+    FindingList findings(0);
+    VARVE_TRY(run(request, findings, findings, false, {census_.get(), true}));
+    return findings.total() == 0;
+  }
+
+  Result<store::DiffSummary> compare_state(ScanRequest request) {
+    bool counted = census_ != nullptr;
+    if (counted) {
+      request.options[model::k_concurrent_folds_option] = "2";
+    }
+    if (counted && session_.has("only")) {
+      VARVE_ASSIGN(counted, count_quietly(request));
+    }
+    model::StateCensus::Count count;
+    if (counted && !census_->abandoned()) {
+      VARVE_ASSIGN(count, census_->finish());
+      if (count.excluded.empty() && findings_a_.total() + findings_b_.total() == 0) {
+        handler(Face::state);  // prints the heading
+        return store::DiffSummary{.same = count.rows};
+      }
+    }
+    if (count.excluded.empty()) {
+      census_.reset();
+      return run(request, findings_a_, findings_b_, true, {});
+    }
+    request.predicate.terms = std::move(count.excluded);
+    VARVE_ASSIGN(store::DiffSummary summary,
+                 run(request, findings_a_, findings_b_, true, {census_.get()}));
+    summary.same += count.rows;
+    return summary;
+  }
+
+  Session& session_;
+  const Target& a_;
+  const Target& b_;
+  FindingList& findings_a_;
+  FindingList& findings_b_;
+  std::unique_ptr<model::StateCensus> census_;
+  bool census_made_ = false;
+};
 
 bool has_root(const Target& target) {
   return std::ranges::any_of(target.format->options(),
@@ -144,6 +216,7 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
                      .set("format", a.format->name())
                      .set("a", a.path)
                      .set("b", b.path);
+  FaceComparison faces(session, a, b, findings_a, findings_b);
   std::string text;
   bool differs = false;
   Verdict verdict = Verdict::clean;
@@ -152,8 +225,7 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
     if (session.has("only") && session.arguments().value("only") != name) {
       continue;
     }
-    VARVE_ASSIGN(const store::DiffSummary outcome,
-                 compare_face(session, a, b, face, findings_a, findings_b));
+    VARVE_ASSIGN(const store::DiffSummary outcome, faces.compare(face));
     if (outcome.stopped) {
       return k_different;
     }
@@ -195,24 +267,24 @@ const Registration k_diff({
     .name = "diff",
     .group = Group::read,
     .order = 5,
-    .summary = "compare the logs and states of two stores",
+    .summary = "compare the logs and the states of two stores",
     .description =
-        "Compares the logs of two stores of one format record by record, then their "
-        "states. Only content and order matter, not where a record is stored. Rows "
-        "that are only in A are printed with '-', and those only in B with '+'. If both "
-        "have a typed root value, the parts of it that differ follow, each with its path.\n\n"
-        "Both stores are read once for the log and once for the state, in bounded memory: a row "
-        "that moved more than "
-        "20,000 rows is reported as missing on one side and new on the other. The exit code is 0 "
-        "if "
-        "they are equal and 4 if not. If no difference was found but a store could not be read "
-        "completely, it is the exit code of that fault.",
+        "Compares the logs of two stores of one format record by record, then their states. Only "
+        "the content and order of records count, not where they are stored. Rows that only A has "
+        "are printed with '-', and rows that only B has with '+'. If both stores have a typed root "
+        "value, its differing parts follow, each with its path.\n\n"
+        "Memory is bounded, so a row that moved by more than 20,000 rows is reported as removed "
+        "and added. For jss, blocks with equal bytes are decoded once, and only accounts whose "
+        "logs differ are folded in full. The exit code is 0 if the stores are equal and 4 if they "
+        "differ. If no difference was found but a store could not be read completely, it is the "
+        "code of that fault.",
     .operands = {{"A", "file or directory of any format"}, {"B", "another of the same format"}},
-    .examples = {{"diff broken.jss salvaged.jss", "what a salvage could not keep"},
-                 {"diff --only state --brief before after", "check whether the states are equal"}},
-    .options = {{"only", "FACE", "compare only the log or the state", 0, false, "log state"},
+    .examples = {{"diff broken.jss salvaged.jss", "show what a salvage could not keep"},
+                 {"diff --only state --brief before after", "check that the states are equal"}},
+    .options = {{"only", "FACE", "compare only the log or only the state", 0, false, "log state"},
                 {"brief", "", "print only the counts"}},
-    .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
+    .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
+              k_progress_option,
     .run = run_diff,
 });
 

@@ -60,11 +60,10 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
 Result<int> follow(Session& session, const std::string& path) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   if (serve::is_remote(path)) {
-    return fail(
-        ErrorCode::unsupported, "not_offered",
-        "a remote archive cannot be followed; `varve mirror --watch` keeps a local copy of it "
-        "that is",
-        path);
+    return fail(ErrorCode::unsupported, "not_offered",
+                "a remote archive is not followed; keep a local copy with `varve mirror --watch` "
+                "and follow that",
+                path);
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const store::FollowRequest request, follow_request(session, target));
@@ -82,19 +81,19 @@ const Registration k_follow({
     .order = 6,
     .summary = "print the log like `cat`, then what is appended to it",
     .description =
-        "Prints the log, waits, and prints each record that a writer appends, once it is complete, "
-        "through rotation, sealing and compaction. An unfinished last record is waited for, not "
-        "complained about.\n\n"
-        "If records have no sequence numbers and the log is rewritten (a compaction, a fold), "
-        "the new log is printed from its beginning, and stderr says so: records that came and went "
-        "between two polls are missing. It ends with Ctrl-C, "
-        "with --limit, with --idle-exit, or when the reader closes the pipe.",
+        "Prints the log, then each record that a writer appends, through rotation, sealing and "
+        "compaction. Each poll reads only what is new. An incomplete last record is not an error; "
+        "it is printed once it is complete.\n\n"
+        "If a log without sequence numbers is rewritten by a compaction or a flush, the new log is "
+        "printed from its beginning, with a notice on stderr. Records that came and went between "
+        "two polls are missing. The command ends on Ctrl-C, --limit or --idle-exit, or when the "
+        "reader closes the pipe.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"follow archive/ | jq .did", "all records, then each new one"},
                  {"follow --from 1000 archive/", "resume where an earlier run ended"}},
     .options = {{"from", "SEQ", "begin with this sequence number; arena: at this position"},
-                {"limit", "N", "stop after N records"},
-                {"idle-exit", "SECONDS", "stop after SECONDS without a new record"}},
+                {"limit", "N", "exit after N records"},
+                {"idle-exit", "SECONDS", "exit after this long without a new record"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<follow>,
 });

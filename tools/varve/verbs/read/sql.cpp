@@ -94,7 +94,7 @@ const Registration k_sql({
                  "state: replay the readable records even if the format rejects the log"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the rows"}},
-    .shared = k_json_option | k_findings_option | k_open_options,
+    .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
     .run = run_on_store<sql>,
 });
 

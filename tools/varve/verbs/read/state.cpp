@@ -19,18 +19,20 @@ const Registration k_state({
     .order = 2,
     .summary = "print the current state: jobs, allocations, documents, live records",
     .description =
-        "Replays the log and prints the live entries, one JSON object per line, sorted by "
-        "id.\n\n"
-        "A log that the original engine would refuse is refused (exit code 2, even if `verify` "
-        "says "
-        "torn), unless --partial is given: then every intact record is replayed.",
+        "Folds the log and prints what is live at its end, one JSON object per line, sorted by id. "
+        "A jss state that does not fit into memory is sorted in compressed scratch files.\n\n"
+        "If the format refuses the log, so does this command (exit code 2, even where `verify` "
+        "reports only a torn tail). With --partial, everything that can be verified is folded.",
     .operands = {{"STORE", "file or directory of any format"}},
-    .examples = {{"state jobs/", "print every live job"},
-                 {"state --partial damaged/", "print the state of the intact records"}},
-    .options = {{"json", "", "also print a failure as JSON on stdout"},
-                {"partial", "", "use the intact records of a damaged log"},
+    .examples = {{"state jobs/", "print the live jobs"},
+                 {"state --partial damaged/", "fold what is intact in a damaged store"},
+                 {"state --partition 3/16 --unordered archive/",
+                  "one of 16 shares of the accounts, unsorted"}},
+    .options = {{"json", "", "also print a failure as a JSON document on stdout"},
+                {"partial", "", "fold what can be read even if the format refuses the log"},
                 {"limit", "N", "at most N lines"}},
-    .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
+    .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
+              k_progress_option,
     .run = run_on_store<print_state>,
 });
 

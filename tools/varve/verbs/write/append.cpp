@@ -97,8 +97,9 @@ void say_first_not_kept(Session& session, const Feed& feed, bool failed, Json& d
 }
 
 Result<int> append(Session& session, const std::string& path) {
-  VARVE_ASSIGN(const FeedSettings settings, feed_settings(session));
+  VARVE_ASSIGN(FeedSettings settings, feed_settings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
+  settings.threads = target.threads;
   VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
   const SignalGuard guard;
   VARVE_ASSIGN(const auto appender,
@@ -162,20 +163,20 @@ const Registration k_append({
     .description =
         "Reads JSON objects in the shape that `varve cat` prints and appends them. Derived keys "
         "and `at` are ignored. The input may be JSON Lines, pretty-printed objects or an array; "
-        "UTF-8 or UTF-16; plain, gzip or zstd. One record is held in memory at a time, and may be "
-        "1 GiB long unless --max-memory sets another limit.\n\n"
+        "UTF-8 or UTF-16; plain, gzip or zstd. A record may be 1 GiB long unless "
+        "--max-memory sets another limit. For jss, input that arrives in bulk is parsed and "
+        "compressed on all cores.\n\n"
         "--sync each makes every record durable before the next is read. batch (the default) syncs "
         "every --batch records, and within a second of a record's arrival however slow the input "
         "is. none leaves syncing to the system. A kladde transaction waits for the line that ends "
-        "it. --ack prints {\"acknowledged\":N} after each sync: N records in all are safe.\n\n"
+        "it. --ack prints {\"acknowledged\":N} after each sync: N records in total are durable.\n\n"
         "An invalid record ends the run with code 64, and one over a limit with 3. The complete "
         "transactions before it are kept, and the message names the first line that was not. "
         "Ctrl-C syncs what was read, then ends with 130.",
     .operands = {{"STORE", "an existing store"},
                  {"FILE", "input files, read in order (default and -: stdin)", true, true}},
     .examples = {{"append events.jss new.jsonl.gz", "append a file of records"},
-                 {"append --sync each --ack jobs/ < new.jsonl",
-                  "durable one by one, with receipts"},
+                 {"append --sync each --ack jobs/ < new.jsonl", "sync and acknowledge each record"},
                  {"cat a.jss | varve append b.jss", "copy a log"}},
     .options = {{"sync", "WHEN", "when records are made durable (default batch)", 0, false,
                  "each batch none"},

@@ -39,7 +39,7 @@ const Registration k_backup({
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
                  {"verify copy", "check the copy and compare it with its catalogue"}},
     .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true}},
-    .shared = k_json_option | k_open_options | k_dry_run_option,
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_progress_option,
     .run = run_backup,
 });
 

@@ -13,18 +13,23 @@ namespace varve::cli {
 
 namespace {
 
-// Half of the promised second; the other half is left for the sync.
-constexpr std::chrono::milliseconds k_max_batch_age(500);
 // While input keeps coming, the clock is read once per this many bytes. A pause in the input is
 // covered by the deadline of the read.
 constexpr std::size_t k_clock_bytes = 8192;
 
-std::unexpected<Error> out_of_memory() {
+}  // namespace
+
+std::unexpected<Error> Feed::out_of_memory() {
   return fail(ErrorCode::limit, "memory",
               "out of memory; allow the process more, or shorten the line");
 }
 
-}  // namespace
+void Feed::warn(const Origin& origin, const char* warning) {
+  if (warning != nullptr && warned_.insert(warning).second) {
+    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are stored as given",
+                                   origin.input_name(), origin.place.text(), warning));
+  }
+}
 
 // Syncs the pending records, or with --sync none hands them to the system. An open transaction
 // waits for its end.
@@ -73,11 +78,7 @@ Result<void> Feed::take(std::string_view document) {
   if (!first_unsynced_) {
     first_unsynced_ = next_;
   }
-  const char* warning = warnings_ != nullptr ? warnings_->last_warning() : nullptr;
-  if (warning != nullptr && warned_.insert(warning).second) {
-    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are stored as given",
-                                   next_.input_name(), next_.place.text(), warning));
-  }
+  warn(next_, warnings_ != nullptr ? warnings_->last_warning() : nullptr);
   if (pending_ >= (settings_.mode == SyncMode::each ? 1 : settings_.batch)) {
     return settle();
   }
@@ -94,8 +95,11 @@ Result<void> Feed::take(std::string_view document) {
 
 Result<void> Feed::read_all(JsonInput& input) {
   for (;;) {
+    std::optional<Result<InputEvent>> left;
+    VARVE_TRY(pipeline(input, left));
     // After a signal, one more poll moves next_ past the last record taken.
-    const auto event = input.next(SignalGuard::pending() == 0 ? deadline_ : Deadline::min());
+    const auto event = left ? *std::move(left)
+                            : input.next(SignalGuard::pending() == 0 ? deadline_ : Deadline::min());
     next_.place = input.place();
     VARVE_TRY(event);
     if (SignalGuard::pending() != 0) {
@@ -104,8 +108,10 @@ Result<void> Feed::read_all(JsonInput& input) {
     switch (event->status) {
       case InputStatus::data:
         VARVE_TRY(take(event->text));
+        ++streak_;
         break;
       case InputStatus::waiting:
+        streak_ = 0;
         VARVE_TRY(settle());
         break;
       case InputStatus::end: {

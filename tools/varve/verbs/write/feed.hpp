@@ -9,6 +9,7 @@
 
 #include "cli/json_input.hpp"
 #include "cli/session.hpp"
+#include "model/bulk_appender.hpp"
 #include "model/line_warnings.hpp"
 #include "model/skipping_appender.hpp"
 #include "verbs/write/memory_reserve.hpp"
@@ -20,6 +21,7 @@ struct FeedSettings {
   std::uint64_t batch = 1000;
   bool batch_given = false;  // then a batch is cut short only while the input keeps it waiting
   std::uint64_t max_line_bytes = std::uint64_t{1} << 30;
+  unsigned threads = 0;  // 0: all cores
 };
 
 class Feed {
@@ -37,7 +39,8 @@ class Feed {
         appender_(appender),
         settings_(settings),
         warnings_(dynamic_cast<const model::LineWarnings*>(&appender)),
-        skipping_(dynamic_cast<const model::SkippingAppender*>(&appender)) {}
+        skipping_(dynamic_cast<const model::SkippingAppender*>(&appender)),
+        bulk_(dynamic_cast<model::BulkAppender*>(&appender)) {}
 
   // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
   Result<void> read(const std::string& path);
@@ -55,8 +58,17 @@ class Feed {
   Origin first_not_kept(bool write_failed) const;
 
  private:
+  class Pipeline;
+  // Half of the promised second; the other half is left for the sync.
+  static constexpr std::chrono::milliseconds k_max_batch_age{500};
+  static std::unexpected<Error> out_of_memory();
+
+  // Appends lines on several threads for as long as that pays, which may be not at all. If it
+  // stops at an event of the input, that is left in `last_event` for the caller to handle.
+  Result<void> pipeline(JsonInput& input, std::optional<Result<InputEvent>>& last_event);
   Result<void> read_all(JsonInput& input);
   Result<void> take(std::string_view document);
+  void warn(const Origin& origin, const char* warning);
   Result<void> settle();
   bool has_complete_records() const { return pending_ > appender_.held(); }
 
@@ -65,12 +77,14 @@ class Feed {
   FeedSettings settings_;
   const model::LineWarnings* warnings_;      // null if the format has none
   const model::SkippingAppender* skipping_;  // likewise
+  model::BulkAppender* bulk_;                // likewise
   std::set<std::string_view> warned_;
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records
   std::uint64_t taken_ = 0;
   std::uint64_t skipped_ = 0;
   std::size_t unclocked_bytes_ = 0;
+  std::uint64_t streak_ = 0;   // lines taken one by one since the input last paused
   std::uint64_t pending_ = 0;  // taken since the last settle(), or held
   std::uint64_t appended_ = 0;
   std::uint64_t durable_ = 0;

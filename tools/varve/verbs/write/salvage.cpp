@@ -212,7 +212,7 @@ const Registration k_salvage({
                 {"replace", "",
                  "replace STORE with the new store, and keep the original next to it"},
                 {"max-loss", "SIZE|N%", "refuse (exit code 2) if more than this would be lost"}},
-    .shared = k_json_option | k_open_options | k_findings_option,
+    .shared = k_json_option | k_open_options | k_findings_option | k_progress_option,
     .run = run_salvage,
 });
 

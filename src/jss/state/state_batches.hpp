@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Turns live records into the batches of a scan of the state.
+#pragma once
+
+#include <optional>
+#include <span>
+
+#include "engine/row_batcher.hpp"
+#include "engine/scan_delivery.hpp"
+#include "jss/state/run_merge.hpp"
+
+namespace varve::jss {
+
+// Thread-safe.
+class StateBatchMaker {
+ public:
+  // `request` outlives the object.
+  explicit StateBatchMaker(const ScanRequest& request);
+
+  // Whether a column needs the records' payloads.
+  bool needs_payload() const;
+  // A batch with its own copy of the records, mapped by the request's mapper.
+  Batch make(std::span<const FoldFields> records) const;
+
+ private:
+  model::Projection wanted_;
+  const BatchMapper* mapper_;
+};
+
+// Merges the ranges and delivers their records, or only those with a key above `after`. Where
+// batches end does not depend on threads or memory, unless nearly all rows are superseded. False if
+// the delivery asked to stop.
+Result<bool> deliver_sorted(RangeCutter cutter, const std::optional<FoldKey>& after,
+                            const StateBatchMaker& maker, unsigned threads,
+                            model::ScanDelivery& delivery);
+
+}  // namespace varve::jss

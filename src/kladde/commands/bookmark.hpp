@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Resumes a scan of the journal after the last transaction of an earlier one
+// (model/resumable_sink.hpp). Once a scan has found the file undamaged, later ones also leave out
+// the address table, which the journal's records do not depend on.
+#pragma once
+
+#include <optional>
+
+#include "kladde/read/reader.hpp"
+#include "model/resumable_sink.hpp"
+
+namespace varve::kladde {
+
+class JournalFollower {
+ public:
+  // Does nothing if `sink` is null. Both arguments outlive the object.
+  JournalFollower(const io::File& file, model::ResumableSink* sink);
+
+  // A world with only its header, or nullopt if the whole world must be loaded.
+  Result<std::optional<World>> load_header(Generation generation) const;
+  // Tells the sink the epoch, and returns where the walk of the journal may start.
+  std::optional<JournalPosition> resume(const World& world) const;
+  Result<void> set_bookmark(const World& world, const Journal& journal) const;
+
+ private:
+  struct Bookmark {
+    std::uint64_t epoch = 0;
+    JournalPosition position;
+    model::FileMark mark;
+  };
+
+  const io::File& file_;
+  model::ResumableSink* sink_;
+  std::optional<Bookmark> bookmark_;
+};
+
+}  // namespace varve::kladde

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "cli/read_progress.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+#include "base/start_thread.hpp"
+#include "io/read_meter.hpp"
+#include "store/open.hpp"
+#include "store/read_passes.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+constexpr std::chrono::milliseconds k_progress_tick{100};
+
+// Holes are not read, so they do not count.
+std::uint64_t readable_bytes(const io::FileIdentity& file) {
+  return file.type == io::FileType::regular ? std::min(file.size_bytes, file.allocated_bytes) : 0;
+}
+
+std::uint64_t readable_bytes(const io::Directory& directory, int levels) {
+  std::uint64_t bytes = 0;
+  for (const io::DirectoryEntry& entry :
+       directory.list().value_or(std::vector<io::DirectoryEntry>())) {
+    bytes += readable_bytes(entry.identity);
+    if (entry.identity.type == io::FileType::directory && levels > 0) {
+      const auto below = directory.open_directory(entry.name);
+      bytes += below ? readable_bytes(**below, levels - 1) : 0;
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
+
+ReadProgress::ReadProgress(Session& session)
+    : session_(session),
+      read_before_(io::read_meter().bytes_read()),
+      expected_before_(io::read_meter().bytes_expected()),
+      err_(session.context().error) {
+  const std::string& verb = session.command().name;
+  if (!lists_word("state diff sql stats salvage compact backup export", verb) ||
+      session.progress_mode() == terminal::ProgressMode::never) {
+    return;
+  }
+  stores_ = std::span(session.arguments().operands).first(verb == "diff" ? 2 : 1);
+  if (!std::ranges::all_of(stores_, [&](const std::string& path) {
+        return session.context().files.identity_of(path).has_value();
+      })) {
+    return;
+  }
+  progress_.emplace(err_, session.progress_mode(), verb, stores_.front());
+  shared_.erase_line = [this] { progress_->finish(); };
+  session.err().share(&shared_);
+  if (terminal::is_terminal(session.context().output)) {
+    session.out().share(&shared_);
+  }
+  if (auto started = base::start_thread([this] { watch(); })) {
+    thread_ = *std::move(started);
+  }
+}
+
+ReadProgress::~ReadProgress() { stop(); }
+
+std::uint64_t ReadProgress::usual_bytes() const {
+  const Context& context = session_.context();
+  const bool of_state = session_.arguments().value("face") == "state";
+  double bytes = 0;
+  for (const std::string& path : stores_) {
+    const auto store =
+        store::locate(context.formats, context.files, path, session_.arguments().value("format"));
+    if (!store) {
+      continue;
+    }
+    const auto directory = context.files.open_directory(store->path);
+    const std::uint64_t size =
+        directory
+            ? readable_bytes(**directory, 3)
+            : readable_bytes(context.files.identity_of(store->path).value_or(io::FileIdentity()));
+    bytes += static_cast<double>(size) *
+             store::read_passes(*store->format, of_state ? "state" : session_.command().name);
+  }
+  return static_cast<std::uint64_t>(bytes);
+}
+
+void ReadProgress::watch() {
+  std::unique_lock lock(shared_.mutex);
+  std::optional<std::uint64_t> usual;
+  std::uint64_t shown = 0;
+  while (!wake_.wait_for(lock, k_progress_tick, [this] { return stopping_; })) {
+    if (!usual) {
+      lock.unlock();
+      usual = usual_bytes();
+      lock.lock();
+    }
+    const std::uint64_t done = io::read_meter().bytes_read() - read_before_;
+    const std::uint64_t total = *usual + io::read_meter().bytes_expected() - expected_before_;
+    // While nothing is read, a pager may have the terminal. An estimate that proves too low stays
+    // at 99 percent.
+    if (!shared_.within_line && done != shown &&
+        progress_->update(done, std::max(total, done + done / 99), shared_.rows)) {
+      shown = done;
+    }
+  }
+}
+
+void ReadProgress::stop() {
+  {
+    const std::scoped_lock lock(shared_.mutex);
+    stopping_ = true;
+  }
+  wake_.notify_all();
+  thread_ = {};
+  session_.err().share(nullptr);
+  session_.out().share(nullptr);
+}
+
+void ReadProgress::complete() {
+  stop();
+  if (progress_) {
+    progress_->complete(io::read_meter().bytes_read() - read_before_, shared_.rows);
+  }
+}
+
+}  // namespace varve::cli

@@ -137,7 +137,7 @@ TEST_P(AppendInput, AnEndlessLineIsRefusedAndEarlierOnesAreKept) {
       {"\"$0\" append --max-memory 1M \"$1\"", "line 2: longer than the limit of 1,048,576 bytes"}};
   if (!address_sanitized() && !thread_sanitized()) {
     limits.emplace_back("(ulimit -v 200000; \"$0\" append --threads 1 \"$1\")",
-                        "line 2: out of memory");
+                        "line 2: longer than the limit of 25,600,000 bytes; `ulimit -v` raises it");
   }
   for (const auto& [command, message] : limits) {
     const std::string store = new_store();

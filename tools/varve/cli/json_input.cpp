@@ -2,6 +2,7 @@
 #include "cli/json_input.hpp"
 
 #include <fmt/format.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <span>
@@ -18,6 +19,12 @@ constexpr std::string_view k_byte_order_mark = "\xef\xbb\xbf";
 // Deeper than any parser accepts; it bounds the stack of brackets.
 constexpr std::size_t k_max_open_brackets = std::size_t{1} << 16;
 
+// Parsing takes about eight times a document's length, so a longer one cannot succeed.
+std::uint64_t longest_parsable_bytes() {
+  rlimit address_space{};
+  return ::getrlimit(RLIMIT_AS, &address_space) == 0 ? address_space.rlim_cur / 8 : UINT64_MAX;
+}
+
 }  // namespace
 
 std::string InputPlace::text() const {
@@ -26,7 +33,8 @@ std::string InputPlace::text() const {
 }
 
 JsonInput::JsonInput(std::string path, int standard_input, std::uint64_t max_bytes)
-    : input_(std::move(path), standard_input), max_bytes_(max_bytes) {}
+    : input_(std::move(path), standard_input),
+      max_bytes_(std::min(max_bytes, longest_parsable_bytes())) {}
 
 // Skips what separates documents. Concatenated files have byte order marks there too.
 bool JsonInput::find_start() {
@@ -144,8 +152,12 @@ Result<InputEvent> JsonInput::next(Deadline deadline) {
       const auto end = find_end();
       const std::size_t length = end.value_or(unread().size());
       if (length > max_bytes_) {
-        return fail(ErrorCode::limit, "line_length",
-                    "longer than the limit of " + terminal::counted(max_bytes_, "byte"), name());
+        const std::string what =
+            "longer than the limit of " + terminal::counted(max_bytes_, "byte");
+        return max_bytes_ == longest_parsable_bytes()
+                   ? fail(ErrorCode::limit, "address_space", what + "; `ulimit -v` raises it",
+                          name())
+                   : fail(ErrorCode::limit, "line_length", what, name());
       }
       if (end || ended_) {
         return InputEvent{InputStatus::data, take(length)};

@@ -16,7 +16,7 @@ namespace varve::base {
 namespace {
 
 constexpr std::size_t k_sha_block_bytes = 64;
-// FIPS 180-4, sections 4.2.2 and 5.3.3. The instructions keep the state as F E B A and H G D C.
+// The constants of FIPS 180-4. The instructions keep the state as F E B A and H G D C.
 constexpr std::array<std::uint32_t, 64> k_sha_rounds = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,

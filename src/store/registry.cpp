@@ -64,7 +64,10 @@ double store::read_passes(const Format& format, std::string_view verb) {
     std::string_view verb;
     double passes;
   };
-  static constexpr Usual k_usual[] = {{"jss", "backup", 1}};
+  static constexpr Usual k_usual[] = {{"jss", "compact", 2},   {"arena", "compact", 3},
+                                      {"arena", "diff", 2.6},  {"kladde", "backup", 1.8},
+                                      {"kladde", "diff", 2.8}, {"tay", "diff", 3},
+                                      {"tay", "state", 1.8},   {"tay", "stats", 2}};
   for (const Usual& usual : k_usual) {
     if (usual.format == format.name() && usual.verb == verb) {
       return usual.passes;

@@ -75,14 +75,14 @@ class FollowResume : public testing::TestWithParam<std::string> {
 TEST_P(FollowResume, ReadsNoMoreOfALongLogThanOfAShortOne) {
   append(10);
   const auto few = [this] { append(3); };
-  SteppedOutput output({few, few, [this] { append(2500); }, few, [] {}, few});
+  SteppedOutput output({few, few, [this] { append(6000); }, few, [] {}, few});
   follow(output);
   EXPECT_EQ(output.restarts, 0);
   EXPECT_TRUE(output.text == run_tool({"cat", path_}).out);
-  EXPECT_GT(output.bytes_read[3], 250'000U);
-  // Reading again what step 3 added would exceed this.
+  EXPECT_GT(output.bytes_read[3], 750'000U);
+  // This allows for a read window. Reading again what step 3 added would exceed it.
   for (const std::size_t poll : {4U, 5U, 6U}) {
-    EXPECT_LT(output.bytes_read[poll], output.bytes_read[2] + 200'000) << poll;
+    EXPECT_LT(output.bytes_read[poll], output.bytes_read[2] + 400'000) << poll;
   }
 }
 

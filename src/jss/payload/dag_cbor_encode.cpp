@@ -239,7 +239,7 @@ class Encoder {
   std::string_view key_of(const Pair& pair) const {
     return base::as_text(base::ByteSpan(out_).subspan(pair.key, pair.key_bytes));
   }
-  bool is_marker(const Pair& pair) const {
+  [[gnu::flatten]] bool is_marker(const Pair& pair) const {
     return key_of(pair) == "$link" || key_of(pair) == "$bytes";
   }
 
@@ -254,7 +254,7 @@ class Encoder {
   }
 
   // The data model's rules for an object that is neither a link nor a byte string.
-  const char* breach_of(std::span<const Pair> members) const {
+  [[gnu::flatten]] const char* breach_of(std::span<const Pair> members) const {
     constexpr std::string_view k_empty_text = "\x60";
     constexpr std::string_view k_blob_text =
         "\x64"

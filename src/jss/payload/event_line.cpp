@@ -129,7 +129,8 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   return wrong;
 }
 
-const char* EventLineParser::take(std::string_view key, Value value) {
+// Flattened, or g++ calls memcmp for each comparison.
+[[gnu::flatten]] const char* EventLineParser::take(std::string_view key, Value value) {
   if (key == "seq") {
     if (is_null(value)) {
       return nullptr;

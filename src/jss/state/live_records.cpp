@@ -17,8 +17,8 @@ namespace varve::jss {
 namespace {
 
 constexpr std::uint64_t k_fold_mib = std::uint64_t{1} << 20;
-// The fastest level that codes literals; DIDs, CIDs and revisions consist of little else.
-constexpr int k_scratch_level = 1;
+// Negative levels skip entropy coding, which would double the time to save a quarter of the space.
+constexpr int k_scratch_level = -3;
 // One thread copies all rows and writes all output, so more threads than this only cost memory.
 constexpr unsigned k_max_default_fold_threads = 8;
 

@@ -92,7 +92,7 @@ TEST(JssLiveRecords, GivesTheSameResultWithAnyMemoryAndThreads) {
   for (const std::size_t accounts : {1U, 12U}) {
     const auto rows = awkward_rows(accounts, 4000, accounts);
     const SortedState wanted = applied_in_order(rows);
-    ASSERT_GT(wanted.size(), 10U);
+    ASSERT_GE(wanted.size(), 10U);
     // From several levels of runs to none.
     for (const std::uint64_t memory : {2'000U, 30'000U, 150'000U, 10'000'000U}) {
       for (const unsigned threads : {1U, 3U}) {

@@ -60,10 +60,11 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
 Result<int> follow(Session& session, const std::string& path) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   if (serve::is_remote(path)) {
-    return fail(ErrorCode::unsupported, "not_offered",
-                "a remote archive is not followed; keep a local copy with `varve mirror --watch` "
-                "and follow that",
-                path);
+    return fail(
+        ErrorCode::unsupported, "not_offered",
+        "a remote archive cannot be followed; keep a local copy with `varve mirror --watch` "
+        "and follow that",
+        path);
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const store::FollowRequest request, follow_request(session, target));

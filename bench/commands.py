@@ -3,8 +3,8 @@
 """Whole commands on a jss archive, as multiples of the time that libzstd needs for its blocks.
 
 The contenders take turns, and each figure is the median of the rounds. The archives are in
-VARVE_BENCH_DATA (see commands.data); one that is missing is left out. DuckDB takes part if
-VARVE_BENCH_PYTHON, or else the `python` directory there, has the modules duckdb and pyarrow.
+VARVE_BENCH_DATA (see commands.data); one that is missing is left out. Runs in the Python of
+scripts/data-python, which has DuckDB.
 """
 import contextlib
 import ctypes
@@ -29,6 +29,7 @@ DUCKDB_FOLD = """
 import sys, time, duckdb, pyarrow
 log = pyarrow.ipc.open_stream(sys.argv[1]).read_all()
 database = duckdb.connect()
+database.sql('set enable_progress_bar = false')
 begin = time.perf_counter()
 state = database.sql('''
   with ends as (select did, max(seq) as seq from log where kind = 'sync' or (kind = 'account'
@@ -98,18 +99,15 @@ def varve(*words: str | pathlib.Path, watch_scratch: bool = False) -> Usage:
                  usage.ru_maxrss / 1024, scratch)
 
 
-def duckdb_fold(archive: pathlib.Path, scratch: pathlib.Path) -> Callable[[], Usage] | None:
-    python = os.environ.get("VARVE_BENCH_PYTHON", str(DATA / "python/bin/python"))
-    if not shutil.which(python):
-        print("DuckDB is left out: no Python with duckdb and pyarrow", flush=True)
-        return None
+def duckdb_fold(archive: pathlib.Path, scratch: pathlib.Path) -> Callable[[], Usage]:
     table = scratch / "log.arrow"
     varve("export", archive, "--to", "arrow", "-o", table,
           "--columns", "seq,kind,did,collection,rkey,rev,payload")
     rows = subprocess.check_output([VARVE, "sql", "--csv", archive, "select count(*) from state"])
 
     def fold() -> Usage:
-        seconds, folded = subprocess.check_output([python, "-c", DUCKDB_FOLD, table]).split()
+        answer = subprocess.check_output([sys.executable, "-c", DUCKDB_FOLD, table])
+        seconds, folded = answer.split()
         if folded != rows.split()[-1]:
             sys.exit("DuckDB and Varve disagree about the number of live records")
         return Usage(float(seconds))
@@ -145,8 +143,8 @@ def contenders(archive: pathlib.Path, scratch: pathlib.Path,
     }
     chosen: dict[str, Callable[[], Usage]] = {BARE: lambda: bare_zstd(archive)}
     chosen.update({name: run for name, run in every.items() if only in name})
-    if "state" in chosen and (fold := duckdb_fold(archive, scratch)):
-        chosen[DUCKDB] = fold
+    if "state" in chosen:
+        chosen[DUCKDB] = duckdb_fold(archive, scratch)
     return chosen
 
 

@@ -37,14 +37,15 @@ def processor_seconds(pid: int) -> float:
 def microseconds_per_record(name: str, records: int, rounds: int, store: pathlib.Path) -> float:
     subprocess.run([VARVE, "init", "--format", name, *INIT.get(name, []), store], check=True,
                    stdout=subprocess.DEVNULL)
-    append = [VARVE, "append", "--ack", "--batch", str(BURST), *APPEND.get(name, []), str(store)]
+    append = [VARVE, "append", "--ack", *APPEND.get(name, []), str(store)]
     lines = store.with_suffix(".jsonl")
     with lines.open("w", encoding="utf-8") as file:
         file.writelines(LINES[name] % number + "\n" for number in range(1, records + 1))
     subprocess.run([*append, "--batch", "10000", lines], check=True, capture_output=True)
     lines.unlink()
-    with subprocess.Popen(append, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, text=True) as writer, \
+    with subprocess.Popen([*append, "--batch", str(BURST)], stdin=subprocess.PIPE,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                          text=True) as writer, \
          subprocess.Popen([VARVE, "follow", "--idle-exit", "60", store], stdout=subprocess.PIPE,
                           stderr=subprocess.DEVNULL) as follower:
         assert writer.stdin and follower.stdout

@@ -26,6 +26,8 @@ COPY = "pread + CRC-32C + copy into place"
 
 # Work, goal, measurement, contender, what it is beside.
 RATIOS = [
+    ("cluster: two Dask workers, compared with one", 1.6,
+     ("cluster", "Dask", ""), "2 workers", "1 worker"),
     ("jss: `record`, compared with `append` of the same events", 0.5,
      ("record", "a million events", ""), "record", "append, rows"),
     ("jss: scan of all columns, 1 thread, beside libzstd", 0.92,
@@ -85,6 +87,9 @@ TIMES = [("tay: a job store of 10,000 jobs opens in", 0.1,
           "tay", "JobStore::open of a million jobs takes")]
 # Benchmark, name of the note, its highest acceptable value, unit.
 CEILINGS = [
+    ("cluster", "peak memory of a worker", 512, "MiB"),
+    ("record", "peak memory, 40 million events", 128, "MiB"),
+    ("record", "peak memory, growth over ten times the run", 1.05, "times"),
     ("commands", "state", 4.5, "times libzstd"),
     ("commands", "state, of DuckDB's time", 1, "times"),
     ("commands", "state, peak memory", 256, "MiB"),

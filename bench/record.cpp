@@ -187,17 +187,19 @@ void measure_memory(bench::Runner& runner, Feed& feed, const std::string& direct
   }
   const auto peak = [&](std::uint64_t count) {
     fs::remove_all(directory + "/archive");
-    return record(directory + "/archive", count, [&](const Send& send) {
+    const auto send_all = [&](const Send& send) {
       constexpr std::uint64_t k_batch = 1000;
       for (std::uint64_t first = 1; first <= count; first += k_batch) {
         send(feed.frames(first, k_batch));
       }
-    });
+    };
+    return record(directory + "/archive", count, send_all);
   };
-  const double once = peak(k_events);
-  const double tenfold = peak(10 * k_events);
-  runner.note("peak memory, a million events", once, "MiB");
-  runner.note("peak memory, ten million events", tenfold, "MiB");
+  // Sealing sets the peak, so both runs must fill segments: four million events fill one.
+  const double once = peak(4 * k_events);
+  const double tenfold = peak(40 * k_events);
+  runner.note("peak memory, 4 million events", once, "MiB");
+  runner.note("peak memory, 40 million events", tenfold, "MiB");
   runner.note("peak memory, growth over ten times the run", tenfold / once, "times");
 }
 

@@ -27,6 +27,11 @@ install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
         DESTINATION "${varve_config_dir}" COMPONENT Development)
 # From the .pc file's own folder, so that the tree may be installed or moved anywhere.
 file(RELATIVE_PATH varve_pc_to_prefix "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
+# With only the static library, every link needs the dependencies, also without --static.
+if(VARVE_BUILD_SHARED)
+  set(varve_pc_scope ".private")
+  set(varve_pc_more_libs "\nLibs.private:")
+endif()
 configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in" "${PROJECT_BINARY_DIR}/varve.pc" @ONLY)
 install(FILES "${PROJECT_BINARY_DIR}/varve.pc"
         DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT Development)
@@ -39,6 +44,9 @@ install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE
 
 if(VARVE_BUILD_TOOL)
   install(TARGETS varve_tool RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}" COMPONENT Runtime)
+  cmake_path(APPEND CMAKE_INSTALL_BINDIR ../lib/varve OUTPUT_VARIABLE varve_private_dir)
+  cmake_path(NORMAL_PATH varve_private_dir)
+  varve_install_duckdb("${varve_private_dir}" Runtime)
 endif()
 # The program prints its pages itself, so that they are made where it can run.
 if(VARVE_BUILD_TOOL AND NOT CMAKE_CROSSCOMPILING)

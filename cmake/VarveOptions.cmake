@@ -4,12 +4,22 @@ set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
-  set(CMAKE_BUILD_TYPE Release CACHE STRING "Build type" FORCE)
+# These choices belong to a parent project, if there is one.
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set(CMAKE_BUILD_TYPE Release CACHE STRING "Build type" FORCE)
+  endif()
+  find_program(VARVE_CCACHE ccache)
+endif()
+if(SKBUILD)
+  # A bundled shared libcrypto would interpose on the one that the system's libcurl loads.
+  find_library(VARVE_STATIC_CRYPTO libcrypto.a)
+  if(VARVE_STATIC_CRYPTO)
+    set(OPENSSL_USE_STATIC_LIBS ON)
+  endif()
 endif()
 
-find_program(VARVE_CCACHE ccache)
 if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # The sloppiness lets ccache work beside precompiled headers. Without -Werror and the name of the
   # build directory in the key, the library that the tests were built with is not compiled again for
@@ -26,7 +36,7 @@ target_compile_options(varve_settings INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Wnon-virtual-dtor
   -Woverloaded-virtual -Wimplicit-fallthrough
   # Paths of the build machine stay out of binaries, so that builds are reproducible.
-  "-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=")
+  "-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=")
 # The parsers of simdjson have another layout where its development checks are on, and it takes them
 # to be on in files that are not optimised: all files must agree.
 target_compile_definitions(varve_settings INTERFACE SIMDJSON_DEVELOPMENT_CHECKS=0)
@@ -44,6 +54,12 @@ if(VARVE_SANITIZE)
     -fsanitize=${VARVE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   target_link_options(varve_settings INTERFACE -fsanitize=${VARVE_SANITIZE})
 endif()
+# Under the sanitizers, optimising doubles the time to compile. It pays only for the library.
+function(varve_unoptimised_when_sanitized target)
+  if(VARVE_SANITIZE AND VARVE_BUILD_TESTS)
+    target_compile_options(${target} PRIVATE -O0)
+  endif()
+endfunction()
 if(VARVE_BUILD_FUZZ)
   # Coverage feedback, which libFuzzer steers by; not in test programs, which it never runs.
   target_compile_options(varve_settings INTERFACE

@@ -107,6 +107,9 @@ foreach(header ${public_headers})
 endforeach()
 add_library(header_check OBJECT ${header_sources})
 target_link_libraries(header_check PRIVATE varve varve_settings)
+if(VARVE_SANITIZE)
+  set_target_properties(header_check PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
 
 # The habits of the house: who may include whom, file lengths, licence lines.
 find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
@@ -187,16 +190,17 @@ if(TARGET varve_tool AND VARVE_BUILD_EXAMPLES)
                    $<TARGET_FILE:varve_tool> "${PROJECT_BINARY_DIR}/examples")
 endif()
 
-# The Python package, as its wheel has it.
+# The Python package. tests/python/consumers/run checks its wheel with the libraries that read it.
 if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
+  set(package "${PROJECT_BINARY_DIR}/bindings/python")
   add_test(NAME python.package
-           COMMAND "${CMAKE_COMMAND}" -E env PYTHONDONTWRITEBYTECODE=1 "${Python_EXECUTABLE}"
-                   "${CMAKE_CURRENT_SOURCE_DIR}/python/test_varve.py" $<TARGET_FILE:varve_tool>
-                   "${VARVE_WHEEL_DIR}" "${VARVE_SHARED_DIR}")
-  add_test(NAME python.jobs
-           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_jobs.py")
-  set_tests_properties(python.jobs PROPERTIES
-                       ENVIRONMENT "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python")
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_varve.py"
+                   $<TARGET_FILE:varve_tool> "${VARVE_WHEEL_DIR}" "${VARVE_SHARED_DIR}")
+  foreach(name scans jobs)
+    add_test(NAME python.${name}
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")
+    set_tests_properties(python.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${package}")
+  endforeach()
 endif()
 
 # Exports as other programs take them; tests/handing_on/run needs packages from outside and is no test

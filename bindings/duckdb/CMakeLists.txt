@@ -17,5 +17,7 @@ add_custom_command(TARGET varve_duckdb POST_BUILD
   COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/add_footer.py"
           $<TARGET_FILE:varve_duckdb> ${platform} v${PROJECT_VERSION}
   VERBATIM)
-install(PROGRAMS $<TARGET_FILE:varve_duckdb>
-        DESTINATION "${CMAKE_INSTALL_LIBDIR}/varve" COMPONENT Runtime)
+if(VARVE_INSTALL)
+  install(PROGRAMS $<TARGET_FILE:varve_duckdb>
+          DESTINATION "${CMAKE_INSTALL_LIBDIR}/varve" COMPONENT Runtime)
+endif()

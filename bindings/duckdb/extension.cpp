@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/time_text.hpp"
 #include "output/parquet/duckdb_rows.hpp"
 #include "query/store_tables.hpp"
 #include "store/open.hpp"
@@ -129,7 +130,7 @@ Result<FilterTerm> filter_term(const Format& format, const std::string& text) {
     for (const FilterSpec& filter : format.filters()) {
       names += (names.empty() ? "" : ", ") + std::string(filter.name);
     }
-    return refuse("filters: '" + text + "' must be 'name=value' with one of these names: " + names);
+    return refuse("filters: '" + text + "' is not 'name=value' with one of these names: " + names);
   }
   return FilterTerm{name, text.substr(equals + 1)};
 }
@@ -137,6 +138,26 @@ Result<FilterTerm> filter_term(const Format& format, const std::string& text) {
 std::optional<std::int64_t> integer(DuckdbHandle info, const char* name) {
   const Value value(duckdb().bind_get_named_parameter(info, name));
   return value.given() ? std::optional(value.integer()) : std::nullopt;
+}
+
+// The time given as text under `name`, or else in microseconds under `name_us`.
+Result<std::optional<std::int64_t>> time_parameter(DuckdbHandle info, const char* name,
+                                                   const char* name_us) {
+  const Value value(duckdb().bind_get_named_parameter(info, name));
+  const auto microseconds = integer(info, name_us);
+  if (!value.given()) {
+    return microseconds;
+  }
+  if (microseconds) {
+    return refuse(std::string("pass either ") + name + " or " + name_us);
+  }
+  const auto time = base::parse_typed_time(value.text(), io::system_environment().now_us());
+  // An extension cannot warn, so an ambiguous time is an error.
+  if (!time || !time->warning.empty()) {
+    return refuse(std::string(name) + ": " +
+                  std::string(time ? time->warning : base::k_time_forms));
+  }
+  return time->microseconds;
 }
 
 Result<void> read_parameters(DuckdbHandle info, const Format& format, Bound& bound) {
@@ -147,8 +168,8 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, Bound& bou
   };
   bound.predicate.seq_first = seq(k_seq_first);
   bound.predicate.seq_last = seq(k_seq_last);
-  bound.predicate.since_us = integer(info, k_since);
-  bound.predicate.until_us = integer(info, k_until);
+  VARVE_ASSIGN(bound.predicate.since_us, time_parameter(info, "since", k_since));
+  VARVE_ASSIGN(bound.predicate.until_us, time_parameter(info, "until", k_until));
   const Value filters(duckdb().bind_get_named_parameter(info, k_filters));
   for (DuckdbIndex i = 0; filters.given() && i < filters.list_size(); ++i) {
     VARVE_ASSIGN(FilterTerm term, filter_term(format, Value(filters.child(i)).text()));
@@ -175,7 +196,7 @@ Result<std::unique_ptr<Bound>> bind_table(DuckdbHandle info, TableKind kind) {
   VARVE_TRY(read_parameters(info, *bound->ready->source().format, *bound));
   const query::TableShape& shape = bound->ready->shape(kind);
   for (std::size_t i = 0; i < shape.schema->fields.size(); ++i) {
-    output::add_duckdb_column(info, shape.schema->fields[i]);
+    output::add_duckdb_column(info, shape.schema->fields[i], /*json_type=*/true);
     bound->columns.push_back(i);
   }
   return bound;
@@ -289,6 +310,9 @@ bool register_table(DuckdbHandle connection, const TableKind& kind) {
   for (const char* parameter : {k_seq_first, k_seq_last, k_since, k_until}) {
     add_parameter(function, parameter, output::k_duckdb_int64);
   }
+  for (const char* parameter : {"since", "until"}) {
+    add_parameter(function, parameter, output::k_duckdb_text);
+  }
   add_parameter(function, k_skip_damage, output::k_duckdb_boolean);
   duckdb().table_function_add_named_parameter(function, k_filters, texts);
   duckdb().table_function_set_extra_info(function, const_cast<TableKind*>(&kind), nullptr);
@@ -323,7 +347,7 @@ bool load(DuckdbHandle info, const ExtensionAccess& access) {
   output::set_duckdb(api);
   DuckdbHandle connection = nullptr;
   if (duckdb().connect(*access.get_database(info), &connection) != 0) {
-    access.set_error(info, "varve: no connection to the database");
+    access.set_error(info, "varve: cannot connect to the database");
     return false;
   }
   const bool done = std::ranges::all_of(query::k_table_kinds, [&](const TableKind& kind) {

@@ -1,29 +1,53 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# The Python package: build/.../bindings/python/varve is importable, the target `wheel` packs it.
-set(Python_EXECUTABLE /usr/bin/python3 CACHE FILEPATH "The interpreter to build for")
+# The Python package. In a build tree, bindings/python is a directory for PYTHONPATH. pip installs
+# the component Python (pyproject.toml).
+if(NOT Python_EXECUTABLE AND PROJECT_IS_TOP_LEVEL AND EXISTS /usr/bin/python3)
+  set(Python_EXECUTABLE /usr/bin/python3 CACHE FILEPATH "The interpreter to build for")
+endif()
 set(PYBIND11_FINDPYTHON ON)
 find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module)
 find_package(pybind11 2.10 REQUIRED CONFIG)
 
-pybind11_add_module(varve_python MODULE NO_EXTRAS requests.cpp reading.cpp writing.cpp log.cpp
-                    jobs.cpp)
+file(GLOB module_sources CONFIGURE_DEPENDS *.cpp)
+pybind11_add_module(varve_python MODULE NO_EXTRAS ${module_sources})
 target_link_libraries(varve_python PRIVATE varve varve_settings)
+varve_batch(varve_python)
 target_include_directories(varve_python PRIVATE "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_python PROPERTIES OUTPUT_NAME _varve CXX_VISIBILITY_PRESET hidden
   LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve")
 # What the static library has stays inside the module.
 target_link_options(varve_python PRIVATE -Wl,--exclude-libs,ALL)
-set(python_built)
-foreach(file __init__.py __init__.pyi _jobs.py _log.py py.typed)
-  configure_file("varve/${file}" "${CMAKE_CURRENT_BINARY_DIR}/varve/${file}" COPYONLY)
-  list(APPEND python_built "${CMAKE_CURRENT_BINARY_DIR}/varve/${file}")
+file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
+     varve/*.py varve/*.pyi varve/py.typed)
+foreach(file ${package_files})
+  configure_file("${file}" "${file}" COPYONLY)
 endforeach()
 
+# A wheel of the module alone, for this machine's libraries. It needs no packaging tools.
 set(VARVE_WHEEL_DIR "${CMAKE_CURRENT_BINARY_DIR}/wheel" CACHE INTERNAL "Where the wheel is put")
 add_custom_command(OUTPUT "${VARVE_WHEEL_DIR}.stamp"
   COMMAND "${Python_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/make_wheel.py"
           --version "${PROJECT_VERSION}" --package "${CMAKE_CURRENT_BINARY_DIR}/varve"
           --licenses "${PROJECT_SOURCE_DIR}" --out "${VARVE_WHEEL_DIR}"
   COMMAND "${CMAKE_COMMAND}" -E touch "${VARVE_WHEEL_DIR}.stamp"
-  DEPENDS varve_python ${python_built} make_wheel.py VERBATIM)
+  DEPENDS varve_python ${package_files} make_wheel.py VERBATIM)
 add_custom_target(wheel ALL DEPENDS "${VARVE_WHEEL_DIR}.stamp")
+
+if(NOT SKBUILD OR NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+if(NOT SKBUILD_PROJECT_VERSION VERSION_EQUAL PROJECT_VERSION)
+  message(FATAL_ERROR "pyproject.toml and CMakeLists.txt state different versions")
+endif()
+install(TARGETS varve_python LIBRARY DESTINATION varve COMPONENT Python)
+install(TARGETS varve_tool RUNTIME DESTINATION varve/bin COMPONENT Python)
+varve_install_duckdb(varve/lib/varve Python)
+cmake_path(GET Python_EXECUTABLE PARENT_PATH python_programs)
+find_program(VARVE_PATCHELF patchelf HINTS "${python_programs}")
+if(VARVE_PATCHELF)
+  install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
+    COMMAND \"${Python_EXECUTABLE}\" \"${CMAKE_CURRENT_SOURCE_DIR}/bundle_libraries.py\"
+            \"${VARVE_PATCHELF}\" \"\${CMAKE_INSTALL_PREFIX}/varve\")" COMPONENT Python)
+else()
+  message(WARNING "patchelf was not found, so the package will need this system's libraries")
+endif()

@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Stores and scans. Every call that reads lets go of the interpreter's lock. It has a view to
 // itself, so that several may run at once, and each sees what was written before it.
+#include <fmt/format.h>
+
 #include <atomic>
 #include <chrono>
 #include <memory>
 
 #include "base/time_text.hpp"
+#include "engine/json_line.hpp"
+#include "jss/commands/partitions.hpp"
+#include "output/arrow/arrow_stream.hpp"
+#include "output/column_traits.hpp"
 #include "output/report_json.hpp"
+#include "query/store_tables.hpp"
 #include "requests.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"
 #include "store/row_stream.hpp"
 #include "store/view_pool.hpp"
-#include "varve/arrow.hpp"
 
 namespace varve::python {
 
@@ -29,6 +35,7 @@ class Store {
   }
 
   std::string format() const { return std::string(views_.source().format->name()); }
+  const std::string& path() const { return views_.source().path; }
   void close() {
     closed_ = true;
     views_.clear();
@@ -46,6 +53,28 @@ class Store {
   }
   std::string plan(const ScanArguments& arguments) const {
     return unwrap(open()->plan(request(arguments))).text();
+  }
+  std::string partitions(const ScanArguments& arguments, std::uint64_t bytes) const {
+    ScanRequest wanted = request(arguments);
+    wanted.options[jss::k_partition_bytes_option] = std::to_string(bytes);
+    return unwrap(open()->plan(wanted)).text();
+  }
+  // For each column whose conditions can narrow a scan: "seq", "time" or the name of a filter.
+  std::map<std::string, std::string> pushdown(const ScanArguments& arguments) const {
+    const Face face = request(arguments).face;
+    const auto view = open();
+    const auto shape = query::face_shape(*views_.source().format, face, view->schema(face));
+    std::map<std::string, std::string> columns;
+    for (const query::TableColumn& column : shape.columns) {
+      if (column.pushdown == query::Pushdown::filter && !column.hidden) {
+        columns[column.name] = column.filter->name;
+      } else if (column.pushdown == query::Pushdown::seq) {
+        columns[column.name] = "seq";
+      } else if (column.pushdown == query::Pushdown::time) {
+        columns[column.name] = "time";
+      }
+    }
+    return columns;
   }
   GetResult get(const std::string& key, const std::string& payload, FindingSink& findings) const {
     return unwrap(
@@ -76,18 +105,105 @@ class Store {
   std::atomic<bool> closed_ = false;
 };
 
+// Passes the findings of one scan to varve._damage.report, until that has reported damage. Call it
+// without the interpreter's lock, from any thread; it takes the lock only if there are findings.
+class DamageReporter {
+ public:
+  DamageReporter(std::shared_ptr<SharedFindings> findings, std::string path, bool strict)
+      : findings_(std::move(findings)), path_(std::move(path)), strict_(strict) {}
+
+  // Throws py::error_already_set if the scan is strict or warnings are errors.
+  void poll() {
+    const std::string unseen = reported_ ? "" : findings_->take_unseen();
+    if (!unseen.empty() && Py_IsInitialized() != 0) {
+      const py::gil_scoped_acquire locked;
+      const py::object parsed = py::module_::import("json").attr("loads")(py::bytes(unseen));
+      const py::object report = py::module_::import("varve._damage").attr("report");
+      reported_ = report(py::bytes(path_), parsed, strict_).cast<bool>();
+    }
+  }
+
+  // The same for a consumer that is not Python: the exception becomes an error.
+  Result<void> operator()() {
+    try {
+      poll();
+      return {};
+    } catch (const py::error_already_set& raised) {
+      const py::gil_scoped_acquire locked;
+      return fail(ErrorCode::damaged, "damage", py::str(raised.value()).cast<std::string>());
+    }
+  }
+
+ private:
+  std::shared_ptr<SharedFindings> findings_;
+  std::string path_;
+  bool strict_;
+  bool reported_ = false;
+};
+
+// The name of a struct ("at") stands for its members ("at.segment", ...).
+void expand_structs(const Schema& schema, std::vector<std::string>& columns) {
+  std::vector<std::string> expanded;
+  for (const std::string& name : columns) {
+    const std::size_t before = expanded.size();
+    for (const Field& field : schema.fields) {
+      if (field.name == name || field.name.starts_with(name + ".")) {
+        expanded.push_back(field.name);
+      }
+    }
+    if (expanded.size() == before) {
+      std::string known;
+      for (const Field& field : schema.fields) {
+        known += (known.empty() ? "" : ", ") + field.name;
+      }
+      refuse("column", fmt::format("unknown column '{}' (available: {})", name, known));
+    }
+  }
+  columns = std::move(expanded);
+}
+
+// Appends the columns below `node` as a JSON object.
+void append_object(const Batch& batch, const output::ArrowNode& node, std::size_t row,
+                   const RenderOptions& render, std::string& out) {
+  model::JsonLine line(out, render);
+  for (const output::ArrowNode& child : node.children) {
+    if (child.field < 0) {
+      append_object(batch, child, row, render, line.key(child.name));
+      continue;
+    }
+    const auto index = static_cast<std::size_t>(child.field);
+    const Field& field = batch.schema->fields[index];
+    const Column& column = batch.columns[index];
+    if (!column.is_null(row) && field.type == ColumnType::bytes) {
+      base::append_json_bytes(line.key(child.name), base::as_bytes(column.bytes(row)));
+    } else if (!column.is_null(row) && output::is_json_column(field) &&
+               !column.bytes(row).empty()) {
+      line.key(child.name) += column.bytes(row);
+    } else {
+      line.column(batch, index, row);
+    }
+  }
+  out += '}';
+}
+
 // The rows of a scan as JSON Lines, some thousands at a time.
 class LineScan {
  public:
-  LineScan(const Store& store, const ScanArguments& arguments)
-      : view_(store.open()), findings_(std::make_shared<SharedFindings>()) {
+  LineScan(const Store& store, const ScanArguments& arguments,
+           std::shared_ptr<SharedFindings> findings)
+      : view_(store.open()),
+        findings_(std::move(findings)),
+        reporter_(findings_, store.path(), arguments.strict) {
     ScanRequest request = store.request(arguments);
-    if (!request.columns.empty()) {
-      refuse("columns", "rows as JSON have all their columns");
-    }
     face_ = request.face;
     render_ = render_of(arguments.payload, request.options);
-    scan_ = std::make_unique<store::RowStream>(view_, std::move(request));
+    if (!request.columns.empty()) {
+      expand_structs(view_->schema(face_), request.columns);
+      columns_ = unwrap(output::arrow_layout(view_->schema(face_), request.columns));
+    }
+    if (!arguments.selects_nothing()) {
+      scan_ = std::make_unique<store::RowStream>(view_, std::move(request));
+    }
   }
   // Empty at the end.
   std::string next() {
@@ -95,13 +211,15 @@ class LineScan {
     std::string lines;
     while (scan_ && lines.empty()) {
       auto batch = scan_->next(*findings_);
-      if (batch && *batch) {
-        view_->render(face_, **batch, render_, lines);
-        continue;
+      if (!batch || !*batch) {
+        scan_.reset();
       }
-      scan_.reset();
       if (!batch) {
         throw Failure{std::move(batch).error()};
+      }
+      reporter_.poll();
+      if (const std::optional<Batch>& rows = *batch) {
+        append_lines(*rows, lines);
       }
     }
     return lines;
@@ -110,13 +228,25 @@ class LineScan {
     const std::scoped_lock lock(mutex_);
     scan_.reset();
   }
-  std::string findings() const { return findings_->json(); }
 
  private:
+  void append_lines(const Batch& batch, std::string& lines) const {
+    if (!columns_) {
+      view_->render(face_, batch, render_, lines);
+      return;
+    }
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      append_object(batch, *columns_, row, render_, lines);
+      lines += '\n';
+    }
+  }
+
   std::shared_ptr<StoreView> view_;
   std::shared_ptr<SharedFindings> findings_;
+  DamageReporter reporter_;
   Face face_ = Face::log;
   RenderOptions render_;
+  std::optional<output::ArrowNode> columns_;  // if the scan names any
   std::unique_ptr<store::RowStream> scan_;
   std::mutex mutex_;
 };
@@ -141,7 +271,13 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
   auto stream = std::make_unique<ArrowArrayStream>();
   {
     const py::gil_scoped_release unlocked;
-    unwrap(export_arrow_stream(store.open(), store.request(arguments), findings, stream.get()));
+    auto view = store.open();
+    ScanRequest request = store.request(arguments);
+    expand_structs(view->schema(request.face), request.columns);
+    unwrap(output::make_arrow_stream(std::move(view), std::move(request), findings,
+                                     {output::ArrowText::plain, arguments.selects_nothing(),
+                                      DamageReporter(findings, store.path(), arguments.strict)},
+                                     stream.get()));
   }
   PyObject* capsule = PyCapsule_New(stream.get(), "arrow_array_stream", release_capsule);
   if (capsule == nullptr) {
@@ -199,6 +335,8 @@ void define_reading(py::module_& module) {
       .def_readwrite("threads", &ScanArguments::threads)
       .def_readwrite("payload", &ScanArguments::payload)
       .def_readwrite("columns", &ScanArguments::columns)
+      .def_readwrite("schema_only", &ScanArguments::schema_only)
+      .def_readwrite("empty_filters", &ScanArguments::empty_filters)
       .def_readwrite("words", &ScanArguments::words);
   py::class_<SharedFindings, std::shared_ptr<SharedFindings>>(module, "Findings")
       .def(py::init<>())
@@ -218,6 +356,12 @@ void define_reading(py::module_& module) {
            [](const Store& store, const ScanArguments& arguments) {
              return unlocked([&] { return store.plan(arguments); });
            })
+      .def("partitions",
+           [](const Store& store, const ScanArguments& arguments, std::uint64_t bytes) {
+             return unlocked([&] { return store.partitions(arguments, bytes); });
+           })
+      .def("pushdown", &Store::pushdown, Unlocked())
+      .def("path", [](const Store& store) { return py::bytes(store.path()); })
       .def("get",
            [](const Store& store, const std::string& key, const std::string& payload,
               SharedFindings& findings) {
@@ -234,13 +378,13 @@ void define_reading(py::module_& module) {
            })
       .def("arrow", &arrow_stream);
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")
-      .def(py::init([](const Store& store, const ScanArguments& arguments) {
+      .def(py::init([](const Store& store, const ScanArguments& arguments,
+                       const std::shared_ptr<SharedFindings>& findings) {
         const py::gil_scoped_release unlocked;
-        return std::unique_ptr<LineScan, EndUnlocked>(new LineScan(store, arguments));
+        return std::unique_ptr<LineScan, EndUnlocked>(new LineScan(store, arguments, findings));
       }))
       .def("next", [](LineScan& scan) { return unlocked([&] { return scan.next(); }); })
-      .def("close", &LineScan::close, Unlocked())
-      .def("findings", [](const LineScan& scan) { return py::bytes(scan.findings()); });
+      .def("close", &LineScan::close, Unlocked());
   module.def("salvage", [](const std::string& path, const std::string& format,
                            const std::string& target, unsigned threads, const Words& words) {
     return unlocked([&] { return salvage(path, format, target, threads, words); });

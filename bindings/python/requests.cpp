@@ -63,11 +63,15 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   request.predicate.until_us = arguments.until_us;
   request.limit = arguments.limit.value_or(request.limit);
   request.reverse = arguments.reverse;
-  request.strict = arguments.strict;
   request.partial = arguments.partial;
   request.threads = arguments.threads;
   request.columns = arguments.columns;
   request.max_memory_bytes = options.max_memory_bytes;
+  for (const std::string& name : arguments.empty_filters) {
+    if (!names(format.filters(), name)) {
+      refuse(name, std::string(format.name()) + " has no filter '" + name + "'");
+    }
+  }
   Words settings;
   for (const auto& [name, value] : arguments.words) {
     if (names(format.filters(), name)) {
@@ -107,6 +111,12 @@ RenderOptions render_of(const std::string& payload,
 std::string SharedFindings::json() const {
   const std::scoped_lock lock(mutex_);
   return output::findings_json(list_).text();
+}
+
+std::string SharedFindings::take_unseen() {
+  const std::scoped_lock lock(mutex_);
+  return unseen_.total() == 0 ? ""
+                              : output::findings_json(std::exchange(unseen_, FindingList())).text();
 }
 
 }  // namespace varve::python

@@ -55,11 +55,16 @@ struct ScanArguments {
   std::optional<std::uint64_t> seq_first, seq_last;
   std::optional<std::int64_t> since_us, until_us;
   std::optional<std::uint64_t> limit;
-  bool reverse = false, strict = false, partial = false;
+  bool reverse = false, partial = false;
+  bool strict = false;       // damage raises an exception instead of a warning
+  bool schema_only = false;  // no rows are wanted
   unsigned threads = 0;
   std::string payload = "json";
   std::vector<std::string> columns;
   Words words;
+  std::vector<std::string> empty_filters;  // names of filters that were given no value
+
+  bool selects_nothing() const { return schema_only || !empty_filters.empty(); }
 };
 
 ScanRequest request_of(const Format& format, const OpenOptions& options,
@@ -72,13 +77,19 @@ class SharedFindings final : public FindingSink {
  public:
   void add(Finding finding) override {
     const std::scoped_lock lock(mutex_);
+    if (finding.severity != Severity::note) {
+      unseen_.add(finding);
+    }
     list_.add(std::move(finding));
   }
   std::string json() const;
+  // The errors and warnings since the last call, as JSON; empty if there are none.
+  std::string take_unseen();
 
  private:
   mutable std::mutex mutex_;
   FindingList list_;
+  FindingList unseen_;
 };
 
 // What a call that needs no interpreter gives, as bytes.

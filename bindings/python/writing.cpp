@@ -2,6 +2,7 @@
 // Making stores, appending to them, keeping them up.
 #include <memory>
 
+#include "model/line_warnings.hpp"
 #include "output/report_json.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
@@ -29,9 +30,14 @@ class Writer {
     appender_ = unwrap(at.format->open_appender(
         io::posix_file_system(), at.path, write_request_of(*at.format, threads, false, words)));
   }
-  void append(const std::string& line) {
+  // Returns a warning about the record, or null.
+  const char* append(const std::string& line) {
     const std::scoped_lock lock(mutex_);
-    unwrap(appender().append_line(line));
+    constexpr std::string_view k_byte_order_mark = "\xEF\xBB\xBF";
+    const std::size_t start = line.starts_with(k_byte_order_mark) ? k_byte_order_mark.size() : 0;
+    unwrap(appender().append_line(std::string_view(line).substr(start)));
+    const auto* warnings = dynamic_cast<const model::LineWarnings*>(appender_.get());
+    return warnings != nullptr ? warnings->last_warning() : nullptr;
   }
   std::uint64_t flush() {
     const std::scoped_lock lock(mutex_);
@@ -73,7 +79,7 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
   if (verb == "init") {
     at = {find_format(format), path, Confidence::none};
     if (at.format == nullptr) {
-      refuse("format", "no format is named '" + format + "'");
+      refuse("format", "unknown format '" + format + "'");
     }
     unwrap(store::keep_out_of_stores(formats(), files, path));
   } else {

@@ -12,4 +12,7 @@ target_include_directories(varve_sqlite PRIVATE "${PROJECT_SOURCE_DIR}/src")
 target_link_libraries(varve_sqlite PRIVATE varve varve_settings)
 target_link_options(varve_sqlite PRIVATE "LINKER:--exclude-libs,ALL")
 varve_batch(varve_sqlite)
-install(TARGETS varve_sqlite LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}/varve" COMPONENT Runtime)
+if(VARVE_INSTALL)
+  install(TARGETS varve_sqlite
+          LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}/varve" COMPONENT Runtime)
+endif()

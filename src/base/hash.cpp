@@ -1,23 +1,31 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// XXH3 through the dispatching build of libxxhash, SHA-256 through libcrypto.
+// XXH3 through libxxhash, SHA-256 through libcrypto.
 #include <openssl/evp.h>
 #include <xxhash.h>
-// After xxhash.h: replaces the calls by ones that pick the best instruction set at run time.
-#if defined(__x86_64__)
-#include <xxh_x86dispatch.h>
-#endif
 
 #include <cstdio>
 #include <cstdlib>
 
 #include "base/checksum.hpp"
 
+// These choose the instruction set at run time. Only some builds of libxxhash have them (Debian's
+// shared library does, conda-forge's does not); in the others their addresses are null.
+extern "C" {
+[[gnu::weak]] decltype(XXH3_64bits) XXH3_64bits_dispatch;
+[[gnu::weak]] decltype(XXH3_128bits) XXH3_128bits_dispatch;
+[[gnu::weak]] decltype(XXH3_64bits_update) XXH3_64bits_update_dispatch;
+}
+
 namespace varve::base {
 
-std::uint64_t xxh3_64(ByteSpan bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+std::uint64_t xxh3_64(ByteSpan bytes) {
+  const auto function = &XXH3_64bits_dispatch != nullptr ? XXH3_64bits_dispatch : XXH3_64bits;
+  return function(bytes.data(), bytes.size());
+}
 
 Hash128 xxh3_128(ByteSpan bytes) {
-  const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());
+  const auto function = &XXH3_128bits_dispatch != nullptr ? XXH3_128bits_dispatch : XXH3_128bits;
+  const XXH128_hash_t hash = function(bytes.data(), bytes.size());
   return {hash.high64, hash.low64};
 }
 
@@ -30,7 +38,9 @@ Xxh3Stream::Xxh3Stream() : impl_(std::make_unique<Impl>()) { XXH3_64bits_reset(i
 Xxh3Stream::~Xxh3Stream() = default;
 void Xxh3Stream::update(ByteSpan bytes) {
   if (!bytes.empty()) {
-    XXH3_64bits_update(impl_->state, bytes.data(), bytes.size());
+    const auto function =
+        &XXH3_64bits_update_dispatch != nullptr ? XXH3_64bits_update_dispatch : XXH3_64bits_update;
+    function(impl_->state, bytes.data(), bytes.size());
   }
 }
 std::uint64_t Xxh3Stream::digest() const { return XXH3_64bits_digest(impl_->state); }

@@ -151,7 +151,7 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   }
   bool time_seen = !log || !format.has_time();
   for (const Field& field : schema.fields) {
-    TableColumn column{.name = field.name, .type = field.type, .hidden = field.on_request};
+    TableColumn column{.name = field.name, .type = field.type};
     const auto filter = std::ranges::find_if(
         unused, [&](const FilterSpec* spec) { return stands_for(*spec, field.name); });
     if (filter != unused.end()) {

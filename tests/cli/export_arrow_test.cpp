@@ -106,5 +106,26 @@ TEST_F(ExportArrow, DamageAndColumns) {
   EXPECT_EQ(wrong.exit_code, 64);
 }
 
+TEST_F(ExportArrow, InfersTheFormFromTheFileEnding) {
+  const auto written = [&](const char* name) {
+    EXPECT_EQ(run_fake({"export", at("clean"), "-o", at(name)}).exit_code, 0) << name;
+    return read_file(scratch_ / name);
+  };
+  const auto printed = [&](const char* form) {
+    return run_fake({"export", "--to", form, at("clean")}).out;
+  };
+  EXPECT_EQ(written("a.CSV"), printed("csv"));
+  EXPECT_EQ(written("a.jsonl"), printed("jsonl"));
+  EXPECT_EQ(written("a.arrows"), printed("arrow"));
+  EXPECT_THAT(written("a.db"), testing::StartsWith("SQLite format 3"));
+  const std::string file = written("a.arrow");
+  EXPECT_EQ(written("a.feather"), file);
+  EXPECT_TRUE(file.starts_with(std::string("ARROW1\0\0", 8) + printed("arrow")));
+  EXPECT_TRUE(file.ends_with("ARROW1"));
+  EXPECT_EQ(run_fake({"export", at("clean"), "-o", at("a.txt")}).exit_code, 64);
+  EXPECT_EQ(run_fake({"export", "--to", "arrow", at("clean"), "-o", at("b.arrow")}).exit_code, 0);
+  EXPECT_EQ(read_file(scratch_ / "b.arrow"), printed("arrow"));
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -63,7 +63,8 @@ TEST_P(KilledExport, GivesTheSameOutputOnceItIsLetThrough) {
       << "something is left beside the archive and the two files";
 }
 
-INSTANTIATE_TEST_SUITE_P(Forms, KilledExport, testing::Values("jsonl", "csv", "sqlite", "arrow"),
+INSTANTIATE_TEST_SUITE_P(Forms, KilledExport,
+                         testing::Values("jsonl", "csv", "sqlite", "arrow", "feather"),
                          [](const auto& chosen) { return std::string(chosen.param); });
 
 // Of one column many rows are alike: what is written must not be taken for that of another log.

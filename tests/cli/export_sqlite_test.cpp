@@ -73,7 +73,13 @@ TEST_P(SqliteExportOfFixtures, EqualsVarveSql) {
           return;
         }
         const std::string found = rows_of(database, "select * from " + face);
-        EXPECT_EQ(found, run_real({"sql", store, "select * from " + face, "--json"}).out);
+        // Only an arena's log has a column that is exported on request.
+        const std::string query =
+            face == "log" && std::string_view(GetParam()) == "arena"
+                ? R"(select frame, seq, raw_len, comp_len, payload, "at.segment", "at.offset",
+                     "at.global" from log)"
+                : "select * from " + face;
+        EXPECT_EQ(found, run_real({"sql", store, query, "--json"}).out);
         rows += lines_of(found).size();
       });
   EXPECT_GT(rows, 5U);

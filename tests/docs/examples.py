@@ -33,7 +33,6 @@ def make_sample(root, directory):
     shutil.copytree(directory / "archive", directory / "damaged")
     segment = directory / "damaged/seg_0000000001.jss"
     oracle("hurt.py", segment, "flip 5000.3", "-o", segment)
-    shutil.copytree(directory / "damaged", directory / "hurt")
 
 
 def commands(block):

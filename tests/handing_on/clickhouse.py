@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve export --to clickhouse` against servers of Debian's package clickhouse-server on loopback:
-a load that is killed and repeated, a damaged store, the cluster of docs/clickhouse.md with two
-servers, and the one of docs/cookbook.md, whose nodes pull from `varve serve`. Says so and ends well
-where the package is absent.
+a load that is killed and repeated, a damaged store, and the cluster of docs/clickhouse.md with two
+servers. Skipped where the package is absent.
 
     clickhouse.py VARVE"""
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import socket
@@ -140,49 +138,18 @@ def check_types(varve, server, store):
 
 
 def check_cluster(varve, servers, store, wanted):
-    """docs/clickhouse.md: node K loads the segments whose number is K modulo the nodes."""
+    """The cluster of docs/clickhouse.md. This old server lacks CRC32, so the sharding key is
+    checked by clickhouse_current.py."""
     for node, server in enumerate(servers):
-        for segment in sorted(store.glob("seg_*.jss")):
-            if int(segment.stem.removeprefix("seg_"), 36) % len(servers) == node:
-                run = load(varve, server, segment, "--table", "shard", "--create")
-                expect(run.returncode, 0, f"node {node}, {segment.name}")
+        run = load(varve, server, store, "--table", "shard", "--create", "--partition",
+                   f"{node}/{len(servers)}")
+        expect(run.returncode, 0, f"node {node}")
     for server in servers:
-        server.ask("CREATE TABLE everything AS shard ENGINE = "
-                   "Distributed(archive, default, shard, seq)")
+        server.ask("CREATE TABLE everything AS shard ENGINE = Distributed(archive, default, shard)")
     parts = [int(server.ask("SELECT count() FROM shard")) for server in servers]
     expect(all(parts) and sum(parts) == EVENTS, True, f"the nodes have {parts} rows")
     for server in servers:
         expect(server.ask(SUMS.format("everything")), wanted, "all of them through either node")
-
-
-def check_pulling(varve, servers, store, wanted):
-    """docs/cookbook.md: each node runs the script there, twice, with its own number."""
-    text = (ORACLE.parent.parent / "docs" / "cookbook.md").read_text(encoding="utf-8")
-    section = text[text.index("## ClickHouse nodes that pull"):]
-    script = re.search(r"^```sh\n(.*?)^```$", section, re.M | re.S)[1]
-    port = free_port()
-    with subprocess.Popen([varve, "serve", "--listen", f"127.0.0.1:{port}", str(store)],
-                          stdout=subprocess.DEVNULL) as archive:
-        try:
-            await_answer(f"http://127.0.0.1:{port}/healthz")
-            for node, server in enumerate(servers):
-                home = store.parent / f"pull{node}"
-                home.mkdir()
-                mine = script.replace("http://origin:8480", f"http://127.0.0.1:{port}")
-                mine = mine.replace("node=0", f"node={node}").replace("shard", "pulled")
-                mine = mine.replace("http://127.0.0.1:8123", server.url)
-                path = f"{os.path.dirname(varve)}:{os.environ['PATH']}"
-                runs = [subprocess.run(["sh", "-c", mine], cwd=home, capture_output=True, text=True,
-                                       env=os.environ | {"PATH": path}, check=False)
-                        for _ in range(2)]
-                expect([run.stderr.count("sent") for run in runs], [SEGMENTS // 2, 0],
-                       f"segments that node {node} loaded, and then again")
-        finally:
-            archive.terminate()
-    for server in servers:
-        server.ask("CREATE TABLE all_pulled AS pulled ENGINE = "
-                   "Distributed(archive, default, pulled, seq)")
-        expect(server.ask(SUMS.format("all_pulled")), wanted, "what was pulled, through either")
 
 
 def main():
@@ -210,7 +177,6 @@ def main():
         check_damaged(varve, servers[0], store)
         check_types(varve, servers[0], store)
         check_cluster(varve, servers, store, wanted)
-        check_pulling(varve, servers, store, wanted)
     finally:
         for server in servers:
             server.process.kill()

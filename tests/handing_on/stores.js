@@ -61,6 +61,7 @@ function compare(cells, line, where) {
     let value = line;
     for (const part of name.split(".")) value = value === null || value === undefined ? undefined : value[part];
     if (value === undefined) continue;
+    if (name === "indexed_at" && value === "0") value = null;  // not set
     if (cell instanceof Uint8Array) {
       if (typeof value === "object" && value !== null) {
         if (typeof value.$bytes !== "string") continue;  // decoded by cat

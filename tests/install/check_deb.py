@@ -42,7 +42,7 @@ def pack(build, target):
     return {path.name: path for path in target.glob("*.deb")}
 
 
-def wrong(packages, root):
+def wrong(packages, root, with_duckdb):
     """What is not as it should be in the packages, which are unpacked into `root`."""
     for name, wanted in EXPECTED.items():
         found = [path for file, path in packages.items() if file.startswith(f"{name}_")]
@@ -61,6 +61,12 @@ def wrong(packages, root):
             yield f"{name}: depends on '{depends.strip()}'"
     if "varve 0." not in run(str(root / "usr/bin/varve"), "--version"):
         yield "the program does not say its version"
+    if (root / "usr/lib/varve/libduckdb.so").exists() != with_duckdb:
+        yield "the package lacks DuckDB's library"
+    elif with_duckdb:
+        store, rows = root / "a.jss", root / "a.parquet"
+        run(root / "usr/bin/varve", "init", "--format", "jss", store)
+        run(root / "usr/bin/varve", "export", store, "-o", rows, env={})
     page = run("man", "-l", str(root / "usr/share/man/man1/varve-verify.1.gz"))
     if "varve verify" not in page:
         yield "the manual page is not one"
@@ -77,7 +83,8 @@ def main():
         print(f"debian packages: skipped, no {', '.join(missing)} here")
         return 0
     packages, again = (pack(build, scratch / name) for name in ("deb", "deb2"))
-    faults = list(wrong(packages, scratch / "root"))
+    with_duckdb = (build / "tools/lib/varve/libduckdb.so").exists()
+    faults = list(wrong(packages, scratch / "root", with_duckdb))
     for name, path in packages.items():
         one, two = (hashlib.sha256(file.read_bytes()).digest() for file in (path, again[name]))
         if one != two:

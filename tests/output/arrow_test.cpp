@@ -6,6 +6,8 @@
 #include <cstring>
 #include <optional>
 
+#include "output/arrow/arrow_layout.hpp"
+#include "output/column_traits.hpp"
 #include "tests/support.hpp"
 #include "varve/file_system.hpp"
 
@@ -29,9 +31,10 @@ std::string number(const void* values, std::size_t row) {
 }
 
 std::string batch_cell(const Field& field, const Column& column, std::size_t row) {
-  if (column.is_null(row)) {
+  if (column.is_null(row) || (field.name == "indexed_at" && column.value<std::int64_t>(row) == 0)) {
     return cell(std::nullopt);
   }
+  std::string scratch;
   switch (field.type) {
     case ColumnType::boolean:
     case ColumnType::uint8:
@@ -46,6 +49,7 @@ std::string batch_cell(const Field& field, const Column& column, std::size_t row
     case ColumnType::timestamp_us:
       return number<std::int64_t>(column.values, row);
     case ColumnType::text:
+      return cell(output::as_valid_utf8(column.bytes(row), scratch));
     case ColumnType::bytes:
       return cell(column.bytes(row));
   }
@@ -282,6 +286,29 @@ TEST(Arrow, ColumnsAreThoseAskedForAndAnUnknownOneIsRefused) {
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::invalid_argument);
   EXPECT_EQ(untouched.release, nullptr);
+}
+
+// The first two values are valid UTF-8 only when they are concatenated.
+TEST(Arrow, EscapesTextThatIsNotUtf8) {
+  const Schema schema{{{.name = "text", .repeated_text = true}}};
+  for (const auto text : {output::ArrowText::plain, output::ArrowText::dictionaries}) {
+    BatchBuilder builder(schema);
+    for (const char* value : {"\xC3", "\xA9", "\xC3\xA9"}) {
+      builder.add_bytes(0, value);
+      builder.end_row();
+    }
+    const auto layout = output::arrow_layout(schema, {}, text);
+    ASSERT_TRUE(layout);
+    ArrowArray array{};
+    ASSERT_TRUE(output::export_arrow_array(builder.finish(), *layout, &array));
+    const ArrowArray& column = *array.children[0];
+    EXPECT_EQ(column.dictionary == nullptr, text == output::ArrowText::plain);
+    const ArrowArray& values = column.dictionary != nullptr ? *column.dictionary : column;
+    EXPECT_EQ(arrow_bytes(values, 0), cell(R"({"$bytes":"ww"})"));
+    EXPECT_EQ(arrow_bytes(values, 1), cell(R"({"$bytes":"qQ"})"));
+    EXPECT_EQ(arrow_bytes(values, 2), cell("\xC3\xA9"));
+    array.release(&array);
+  }
 }
 
 }  // namespace

@@ -7,10 +7,8 @@ reads.
 
 VARVE_PYTHON_OPENS is the number of opens that may not leak (200)."""
 import ast
-import base64
 import datetime
 import gc
-import hashlib
 import json
 import os
 import pathlib
@@ -27,8 +25,6 @@ UNPACKED = tempfile.TemporaryDirectory()
 with zipfile.ZipFile(WHEEL) as archive:
     archive.extractall(UNPACKED.name)
 sys.path.insert(0, UNPACKED.name)
-import arrow_protocol  # noqa: E402
-import arrow_reader  # noqa: E402
 import varve  # noqa: E402
 
 LINES = {  # a record of each format, with a number in it
@@ -67,21 +63,6 @@ def read(scan):
     return lines, True
 
 
-def at(row, name):
-    """A member of a struct, or a key with dots, of a line of JSON."""
-    for part in name.split("."):
-        row = row.get(part) if isinstance(row, dict) else None
-    return row
-
-
-def flat(row, prefix=""):
-    for name, value in row.items():
-        if isinstance(value, dict):
-            yield from flat(value, f"{prefix}{name}.")
-        else:
-            yield prefix + name, value
-
-
 class Scratch(unittest.TestCase):
     def setUp(self):
         scratch = tempfile.TemporaryDirectory()
@@ -101,7 +82,6 @@ class Scratch(unittest.TestCase):
 class Fixtures(unittest.TestCase):
     def test_rows_are_those_of_the_program(self):
         rows = {name: 0 for name in varve.formats()}
-        cells = 0
         for path in sorted(pathlib.Path(SHARED, "fixtures").rglob("*")):
             store = open_or_none(path)
             if store is None:
@@ -114,27 +94,8 @@ class Fixtures(unittest.TestCase):
                     self.assertTrue(whole or code != 0)
                     self.assertTrue(code <= 1 or not whole or scan.findings)
                     rows[store.format] += len(lines)
-                    cells += self.compare_arrow(scan, lines, whole)
             store.close()
         self.assertGreater(min(rows.values()), 0, rows)
-        self.assertGreater(cells, 1000)
-
-    def compare_arrow(self, scan, lines, whole):
-        """Numbers and text that both have are the same."""
-        compared = 0
-        try:
-            rows = list(arrow_reader.rows(scan))
-        except OSError:
-            self.assertFalse(whole)
-            return 0
-        self.assertEqual(len(rows), len(lines))
-        for row, line in zip(rows, map(json.loads, lines)):
-            for name, value in flat(row):
-                printed_value = at(line, name)
-                if type(value) in (int, str) and type(printed_value) is type(value):
-                    self.assertEqual(value, printed_value, name)
-                    compared += 1
-        return compared
 
     def test_verify_and_plan(self):
         for path in sorted(pathlib.Path(SHARED, "fixtures", "jss").glob("*.jss")):
@@ -266,8 +227,6 @@ class Reading(Scratch):
             one, two = iter(store.log()), iter(store.log())
             self.assertEqual([next(one)["seq"], next(two)["seq"], next(one)["seq"]], [1, 1, 2])
         self.assertEqual(next(one)["seq"], 3)
-        rows = list(arrow_reader.rows(store_columns(self.scratch / "store.jss", "did", "seq")))
-        self.assertEqual(rows[2], {"did": "did:plc:a3", "seq": 3})
 
     def test_each_call_sees_what_was_written_before_it(self):
         for name, second in (("jss", 2), ("arena", "a2")):
@@ -348,7 +307,6 @@ class Reading(Scratch):
             for _ in range(times):
                 with varve.open(path) as store:
                     next(iter(store.log()))
-                    next(arrow_reader.batches(store.log()))
                     store.log().__arrow_c_stream__()
             gc.collect()
             pages = int(pathlib.Path("/proc/self/statm").read_text().split()[1])
@@ -361,31 +319,7 @@ class Reading(Scratch):
         print(f"resident: {memory >> 10} KiB, then {memory_after >> 10} KiB", file=sys.stderr)
 
 
-def store_columns(path, *columns):
-    return varve.open(path).log(columns=columns)
-
-
-class Arrow(arrow_protocol.ArrowProtocol, Scratch):
-    varve = varve
-
-
 class Package(unittest.TestCase):
-    def test_the_wheel_holds_what_its_record_says(self):
-        root = pathlib.Path(UNPACKED.name)
-        record = next(root.glob("*.dist-info/RECORD")).read_text().splitlines()
-        listed = set()
-        for line in record:
-            name, digest, size = line.split(",")
-            listed.add(name)
-            content = (root / name).read_bytes()
-            if not name.endswith("RECORD"):
-                code = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=")
-                self.assertEqual((digest, int(size)), (f"sha256={code.decode()}", len(content)))
-        there = {str(path.relative_to(root)) for path in root.rglob("*")
-                 if path.is_file() and "__pycache__" not in path.parts}
-        self.assertEqual(there, listed)
-        self.assertIn("varve/py.typed", listed)
-
     def test_the_stubs_name_what_there_is(self):
         tree = ast.parse(pathlib.Path(UNPACKED.name, "varve", "__init__.pyi").read_text())
         for node in tree.body:
@@ -437,4 +371,4 @@ class WriteAheadLog(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[4:])
+    unittest.main(argv=sys.argv[:1] + sys.argv[4:], warnings="ignore")

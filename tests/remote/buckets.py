@@ -113,7 +113,9 @@ class Buckets(unittest.TestCase):
         server = subprocess.Popen(
             ["rclone", "serve", "s3", work / "served", "--addr", "127.0.0.1:0"]
             + ["--auth-key", f"{KEY_ID},{SECRET}", "--config", os.devnull]
-            + ["--dir-cache-time", "0s", "--log-file", log],
+            + ["--dir-cache-time", "0s", "--log-file", log]
+            # rclone hashes the whole file for the ETag of each request.
+            + ["--etag-hash", "" if "VARVE_TEST_BUCKET_MIB" in os.environ else "MD5"],
             env=cls.environment,
         )
         cls.addClassCleanup(server.wait)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Varve: append-only stores of four formats, opened, checked, read, saved and written.
+"""Varve: append-only stores of four formats: open, verify, read, salvage and write.
 
     import varve
 
@@ -11,24 +11,25 @@
 
 Rows are what the program's `cat` and `state` print, as dicts. Options and filters of a format are
 keywords: what is `--next-seq` on the command line is `next_seq=` here. Failures are varve.Error;
-damage that a call can read around is data, in `findings`. Everything that reads or writes lets
-other threads run."""
-import datetime
+damage that a scan skips raises a DamageWarning and is listed in `findings`. Reading and writing
+release the interpreter lock."""
 import json
 import os
 import threading
 import typing
 import warnings
 
-from . import _varve
+from . import _arguments, _varve
+from ._damage import DamageWarning
 from ._jobs import Job, JobStore
 from ._log import Log, LogReader, Position, Record
+from ._scan import Request, Scan, Source
 from ._varve import Error
 
 __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
-__all__ += ["Job", "JobStore"]
+__all__ += ["DamageWarning", "Job", "JobStore"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
@@ -48,69 +49,7 @@ def formats():
 
 def _words(more):
     """Keywords as the names and values of the command line."""
-    words = []
-    for name, value in more.items():
-        name = name.rstrip("_").replace("_", "-")
-        if value is None or value is False:
-            continue
-        for one in value if isinstance(value, (list, tuple)) else [value]:
-            if isinstance(one, os.PathLike):
-                one = os.fspath(one)
-            words.append((name, "1" if one is True else str(one)))
-    return words
-
-
-def _microseconds(time):
-    if isinstance(time, datetime.datetime):
-        if time.tzinfo is None:
-            raise ValueError("a time needs a time zone: datetime(..., tzinfo=timezone.utc)")
-        since = time - datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
-        return since // datetime.timedelta(microseconds=1)
-    if isinstance(time, (int, str)) and not isinstance(time, bool):
-        time, doubt = _varve.parse_time(str(time))
-        if doubt:
-            warnings.warn(doubt, stacklevel=3)
-    return time
-
-
-class Scan:
-    """Rows of a store, as many times as they are asked for: iterate for dicts, `lines()` for JSON
-    text, or hand it to anything that takes Arrow (`pyarrow.table(scan)`, `polars.DataFrame(scan)`).
-    Each time the store is looked at anew."""
-
-    def __init__(self, store, arguments):
-        self._store = store
-        self._arguments = arguments
-        self._findings = None
-
-    def lines(self):
-        """The rows as JSON text, as the program prints them, without newlines."""
-        scan = _varve.LineScan(self._store, self._arguments)
-        self._findings = lambda: json.loads(scan.findings())
-        try:
-            while chunk := scan.next():
-                for line in chunk[:-1].split(b"\n"):
-                    yield line.decode()
-        finally:
-            scan.close()
-
-    def __iter__(self):
-        return map(json.loads, self.lines())
-
-    def __arrow_c_stream__(self, requested_schema=None):
-        findings = _varve.Findings()
-        self._findings = lambda: json.loads(findings.json())
-        return self._store.arrow(self._arguments, findings)
-
-    @property
-    def findings(self):
-        """What the last reading met: damage that it went around, as dicts. Complete once it has
-        ended."""
-        return self._findings() if self._findings else []
-
-    def plan(self):
-        """What this scan would read and why, for formats that plan (jss)."""
-        return json.loads(self._store.plan(self._arguments))
+    return _arguments.pairs(_arguments.named_values(more))
 
 
 class VerifyReport:
@@ -130,13 +69,24 @@ class VerifyReport:
 
 
 class Store:
-    """A store open for reading, made by `varve.open`. Nothing in it is written or locked. Each call
-    sees what was written before it."""
+    """A store open for reading, made by `varve.open` from a path or an address. Nothing in it is
+    written or locked. Each call sees what was written before it. A store can be pickled."""
 
     def __init__(self, path, format="", threads=0, max_memory_bytes=1 << 30, **options):
         self.path = os.fspath(path)
-        self._native = _varve.Store(os.fsencode(path), format, threads, max_memory_bytes,
-                                    _words(options))
+        self._source = Source(os.fsencode(path), format, threads, max_memory_bytes, _words(options))
+        self._last = threading.local()
+        self._native.format()  # opens the store, so that a wrong path fails here
+
+    @property
+    def _native(self):
+        return self._source.native
+
+    def __getstate__(self):
+        return self.path, self._source
+
+    def __setstate__(self, state):
+        self.path, self._source = state
         self._last = threading.local()
 
     def __enter__(self):
@@ -174,23 +124,17 @@ class Store:
     def scan(self, face="log", *, seq=(None, None), since=None, until=None, limit=None,
              reverse=False, strict=False, partial=False, threads=0, payload="json", columns=(),
              **more):
-        """A Scan. `seq`: first and last number; `since` (inclusive) and `until` (exclusive): a
-        datetime with a time zone, microseconds since 1970, or text as `--since` takes it
-        ("1h ago"); `columns`: for Arrow only; further
-        keywords are the format's filters and options, a list where one may be given several
-        times."""
+        """Returns a Scan. `seq` is a pair of first and last number, a range or one number. `since`
+        (inclusive) and `until` (exclusive) are datetimes with a time zone, dates, microseconds
+        since 1970, or text as `--since` takes it ("1h ago"). With `strict`, damage raises an
+        exception instead of a DamageWarning. Other keywords are the format's filters and options;
+        a filter takes one value or any iterable, and an empty one selects nothing."""
         if face not in ("log", "state"):
-            raise ValueError("face is 'log' or 'state'")
-        arguments = _varve.ScanArguments()
-        arguments.face = face
-        arguments.seq_first, arguments.seq_last = seq
-        arguments.since_us, arguments.until_us = _microseconds(since), _microseconds(until)
-        arguments.limit, arguments.reverse = limit, reverse
-        arguments.strict, arguments.partial = strict, partial
-        arguments.threads, arguments.payload = threads, payload
-        arguments.columns = list(columns)
-        arguments.words = _words(more)
-        return Scan(self._native, arguments)
+            raise ValueError("face must be 'log' or 'state'")
+        return Scan(self._source, Request(
+            face, *_arguments.seq_bounds(seq), _arguments.microseconds(since),
+            _arguments.microseconds(until), limit, reverse, strict, partial, threads, payload,
+            [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more)))
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""
@@ -235,16 +179,20 @@ class Store:
 
 class Writer:
     """A store open for appending, made by `varve.writer`. As a context manager it makes everything
-    durable at the end; after an exception it lets go, and what was not synced may be lost."""
+    durable at the end; after an exception it unlocks, and what was not synced may be lost."""
 
     def __init__(self, path, format="", threads=0, **options):
         self._native = _varve.Writer(os.fsencode(path), format, threads, _words(options))
+        self._warned = set()
 
     def append(self, record):
         """Takes one record: a dict of the shape that `log` gives, or its JSON text."""
         if isinstance(record, dict):
             record = json.dumps(record, separators=(",", ":"))
-        self._native.append(record)
+        warning = self._native.append(record)
+        if warning and warning not in self._warned:
+            self._warned.add(warning)
+            warnings.warn(warning, stacklevel=2)
 
     def flush(self):
         """Hands what was appended to the system; gives the number of records written."""
@@ -255,11 +203,11 @@ class Writer:
         return self._native.sync()
 
     def close(self):
-        """Makes all durable and lets go of the store."""
+        """Makes all records durable and releases the store."""
         self._native.close()
 
     def abandon(self):
-        """Lets go of the store; what was not synced may be lost."""
+        """Releases the store; what was not synced may be lost."""
         self._native.abandon()
 
     def __enter__(self):
@@ -273,7 +221,7 @@ class Writer:
 
 
 def open(path, format="", **options):
-    """Opens a store for reading; its format is found by looking unless it is given."""
+    """Opens a store for reading; its format is detected unless it is given."""
     return Store(path, format, **options)
 
 
@@ -301,7 +249,7 @@ def create(path, format, **options):
 
 
 def seal(path, format="", **options):
-    """Closes the growing segment for good."""
+    """Seals the active segment."""
     return _keep_up("seal", path, format, **options)
 
 
@@ -311,7 +259,7 @@ def recover(path, format="", **options):
 
 
 def compact(path, format="", **options):
-    """Leaves out what the state no longer needs."""
+    """Removes the records that the state no longer needs."""
     return _keep_up("compact", path, format, **options)
 
 

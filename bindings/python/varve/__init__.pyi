@@ -1,18 +1,21 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 import os
-from collections.abc import Iterable, Iterator, Sequence
-from datetime import datetime
+from collections.abc import Iterable, Iterator
+from datetime import date
 from types import TracebackType
 from typing import Any, Literal, NamedTuple
 
 from ._jobs import Job as Job
 from ._jobs import JobStore as JobStore
+from ._damage import DamageWarning as DamageWarning
+from ._scan import Scan as Scan
 
 Row = dict[str, Any]
 Document = dict[str, Any]
 Path = str | bytes | os.PathLike[str] | os.PathLike[bytes]
-Option = str | int | bool | os.PathLike[str] | Sequence[str] | None
-Time = datetime | int | str | None
+Option = str | int | bool | os.PathLike[str] | Iterable[str] | None
+Numbers = tuple[int | None, int | None] | range | int | None
+Time = date | int | str | None
 Payload = Literal["json", "base64", "hex", "sha256", "none"]
 Verdict = Literal["clean", "torn", "damaged", "unknown"]
 
@@ -29,14 +32,6 @@ class Error(Exception):
     expected: str
     actual: str
     errno: int
-
-class Scan:
-    def lines(self) -> Iterator[str]: ...
-    def __iter__(self) -> Iterator[Row]: ...
-    def __arrow_c_stream__(self, requested_schema: object | None = None) -> object: ...
-    @property
-    def findings(self) -> list[Document]: ...
-    def plan(self) -> Document: ...
 
 class VerifyReport:
     document: Document
@@ -56,19 +51,19 @@ class Store:
     def format(self) -> str: ...
     def info(self) -> Document: ...
     def verify(self, quick: bool = False, threads: int = 0) -> VerifyReport: ...
-    def log(self, *, seq: tuple[int | None, int | None] = ..., since: Time = None,
+    def log(self, *, seq: Numbers = ..., since: Time = None,
             until: Time = None, limit: int | None = None, reverse: bool = False,
             strict: bool = False, partial: bool = False, threads: int = 0,
-            payload: Payload = "json", columns: Sequence[str] = (), **more: Option) -> Scan: ...
-    def state(self, *, seq: tuple[int | None, int | None] = ..., since: Time = None,
+            payload: Payload = "json", columns: Iterable[str] = (), **more: Option) -> Scan: ...
+    def state(self, *, seq: Numbers = ..., since: Time = None,
               until: Time = None, limit: int | None = None, reverse: bool = False,
               strict: bool = False, partial: bool = False, threads: int = 0,
-              payload: Payload = "json", columns: Sequence[str] = (), **more: Option) -> Scan: ...
+              payload: Payload = "json", columns: Iterable[str] = (), **more: Option) -> Scan: ...
     def scan(self, face: Literal["log", "state"] = "log", *,
-             seq: tuple[int | None, int | None] = ..., since: Time = None, until: Time = None,
+             seq: Numbers = ..., since: Time = None, until: Time = None,
              limit: int | None = None, reverse: bool = False, strict: bool = False,
              partial: bool = False, threads: int = 0, payload: Payload = "json",
-             columns: Sequence[str] = (), **more: Option) -> Scan: ...
+             columns: Iterable[str] = (), **more: Option) -> Scan: ...
     def plan(self, **arguments: Any) -> Document: ...
     def get(self, key: str | int = "", payload: Payload = "json") -> Any: ...
     def value(self, path: str = "/") -> Any: ...

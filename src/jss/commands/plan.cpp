@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "base/whole_number.hpp"
+#include "jss/commands/partitions.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/scan_plan.hpp"
 
@@ -83,6 +85,11 @@ Result<Json> View::plan(const ScanRequest& request) {
   PlanOptions options;
   options.strict = request.strict;
   options.walk.max_memory_bytes = request.max_memory_bytes;
+  if (const auto size = request.options.find(k_partition_bytes_option);
+      size != request.options.end()) {
+    return plan_partitions(*archive_, query, options,
+                           base::whole_number<std::uint64_t>(size->second).value_or(0));
+  }
   Json segments = Json::array();
   std::uint64_t blocks = 0;
   std::uint64_t bytes = 0;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "output/arrow/arrow_layout.hpp"
+#include "output/column_traits.hpp"
 
 namespace varve::output {
 
@@ -65,39 +66,49 @@ void set_buffers(ArrowArray* out, ArrayHolder& holder, std::initializer_list<con
 std::unexpected<Error> too_long(const Field& field) {
   return fail(ErrorCode::limit, "arrow_offsets",
               "column '" + field.name +
-                  "' of one batch exceeds 2 GiB, the limit of Arrow's "
-                  "32-bit offsets");
+                  "' exceeds 2 GiB in one batch, the limit of Arrow's 32-bit offsets");
 }
 
 constexpr std::size_t k_largest = std::numeric_limits<std::int32_t>::max();
 
-Result<void> export_dictionary(const Field& field, const Column& column, const Batch& batch,
-                               ArrowArray* out, ArrayHolder& holder) {
-  const Dictionary& values = *column.dictionary;
-  if (values.data.size() > k_largest) {
-    return too_long(field);
-  }
-  set_buffers(out, holder, {column.validity, column.values});
-  ArrayHolder& texts = begin(&holder.dictionary, values.size(), batch.owner, 0);
-  set_buffers(&holder.dictionary, texts, {nullptr, values.offsets.data(), values.data.data()});
-  out->dictionary = &holder.dictionary;
-  return {};
+// Adjacent values are all UTF-8 if their concatenation is and none starts inside a character.
+bool are_all_utf8(const std::uint32_t* offsets, std::size_t count, const char* data) {
+  const std::uint32_t end = offsets[count];
+  return end == offsets[0] ||
+         (base::is_utf8({data + offsets[0], end - offsets[0]}) &&
+          std::none_of(offsets, offsets + count, [&](std::uint32_t at) {
+            return at != end && (static_cast<unsigned char>(data[at]) & 0xC0U) == 0x80U;
+          }));
 }
 
-Result<void> export_bytes(const Field& field, const Column& column, const Batch& batch,
-                          ArrowArray* out, ArrayHolder& holder) {
+bool needs_escaping(const Field& field, const Column& column, std::size_t rows) {
+  if (field.type != ColumnType::text) {
+    return false;
+  }
   if (column.layout == Column::Layout::variable) {
-    if (column.offsets[batch.rows] > k_largest) {
+    return !are_all_utf8(column.offsets, rows, column.data);
+  }
+  const Dictionary& values = *column.dictionary;
+  return !are_all_utf8(values.offsets.data(), values.size(), values.data.data());
+}
+
+Result<void> export_bytes(const Field& field, const Column& column, std::size_t rows,
+                          ArrowArray* out, ArrayHolder& holder) {
+  const bool escape = needs_escaping(field, column, rows);
+  if (column.layout == Column::Layout::variable && !escape) {
+    if (column.offsets[rows] > k_largest) {
       return too_long(field);
     }
     const char* data = column.data != nullptr ? column.data : holder.data.data();
     set_buffers(out, holder, {column.validity, column.offsets, data});
     return {};
   }
+  std::string scratch;
+  holder.offsets.reserve(rows + 1);
   holder.offsets.push_back(0);
-  for (std::size_t row = 0; row < batch.rows; ++row) {
+  for (std::size_t row = 0; row < rows; ++row) {
     if (!column.is_null(row)) {
-      holder.data += column.bytes(row);
+      holder.data += escape ? as_valid_utf8(column.bytes(row), scratch) : column.bytes(row);
     }
     if (holder.data.size() > k_largest) {
       return too_long(field);
@@ -108,23 +119,38 @@ Result<void> export_bytes(const Field& field, const Column& column, const Batch&
   return {};
 }
 
-void export_boolean(const Column& column, const Batch& batch, ArrowArray* out,
-                    ArrayHolder& holder) {
-  holder.bits.resize((batch.rows + 7) / 8);
-  for (std::size_t row = 0; row < batch.rows; ++row) {
-    if (column.value<std::uint8_t>(row) != 0) {
+Result<void> export_dictionary(const Field& field, const Column& column, const Batch& batch,
+                               ArrowArray* out, ArrayHolder& holder) {
+  const Dictionary& values = *column.dictionary;
+  set_buffers(out, holder, {column.validity, column.values});
+  ArrayHolder& texts = begin(&holder.dictionary, values.size(), batch.owner, 0);
+  out->dictionary = &holder.dictionary;
+  Column entries;
+  entries.layout = Column::Layout::variable;
+  entries.offsets = values.offsets.data();
+  entries.data = values.data.data();
+  return export_bytes(field, entries, values.size(), &holder.dictionary, texts);
+}
+
+// One bit per row, set where the value is neither null nor zero.
+template <class T>
+const std::uint8_t* nonzero_bits(const Column& column, std::size_t rows, ArrayHolder& holder) {
+  holder.bits.resize((rows + 7) / 8);
+  for (std::size_t row = 0; row < rows; ++row) {
+    if (column.value<T>(row) != 0 && !column.is_null(row)) {
       holder.bits[row / 8] = static_cast<std::uint8_t>(holder.bits[row / 8] | (1U << (row % 8)));
     }
   }
-  set_buffers(out, holder, {column.validity, holder.bits.data()});
+  return holder.bits.data();
 }
 
-Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowArray* out) {
+Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowText text,
+                         ArrowArray* out) {
   ArrayHolder& holder = begin(out, batch.rows, batch.owner, node.children.size());
   if (node.field < 0) {
     set_buffers(out, holder, {nullptr});
     for (std::size_t i = 0; i < node.children.size(); ++i) {
-      if (auto done = export_node(batch, node.children[i], out->children[i]); !done) {
+      if (auto done = export_node(batch, node.children[i], text, out->children[i]); !done) {
         return done;
       }
     }
@@ -137,14 +163,19 @@ Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowArray* 
     return fail(ErrorCode::invalid_argument, "column",
                 "the scan does not fill column '" + field.name + "'");
   }
-  if (field.repeated_text) {
+  if (field.repeated_text && text == ArrowText::dictionaries) {
     return export_dictionary(field, column, batch, out, holder);
   }
   if (field.type == ColumnType::text || field.type == ColumnType::bytes) {
-    return export_bytes(field, column, batch, out, holder);
+    return export_bytes(field, column, batch.rows, out, holder);
   }
   if (field.type == ColumnType::boolean) {
-    export_boolean(column, batch, out, holder);
+    set_buffers(out, holder,
+                {column.validity, nonzero_bits<std::uint8_t>(column, batch.rows, holder)});
+  } else if (zero_is_null(field)) {
+    out->null_count = -1;
+    set_buffers(out, holder,
+                {nonzero_bits<std::int64_t>(column, batch.rows, holder), column.values});
   } else {
     set_buffers(out, holder, {column.validity, column.values});
   }
@@ -154,8 +185,10 @@ Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowArray* 
 }  // namespace
 
 Result<void> export_arrow_array(Batch batch, const ArrowNode& root, ArrowArray* out) {
-  code_repeated_texts(batch);
-  auto done = export_node(batch, root, out);
+  if (root.text == ArrowText::dictionaries) {
+    code_repeated_texts(batch);
+  }
+  auto done = export_node(batch, root, root.text, out);
   if (!done) {
     out->release(out);
   }

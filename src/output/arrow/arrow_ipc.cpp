@@ -8,6 +8,7 @@
 
 #include <array>
 #include <bit>
+#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -38,7 +39,15 @@ constexpr std::int16_t k_microsecond = 2;
 
 constexpr std::string_view k_continuation{"\xFF\xFF\xFF\xFF", 4};
 constexpr std::string_view k_zeros{"\0\0\0\0\0\0\0\0", 8};
+constexpr std::string_view k_padded_file_magic{"ARROW1\0\0", 8};
 
+// Block of File.fbs.
+struct FileBlock {
+  std::int64_t offset;
+  std::int32_t metadata_length;
+  std::int32_t unused;
+  std::int64_t body_length;
+};
 struct FieldNode {
   std::int64_t length;
   std::int64_t null_count;
@@ -146,6 +155,25 @@ AnyOffset make_field(Builder& builder, const ArrowSchema& schema, std::int64_t& 
   return table.end();
 }
 
+AnyOffset make_schema(Builder& builder, const ArrowSchema& schema,
+                      const std::map<std::string, std::string>& metadata) {
+  std::int64_t id = 0;
+  std::vector<AnyOffset> fields;
+  fields.reserve(static_cast<std::size_t>(schema.n_children));
+  for (std::int64_t i = 0; i < schema.n_children; ++i) {
+    fields.push_back(make_field(builder, *schema.children[i], id));
+  }
+  std::vector<AnyOffset> pairs;
+  for (const auto& [key, value] : metadata) {
+    const auto key_text = builder.CreateString(key);
+    const auto value_text = builder.CreateString(value);
+    pairs.push_back(Table(builder).offset(0, key_text).offset(1, value_text).end());
+  }
+  const auto field_vector = builder.CreateVector(fields);
+  const auto pair_vector = builder.CreateVector(pairs);
+  return Table(builder).offset(1, field_vector).offset(2, pair_vector).end();
+}
+
 std::string finish(Builder& builder, std::uint8_t kind, AnyOffset header,
                    std::int64_t body_length) {
   builder.Finish(Table(builder)
@@ -218,23 +246,28 @@ struct ArrowIpcWriter::Body {
   }
 };
 
-Result<bool> ArrowIpcWriter::begin(const std::map<std::string, std::string>& metadata) {
+Result<bool> ArrowIpcWriter::begin() {
+  if (form_ == Form::file) {
+    VARVE_TRY(out_.write(k_padded_file_magic));
+    position_ = std::ssize(k_padded_file_magic);
+  }
   Builder builder;
-  std::int64_t id = 0;
-  std::vector<AnyOffset> fields;
-  for (std::int64_t i = 0; i < schema_.n_children; ++i) {
-    fields.push_back(make_field(builder, *schema_.children[i], id));
-  }
-  std::vector<AnyOffset> pairs;
-  for (const auto& [key, value] : metadata) {
-    const auto key_text = builder.CreateString(key);
-    const auto value_text = builder.CreateString(value);
-    pairs.push_back(Table(builder).offset(0, key_text).offset(1, value_text).end());
-  }
-  const auto field_vector = builder.CreateVector(fields);
-  const auto pair_vector = builder.CreateVector(pairs);
-  const AnyOffset schema = Table(builder).offset(1, field_vector).offset(2, pair_vector).end();
+  const AnyOffset schema = make_schema(builder, schema_, metadata_);
   return write_message(finish(builder, k_schema_message, schema, 0), nullptr);
+}
+
+bool ArrowIpcWriter::resume(std::string state) {
+  if (form_ == Form::stream) {
+    return true;
+  }
+  if (state.empty() || state.size() % sizeof(FileBlock) != 0) {
+    return false;
+  }
+  blocks_ = std::move(state);
+  FileBlock last{};
+  std::memcpy(&last, blocks_.data() + blocks_.size() - sizeof last, sizeof last);
+  position_ = last.offset + last.metadata_length + last.body_length;
+  return true;
 }
 
 Result<bool> ArrowIpcWriter::write(const ArrowArray& array) {
@@ -282,6 +315,11 @@ Result<bool> ArrowIpcWriter::write_message(std::string_view metadata, const Body
   head += base::as_text(length);
   head += metadata;
   head += k_zeros.substr(0, pad);
+  if (form_ == Form::file && body != nullptr) {
+    const FileBlock block{position_, static_cast<std::int32_t>(head.size()), 0, body->length};
+    blocks_.append(reinterpret_cast<const char*>(&block), sizeof block);
+  }
+  position_ += std::ssize(head) + (body != nullptr ? body->length : 0);
   Result<bool> more = out_.write(head);
   for (std::size_t i = 0; body != nullptr && i < body->parts.size(); ++i) {
     const std::string_view part = body->parts[i];
@@ -296,7 +334,27 @@ Result<bool> ArrowIpcWriter::write_message(std::string_view metadata, const Body
 }
 
 Result<bool> ArrowIpcWriter::end() {
-  return out_.write(std::string(k_continuation) + std::string(k_zeros.substr(0, 4)));
+  std::string tail = std::string(k_continuation) + std::string(k_zeros.substr(0, 4));
+  if (form_ == Form::file) {
+    Builder builder;
+    const AnyOffset schema = make_schema(builder, schema_, metadata_);
+    std::vector<FileBlock> blocks(blocks_.size() / sizeof(FileBlock));
+    base::copy_bytes(blocks.data(), blocks_.data(), blocks_.size());
+    const auto dictionaries = builder.CreateVectorOfStructs(std::vector<FileBlock>());
+    const auto batches = builder.CreateVectorOfStructs(blocks);
+    builder.Finish(Table(builder)
+                       .value(0, k_metadata_version)
+                       .offset(1, schema)
+                       .offset(2, dictionaries)
+                       .offset(3, batches)
+                       .end());
+    std::array<std::byte, 4> length{};
+    base::store_le(length.data(), static_cast<std::uint32_t>(builder.GetSize()));
+    tail.append(reinterpret_cast<const char*>(builder.GetBufferPointer()), builder.GetSize());
+    tail += base::as_text(length);
+    tail += k_padded_file_magic.substr(0, 6);
+  }
+  return out_.write(tail);
 }
 
 }  // namespace varve::output

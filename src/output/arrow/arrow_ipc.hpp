@@ -3,9 +3,11 @@
 // the end mark. Metadata version 5, little-endian, no compression, buffers on 8-byte borders.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "output/arrow/arrow_layout.hpp"
 #include "output/byte_sink.hpp"
@@ -18,12 +20,23 @@ namespace varve::output {
 // nobody reads any more.
 class ArrowIpcWriter {
  public:
-  ArrowIpcWriter(const ArrowSchema& schema, ByteSink& out) : schema_(schema), out_(out) {}
+  // The file format adds a magic number and a footer that locates every batch. Its schema must
+  // have no dictionaries.
+  enum class Form : std::uint8_t { stream, file };
 
   // `metadata` becomes the custom metadata of the schema.
-  Result<bool> begin(const std::map<std::string, std::string>& metadata);
+  ArrowIpcWriter(const ArrowSchema& schema, std::map<std::string, std::string> metadata, Form form,
+                 ByteSink& out)
+      : schema_(schema), metadata_(std::move(metadata)), form_(form), out_(out) {}
+
+  Result<bool> begin();
   Result<bool> write(const ArrowArray& array);
   Result<bool> end();
+
+  // What another writer needs to continue the output. Empty for a stream.
+  const std::string& state() const { return blocks_; }
+  // Replaces begin() if the output already has a batch. False if `state` is not from state().
+  bool resume(std::string state);
 
  private:
   struct Body;
@@ -32,7 +45,11 @@ class ArrowIpcWriter {
   Result<bool> write_message(std::string_view metadata, const Body* body);
 
   const ArrowSchema& schema_;
+  std::map<std::string, std::string> metadata_;
+  Form form_;
   ByteSink& out_;
+  std::int64_t position_ = 0;  // bytes written
+  std::string blocks_;         // the footer's entries so far, in their stored form
 };
 
 }  // namespace varve::output

@@ -2,6 +2,7 @@
 // Columns as Arrow has them: which there are, how dotted names nest, and their export.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -11,15 +12,21 @@
 
 namespace varve::output {
 
+// How columns of repeated text are exported. Each batch has its own dictionaries, which the IPC
+// file format forbids and which pyarrow cannot group, join or sort.
+enum class ArrowText : std::uint8_t { dictionaries, plain };
+
 // A column or, with children, a struct of columns. The root is a struct without a name.
 struct ArrowNode {
   std::string name;
   int field = -1;  // in the schema; -1: a struct
   std::vector<ArrowNode> children;
+  ArrowText text = ArrowText::dictionaries;  // set in the root only
 };
 
 // The tree over the named columns, or over all but computed ones. Fails at an unknown name.
-Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::string>& columns);
+Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::string>& columns,
+                               ArrowText text = ArrowText::dictionaries);
 
 void export_arrow_schema(const Schema& schema, const ArrowNode& root, ArrowSchema* out);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "output/arrow/arrow_layout.hpp"
+#include "output/column_traits.hpp"
 
 namespace varve::output {
 
@@ -73,17 +74,20 @@ void fill(ArrowSchema* out, std::string name, const char* format, bool nullable,
   out->private_data = holder.release();
 }
 
-void export_schema_node(const Schema& schema, const ArrowNode& node, ArrowSchema* out) {
+void export_schema_node(const Schema& schema, const ArrowNode& node, ArrowText text,
+                        ArrowSchema* out) {
   if (node.field < 0) {
     fill(out, node.name, "+s", false, node.children.size());
     for (std::size_t i = 0; i < node.children.size(); ++i) {
-      export_schema_node(schema, node.children[i], out->children[i]);
+      export_schema_node(schema, node.children[i], text, out->children[i]);
     }
     return;
   }
   const Field& field = schema.fields[static_cast<std::size_t>(node.field)];
-  fill(out, node.name, field.repeated_text ? "i" : format_of(field.type), field.nullable, 0);
-  if (field.repeated_text) {
+  const bool coded = field.repeated_text && text == ArrowText::dictionaries;
+  fill(out, node.name, coded ? "i" : format_of(field.type), field.nullable || zero_is_null(field),
+       0);
+  if (coded) {
     ArrowSchema* dictionary = &static_cast<SchemaHolder*>(out->private_data)->dictionary;
     fill(dictionary, "", format_of(field.type), false, 0);
     out->dictionary = dictionary;
@@ -108,12 +112,14 @@ void insert(ArrowNode& root, std::string_view name, int field) {
 
 }  // namespace
 
-Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::string>& columns) {
+Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::string>& columns,
+                               ArrowText text) {
   ArrowNode root;
+  root.text = text;
   for (const std::string& column : columns) {
     const int field = schema.find(column);
     if (field < 0) {
-      return fail(ErrorCode::invalid_argument, "column", "no column '" + column + "'");
+      return fail(ErrorCode::invalid_argument, "column", "unknown column '" + column + "'");
     }
     insert(root, column, field);
   }
@@ -126,7 +132,7 @@ Result<ArrowNode> arrow_layout(const Schema& schema, const std::vector<std::stri
 }
 
 void export_arrow_schema(const Schema& schema, const ArrowNode& root, ArrowSchema* out) {
-  export_schema_node(schema, root, out);
+  export_schema_node(schema, root, root.text, out);
 }
 
 }  // namespace varve::output

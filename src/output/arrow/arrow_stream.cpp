@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+#include "output/arrow/arrow_stream.hpp"
+
 #include <cerrno>
 #include <exception>
 #include <memory>
 #include <optional>
 #include <utility>
 
-#include "output/arrow/arrow_layout.hpp"
 #include "store/row_stream.hpp"
-#include "varve/arrow.hpp"
 
 namespace varve {
 
@@ -16,19 +16,32 @@ namespace {
 class ScanStream {
  public:
   ScanStream(std::shared_ptr<StoreView> view, ScanRequest request,
-             std::shared_ptr<FindingSink> findings, output::ArrowNode layout)
+             std::shared_ptr<FindingSink> findings, output::ArrowNode layout,
+             output::ArrowStreamOptions options)
       : view_(view),
         face_(request.face),
         layout_(std::move(layout)),
         findings_(std::move(findings)),
-        scan_(std::move(view), std::move(request)) {}
+        options_(std::move(options)) {
+    if (!options_.schema_only) {
+      scan_.emplace(std::move(view), std::move(request));
+    }
+  }
 
   void schema(ArrowSchema* out) const {
     output::export_arrow_schema(view_->schema(face_), layout_, out);
   }
   int next(ArrowArray* out) {
     *out = {};
-    auto batch = scan_.next(*findings_);
+    if (!scan_ || !error_.empty()) {
+      return error_.empty() ? 0 : EIO;
+    }
+    auto batch = scan_->next(*findings_);
+    if (batch && options_.after_findings) {
+      if (auto checked = options_.after_findings(); !checked) {
+        batch = std::unexpected(std::move(checked).error());
+      }
+    }
     if (!batch) {
       error_ = batch.error().text();
       return EIO;
@@ -51,7 +64,8 @@ class ScanStream {
   output::ArrowNode layout_;
   std::string error_;
   std::shared_ptr<FindingSink> findings_;
-  store::RowStream scan_;
+  output::ArrowStreamOptions options_;
+  std::optional<store::RowStream> scan_;
 };
 
 ScanStream& of(ArrowArrayStream* stream) { return *static_cast<ScanStream*>(stream->private_data); }
@@ -86,13 +100,21 @@ void release_stream(ArrowArrayStream* stream) {
 
 Result<void> export_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,
                                  std::shared_ptr<FindingSink> findings, ArrowArrayStream* out) {
-  auto layout = output::arrow_layout(view->schema(request.face), request.columns);
+  return output::make_arrow_stream(std::move(view), std::move(request), std::move(findings), {},
+                                   out);
+}
+
+Result<void> output::make_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,
+                                       std::shared_ptr<FindingSink> findings,
+                                       ArrowStreamOptions options, ArrowArrayStream* out) {
+  auto layout = arrow_layout(view->schema(request.face), request.columns, options.text);
   if (!layout) {
     return std::unexpected(std::move(layout).error());
   }
   request.mapper = nullptr;
-  auto stream = std::make_unique<ScanStream>(std::move(view), std::move(request),
-                                             std::move(findings), std::move(*layout));
+  auto stream =
+      std::make_unique<ScanStream>(std::move(view), std::move(request), std::move(findings),
+                                   std::move(*layout), std::move(options));
   *out = {get_schema, get_next, get_last_error, release_stream, stream.release()};
   return {};
 }

@@ -62,7 +62,8 @@ Result<std::string> quoted_clickhouse_name(const std::string& name) {
   if (!is_name(first) || (dot != name.npos && !is_name(second))) {
     return fail(
         ErrorCode::invalid_argument, "usage",
-        "\"" + name + "\" is not a table name: use [DATABASE.]TABLE with letters, digits and _");
+        "\"" + name +
+            "\" is not a valid table name; use TABLE or DATABASE.TABLE with letters, digits and _");
   }
   return "`" + first + "`" + (dot == name.npos ? "" : ".`" + second + "`");
 }
@@ -72,7 +73,7 @@ Result<std::string> create_statement(const ClickHouseTable& table) {
   for (const std::size_t at : table.key) {
     if (table.schema->fields[at].nullable) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  "a key column cannot be nullable: " + table.schema->fields[at].name);
+                  "a key column must not be nullable: " + table.schema->fields[at].name);
     }
   }
   return "CREATE TABLE IF NOT EXISTS " + name + " (" + list(*table.schema, table.columns, true) +

@@ -9,8 +9,9 @@ namespace {
 
 std::unexpected<Error> missing(const std::string& why) {
   return fail(ErrorCode::unsupported, "duckdb_missing",
-              "Parquet export needs DuckDB, which was not found (" + why +
-                  "); scripts/with-duckdb installs it, or VARVE_DUCKDB names its libduckdb.so");
+              "Parquet output needs DuckDB's library, which was not found (" + why +
+                  "); set VARVE_DUCKDB to the path of libduckdb.so 1.5, or install npm and rebuild "
+                  "Varve or run scripts/with-duckdb");
 }
 
 // False if the library lacks the function.

@@ -58,6 +58,7 @@ enum DuckdbType : std::uint32_t {
   X(151, DuckdbIndex, get_list_size, DuckdbHandle value)                                       \
   X(152, DuckdbHandle, get_list_child, DuckdbHandle value, DuckdbIndex index)                  \
   X(156, DuckdbHandle, create_logical_type, std::uint32_t type)                                \
+  X(158, void, logical_type_set_alias, DuckdbHandle type, const char* alias)                   \
   X(159, DuckdbHandle, create_list_type, DuckdbHandle type)                                    \
   X(184, void, destroy_logical_type, DuckdbHandle* type)                                       \
   X(190, DuckdbHandle, data_chunk_get_vector, DuckdbHandle chunk, DuckdbIndex column)          \

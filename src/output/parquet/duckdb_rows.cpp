@@ -4,9 +4,8 @@
 #include <cstring>
 
 #include "base/bytes.hpp"
-#include "base/json_writer.hpp"
-#include "base/text_coding.hpp"
 #include "model/column_types.hpp"
+#include "output/column_traits.hpp"
 
 namespace varve::output {
 
@@ -20,10 +19,8 @@ void fill_bytes(const Field& field, const Column& column, std::size_t first, std
       continue;
     }
     std::string_view value = column.bytes(first + i);
-    if (field.type == ColumnType::text && !base::is_utf8(value)) {
-      replacement.clear();
-      base::append_json_bytes(replacement, base::as_bytes(value));
-      value = replacement;
+    if (field.type == ColumnType::text) {
+      value = as_valid_utf8(value, replacement);
     }
     duckdb().vector_assign_string_element_len(vector, i, value.data(), value.size());
   }
@@ -55,19 +52,24 @@ DuckdbType duckdb_type(ColumnType type) {
   return k_duckdb_bytes;
 }
 
-void add_duckdb_column(DuckdbHandle bind_info, const Field& field) {
+void add_duckdb_column(DuckdbHandle bind_info, const Field& field, bool json_type) {
   DuckdbHandle type = duckdb().create_logical_type(duckdb_type(field.type));
+  if (json_type && is_json_column(field)) {
+    duckdb().logical_type_set_alias(type, "JSON");
+  }
   duckdb().bind_add_result_column(bind_info, field.name.c_str(), type);
   duckdb().destroy_logical_type(&type);
 }
 
 void fill_duckdb_vector(const Field& field, const Column& column, std::size_t first,
                         std::size_t rows, DuckdbHandle vector) {
-  if (column.validity != nullptr || column.layout == Column::Layout::absent) {
+  const bool no_zeros = zero_is_null(field);
+  if (no_zeros || column.validity != nullptr || column.layout == Column::Layout::absent) {
     duckdb().vector_ensure_validity_writable(vector);
     std::uint64_t* valid = duckdb().vector_get_validity(vector);
     for (std::size_t i = 0; i < rows; ++i) {
-      if (column.layout == Column::Layout::absent || column.is_null(first + i)) {
+      if (column.layout == Column::Layout::absent || column.is_null(first + i) ||
+          (no_zeros && column.value<std::int64_t>(first + i) == 0)) {
         valid[i / 64] &= ~(std::uint64_t{1} << (i % 64));
       }
     }

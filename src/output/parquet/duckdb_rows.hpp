@@ -12,8 +12,9 @@ inline constexpr std::size_t k_duckdb_chunk_rows = 2048;
 
 DuckdbType duckdb_type(ColumnType type);
 
-// Adds a result column of that field to a table function that is being bound.
-void add_duckdb_column(DuckdbHandle bind_info, const Field& field);
+// Adds a result column of that field to a table function that is being bound. With
+// `json_type`, a column of JSON documents has the type JSON instead of VARCHAR.
+void add_duckdb_column(DuckdbHandle bind_info, const Field& field, bool json_type);
 
 // Writes rows [first, first + rows) of a column to a vector. Text that is not UTF-8, which DuckDB
 // must not be given, becomes {"$bytes":"<base64>"}, as it does in JSON.

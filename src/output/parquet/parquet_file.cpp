@@ -30,7 +30,7 @@ enum ColumnField { k_data_page = 9, k_index_page = 10, k_dictionary_page = 11, k
 enum StateField { k_state_written = 1, k_state_rows, k_state_groups, k_state_list, k_state_head };
 
 std::unexpected<Error> not_parquet() {
-  return fail(ErrorCode::io, "duckdb", "DuckDB wrote an invalid Parquet file");
+  return fail(ErrorCode::io, "duckdb", "DuckDB produced an invalid Parquet file");
 }
 
 ThriftField integer_field(int id, std::int64_t value) {
@@ -184,7 +184,7 @@ Result<bool> ParquetFile::finish(const std::map<std::string, std::string>& metad
   writer.text(encode_thrift(*fields));
   if (end.size() > UINT32_MAX) {
     return fail(ErrorCode::limit, "parquet",
-                "the file has more row groups than Parquet allows; --row-group makes them larger");
+                "the file has too many row groups for a Parquet footer; raise --row-group");
   }
   writer.u32le(static_cast<std::uint32_t>(end.size()));
   writer.text(k_magic);

@@ -68,8 +68,10 @@ RowGroupMaker::~RowGroupMaker() {
 }
 
 Result<std::unique_ptr<RowGroupMaker>> RowGroupMaker::open(const Schema& schema,
-                                                           const ArrowNode& layout) {
+                                                           const ArrowNode& layout,
+                                                           bool json_type) {
   std::unique_ptr<RowGroupMaker> maker(new RowGroupMaker(schema, layout));
+  maker->json_type_ = json_type;
   maker->memory_ = ::memfd_create("varve-row-group", MFD_CLOEXEC);
   if (maker->memory_ < 0) {
     return fail_errno(errno, "create", "memory for a row group");
@@ -87,7 +89,7 @@ Result<void> RowGroupMaker::set_up() {
       duckdb().connect(database_, &connection_) != 0) {
     const std::string error = why != nullptr ? why : "no connection";
     duckdb().free(why);
-    return fail(ErrorCode::io, "duckdb", "DuckDB does not start: " + error);
+    return fail(ErrorCode::io, "duckdb", "DuckDB failed to start: " + error);
   }
   // One thread, and with it the order of the rows; others have databases of their own.
   for (const char* setting :
@@ -113,7 +115,7 @@ Result<void> RowGroupMaker::run(const std::string& sql) {
   DuckdbResult result{};
   const bool failed = duckdb().query(connection_, sql.c_str(), &result) != 0;
   const char* said = failed ? duckdb().result_error(&result) : nullptr;
-  const std::string error = said != nullptr ? said : "no reason given";
+  const std::string error = said != nullptr ? said : "unknown error";
   duckdb().destroy_result(&result);
   if (failed) {
     return fail(ErrorCode::io, "duckdb", "DuckDB: " + error);
@@ -124,7 +126,7 @@ Result<void> RowGroupMaker::run(const std::string& sql) {
 void RowGroupMaker::bind_rows(DuckdbHandle info) {
   const RowGroupMaker& maker = of(duckdb().bind_get_extra_info(info));
   for (const std::size_t field : maker.fields_) {
-    add_duckdb_column(info, maker.schema_.fields[field]);
+    add_duckdb_column(info, maker.schema_.fields[field], maker.json_type_);
   }
 }
 

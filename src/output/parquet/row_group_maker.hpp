@@ -15,8 +15,9 @@ namespace varve::output {
 // For one thread. load_duckdb must have succeeded.
 class RowGroupMaker {
  public:
-  // The schema outlives the object.
-  static Result<std::unique_ptr<RowGroupMaker>> open(const Schema& schema, const ArrowNode& layout);
+  // The schema outlives the object. `json_type`: as for add_duckdb_column.
+  static Result<std::unique_ptr<RowGroupMaker>> open(const Schema& schema, const ArrowNode& layout,
+                                                     bool json_type = false);
   RowGroupMaker(const RowGroupMaker&) = delete;
   RowGroupMaker& operator=(const RowGroupMaker&) = delete;
   ~RowGroupMaker();
@@ -34,6 +35,7 @@ class RowGroupMaker {
   Result<std::string> content() const;
 
   const Schema& schema_;
+  bool json_type_ = false;
   std::vector<std::size_t> fields_;  // of the schema, in the order of the table's columns
   std::string copy_;                 // the statement
   int memory_ = -1;                  // a file that is only there for DuckDB to write to

@@ -9,7 +9,8 @@ namespace {
 
 bool writes_a_directory(const Session& session, const std::string& store) {
   if (session.command().name != "salvage") {
-    return session.command().name == "backup" || session.command().name == "convert";
+    return session.command().name == "backup" || session.command().name == "convert" ||
+           session.has("partition-by");
   }
   const auto source = session.context().files.identity_of(store);
   return source && source->type == io::FileType::directory;

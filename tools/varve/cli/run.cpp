@@ -9,8 +9,8 @@
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
 #include "cli/parse.hpp"
-#include "cli/remote_session.hpp"
 #include "cli/read_progress.hpp"
+#include "cli/remote_session.hpp"
 #include "cli/session.hpp"
 #include "output/report_json.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The export target `arrow`: Arrow's IPC stream.
+// The export targets `arrow`, Arrow's IPC stream, and `feather`, its IPC file format.
 #include <utility>
 
 #include "output/arrow/arrow_ipc.hpp"
@@ -10,25 +10,39 @@ namespace varve::cli {
 
 namespace {
 
+using ArrowForm = output::ArrowIpcWriter::Form;
+
 class ArrowExport final : public StagedExporter, private BatchSink {
  public:
-  ArrowExport(const ExportJob& job, output::ArrowNode layout, std::vector<std::string> columns)
+  ArrowExport(const ExportJob& job, output::ArrowNode layout, std::vector<std::string> columns,
+              ArrowForm form)
       : StagedExporter(job.file),
         job_(job),
         layout_(std::move(layout)),
-        columns_(std::move(columns)) {
+        columns_(std::move(columns)),
+        writer_(schema_, provenance(job), form, job.out) {
     output::export_arrow_schema(job.view.schema(job.face), layout_, &schema_);
   }
   ArrowExport(const ArrowExport&) = delete;
   ArrowExport& operator=(const ArrowExport&) = delete;
   ~ArrowExport() override { schema_.release(&schema_); }
 
+  Result<ExportMark> take_up(const std::string& identity) override {
+    VARVE_ASSIGN(ExportMark mark, StagedExporter::take_up(identity));
+    if (begun() && !writer_.resume(mark.state)) {
+      return cannot_resume(*job_.file);
+    }
+    return mark;
+  }
+  Result<std::uint64_t> keep(const ExportMark& mark) override {
+    return StagedExporter::keep({mark.rows, mark.digest, writer_.state()});
+  }
   Result<void> begin(ScanRequest& request) override {
     request.columns = columns_;
     if (begun()) {
       return {};
     }
-    const auto more = writer_.begin(provenance(job_));
+    const auto more = writer_.begin();
     return more ? Result<void>() : std::unexpected(more.error());
   }
   BatchSink& sink() override { return *this; }
@@ -50,16 +64,20 @@ class ArrowExport final : public StagedExporter, private BatchSink {
   output::ArrowNode layout_;
   std::vector<std::string> columns_;
   ArrowSchema schema_{};
-  output::ArrowIpcWriter writer_{schema_, job_.out};
+  output::ArrowIpcWriter writer_;
 };
 
+template <ArrowForm form>
 Result<std::unique_ptr<Exporter>> make_arrow(const ExportJob& job) {
-  VARVE_ASSIGN(auto columns, typed_columns(job, "arrow"));
-  VARVE_ASSIGN(auto layout, output::arrow_layout(job.view.schema(job.face), columns));
-  return std::make_unique<ArrowExport>(job, std::move(layout), std::move(columns));
+  VARVE_ASSIGN(auto columns, typed_columns(job, form == ArrowForm::file ? "feather" : "arrow"));
+  const auto text =
+      form == ArrowForm::file ? output::ArrowText::plain : output::ArrowText::dictionaries;
+  VARVE_ASSIGN(auto layout, output::arrow_layout(job.view.schema(job.face), columns, text));
+  return std::make_unique<ArrowExport>(job, std::move(layout), std::move(columns), form);
 }
 
-const ExportTargetRegistration k_arrow({"arrow", make_arrow});
+const ExportTargetRegistration k_arrow({"arrow", make_arrow<ArrowForm::stream>});
+const ExportTargetRegistration k_feather({"feather", make_arrow<ArrowForm::file>});
 
 }  // namespace
 

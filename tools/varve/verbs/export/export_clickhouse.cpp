@@ -79,7 +79,8 @@ Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
   const bool all_there = std::ranges::all_of(
       key, [&](std::size_t at) { return std::ranges::find(columns, at) != columns.end(); });
   if (key.empty() || !all_there) {
-    return fail(ErrorCode::invalid_argument, "usage", "the --key columns must be among --columns");
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--key must name the columns that identify a row, and --columns must include them");
   }
   return key;
 }
@@ -116,7 +117,7 @@ Result<std::unique_ptr<Exporter>> make_clickhouse(const ExportJob& job) {
 
 const ExportTargetRegistration k_clickhouse(
     {"clickhouse", make_clickhouse,
-     "repeat the load, since duplicate rows are merged, or skip the loaded rows with --seq"});
+     "repeat the load, which merges duplicate rows, or skip the loaded rows with --seq"});
 
 }  // namespace
 

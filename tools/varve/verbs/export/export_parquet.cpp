@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export target `parquet`, written by the DuckDB that this machine has.
+#include "verbs/export/export_parquet.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <deque>
+#include <filesystem>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -68,19 +71,12 @@ class ParquetExport final : public StagedExporter {
     }
     file_.emplace(job_.out);
     if (begun() && !go_on()) {
-      return fail(ErrorCode::invalid_argument, "resume",
-                  "--resume: the partial output cannot be resumed; remove it", job_.file->path());
+      return cannot_resume(*job_.file);
     }
     wanted.schema = &schema;
     wanted.layout = layout_;
     wanted.threads = request.threads;
-    if (job_.session.has("row-group")) {
-      VARVE_ASSIGN(wanted.row_group_rows,
-                   parse_count("row-group", job_.session.arguments().value("row-group")));
-      if (wanted.row_group_rows == 0) {
-        return fail(ErrorCode::invalid_argument, "usage", "--row-group must be at least 1");
-      }
-    }
+    VARVE_ASSIGN(wanted.row_group_rows, row_group_rows(job_.session));
     VARVE_ASSIGN(writer_, output::ParquetWriter::start(
                               std::move(wanted),
                               [this](const output::RowGroup& group) { return add(group); }));
@@ -155,14 +151,17 @@ std::string variable(const char* name) {
   return value != nullptr ? value : "";
 }
 
-// Where DuckDB's library may be: where the user says, where scripts/with-duckdb puts it, where the
-// system has libraries.
 std::vector<std::string> duckdb_candidates() {
   const std::string named = variable("VARVE_DUCKDB");
   if (!named.empty()) {
     return {named};
   }
   std::vector<std::string> paths;
+  std::error_code failure;
+  const auto program = std::filesystem::read_symlink("/proc/self/exe", failure);
+  if (!failure) {
+    paths.push_back(program.parent_path().parent_path() / "lib/varve/libduckdb.so");
+  }
   std::string data = variable("XDG_DATA_HOME");
   if (data.empty() && !variable("HOME").empty()) {
     data = variable("HOME") + "/.local/share";
@@ -177,12 +176,26 @@ std::vector<std::string> duckdb_candidates() {
 Result<std::unique_ptr<Exporter>> make_parquet(const ExportJob& job) {
   VARVE_ASSIGN(auto columns, typed_columns(job, "parquet"));
   VARVE_ASSIGN(auto layout, output::arrow_layout(job.view.schema(job.face), columns));
-  VARVE_TRY(output::load_duckdb(duckdb_candidates()));
+  VARVE_TRY(load_parquet_writer());
   return std::make_unique<ParquetExport>(job, std::move(layout), std::move(columns));
 }
 
 const ExportTargetRegistration k_parquet({"parquet", make_parquet});
 
 }  // namespace
+
+Result<void> load_parquet_writer() { return output::load_duckdb(duckdb_candidates()); }
+
+Result<std::size_t> row_group_rows(const Session& session) {
+  if (!session.has("row-group")) {
+    return output::ParquetRequest().row_group_rows;
+  }
+  VARVE_ASSIGN(const std::uint64_t rows,
+               parse_count("row-group", session.arguments().value("row-group")));
+  if (rows == 0) {
+    return fail(ErrorCode::invalid_argument, "usage", "--row-group must be at least 1");
+  }
+  return rows;
+}
 
 }  // namespace varve::cli

@@ -21,8 +21,8 @@ constexpr std::chrono::seconds k_keep_every{5};
 
 std::unexpected<Error> changed() {
   return fail(ErrorCode::invalid_argument, std::string(k_changed),
-              "--resume: the store has changed and no longer matches the partial "
-              "output; pass --force to start again");
+              "--resume: the store has changed since the partial export was written; pass --force "
+              "to start again");
 }
 
 }  // namespace
@@ -69,13 +69,15 @@ void RowsDigest::add(OfColumn& hash, const Column& column, std::size_t width, st
   hash.lengths.update(std::as_bytes(std::span(lengths_)));
 }
 
-std::string RowsDigest::text() const {
+std::uint64_t RowsDigest::value() const {
   std::string all;
   for (const OfColumn& column : columns_) {
     all += fmt::format("{:x} {:x} ", column.values.digest(), column.lengths.digest());
   }
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(all)));
+  return base::xxh3_64(base::as_bytes(all));
 }
+
+std::string RowsDigest::text() const { return fmt::format("{:016x}", value()); }
 
 std::string export_identity(std::string_view to, const ScanRequest& request,
                             const std::vector<std::string>& form) {

@@ -33,6 +33,7 @@ class RowsDigest {
  public:
   // The rows [0, rows) of the batch.
   void add(const Batch& batch, std::size_t rows);
+  std::uint64_t value() const;
   std::string text() const;
 
  private:

@@ -42,8 +42,7 @@ class SqliteExport final : public Exporter {
     }
     if (!finished && !job_.file->force()) {
       return fail(ErrorCode::invalid_argument, "resume",
-                  "--resume: the partial output was written with other options; pass --force "
-                  "to start again",
+                  "--resume: the partial export used other options; pass --force to start again",
                   job_.file->path());
     }
     file_.reset();

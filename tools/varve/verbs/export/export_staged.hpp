@@ -9,6 +9,11 @@
 
 namespace varve::cli {
 
+inline std::unexpected<Error> cannot_resume(const StagedOutput& file) {
+  return fail(ErrorCode::invalid_argument, "resume",
+              "--resume: the partial export cannot be continued; remove it", file.path());
+}
+
 // What is written so far is the staging file's, so that an interrupted export goes on behind it.
 class StagedExporter : public Exporter {
  public:

@@ -46,9 +46,9 @@ Result<std::vector<std::size_t>> named_columns(std::string_view option, const st
       for (const Field& field : schema.fields) {
         known += (known.empty() ? "" : ", ") + field.name;
       }
-      return fail(
-          ErrorCode::invalid_argument, "usage",
-          "--" + std::string(option) + ": no column \"" + name + "\" (there are " + known + ")");
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "--" + std::string(option) + ": unknown column \"" + name +
+                      "\" (available: " + known + ")");
     }
     columns.push_back(static_cast<std::size_t>(index));
     at = end + 1;

@@ -18,7 +18,7 @@ Result<std::vector<std::string>> typed_columns(const ExportJob& job, std::string
   for (const std::size_t at : chosen) {
     if (std::ranges::find(names, schema.fields[at].name) != names.end()) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  "--columns has " + schema.fields[at].name + " twice");
+                  "--columns names " + schema.fields[at].name + " twice");
     }
     if (job.session.has("columns") || !schema.fields[at].computed) {
       names.push_back(schema.fields[at].name);

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Turns the findings of a scan into a warning or an exception."""
+
+from __future__ import annotations
+
+import os
+import sys
+import warnings
+from collections.abc import Iterable
+from types import FrameType
+from typing import Any
+
+from . import _varve
+
+
+class DamageWarning(UserWarning):
+    """A scan skipped damaged or missing data, so its result may lack rows."""
+
+
+# Python shows a warning once per source line by default, but each incomplete result deserves one.
+warnings.filterwarnings("always", category=DamageWarning, append=True)
+
+
+def first_loss(path: str | bytes, findings: Iterable[dict[str, Any]]) -> _varve.Error | None:
+    """The first finding that can cost rows. A torn tail does not: every live store has one."""
+    for finding in findings:
+        damaged = finding["severity"] == "error" and finding["verdict"] != "torn"
+        if not damaged and finding["code"] != "segment-gap":
+            continue
+        place = os.fsdecode(path)
+        if "://" in place:
+            place = place.partition("?")[0]  # a presigned query is a secret
+        if isinstance(finding["file"], str) and finding["file"]:
+            place = os.path.join(place, finding["file"])
+        error = _varve.Error(
+            f"{place}: offset {finding['offset']}: {finding['code']}: {finding['message']}; "
+            "rows may be missing (`varve verify` lists all damage)"
+        )
+        unknown = finding["verdict"] == "unknown"
+        error.code, error.exit_code = ("unsupported", 3) if unknown else ("damaged", 2)
+        error.path, error.offset, error.reason = place, finding["offset"], finding["code"]
+        return error
+    return None
+
+
+def report(path: str | bytes, findings: Iterable[dict[str, Any]], strict: bool) -> bool:
+    """Raises the first loss if `strict`, else warns about it. Returns whether there was one."""
+    error = first_loss(path, findings)
+    if error is None:
+        return False
+    if strict:
+        raise error
+    level = 1
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_globals.get("__package__") == __package__:
+        level, frame = level + 1, frame.f_back
+    warnings.warn(str(error), DamageWarning, stacklevel=level)
+    return True

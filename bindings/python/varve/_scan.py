@@ -1,0 +1,216 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Scans: a store and a request, which can be read, narrowed, split and pickled."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import os
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+from . import _damage, _varve
+from ._arguments import pairs
+
+if TYPE_CHECKING:
+    import dask.dataframe
+    import polars
+
+_PARTITION_BYTES = 16 << 20  # compressed; about 100 MiB in a frame with `record`
+_STATE_PARTITION_BYTES = 1 << 30
+_MAX_STATE_PARTITIONS = 64
+
+
+@dataclasses.dataclass
+class Source:
+    """What opens a store. A copy in another process opens it at its first use."""
+
+    path: bytes
+    format: str
+    threads: int
+    max_memory_bytes: int
+    options: list[tuple[str, str]]
+    stays_open: bool = True
+
+    def __post_init__(self) -> None:
+        self._native: _varve.Store | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Source, dataclasses.astuple(self)
+
+    @property
+    def native(self) -> _varve.Store:
+        if self._native is not None:
+            return self._native
+        store = _varve.Store(
+            self.path, self.format, self.threads, self.max_memory_bytes, self.options
+        )
+        # The path is now absolute, so that a copy may have another working directory.
+        self.path, self.format = store.path(), store.format()
+        self._native = store if self.stays_open else None
+        return store
+
+    def member(self, name: str) -> Source:
+        """One segment as a store. It is open only while it is read: there may be thousands."""
+        is_address = b"://" in self.path
+        base, mark, query = self.path.partition(b"?") if is_address else (self.path, b"", b"")
+        path = os.path.join(base, os.fsencode(name)) + mark + query if name else self.path
+        return dataclasses.replace(self, path=path, stays_open=False)
+
+
+@dataclasses.dataclass(frozen=True)
+class Request:
+    face: str
+    seq_first: int | None
+    seq_last: int | None
+    since_us: int | None
+    until_us: int | None
+    limit: int | None
+    reverse: bool
+    strict: bool
+    partial: bool
+    threads: int
+    payload: str
+    columns: list[str]
+    filters: dict[str, list[str]]  # and options of the format
+    schema_only: bool = False
+
+    def native(self) -> _varve.ScanArguments:
+        arguments = _varve.ScanArguments()
+        for name, value in vars(self).items():
+            if name != "filters":
+                try:
+                    setattr(arguments, name, value)
+                except TypeError:
+                    raise TypeError(f"invalid value for {name}: {value!r}") from None
+        arguments.words = pairs(self.filters)
+        arguments.empty_filters = [name for name, values in self.filters.items() if not values]
+        return arguments
+
+
+def _tightest(choose: Any, *bounds: int | None) -> int | None:
+    given = [bound for bound in bounds if bound is not None]
+    return int(choose(given)) if given else None
+
+
+class Scan:
+    """Rows of a store. Iterate for dicts, call `lines()` for JSON text, or pass the scan to
+    anything that takes Arrow (`pyarrow.table(scan)`, `polars.DataFrame(scan)`). Each of these reads
+    the store again. Skipped damage raises varve.DamageWarning, or an exception if the scan is
+    strict. A scan can be pickled."""
+
+    def __init__(self, source: Source, request: Request) -> None:
+        self._source = source
+        self._request = request
+        self._arguments = request.native()
+        self._findings: _varve.Findings | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Scan, (self._source, self._request)
+
+    def lines(self) -> Iterator[str]:
+        """The rows as JSON text, as the program prints them, without newlines."""
+        self._findings = _varve.Findings()
+        scan = _varve.LineScan(self._source.native, self._arguments, self._findings)
+        try:
+            while chunk := scan.next():
+                for line in chunk[:-1].split(b"\n"):
+                    yield line.decode()
+        finally:
+            scan.close()
+
+    def __iter__(self) -> Iterator[dict[str, Any]]:
+        return map(json.loads, self.lines())
+
+    def __arrow_c_stream__(self, requested_schema: object | None = None) -> object:
+        self._findings = _varve.Findings()
+        return self._source.native.arrow(self._arguments, self._findings)
+
+    @property
+    def findings(self) -> list[dict[str, Any]]:
+        """The findings of the latest read, as dicts. Complete once that read has ended."""
+        return list(json.loads(self._findings.json())) if self._findings else []
+
+    def plan(self) -> dict[str, Any]:
+        """What this scan would read and why, for formats that plan (jss)."""
+        return dict(json.loads(self._source.native.plan(self._arguments)))
+
+    def partitions(self, count: int | None = None) -> list[Scan]:
+        """Splits the scan into scans that together return each of its rows once.
+
+        A jss log is split by segment and block range after pruning, in log order: into about
+        `count` parts, or by default into parts of 16 MiB. A missing or overlapping segment is
+        reported here. A jss state is split into `count` parts by DID hash. A scan of another
+        format, or with a limit, has one part."""
+        if count is not None and count < 1:
+            raise ValueError("count must be at least 1")
+        request, store = self._request, self._source.native
+        if store.format() != "jss" or request.limit is not None or self._arguments.empty_filters:
+            return [self]
+        if request.face == "log":
+            return self._log_partitions(count)
+        if "partition" in request.filters:
+            return [self]
+        if count is None:
+            parts = json.loads(store.info())["bytes"] // _STATE_PARTITION_BYTES + 2
+            count = min(parts, _MAX_STATE_PARTITIONS)
+        shares = ({"partition": [f"{index}/{count}"]} for index in range(count))
+        return [self._with(filters=request.filters | share) for share in shares]
+
+    def to_polars(self) -> polars.LazyFrame:
+        """A lazy frame that reads only the columns, segments and blocks that its query needs."""
+        from ._polars import lazy_frame
+
+        return lazy_frame(self)
+
+    def to_dask(self, count: int | None = None, strict: bool = True) -> dask.dataframe.DataFrame:
+        """A Dask DataFrame of `partitions(count)`. Damage fails the computation; with
+        `strict=False` it is a warning, which is forwarded to the client."""
+        from ._dask import data_frame
+
+        return data_frame(self._for_workers(strict), count)
+
+    def _log_partitions(self, count: int | None) -> list[Scan]:
+        def plan(size: int) -> Any:
+            return json.loads(self._source.native.partitions(self._arguments, size))
+
+        planned = plan(_PARTITION_BYTES)
+        if count is not None:
+            planned = plan(-(-sum(part["bytes"] for part in planned["partitions"]) // count))
+        _damage.report(self._source.path, planned["findings"], self._request.strict)
+        parts = [
+            Scan(self._source.member(part["file"]), self._request)._within(
+                seq=(part["first_seq"], part["last_seq"])
+            )
+            for part in planned["partitions"]
+        ]
+        if self._request.reverse:
+            parts.reverse()
+        return parts or [self._with(schema_only=True)]
+
+    def _with(self, **changes: Any) -> Scan:
+        return Scan(self._source, dataclasses.replace(self._request, **changes))
+
+    def _for_workers(self, strict: bool) -> Scan:
+        """A cluster runs one task per core, so each task uses one thread by default."""
+        request = self._request
+        return self._with(strict=strict or request.strict, threads=request.threads or 1)
+
+    def _within(
+        self,
+        seq: tuple[int | None, int | None] = (None, None),
+        time: tuple[int | None, int | None] = (None, None),
+    ) -> Scan:
+        request = self._request
+        return self._with(
+            seq_first=_tightest(max, request.seq_first, seq[0]),
+            seq_last=_tightest(min, request.seq_last, seq[1]),
+            since_us=_tightest(max, request.since_us, time[0]),
+            until_us=_tightest(min, request.until_us, time[1]),
+        )
+
+    def _select(self, names: Sequence[str]) -> Scan:
+        """Only these columns of the scan's table, in which a struct is one column."""
+        own = self._request.columns
+        members = [column for name in names for column in own if column.partition(".")[0] == name]
+        return self._with(columns=members or list(names))

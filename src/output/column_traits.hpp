@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What typed exports (Arrow, Parquet, DuckDB) know about a column in addition to its type.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/bytes.hpp"
+#include "base/json_writer.hpp"
+#include "base/text_coding.hpp"
+#include "varve/batch.hpp"
+
+namespace varve::output {
+
+// True if each value of the column is a JSON document.
+inline bool is_json_column(const Field& field) {
+  return field.type == ColumnType::text &&
+         (field.name == "record" || field.name.ends_with("_json"));
+}
+
+// True for a time that the format stores as 0 when it is not set. Typed exports write null.
+inline bool zero_is_null(const Field& field) {
+  return field.type == ColumnType::timestamp_us && field.name == "indexed_at";
+}
+
+// Returns `text` if it is UTF-8, else {"$bytes":"<base64>"}, which is stored in `scratch`.
+inline std::string_view as_valid_utf8(std::string_view text, std::string& scratch) {
+  if (base::is_utf8(text)) {
+    return text;
+  }
+  scratch.clear();
+  base::append_json_bytes(scratch, base::as_bytes(text));
+  return scratch;
+}
+
+}  // namespace varve::output

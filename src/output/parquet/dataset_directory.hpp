@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The directory of a Hive-style dataset, which grows by atomic commits:
+//
+//   day=2026-07-02/collection=a.b.c/part-00000003.parquet    a file of commit 3
+//   _varve.OPTIONS.4.ROWS.SEQ.CHECK.FLAGS                    four commits are complete
+//   _varve.lock
+//
+// 1. Each file of a commit is published durably under the commit's number.
+// 2. The marker is renamed, which completes the commit.
+// 3. Opening removes the files of an incomplete commit.
+//
+// The state is in the name of an empty file because some readers (Polars) reject a directory with
+// other files than Parquet, unless those are empty.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "varve/file_system.hpp"
+
+namespace varve::output {
+
+// What the completed commits contain.
+struct DatasetState {
+  std::uint64_t options = 0;  // hash of everything that determines the rows and their layout
+  std::uint64_t commits = 0;
+  std::uint64_t rows = 0;
+  std::uint64_t last_seq = 0;
+  std::uint64_t check = 0;  // identifies the source; the exporter defines it
+  bool has_gaps = false;    // damaged data was skipped
+
+  friend bool operator==(const DatasetState&, const DatasetState&) = default;
+};
+
+class DatasetDirectory {
+ public:
+  // Opens or creates the dataset and locks it. With `rebuild` its rows are removed first. Errors:
+  // EEXIST if the directory has other content and no dataset; locked; invalid_argument if the
+  // dataset was written with other options.
+  static Result<DatasetDirectory> open(io::FileSystem& files, io::Environment& environment,
+                                       const std::string& path, std::uint64_t options,
+                                       bool rebuild);
+
+  const DatasetState& state() const { return state_; }
+  // Adds the file of one partition ("day=.../collection=...") to the next commit.
+  Result<void> add(const std::string& partition, std::string_view content);
+  // Completes the commit. `state.options` and `state.commits` are ignored.
+  Result<void> commit(DatasetState state);
+
+ private:
+  DatasetDirectory(io::FileSystem& files, io::Environment& environment, std::string path)
+      : files_(&files), environment_(&environment), path_(std::move(path)) {}
+  Result<void> load(std::uint64_t options, bool rebuild);
+  Result<void> move_marker(const DatasetState& state);
+
+  io::FileSystem* files_;
+  io::Environment* environment_;
+  std::string path_;
+  std::unique_ptr<io::Directory> root_;
+  std::unique_ptr<io::File> lock_;
+  DatasetState state_;
+};
+
+}  // namespace varve::output

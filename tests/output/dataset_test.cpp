@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The directory and the partition names of a Parquet dataset. Its rows are checked by the real
+// readers, in tests/python/consumers.
+#include <gmock/gmock.h>
+
+#include <cerrno>
+#include <map>
+
+#include "base/bytes.hpp"
+#include "output/parquet/dataset_directory.hpp"
+#include "output/parquet/dataset_rows.hpp"
+#include "tests/sim/crash.hpp"
+#include "tests/sim/fixed_environment.hpp"
+
+namespace varve::test {
+namespace {
+
+using output::DatasetDirectory;
+using DatasetFiles = std::map<std::string, std::string>;
+
+// Opens /lake and commits two files at a time until it has `commits` commits.
+Result<void> extend_dataset(io::SimulatedFileSystem& files, std::uint64_t commits,
+                            std::uint64_t options = 7, bool rebuild = false) {
+  io::FixedEnvironment environment;
+  VARVE_ASSIGN(auto dataset, DatasetDirectory::open(files, environment, "/lake", options, rebuild));
+  while (dataset.state().commits < commits) {
+    const std::uint64_t rows = dataset.state().rows;
+    VARVE_TRY(dataset.add("day=1/kind=a", std::to_string(options + rows)));
+    VARVE_TRY(dataset.add("day=" + std::to_string(rows) + "/kind=b", std::to_string(options)));
+    VARVE_TRY(dataset.commit({.rows = rows + 2}));
+    files.mark(dataset.state().commits);
+  }
+  return {};
+}
+
+DatasetFiles dataset_files(io::SimulatedFileSystem& files) {
+  DatasetFiles found;
+  for (const std::string& path : files.paths("/lake")) {
+    if (const auto content = files.get("/lake/" + path); content && !path.ends_with('/')) {
+      found[path] = base::as_text(*content);
+    }
+  }
+  return found;
+}
+
+TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(extend_dataset(files, 2));
+  const DatasetFiles expected = dataset_files(files);
+  ASSERT_EQ(expected.size(), 6U);
+  const auto report = io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+    const auto restarted = state.restart();
+    io::FixedEnvironment environment;
+    const std::uint64_t commits =
+        DatasetDirectory::open(*restarted, environment, "/lake", 7, false).value().state().commits;
+    EXPECT_GE(commits, state.marks[0]) << to_text(state.selection);
+    EXPECT_EQ(dataset_files(*restarted).size(), 2 + 2 * commits) << to_text(state.selection);
+    EXPECT_TRUE(extend_dataset(*restarted, 2));
+    EXPECT_EQ(dataset_files(*restarted), expected) << to_text(state.selection);
+    return !testing::Test::HasFailure();
+  });
+  EXPECT_TRUE(report.exhaustive());
+  EXPECT_GT(report.states, 20U);
+}
+
+TEST(Dataset, RefusesOtherOptionsUnlessItIsRebuilt) {
+  io::SimulatedFileSystem files;
+  io::SimulatedFileSystem fresh;
+  ASSERT_TRUE(extend_dataset(files, 2));
+  const DatasetFiles before = dataset_files(files);
+  EXPECT_EQ(extend_dataset(files, 3, 8).error().code, ErrorCode::invalid_argument);
+  EXPECT_EQ(dataset_files(files), before);
+  ASSERT_TRUE(extend_dataset(files, 1, 8, true));
+  ASSERT_TRUE(extend_dataset(fresh, 1, 8));
+  EXPECT_EQ(dataset_files(files), dataset_files(fresh));
+}
+
+TEST(Dataset, LeavesAForeignDirectoryUnchanged) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(files.put("/lake/day=1/part-00000000.parquet", base::as_bytes("mine")));
+  EXPECT_EQ(extend_dataset(files, 1, 7, true).error().system_errno, EEXIST);
+  EXPECT_EQ(dataset_files(files), (DatasetFiles{{"day=1/part-00000000.parquet", "mine"}}));
+}
+
+TEST(Dataset, AdmitsOneWriterAtATime) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  const auto first = DatasetDirectory::open(files, environment, "/lake", 7, false);
+  ASSERT_TRUE(first);
+  EXPECT_EQ(extend_dataset(files, 1).error().code, ErrorCode::locked);
+}
+
+TEST(Dataset, EncodesEveryValueAsOneDirectoryName) {
+  const Schema schema{{{.name = "time", .type = ColumnType::timestamp_us}, {.name = "key"}}};
+  bool shortened = false;
+  const auto path_of = [&](std::int64_t time, const std::string& key) {
+    BatchBuilder builder(schema);
+    builder.add_i64(0, time);
+    builder.add_bytes(1, key);
+    builder.end_row();
+    std::string path;
+    output::partition_path({{"day", 0}, {"key", 1}}, builder.finish(), 0, path, shortened);
+    return path;
+  };
+  EXPECT_EQ(path_of(-1, "../a=b%"), "day=1969-12-31/key=..%2Fa%3Db%25");
+  EXPECT_EQ(path_of(86'400'000'000, ""), "day=1970-01-02/key=__HIVE_DEFAULT_PARTITION__");
+  EXPECT_EQ(path_of(0, "\xFF"), "day=1970-01-01/key=%7B%22%24bytes%22%3A%22%2Fw%22%7D");
+  EXPECT_EQ(path_of(0, std::string(251, 'a')), "day=1970-01-01/key=" + std::string(251, 'a'));
+  EXPECT_FALSE(shortened);
+  EXPECT_EQ(path_of(0, std::string(252, 'a')).size(), 15U + 255U);
+  EXPECT_TRUE(shortened);
+  EXPECT_NE(path_of(0, std::string(252, 'a')), path_of(0, std::string(253, 'a')));
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Dask with two worker processes and Spark with two cores, on a directory and on S3."""
+
+import collections
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+from unittest import mock
+
+import distributed
+import pyspark.sql
+import varve
+import varve.spark
+from archives import ARCHIVE, EVENTS, ArchiveTest
+from servers import s3_server
+
+STATE_COLUMNS = ["did", "collection", "rkey", "seq"]
+
+
+def printed(verb):
+    output = subprocess.check_output(["varve", verb, "--payload", "none", ARCHIVE])
+    return [json.loads(line) for line in output.splitlines()]
+
+
+COUNTS = collections.Counter(row["collection"] for row in printed("cat"))
+STATE = sorted(tuple(row[name] for name in STATE_COLUMNS) for row in printed("state"))
+SOURCES = [str(ARCHIVE)]
+
+
+def setUpModule():
+    SOURCES.append(unittest.enterModuleContext(s3_server(ARCHIVE)))
+
+
+def killer(marker):
+    """A function that returns its argument, except that its first call kills the process."""
+
+    def die_once(value):
+        try:
+            marker.touch(exist_ok=False)
+        except FileExistsError:
+            return value
+        os.kill(os.getpid(), signal.SIGKILL)
+
+    return die_once
+
+
+class Dask(ArchiveTest):
+    @classmethod
+    def setUpClass(cls):
+        cluster = distributed.LocalCluster(
+            n_workers=2, threads_per_worker=1, host="127.0.0.1", dashboard_address="127.0.0.1:0"
+        )
+        cls.enterClassContext(distributed.Client(cls.enterClassContext(cluster)))
+
+    def test_counts_and_state_equal_those_of_the_program(self):
+        for source in SOURCES:
+            with self.subTest(source):
+                store = varve.open(source)
+                log = store.log().to_dask(8)
+                self.assertGreater(log.npartitions, 4)
+                self.assertEqual(log.groupby("collection").size().compute().to_dict(), COUNTS)
+                self.assertEqual(len(log), EVENTS)
+                state = store.state().to_dask(3)[STATE_COLUMNS].compute()
+                self.assertEqual(sorted(state.itertuples(index=False, name=None)), STATE)
+
+    def test_bytes_and_times_keep_their_types(self):
+        frame = varve.open(ARCHIVE).log().to_dask().compute()
+        self.assertIsInstance(frame["payload"].iloc[0], bytes)
+        self.assertEqual(str(frame["witnessed_at"].dtype), "datetime64[us, UTC]")
+
+    def test_a_killed_worker_changes_no_result(self):
+        log = varve.open(SOURCES[1]).log().to_dask(8)
+        log = log.map_partitions(killer(self.scratch / "killed"), meta=log)
+        self.assertEqual(log.groupby("collection").size().compute().to_dict(), COUNTS)
+        self.assertTrue((self.scratch / "killed").exists())
+
+    def test_damage_reaches_the_client(self):
+        scan = varve.open(self.damaged()).log()
+        self.assertRaisesRegex(OSError, "seg_0000000001.jss", len, scan.to_dask())
+        warned = threading.Event()
+
+        def warn(message, category=None, **_):
+            if category is varve.DamageWarning:
+                warned.set()
+
+        with mock.patch("warnings.warn", warn):
+            self.assertEqual(len(scan.to_dask(strict=False)), EVENTS - 128)
+            self.assertTrue(warned.wait(60))
+
+
+class Spark(ArchiveTest):
+    @classmethod
+    def setUpClass(cls):
+        os.environ.update(SPARK_LOCAL_IP="127.0.0.1", PYSPARK_PYTHON=sys.executable)
+        settings = {
+            "spark.master": "local[2,2]",  # two cores, and two attempts per task
+            "spark.ui.enabled": "false",
+            "spark.ui.showConsoleProgress": "false",
+            "spark.sql.shuffle.partitions": "2",
+            "spark.log.level": "OFF",
+            "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1",
+        }
+        cls.spark = pyspark.sql.SparkSession.builder.config(map=settings).getOrCreate()
+        cls.addClassCleanup(cls.spark.stop)
+        cls.spark.dataSource.register(varve.spark.VarveDataSource)
+
+    def load(self, source, **options):
+        return self.spark.read.format("varve").options(**options).load(str(source))
+
+    def test_counts_and_state_equal_those_of_the_program(self):
+        for source in SOURCES:
+            with self.subTest(source):
+                counts = self.load(source).groupBy("collection").count().collect()
+                self.assertEqual(dict(counts), COUNTS)
+                state = self.load(source, face="state", columns=",".join(STATE_COLUMNS)).collect()
+                self.assertEqual(sorted(map(tuple, state)), STATE)
+
+    def test_a_killed_worker_changes_no_result(self):
+        log = self.load(ARCHIVE, columns="seq", seq="101..", kind="commit,sync,account,identity")
+        die_once = killer(self.scratch / "killed")
+        rows = log.mapInArrow(lambda batches: map(die_once, batches), log.schema).collect()
+        self.assertEqual([row.seq for row in rows], list(range(101, EVENTS + 1)))
+        self.assertTrue((self.scratch / "killed").exists())
+
+    def test_damage_fails_the_query(self):
+        self.assertRaisesRegex(Exception, "seg_0000000001.jss", self.load(self.damaged()).count)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve export --partition-by`, as pyarrow, Polars and DuckDB read it."""
+
+import datetime
+import json
+import shutil
+import subprocess
+
+import duckdb
+import polars
+import pyarrow.parquet
+import varve
+from archives import ARCHIVE, EVENTS, ArchiveTest
+
+ROWS = list(varve.open(ARCHIVE).log())
+
+
+def day(row):
+    return datetime.date(1970, 1, 1) + datetime.timedelta(microseconds=row["witnessed_at"])
+
+
+class Dataset(ArchiveTest):
+    def setUp(self):
+        super().setUp()
+        self.lake = self.scratch / "lake"
+
+    def export(self, store, *options, by="day,collection", code=0):
+        command = ["varve", "export", store, "--partition-by", by, "-o", f"{self.lake}/", *options]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr
+
+    def column(self, name="seq"):
+        return sorted(polars.scan_parquet(self.lake).select(name).collect()[name])
+
+    def test_every_reader_finds_the_rows_of_cat(self):
+        self.export(ARCHIVE, "--batch", "1000", "--row-group", "50")
+        wanted = [(r["seq"], str(day(r)), r["collection"] or None, r.get("record")) for r in ROWS]
+        names = ["seq", "day", "collection", "record"]
+        files = f"read_parquet('{self.lake}/**/*.parquet')"
+        self.assertEqual(duckdb.sql(f"SELECT typeof(record) FROM {files}").fetchone(), ("JSON",))
+        table = pyarrow.parquet.read_table(self.lake).select(names)
+        for rows in (
+            duckdb.sql(f"SELECT {', '.join(names)} FROM {files}").fetchall(),
+            polars.scan_parquet(self.lake).select(names).collect().rows(),
+            [row.values() for row in table.to_pylist()],
+        ):
+            found = [(s, str(d), c, r and json.loads(r)) for s, d, c, r in rows]
+            self.assertEqual(sorted(found, key=lambda row: row[0]), wanted)
+
+    def test_a_later_run_adds_only_new_rows_even_after_a_compaction(self):
+        store = self.copy()
+        self.assertIn("added 1,000 rows", self.export(store, "--seq", "..1000"))
+        self.assertIn("added 2,000 rows", self.export(store))
+        varve.compact(store)
+        self.assertIn("added 0 rows", self.export(store))
+        with varve.writer(store) as writer:
+            writer.append({"kind": "sync", "did": "did:plc:new"})
+        self.assertIn("added 1 row ", self.export(store))
+        self.assertEqual(self.column()[:-1], list(range(1, EVENTS + 1)))
+
+    def test_a_killed_run_is_completed_without_duplicates(self):
+        command = ["varve", "export", ARCHIVE, "--partition-by", "day,collection", "--batch", "1"]
+        with subprocess.Popen([*command, "-o", self.lake]) as run:
+            while run.poll() is None and not any(self.lake.glob("*/*/part-00000002.parquet")):
+                pass
+            run.kill()
+        self.export(ARCHIVE)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+
+    def test_other_options_or_another_store_need_force(self):
+        self.export(ARCHIVE, "--seq", "..1")
+        other = self.scratch / "other.jss"
+        varve.create(other, "jss")
+        self.assertIn("does not continue", self.export(other, code=64))
+        with varve.writer(other) as writer:
+            writer.append({"kind": "sync", "did": "did:plc:other"})
+        self.assertIn("does not continue", self.export(other, code=64))
+        self.assertIn("other filters", self.export(ARCHIVE, by="kind", code=64))
+        self.export(other, "--force", by="kind")
+        self.assertEqual(self.column("did"), ["did:plc:other"])
+
+    def test_a_gap_is_reported_until_the_dataset_is_rebuilt(self):
+        self.export(self.damaged(), code=2)
+        self.assertIn("may lack rows", self.export(ARCHIVE, code=2))
+        self.export(ARCHIVE, "--force")
+        self.assertEqual(len(self.column()), EVENTS)
+
+    def test_a_strict_run_leaves_no_gap(self):
+        self.export(self.damaged(), "--strict", code=2)
+        self.export(ARCHIVE)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+
+    def test_a_state_is_extended_only_while_its_exported_rows_are_unchanged(self):
+        store = self.scratch / "a.kladde"
+
+        def append(*ids):
+            with varve.writer(store) as writer:
+                for number in ids:
+                    writer.append({"op": "write", "id": number, "offset": 0, "hex": "00"})
+
+        varve.create(store, "kladde")
+        shutil.copy(store, self.scratch / "empty")
+        append(1, 2)
+        self.export(store, "--face", "state", by="size")
+        append(3)
+        self.export(store, "--face", "state", by="size")
+        self.assertEqual(self.column("id"), [1, 2, 3])
+        shutil.copy(self.scratch / "empty", store)
+        append(2, 3, 4)
+        self.export(store, "--face", "state", by="size", code=64)

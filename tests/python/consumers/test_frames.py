@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Scans and exported files as pyarrow, Polars, pandas and DuckDB read them."""
+
+import datetime
+import json
+import os
+import pathlib
+import subprocess
+import unittest
+import warnings
+
+import duckdb
+import pages
+import pandas
+import polars
+import pyarrow
+import pyarrow.dataset
+import varve
+from archives import ARCHIVE, EVENTS, ROOT, ArchiveTest
+from polars.testing import assert_frame_equal
+from servers import s3_server
+from varve._polars import narrowed
+
+FIXTURES = pathlib.Path(os.environ.get("VARVE_SHARED_DIR", ROOT.parent / "shared"), "fixtures")
+STORE = varve.open(ARCHIVE)
+
+
+def by_duckdb(scan):
+    return duckdb.connect().sql("SELECT * FROM scan").fetchall()
+
+
+class Arrow(ArchiveTest):
+    def compare(self, cells, printed):
+        """Compares the numbers and texts that both rows have, and returns their count."""
+        if isinstance(cells, dict) and isinstance(printed, dict):
+            return sum(self.compare(cell, printed.get(name)) for name, cell in cells.items())
+        if type(cells) not in (int, str) or type(cells) is not type(printed):
+            return 0
+        self.assertEqual(cells, printed)
+        return 1
+
+    @unittest.skipUnless(FIXTURES.is_dir(), "the shared fixtures are absent")
+    def test_every_fixture_gives_a_valid_table_with_the_rows_of_cat(self):
+        self.enterContext(warnings.catch_warnings(action="ignore"))
+        cells = 0
+        for path in sorted(FIXTURES.rglob("*")):
+            for face in ("log", "state"):
+                try:
+                    scan = varve.open(path).scan(face)
+                    rows = list(scan)
+                except varve.Error:
+                    continue
+                with self.subTest(path=path, face=face):
+                    table = pyarrow.table(scan)
+                    table.validate(full=True)
+                    times = [field.name for field in table.schema if "time" in str(field.type)]
+                    pairs = zip(table.drop_columns(times).to_pylist(), rows, strict=True)
+                    cells += sum(self.compare(*pair) for pair in pairs)
+        self.assertGreater(cells, 1000)
+
+    def test_tables_can_be_grouped_joined_and_sorted(self):
+        table = pyarrow.table(STORE.log()).flatten()
+        counts = table.group_by("collection").aggregate([("seq", "count")])
+        self.assertEqual(sum(counts["seq_count"].to_pylist()), EVENTS)
+        self.assertEqual(table.join(counts, "collection").num_rows, EVENTS)
+        self.assertEqual(table.sort_by("did")["did"].to_pylist(), sorted(table["did"].to_pylist()))
+
+    def test_an_unset_indexed_at_is_null(self):
+        unset = [row["indexed_at"] == 0 for row in STORE.log()]
+        self.assertEqual(set(unset), {False, True})
+        self.assertEqual(pyarrow.table(STORE.log())["indexed_at"].is_null().to_pylist(), unset)
+
+    def test_damage_reaches_every_consumer(self):
+        store = varve.open(self.damaged())
+        lazily = lambda scan: scan.to_polars().collect()  # noqa: E731
+        for read in (pyarrow.table, polars.DataFrame, pandas.DataFrame, by_duckdb, lazily):
+            with self.subTest(read):
+                with self.assertWarns(varve.DamageWarning):
+                    self.assertEqual(len(read(store.log(columns=["seq"]))), EVENTS - 128)
+                with self.assertRaisesRegex(Exception, "rows may be missing"):
+                    read(store.log(columns=["seq"], strict=True))
+                with warnings.catch_warnings(action="error", category=varve.DamageWarning):
+                    self.assertRaisesRegex(Exception, "rows may be", read, store.log(columns="seq"))
+
+    def test_a_read_error_is_not_the_end_of_the_stream(self):
+        path = self.copy()
+        reader = pyarrow.RecordBatchReader.from_stream(varve.open(path).log(threads=1))
+        os.truncate(path / "seg_0000000002.jss", 1000)
+        with warnings.catch_warnings(action="error"):
+            self.assertRaises(OSError, reader.read_all)
+
+    def test_an_empty_filter_keeps_the_schema(self):
+        table = pyarrow.table(STORE.log(did=pandas.Series([], dtype=str)))
+        self.assertEqual((table.num_rows, table.schema), (0, pyarrow.table(STORE.log()).schema))
+
+    def test_arrow_files_open_in_every_reader(self):
+        file = self.scratch / "events.arrow"
+        subprocess.run(["varve", "export", ARCHIVE, "-o", file], check=True)
+        self.assertTrue(pyarrow.ipc.open_file(file).read_all().equals(pyarrow.table(STORE.log())))
+        assert_frame_equal(polars.read_ipc(file), polars.DataFrame(STORE.log()))
+        self.assertEqual(len(pandas.read_feather(file)), EVENTS)
+
+    def test_pyarrow_skips_parquet_row_groups_by_their_statistics(self):
+        file = self.scratch / "events.parquet"
+        subprocess.run(["varve", "export", ARCHIVE, "--row-group", "1", "-o", file], check=True)
+        (fragment,) = pyarrow.dataset.dataset(file).get_fragments()
+        first = pyarrow.dataset.field("seq") <= pyarrow.scalar(1, pyarrow.uint64())
+        self.assertGreater(fragment.num_row_groups, 20)
+        self.assertEqual(len(fragment.split_by_row_group(first)), 1)
+        self.assertLessEqual({"seq", "did", "witnessed_at"}, set(fragment.row_groups[0].statistics))
+        assert_frame_equal(polars.read_parquet(file), polars.DataFrame(STORE.log()))
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_the_duckdb_extension_reads_json_from_s3(self):
+        address = self.enterContext(s3_server(ARCHIVE))
+        settings = {"allow_unsigned_extensions": True, "autoinstall_known_extensions": False}
+        database = duckdb.connect(config=settings)
+        database.load_extension(os.environ["VARVE_DUCKDB_EXTENSION"])
+        query = pages.block("docs/duckdb.md", "Inside DuckDB", "sql").replace("archive", address)
+        texts = [json.loads(text) for (text,) in database.execute(query).fetchall()]
+        records = [row.get("record") or {} for row in STORE.log(collection="app.bsky.feed.post")]
+        self.assertTrue(texts)
+        self.assertEqual(texts, [record["text"] for record in records if "text" in record])
+
+
+class LazyFrames(unittest.TestCase):
+    frame = polars.DataFrame(STORE.log())
+
+    def test_queries_equal_those_on_the_whole_frame(self):
+        seq, did, time = (polars.col(name) for name in ("seq", "did", "witnessed_at"))
+        row = self.frame.row(1000, named=True)
+        post = polars.col("collection") == "app.bsky.feed.post"
+        for predicate, narrows in (
+            (seq > 2000, True),
+            (polars.lit(50) >= seq, True),
+            (seq.is_between(10, 20) & (seq != 15), True),
+            (time <= row["witnessed_at"], True),
+            (time > row["witnessed_at"] - datetime.timedelta(microseconds=1), True),
+            (post, True),
+            (did.is_in([row["did"]]) & (polars.col("kind") == "create"), True),
+            ((seq < 5) | post, False),
+            (~(seq > 5), False),
+            (did.is_in([row["did"], "not a DID"]), False),
+            (polars.col("collection") == "", False),
+            (seq > -1, False),
+            (seq > polars.col("at").struct["row"], False),
+        ):
+            with self.subTest(str(predicate)):
+                found = STORE.log().to_polars().filter(predicate).select("rkey", "at").collect()
+                assert_frame_equal(found, self.frame.filter(predicate).select("rkey", "at"))
+                read = polars.DataFrame(narrowed(STORE.log(), predicate)).height
+                self.assertEqual(read < EVENTS, narrows)
+
+    def test_limits_apply_in_the_order_of_the_query(self):
+        even = polars.col("seq") % 2 == 0
+        for query in (
+            lambda frame: frame.head(10).filter(even),
+            lambda frame: frame.filter(even).head(10),
+            lambda frame: frame.select(polars.len()),
+        ):
+            assert_frame_equal(query(STORE.log().to_polars()).collect(), query(self.frame))
+        late = STORE.log(limit=10).to_polars().filter(polars.col("seq") > 8).collect()
+        self.assertEqual(late["seq"].to_list(), [9, 10])
+
+    def test_the_state_is_filtered_after_it_is_folded(self):
+        wanted = (polars.col("seq") < 1000) & (polars.col("collection") == "app.bsky.feed.like")
+        found = STORE.state().to_polars().filter(wanted).collect()
+        assert_frame_equal(found, polars.DataFrame(STORE.state()).filter(wanted))
+
+
+class Pushdown(ArchiveTest):
+    def test_a_lazy_query_does_not_read_excluded_blocks(self):
+        lazy = varve.open(self.damaged()).log(strict=True).to_polars()
+        first = polars.DataFrame(STORE.log(limit=100))["witnessed_at"].max()
+        for predicate in (polars.col("seq") <= 100, polars.col("witnessed_at") <= first):
+            self.assertEqual(lazy.filter(predicate).collect().height, 100)

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What the export of a Parquet file and the export of a Parquet dataset share.
+#pragma once
+
+#include "verbs/export/export_target.hpp"
+
+namespace varve::cli {
+
+// Loads DuckDB's library from VARVE_DUCKDB if that is set; else from the installation, the user's
+// data directory or the system's libraries, in this order.
+Result<void> load_parquet_writer();
+
+// The value of --row-group, or its default.
+Result<std::size_t> row_group_rows(const Session& session);
+
+// `export --partition-by`: creates or extends the dataset that -o names. Returns the exit code.
+Result<int> export_dataset(const ExportJob& job, ScanRequest request);
+
+}  // namespace varve::cli

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """How a Dask scan scales from one single-threaded worker process to two, and their peak memory.
 
-Runs in the Python of scripts/data-python, on the archive in VARVE_BENCH_DATA (see cluster.data).
+Runs in the Python of scripts/data-python, on the large archive of jss-find.data.
 The clusters take turns.
 """
 
@@ -36,7 +36,7 @@ def scan_seconds(client: distributed.Client, store: varve.Store, events: int) ->
 def main() -> None:
     arguments = options(__doc__).parse_args()
     rounds = arguments.rounds
-    store = varve.open(os.environ["VARVE_BENCH_DATA"])
+    store = varve.open(pathlib.Path(os.environ["VARVE_BENCH_DATA"], "large"))
     info = store.info()
     with contextlib.ExitStack() as stack:
         clients = {}

@@ -115,13 +115,11 @@ TEST_F(AppendPipeline, TakesALongLineWarnsAndSkipsRepeats) {
 TEST_F(AppendPipeline, AcknowledgesTheRestOfABurstWhileTheFeedIsIdle) {
   RunOptions options;
   options.input = input(at(0, ""));
-  const RunResult result = run_command(
-      {"/bin/bash", "-c",
-       R"({ cat; for i in {1..600}; do grep -qs 1234 "$1.ack" && exit; sleep 0.1; done;)"
-       R"( echo late; } |)"
-       R"( "$0" append --threads 3 --batch 100 --ack "$1" > "$1.ack")",
-       VARVE_TEST_TOOL, fresh_store()},
-      options);
+  const char* const script = R"(
+      { cat; for i in {1..600}; do grep -qs 1234 "$1.ack" && exit; sleep 0.1; done; echo late; } |
+        "$0" append --threads 3 --batch 100 --ack "$1" > "$1.ack")";
+  const RunResult result =
+      run_command({"/bin/bash", "-c", script, VARVE_TEST_TOOL, fresh_store()}, options);
   EXPECT_EQ(result.exit_code, 0) << result.err;
 }
 

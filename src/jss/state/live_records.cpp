@@ -38,8 +38,9 @@ Result<void> merge_ranges(RangeCutter& cutter, unsigned threads, Prepare prepare
         auto range = cutter.next();
         if (!range) {
           outcome = std::unexpected(std::move(range).error());
+          return std::nullopt;
         }
-        return range && *range ? std::optional(Item{*std::move(range), {}}) : std::nullopt;
+        return *range ? std::optional(Item{*std::move(range), {}}) : std::nullopt;
       },
       [&](Item& item, unsigned worker) {
         auto merged = item.range->merge(decoders[worker]);

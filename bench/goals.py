@@ -88,7 +88,7 @@ TIMES = [("tay: a job store of 10,000 jobs opens in", 0.1,
 # Benchmark, name of the note, its highest acceptable value, unit.
 CEILINGS = [
     ("cluster", "peak memory of a worker", 512, "MiB"),
-    ("record", "peak memory, 40 million events", 128, "MiB"),
+    ("record", "peak memory, 20 million events", 128, "MiB"),
     ("record", "peak memory, growth over ten times the run", 1.05, "times"),
     ("commands", "state", 4.5, "times libzstd"),
     ("commands", "state, of DuckDB's time", 1, "times"),

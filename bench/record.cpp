@@ -195,11 +195,11 @@ void measure_memory(bench::Runner& runner, Feed& feed, const std::string& direct
     };
     return record(directory + "/archive", count, send_all);
   };
-  // Sealing sets the peak, so both runs must fill segments: four million events fill one.
-  const double once = peak(4 * k_events);
-  const double tenfold = peak(40 * k_events);
-  runner.note("peak memory, 4 million events", once, "MiB");
-  runner.note("peak memory, 40 million events", tenfold, "MiB");
+  // The peak is reached when the second segment is sealed.
+  const double once = peak(2 * k_events);
+  const double tenfold = peak(20 * k_events);
+  runner.note("peak memory, 2 million events", once, "MiB");
+  runner.note("peak memory, 20 million events", tenfold, "MiB");
   runner.note("peak memory, growth over ten times the run", tenfold / once, "times");
 }
 

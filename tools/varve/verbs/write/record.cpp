@@ -3,6 +3,7 @@
 #include "remote/record/record.hpp"
 
 #include <fmt/format.h>
+#include <malloc.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -170,6 +171,10 @@ Result<int> record(Session& session) {
 }
 
 int run_record(Session& session) {
+#ifdef M_MMAP_THRESHOLD
+  // glibc would raise this after the first seal, and later segments would fragment the heap.
+  ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
+#endif
   const auto code = record(session);
   return code ? *code : session.report(code.error());
 }

@@ -54,19 +54,18 @@ if(VARVE_SANITIZE)
     -fsanitize=${VARVE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   target_link_options(varve_settings INTERFACE -fsanitize=${VARVE_SANITIZE})
 endif()
+# The linker keeps the first copy of each template. With these options, that is the library's optimised
+# copy and not one from an unoptimised program.
+set(varve_library_first "LINKER:--whole-archive,$<TARGET_FILE:varve>,--no-whole-archive")
 # Under the sanitizers, optimising doubles the time to compile. It pays only for the library.
 function(varve_unoptimised_when_sanitized target)
   if(VARVE_SANITIZE AND VARVE_BUILD_TESTS)
     target_compile_options(${target} PRIVATE -O0)
+    target_link_options(${target} PRIVATE "${varve_library_first}")
   endif()
 endfunction()
-if(VARVE_BUILD_FUZZ)
+if(VARVE_BUILD_FUZZ AND VARVE_FUZZ_GUIDED)
   # Coverage feedback, which libFuzzer steers by; not in test programs, which it never runs.
   target_compile_options(varve_settings INTERFACE
     $<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_TEST_PROGRAM>>>:-fsanitize=fuzzer-no-link>)
-  if(VARVE_BUILD_TESTS)
-    # A call for each comparison slows the tests down, and pays only in long runs (preset fuzz).
-    target_compile_options(varve_settings INTERFACE
-      -fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth)
-  endif()
 endif()

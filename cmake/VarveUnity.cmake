@@ -4,13 +4,18 @@
 # private names apart; `scripts/tidy --deep` reads each file alone.
 option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
-# More would gain little, and cost memory and time after a change to one file.
-set(VARVE_BATCH_FILES 26 CACHE STRING "The most sources that are compiled together")
+# Larger batches save a fifth of a full build, but cost memory and time after a change to one file.
+set(VARVE_BATCH_FILES 26 CACHE STRING "The most sources of the library that are compiled together")
 
-# Puts the sources of a target into batches of even size, component by component.
+# Puts the sources of a target into batches of even size, component by component. LARGE triples
+# their size, for code that is quick to compile.
 function(varve_batch target)
   if(NOT VARVE_UNITY)
     return()
+  endif()
+  set(most ${VARVE_BATCH_FILES})
+  if("LARGE" IN_LIST ARGN)
+    math(EXPR most "3 * ${most}")
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # g++ takes an included source for a header, in which private types would be a mistake.
@@ -32,7 +37,7 @@ function(varve_batch target)
     if(count EQUAL 1)
       continue()
     endif()
-    math(EXPR batches "(${count} + ${VARVE_BATCH_FILES} - 1) / ${VARVE_BATCH_FILES}")
+    math(EXPR batches "(${count} + ${most} - 1) / ${most}")
     set(position 0)
     foreach(source ${sources_of_${folder}})
       math(EXPR batch "${position} * ${batches} / ${count}")

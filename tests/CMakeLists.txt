@@ -20,8 +20,7 @@ target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
   VARVE_TEST_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${PROJECT_BINARY_DIR}/tools/varve/varve,>")
-# Only what they test needs to be fast, and tests compile much sooner unoptimised. Not those of
-# kladde: the linker takes templates of the library from them, and they do most of the work there.
+# Only what they test needs to be fast, and tests compile much sooner unoptimised.
 if(VARVE_PCH)
   file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
   # A program, since the headers must be compiled as those of programs are (-fPIE).
@@ -48,15 +47,13 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
   add_executable(${target} ${sources})
   target_link_libraries(${target} PRIVATE test_settings)
   set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
-  varve_batch(${target})
-  if(folder STREQUAL "kladde" AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
-    target_compile_options(${target} PRIVATE -O1)
-    varve_precompile(${target} <gmock/gmock.h> <gtest/gtest.h>)
-  else()
-    target_compile_options(${target} PRIVATE -O0)
-    if(VARVE_PCH)
-      target_precompile_headers(${target} REUSE_FROM test_precompiled)
-    endif()
+  varve_batch(${target} LARGE)
+  target_compile_options(${target} PRIVATE -O0)
+  if(VARVE_PCH)
+    target_precompile_headers(${target} REUSE_FROM test_precompiled)
+  endif()
+  if(NOT CMAKE_CXX_FLAGS MATCHES "-O0")
+    target_link_options(${target} PRIVATE "${varve_library_first}")
   endif()
   if(folder STREQUAL "serve" AND TARGET varve_serve)
     target_link_libraries(${target} PRIVATE varve_serve)

@@ -2,6 +2,7 @@
 // The journal's records on plain byte arrays (section 8.2, word by word), and random transactions.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <random>
 #include <string>
@@ -172,10 +173,9 @@ inline std::string difference(const Contents& actual, const Contents& expected) 
       return "allocation " + std::to_string(id) + " has " + std::to_string(found->second.size()) +
              " bytes instead of " + std::to_string(bytes.size());
     }
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-      if (found->second[i] != bytes[i]) {
-        return "allocation " + std::to_string(id) + " differs at byte " + std::to_string(i);
-      }
+    if (found->second != bytes) {
+      const auto at = std::ranges::mismatch(bytes, found->second).in1 - bytes.begin();
+      return "allocation " + std::to_string(id) + " differs at byte " + std::to_string(at);
     }
   }
   for (const auto& [id, bytes] : actual) {

@@ -7,9 +7,10 @@ target_include_directories(varve_cli PUBLIC
   "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(varve_cli PUBLIC varve_serve varve varve_settings CLI11::CLI11)
 varve_precompile(varve_cli)
-varve_batch(varve_cli)
+varve_batch(varve_cli LARGE)
 varve_unoptimised_when_sanitized(varve_cli)
 
 add_executable(varve_tool main.cpp)
 set_target_properties(varve_tool PROPERTIES OUTPUT_NAME varve)
 target_link_libraries(varve_tool PRIVATE varve_cli)
+varve_unoptimised_when_sanitized(varve_tool)

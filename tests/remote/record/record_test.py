@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 import unittest
+import unittest.mock
 import urllib.request
 
 from recording import (
@@ -19,12 +20,14 @@ from recording import (
     Mock,
     Proxy,
     RecordTest,
+    Tunnel,
     append,
     dictionary,
     frame,
     last_seq,
     rows,
     segments,
+    self_signed,
     varve,
     wait_until,
 )
@@ -392,6 +395,40 @@ class FromMock(RecordTest):
         pauses = recorder.wait_for(r"(?s)in (\S+) s.*in \S+ s.*in (\S+) s").groups()
         self.assertGreater(float(pauses[1]), float(pauses[0]))
         self.assertEqual(recorder.stop(), 0)
+
+    def test_waits_as_long_as_a_429_asks(self):
+        times = []
+
+        def script(peer):
+            times.append(time.monotonic())
+            if len(times) == 1:
+                peer.refuse(429, "RateLimitExceeded", "Retry-After: 2\r\n")
+            else:
+                peer.accept(self.v2)
+
+        self.record(self.mock(script, script).url, "--limit", 50)
+        self.assertGreaterEqual(times[1] - times[0], 2)
+        self.assertEqual(rows(self.copy), rows(self.source))
+
+    def test_checks_the_certificate_and_resumes_over_tls(self):
+        context, certificate = self_signed(self.directory)
+        mock = self.mock(self.v2[:20], self.v2[19:], tls=context)
+        url = f"wss://127.0.0.1:{mock.port}{V2_PATH}"
+        self.assertIn("certificate", varve("record", url, self.copy, code=74).stderr)
+        self.assertEqual(mock.peers, [])
+        self.record(url, "--limit", 50, "--ca-file", certificate)
+        self.assertEqual(rows(self.copy), rows(self.source))
+
+    def test_tunnels_through_a_proxy(self):
+        context, certificate = self_signed(self.directory)
+        mock = self.mock(self.v2, tls=context)
+        tunnel = self.listen(Tunnel(mock.port))
+        settings = {"https_proxy": tunnel.url, "no_proxy": "", "NO_PROXY": ""}
+        with unittest.mock.patch.dict(os.environ, settings):
+            self.record(f"wss://127.0.0.1:{mock.port}{V2_PATH}", "--limit", 50, "--ca-file",
+                        certificate)
+        self.assertEqual(set(tunnel.requests), {f"CONNECT 127.0.0.1:{mock.port} HTTP/1.1"})
+        self.assertEqual(rows(self.copy), rows(self.source))
 
     def test_refuses_an_oversized_message(self):
         def oversized(peer):

@@ -13,6 +13,7 @@ import pathlib
 import re
 import signal
 import socket
+import ssl
 import struct
 import subprocess
 import tempfile
@@ -194,6 +195,33 @@ class Proxy(Listener):
             server.shutdown(socket.SHUT_RDWR)
 
 
+class Tunnel(Proxy):
+    """An HTTP proxy that leads every CONNECT to one port. `requests` has their first lines."""
+
+    def __init__(self, target):
+        self.requests = []
+        super().__init__(target)
+
+    def handle(self, client):
+        with client.makefile("rb") as reader:
+            self.requests.append(reader.readline().decode().strip())
+            while reader.readline().strip():
+                pass
+        client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+        super().handle(client)
+
+
+def self_signed(directory):
+    """A TLS server context for 127.0.0.1, and the path of its certificate."""
+    key, certificate = directory / "key.pem", directory / "certificate.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=mock",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
+                   check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    return context, certificate
+
+
 def frame(payload, opcode=1, final=True):
     data = payload.encode() if isinstance(payload, str) else payload
     size = len(data)
@@ -216,10 +244,11 @@ class Peer:
             self.headers[name.lower()] = value
         self.cursor = int(self.query["cursor"][0]) if "cursor" in self.query else None
 
-    def refuse(self, status, error):
+    def refuse(self, status, error, headers=""):
         body = json.dumps({"error": error, "message": "refused by the mock"})
         self.client.sendall(
-            f"HTTP/1.1 {status} No\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
+            f"HTTP/1.1 {status} No\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n"
+            f"{headers}\r\n"
             f"{12:x}\r\n{body[:12]}\r\n{len(body) - 12:x}\r\n{body[12:]}\r\n0\r\n\r\n".encode())
 
     def accept(self, lines=()):
@@ -248,13 +277,13 @@ class Peer:
 class Mock(Listener):
     """A stream server without an archive. `script(peer, n)` handles the n-th subscription."""
 
-    def __init__(self, script, paths=(V2_PATH, "/subscribe")):
-        self.script, self.paths, self.peers = script, paths, []
+    def __init__(self, script, paths=(V2_PATH, "/subscribe"), tls=None):
+        self.script, self.paths, self.peers, self.tls = script, paths, [], tls
         super().__init__()
 
     def handle(self, client):
-        peer = Peer(client)
-        with peer.reader:
+        peer = Peer(self.tls.wrap_socket(client, server_side=True) if self.tls else client)
+        with peer.client, peer.reader:
             if peer.path not in self.paths:
                 peer.refuse(404, "NotFound")
                 return

@@ -9,9 +9,9 @@ if(VARVE_PCH AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     "$<$<COMPILE_LANGUAGE:CXX>:SHELL:-Xclang -fno-pch-timestamp>")
 endif()
 
-set(varve_standard_headers <algorithm> <array> <cstdint> <expected> <filesystem> <functional> <map>
-    <memory> <mutex> <optional> <span> <string> <string_view> <thread> <unordered_map> <variant>
-    <vector>)
+set(varve_standard_headers <algorithm> <array> <chrono> <condition_variable> <cstdint> <deque>
+    <expected> <filesystem> <functional> <map> <memory> <mutex> <optional> <ranges> <set> <span>
+    <string> <string_view> <thread> <unordered_map> <unordered_set> <variant> <vector>)
 
 # Precompiles the standard headers, and any further ones given, for one target.
 function(varve_precompile target)

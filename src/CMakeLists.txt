@@ -23,7 +23,7 @@ target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
 target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS})
-varve_precompile(varve_objects)
+varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.
 set_source_files_properties(base/compression.cpp output/arrow/arrow_codes.cpp

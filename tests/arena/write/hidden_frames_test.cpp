@@ -99,15 +99,15 @@ TEST(ArenaFullDisk, RecoveryEndsTheLogAndLeavesTheRemainsInPlace) {
 }
 
 TEST(ArenaSmallSegments, AMultipleOfOneMiBIsCompleteAndGrowsWhenFull) {
-  constexpr std::size_t k_mib = std::size_t{1} << 20;
+  constexpr std::size_t k_one_mib = std::size_t{1} << 20;
   io::SimulatedFileSystem files;
   put_bare_arena(files, *geometry_of(4));
-  put(files, "/arena/seg_0.bin", raw_frame(noise(k_mib - k_header_bytes - 5), 0) + zeros(5));
+  put(files, "/arena/seg_0.bin", raw_frame(noise(k_one_mib - k_header_bytes - 5), 0) + zeros(5));
   EXPECT_EQ(verify(files, "/arena").words(), "no-checksum-sidecar");
   const auto journal = Journal::open(files, "/arena").value();
   EXPECT_TRUE(journal->opening().written.actions.empty());
   ASSERT_TRUE(append(*journal, "next"));
-  EXPECT_EQ(files.identity_of("/arena/seg_0.bin")->size_bytes % k_mib, 0U);
+  EXPECT_EQ(files.identity_of("/arena/seg_0.bin")->size_bytes % k_one_mib, 0U);
   EXPECT_EQ(read_log(files, "/arena", *geometry_of(4)).at(1).payload, "next");
 }
 

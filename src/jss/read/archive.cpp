@@ -103,8 +103,9 @@ Result<void> Archive::add_directory() {
     VARVE_TRY(add_member(prefix_ + entry.name, entry.name, *std::move(file)));
     const io::FileIdentity& opened = members_.back().identity;
     // Where a system numbers files differently in a listing, the times are still the same.
-    replaced_ |=
-        !opened.same_object(entry.identity) && opened.modified_ns != entry.identity.modified_ns;
+    if (!opened.same_object(entry.identity) && opened.modified_ns != entry.identity.modified_ns) {
+      replaced_ = true;
+    }
   }
   if (members_.empty()) {
     return fail(ErrorCode::not_a_store, "not_a_store", "the directory contains no segment files",
@@ -211,7 +212,9 @@ Result<std::shared_ptr<OpenSegment>> Archive::open_file(std::size_t index) {
   VARVE_ASSIGN(segment->file,
                SegmentFile::adopt(std::move(file), member.name,
                                   same ? std::optional(member.identity.size_bytes) : std::nullopt));
-  replaced_ |= !same;
+  if (!same) {
+    replaced_ = true;
+  }
   // Cut since the store was opened, the smaller size is the horizon from now on.
   if (!same || segment->file->size() < member.identity.size_bytes) {
     member.hash_holds = false;

@@ -3,6 +3,7 @@
 // headers only and fixes the horizon; a member is opened in full when it is first needed.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -112,7 +113,7 @@ class Archive {
   std::string prefix_;                        // "segments/" if the data directory was named
   std::vector<Member> members_;
   std::vector<Finding> notes_;
-  bool replaced_ = false;
+  std::atomic<bool> replaced_ = false;  // compaction opens segments on several threads
   LogReader log_reader_;
 };
 

@@ -3,7 +3,6 @@
 #include <memory>
 
 #include "handles.hpp"
-#include "model/line_warnings.hpp"
 #include "output/report_json.hpp"
 #include "store/output_place.hpp"
 
@@ -128,8 +127,7 @@ const char* varve_writer_warning(const varve_writer* writer) {
   if (writer == nullptr || !writer->accepted) {
     return nullptr;
   }
-  const auto* warnings = dynamic_cast<const model::LineWarnings*>(writer->appender.get());
-  return warnings != nullptr ? warnings->last_warning() : nullptr;
+  return writer->appender ? writer->appender->last_warning() : nullptr;
 }
 
 varve_code varve_writer_sync(varve_writer* writer, uint64_t* acknowledged, varve_error** error) {

@@ -2,7 +2,6 @@
 // Making stores, appending to them, keeping them up.
 #include <memory>
 
-#include "model/line_warnings.hpp"
 #include "output/report_json.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
@@ -36,8 +35,7 @@ class Writer {
     constexpr std::string_view k_byte_order_mark = "\xEF\xBB\xBF";
     const std::size_t start = line.starts_with(k_byte_order_mark) ? k_byte_order_mark.size() : 0;
     unwrap(appender().append_line(std::string_view(line).substr(start)));
-    const auto* warnings = dynamic_cast<const model::LineWarnings*>(appender_.get());
-    return warnings != nullptr ? warnings->last_warning() : nullptr;
+    return appender_->last_warning();
   }
   std::uint64_t flush() {
     const std::scoped_lock lock(mutex_);

@@ -14,6 +14,12 @@
 
 namespace varve {
 
+// Internal to the library.
+namespace model {
+class ResumableSink;
+class UnitCache;
+}  // namespace model
+
 // The two faces of a store: all records in order, or what they add up to.
 enum class Face : std::uint8_t { log, state };
 
@@ -48,6 +54,10 @@ class BatchSink {
  public:
   virtual ~BatchSink() = default;
   virtual Result<bool> consume(Batch batch) = 0;
+
+  // Internal to the library: what lets a scan leave out work, or nullptr.
+  virtual model::ResumableSink* resumable_sink() { return nullptr; }
+  virtual model::UnitCache* unit_cache() { return nullptr; }
 };
 
 struct ScanRequest {

@@ -27,6 +27,12 @@ struct SalvageRequest;
 // varve/verify_receipt.hpp
 struct VerifyReceipt;
 
+// Internal to the library.
+namespace model {
+class BulkAppender;
+struct FormatDescriptor;
+}  // namespace model
+
 struct OpenOptions {
   unsigned threads = 0;  // 0: all cores
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
@@ -229,6 +235,14 @@ class Appender {
   // No more lines come: what is held is whole. Without it close() drops what is held.
   virtual Result<void> end_of_input() { return {}; }
   virtual Result<void> close() = 0;
+
+  // What is questionable about the record accepted last (a string literal), or nullptr.
+  virtual const char* last_warning() const { return nullptr; }
+  // The number of lines accepted without storing a record, such as repeats of a stream. sync() and
+  // flush() do not count them.
+  virtual std::uint64_t skipped_lines() const { return 0; }
+  // Internal to the library: parallel appending, or nullptr.
+  virtual model::BulkAppender* bulk_appender() { return nullptr; }
 };
 
 // One of the format's own options, as the program offers it.
@@ -328,6 +342,9 @@ class Format {
 
   // Whether the format's own recovery takes a store whose log ends in an incomplete unit.
   virtual bool recovers_torn() const { return true; }
+
+  // Internal to the library. The default has no capabilities.
+  virtual const model::FormatDescriptor& descriptor() const;
 };
 
 // The registration table, in the order of detection.

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The format's entry in the registration table.
+#include "arena/format.hpp"
+
 #include <span>
 #include <string>
 
 #include "arena/codec/codec.hpp"
 #include "arena/commands/append.hpp"
+#include "arena/commands/backup.hpp"
 #include "arena/commands/explain_member.hpp"
 #include "arena/commands/salvage.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
 #include "engine/writable_format.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::arena {
 
@@ -141,6 +145,11 @@ class ArenaFormat final
   std::span<const OptionSpec> options() const override { return k_options; }
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
+  const model::FormatDescriptor& descriptor() const override {
+    static const model::FormatDescriptor described{.explain_backup_differences =
+                                                       explain_backup_differences};
+    return described;
+  }
   std::string_view key_help() const override {
     return "an ID in the state, a FRAME number, or @OFFSET (global)";
   }

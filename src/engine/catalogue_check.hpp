@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "model/descriptor.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
 
@@ -56,9 +57,6 @@ struct ChangedBackup {
   const Catalogue& catalogue;
   std::vector<Difference> differences;
 };
-
-// A format's rule: sets `by_writer` where writing to the store explains the difference.
-using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);
 
 // The findings about the store at `path`. With `quick` only lengths are compared. `explain` may be
 // null: then every difference is damage.

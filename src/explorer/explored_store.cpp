@@ -11,7 +11,7 @@
 #include "base/cores.hpp"
 #include "base/start_thread.hpp"
 #include "base/text_coding.hpp"
-#include "jss/commands/view.hpp"
+#include "model/descriptor.hpp"
 #include "remote/remote_http.hpp"
 #include "store/explain_marks.hpp"
 
@@ -87,7 +87,9 @@ ExploredStore::ExploredStore(io::FileSystem& files, const Format& format, std::s
                              std::string id, OpenOptions open)
     : files_(files),
       format_(format),
-      remembering_(&format == &jss::format() ? jss::remembering_format() : nullptr),
+      remembering_(format.descriptor().make_remembering != nullptr
+                       ? format.descriptor().make_remembering()
+                       : nullptr),
       path_(std::move(path)),
       id_(std::move(id)),
       open_(std::move(open)) {}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The format's entry in the registration table: detection, options, filters, opening.
+#include "jss/format.hpp"
+
 #include <array>
 #include <span>
 #include <utility>
@@ -7,8 +9,11 @@
 #include "engine/writable_format.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/backup.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/archive_memory.hpp"
+#include "jss/state/census.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::jss {
 
@@ -78,6 +83,18 @@ constexpr OptionSpec k_options[] = {
     {"next-seq", "N", "the lowest seq that the next row may be assigned", "append", {}},
 };
 
+constexpr model::NamedQuery k_queries[] = {
+    {"records",
+     "select seq, witnessed_at, kind, did, collection, rkey, rev, cid, record, "
+     "'at://' || did || '/' || collection || '/' || rkey as uri "
+     "from log where kind in ('create', 'update', 'create_resync')"},
+};
+constexpr std::string_view k_prefix_filters[] = {"collection"};
+constexpr std::string_view k_state_key[] = {"did", "collection", "rkey"};
+
+// Its views share at most 128 MiB of what they learn about an archive.
+std::unique_ptr<const Format> remembering_format();
+
 // True if the file begins with the magic. Files that cannot be read answer no.
 bool has_magic(const Result<std::unique_ptr<io::File>>& file) {
   if (!file) {
@@ -124,6 +141,15 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
   std::span<const OptionSpec> options() const override { return k_options; }
   bool has_seq() const override { return true; }
   bool has_time() const override { return true; }
+  const model::FormatDescriptor& descriptor() const override {
+    static const model::FormatDescriptor described{
+        .may_be_one_file = true,
+        .sql = {k_queries, k_prefix_filters, k_state_key},
+        .make_census = make_census,
+        .make_remembering = remembering_format,
+        .explain_backup_differences = explain_backup_differences};
+    return described;
+  }
   std::string_view key_help() const override { return "SEQ, at://DID/COLLECTION/RKEY or @OFFSET"; }
 
   Confidence detect(io::FileSystem& files, const std::string& path) const override {
@@ -174,15 +200,15 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
 
 constexpr std::uint64_t k_memory_bytes = std::uint64_t{64} << 20;
 
+std::unique_ptr<const Format> remembering_format() {
+  return std::make_unique<JssFormat>(std::make_shared<ArchiveMemory>(k_memory_bytes));
+}
+
 }  // namespace
 
 const Format& format() {
   static const JssFormat instance;
   return instance;
-}
-
-std::unique_ptr<const Format> remembering_format() {
-  return std::make_unique<JssFormat>(std::make_shared<ArchiveMemory>(k_memory_bytes));
 }
 
 }  // namespace varve::jss

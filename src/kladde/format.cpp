@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The format's entry in the registration table: detection, options, filters, opening.
+#include "kladde/format.hpp"
+
 #include <array>
 #include <string>
 
 #include "base/text_coding.hpp"
 #include "engine/writable_format.hpp"
 #include "kladde/commands/append.hpp"
+#include "kladde/commands/backup.hpp"
 #include "kladde/commands/salvage.hpp"
 #include "kladde/commands/view.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::kladde {
 
@@ -57,6 +61,14 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   std::span<const OptionSpec> options() const override { return k_options; }
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
+  const model::FormatDescriptor& descriptor() const override {
+    static constexpr std::string_view k_state_key[] = {"id"};
+    static const model::FormatDescriptor described{
+        .may_be_one_file = true,
+        .sql = {.queries = {}, .prefix_filters = {}, .state_key = k_state_key},
+        .explain_backup_differences = explain_backup_differences};
+    return described;
+  }
   std::string_view key_help() const override {
     return "an allocation's ID, @OFFSET, a /PATH in the root value, or --root";
   }
@@ -127,11 +139,6 @@ Result<Generation> generation_option(const std::map<std::string, std::string>& o
 const Format& format() {
   static const KladdeFormat instance;
   return instance;
-}
-
-model::SqlNames sql_names() {
-  static constexpr std::string_view k_state_key[] = {"id"};
-  return {.queries = {}, .prefix_filters = {}, .state_key = k_state_key};
 }
 
 }  // namespace varve::kladde

@@ -18,7 +18,7 @@ class LineGroup {
  public:
   struct Warning {
     std::size_t line = 0;
-    const char* text = nullptr;  // as LineWarnings::last_warning()
+    const char* text = nullptr;  // as Appender::last_warning()
   };
 
   virtual ~LineGroup() = default;

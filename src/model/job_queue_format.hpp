@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "model/descriptor.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -42,7 +43,7 @@ class JobQueueFormat {
 
 // ErrorCode::unsupported, reason "not_offered", for a format that has no jobs.
 inline Result<const JobQueueFormat*> as_job_queue(const Format& format) {
-  if (const auto* queue = dynamic_cast<const JobQueueFormat*>(&format)) {
+  if (const auto* queue = format.descriptor().job_queue) {
     return queue;
   }
   return fail(

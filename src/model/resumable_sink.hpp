@@ -14,6 +14,8 @@ namespace varve::model {
 
 class ResumableSink : public BatchSink {
  public:
+  ResumableSink* resumable_sink() final { return this; }
+
   // The bookmark of an earlier scan with the same request, if there is one of this type.
   template <class Bookmark>
   const Bookmark* bookmark() const {

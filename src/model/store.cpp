@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "model/descriptor.hpp"
 #include "varve/salvage.hpp"
 
 namespace varve {
@@ -98,6 +99,11 @@ Result<WriteReport> Format::compact(io::FileSystem&, const std::string&,
 Result<WriteReport> Format::backup(io::FileSystem&, const std::string&, const std::string&,
                                    const WriteRequest&) const {
   return not_offered("`backup`");
+}
+
+const model::FormatDescriptor& Format::descriptor() const {
+  static const model::FormatDescriptor plain;
+  return plain;
 }
 
 }  // namespace varve

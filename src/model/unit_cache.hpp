@@ -8,7 +8,6 @@
 #include <mutex>
 
 #include "base/compression.hpp"
-#include "varve/scan.hpp"
 
 namespace varve::model {
 
@@ -30,12 +29,6 @@ class UnitCache {
 
   std::mutex mutex_;
   std::deque<std::shared_ptr<Unit>> unmatched_;  // oldest first
-};
-
-// A scan into such a sink may use the cache.
-class UnitSharingSink : public BatchSink {
- public:
-  virtual UnitCache& units() = 0;
 };
 
 }  // namespace varve::model

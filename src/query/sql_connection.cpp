@@ -7,10 +7,10 @@
 #include <array>
 #include <utility>
 
+#include "model/descriptor.hpp"
 #include "query/row_counts.hpp"
 #include "query/time_comparison.hpp"
 #include "query/time_function.hpp"
-#include "store/sql_names.hpp"
 
 namespace varve::query {
 
@@ -84,7 +84,7 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   if (rc != SQLITE_OK) {
     return out->error(rc);
   }
-  for (const model::NamedQuery& view : store::sql_names(*tables.source().format).queries) {
+  for (const model::NamedQuery& view : tables.source().format->descriptor().sql.queries) {
     if (view.sql.empty()) {
       VARVE_TRY(out->add_option_table(tables.source(), std::string(view.name)));
       continue;

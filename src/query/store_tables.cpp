@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/descriptor.hpp"
 #include "query/report_rows.hpp"
-#include "store/sql_names.hpp"
 
 namespace varve::query {
 
@@ -58,7 +58,7 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
     key.push_back(static_cast<std::size_t>(schema.find("seq")));
   }
   if (face == Face::state) {
-    for (const std::string_view name : store::sql_names(format).state_key) {
+    for (const std::string_view name : format.descriptor().sql.state_key) {
       // An option may replace the state's columns, and with them its key.
       if (const int column = schema.find(name); column >= 0) {
         key.push_back(static_cast<std::size_t>(column));
@@ -157,7 +157,7 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
     if (filter != unused.end()) {
       column.pushdown = Pushdown::filter;
       column.filter = *filter;
-      const auto prefixes = store::sql_names(format).prefix_filters;
+      const auto prefixes = format.descriptor().sql.prefix_filters;
       column.takes_prefix = std::ranges::find(prefixes, (*filter)->name) != prefixes.end();
       unused.erase(filter);
     } else if (log && format.has_seq() && field.name == "seq") {

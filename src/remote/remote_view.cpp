@@ -274,6 +274,13 @@ class ArchiveFormat final : public RemoteFormat {
 
 }  // namespace
 
+RemoteFormat::RemoteFormat(const Format& local) : local_(local), descriptor_(local.descriptor()) {
+  descriptor_.make_remembering = nullptr;
+  descriptor_.explain_backup_differences = nullptr;
+  descriptor_.job_queue = nullptr;
+  descriptor_.open_remote_files = std::bind_front(&RemoteFormat::open_files, this);
+}
+
 std::unexpected<Error> RemoteFormat::refuse_to_write(const std::string& path) {
   return fail(ErrorCode::unsupported, "not_offered",
               path.starts_with("s3://")

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "model/descriptor.hpp"
 #include "remote/remote_http.hpp"
 #include "varve/store.hpp"
 
@@ -36,7 +37,9 @@ OpenOptions without_remote_options(OpenOptions options);
 // A format whose stores' paths are addresses (is_remote). Stateless.
 class RemoteFormat : public Format {
  public:
-  explicit RemoteFormat(const Format& local) : local_(local) {}
+  explicit RemoteFormat(const Format& local);
+  RemoteFormat(const RemoteFormat&) = delete;
+  RemoteFormat& operator=(const RemoteFormat&) = delete;
 
   // The store's files. `interrupted`: as in RemoteOptions.
   virtual Result<std::unique_ptr<io::FileSystem>> open_files(
@@ -50,6 +53,7 @@ class RemoteFormat : public Format {
   bool has_time() const override { return local_.has_time(); }
   std::string_view key_help() const override { return local_.key_help(); }
   std::string_view advice(Verdict verdict) const override { return local_.advice(verdict); }
+  const model::FormatDescriptor& descriptor() const override { return descriptor_; }
   bool recovers_torn() const override { return local_.recovers_torn(); }
   std::optional<int> verify_exit_code(
       const VerifyReport& report, std::span<const Finding> findings,
@@ -104,6 +108,7 @@ class RemoteFormat : public Format {
   static std::unexpected<Error> refuse_to_write(const std::string& path);
 
   const Format& local_;
+  model::FormatDescriptor descriptor_;
 };
 
 // jss archives behind the services of a server.

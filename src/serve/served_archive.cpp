@@ -8,8 +8,8 @@
 
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
-#include "jss/write/segment_directory.hpp"
 
 namespace varve::serve {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "jss/read/archive.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "serve/stream_cursor.hpp"
 
 namespace varve::serve {

@@ -5,7 +5,7 @@
 
 #include "engine/catalogue_check.hpp"
 #include "io/join.hpp"
-#include "store/backup_rules.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::store {
 
@@ -102,7 +102,7 @@ Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSyste
     return view;
   }
   return std::make_unique<BackupView>(std::move(view), files, *std::move(place),
-                                      backup_rule(format));
+                                      format.descriptor().explain_backup_differences);
 }
 
 }  // namespace varve::store

@@ -86,11 +86,11 @@ std::size_t equal_rows(const Batch& a, std::size_t first_a, const Batch& b, std:
   return rows;
 }
 
-class SharingQueue final : public model::UnitSharingSink {
+class SharingQueue final : public BatchSink {
  public:
   SharingQueue(BatchSink& next, model::UnitCache& cache) : next_(next), cache_(cache) {}
   Result<bool> consume(Batch batch) override { return next_.consume(std::move(batch)); }
-  model::UnitCache& units() override { return cache_; }
+  model::UnitCache* unit_cache() override { return &cache_; }
 
  private:
   BatchSink& next_;

@@ -34,10 +34,6 @@ struct DiffSummary {
 // Receives a row that only one store has, as a JSON line without a line feed. False stops the diff.
 using DiffHandler = std::function<Result<bool>(bool in_a, std::string_view line)>;
 
-// The format's census, or null if it has none.
-Result<std::unique_ptr<model::StateCensus>> state_census(const Format& format,
-                                                         const ScanRequest& request);
-
 struct DiffCensus {
   // The diff of the logs feeds it. A diff of the parts of the state that it excluded takes from it
   // where the counted rows lie, so that lines come in the same order as without it. May be null.

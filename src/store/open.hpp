@@ -37,12 +37,6 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
 const Format* format_of_member(std::span<const Format* const> formats, io::FileSystem& files,
                                const std::string& path);
 
-// Whether a foreign directory or file among those of a store makes it a damaged one.
-bool owns_directory(const Format& format);
-
-// Whether a store of the format can be a single file.
-bool may_be_one_file(const Format& format);
-
 // The format of that name, or nullptr.
 const Format* find_format(std::span<const Format* const> formats, std::string_view name);
 

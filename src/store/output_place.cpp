@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "model/descriptor.hpp"
 #include "store/open.hpp"
 
 namespace varve::store {
@@ -54,7 +55,8 @@ Result<void> keep_out_of_stores(std::span<const Format* const> formats, io::File
   std::string owner;
   const auto is_owned = [&](const std::string& directory, const io::FileIdentity&) {
     for (const Format* format : formats) {
-      if (owns_directory(*format) && format->detect(files, directory) == Confidence::by_content) {
+      if (format->descriptor().owns_directory &&
+          format->detect(files, directory) == Confidence::by_content) {
         owner = format->name();
       }
     }

@@ -105,7 +105,7 @@ Result<Located> locate_remote(const std::string& url, std::string_view format_na
   const bool is_directory = address && (url.ends_with('/') || url == address->origin);
   if (const Format* const named = find_format(formats(), format_name);
       !format_name.empty() && format_name != archive.format->name()) {
-    if (is_directory || named == nullptr || !may_be_one_file(*named)) {
+    if (is_directory || named == nullptr || !named->descriptor().may_be_one_file) {
       return fail(ErrorCode::invalid_argument, "format",
                   fmt::format("--format {}: what is read over HTTP is a {} archive or a "
                               "single-file store; use s3:// for other stores",
@@ -131,8 +131,7 @@ Result<std::unique_ptr<io::FileSystem>> open_remote_files(const Format& format,
                                                           const std::string& url,
                                                           const OpenOptions& options,
                                                           std::function<bool()> interrupted) {
-  return dynamic_cast<const serve::RemoteFormat&>(format).open_files(url, options,
-                                                                     std::move(interrupted));
+  return format.descriptor().open_remote_files(url, options, std::move(interrupted));
 }
 
 }  // namespace varve::store

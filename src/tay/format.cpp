@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The format's entry for the registration table.
+#include "tay/format.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cerrno>
 
 #include "engine/writable_format.hpp"
+#include "model/descriptor.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/commands/backup.hpp"
 #include "tay/commands/explain_member.hpp"
 #include "tay/commands/view.hpp"
 
@@ -36,6 +40,16 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   std::span<const OptionSpec> options() const override { return option_specs(); }
   bool has_seq() const override { return true; }
   bool has_time() const override { return true; }
+  const model::FormatDescriptor& descriptor() const override {
+    static constexpr std::string_view k_state_key[] = {"job_id", "schedule_id"};
+    static constexpr model::NamedQuery k_queries[] = {{"schedules", ""}};
+    static const model::FormatDescriptor described{
+        .owns_directory = true,
+        .sql = {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key},
+        .explain_backup_differences = explain_backup_differences,
+        .job_queue = this};
+    return described;
+  }
   std::string_view key_help() const override {
     return "a job's ID (32 hex digits), SEQ, @SEGMENT:OFFSET or @OFFSET";
   }
@@ -137,12 +151,6 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
 const Format& format() {
   static const TayFormat entry;
   return entry;
-}
-
-model::SqlNames sql_names() {
-  static constexpr std::string_view k_state_key[] = {"job_id", "schedule_id"};
-  static constexpr model::NamedQuery k_queries[] = {{"schedules", ""}};
-  return {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key};
 }
 
 }  // namespace varve::tay

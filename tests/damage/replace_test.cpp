@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "engine/replace/salvage_in_place.hpp"
+#include "engine/salvage_in_place.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/support.hpp"

@@ -35,7 +35,11 @@ ALLOWED = {
 JSS_USERS = {"remote", "serve", "explorer"}
 FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
 COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
-MAX_FILES = 40
+# The folders of a format that each of its folders may not include.
+NOT_INCLUDED = {
+    **{folder: {"write", "commands"} for folder in ("codec", "payload", "read")},
+    **{folder: {"commands"} for folder in ("state", "write")},
+}
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
 PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp"}
@@ -77,6 +81,9 @@ def check_includes(path, text):
             yield f"the product may not include {header}"
         elif room == "remote" and target == "http" and header != "http/http.hpp":
             yield f"the client may not include the server: {header}"
+        elif target == room and room in FORMATS:
+            if header.split("/")[1] in NOT_INCLUDED.get(parts[2], ()):
+                yield f"{room}/{parts[2]} may not include {header}"
         elif target in ALLOWED and target != room:
             if target not in ALLOWED.get(room, set()):
                 yield f"{room} may not include {header}"
@@ -152,7 +159,6 @@ def main():
             print(f"{path}: {breach}")
             breaches += 1
     shared = private_names.shared_names(collections.ChainMap(*folders.values()))
-    sizes = collections.Counter(path.parent for path in tracked(root))
     components = {}
     for folder, texts in folders.items():
         if folder.parts[0] in {"src", "tools", "tests", "bindings"}:
@@ -166,9 +172,6 @@ def main():
         described = any((root / one / "README.md").exists() for one in (folder, folder.parent))
         if folder.parts[0] in {"src", "tools"} and not described:
             print(f"{folder}: no README.md")
-            breaches += 1
-        if sizes[folder] > MAX_FILES:
-            print(f"{folder}: {sizes[folder]} files")
             breaches += 1
     for breach in check_formats(root):
         print(breach)

@@ -13,6 +13,7 @@
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
+#include "io/read_meter.hpp"
 #include "model/options.hpp"
 
 namespace varve::arena {
@@ -319,6 +320,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
 
 Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
+  io::read_meter().expect_passes(2);  // the log is opened, folded, and its copy verified
   if (request.dry_run) {
     return compaction_rehearsed(files, path, request);
   }

@@ -169,7 +169,7 @@ class ForwardScan final : public LogWalkBase {
       : LogWalkBase(request.strict, summary, findings),
         maker_(maker),
         mapper_(request.mapper),
-        follower_(dynamic_cast<model::ResumableSink*>(&sink)),
+        follower_(sink.resumable_sink()),
         delivery_(request, sink, findings, summary) {}
 
   void begin(Output& output, const RawChunk& chunk) {

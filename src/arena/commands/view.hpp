@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The arena journal as a store of the model. `format()` is its entry in the registration table.
+// The arena journal as a store of the model.
 #pragma once
 
 #include <functional>
@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "arena/format.hpp"
 #include "arena/payload/payload.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
@@ -14,8 +15,6 @@
 #include "varve/store.hpp"
 
 namespace varve::arena {
-
-const Format& format();
 
 // Where a frame of the log lies, and the index that `cat` gives it.
 struct FramePlace {

@@ -22,4 +22,7 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
 Finding note_finding(std::string code, std::string file, std::string message,
                      std::uint64_t offset = 0);
 
+// The sentence of section 7 for a bad frame: what it is, its reason, the proof.
+std::string damage_text(const Damage& damage);
+
 }  // namespace varve::arena

@@ -10,7 +10,6 @@
 
 #include "arena/codec/manifest.hpp"
 #include "arena/read/walker.hpp"
-#include "arena/write/log_writer.hpp"
 
 namespace varve::arena {
 

@@ -23,37 +23,6 @@ std::string_view to_text(TailState::Kind kind) {
   return "";
 }
 
-std::string damage_text(const Damage& damage) {
-  const std::string_view word = damage.at.fault.word;
-  switch (damage.kind) {
-    case Damage::Kind::torn:
-      return fmt::format(
-          "torn tail, reason {}: the last append is incomplete or unverifiable; the "
-          "format's own engine opens the store without it",
-          word);
-    case Damage::Kind::committed:
-      return fmt::format("committed damage (corrupt-committed), reason {}, proof: {} at {}", word,
-                         damage.proof->kind == UnitKind::marker ? "marker" : "frame",
-                         damage.proof->offset);
-    case Damage::Kind::earlier:
-      return fmt::format("bad frame in a segment that is not the last (corrupt-frame), reason {}",
-                         word);
-    case Damage::Kind::in_progress:
-      return "an append was in progress here while the bytes were read; the log is read up to this "
-             "point";
-    case Damage::Kind::limit:
-      return fmt::format(
-          "a frame of {} bytes exceeds the memory limit and was not checked; raise --max-memory",
-          damage.at.header.raw_len);
-    case Damage::Kind::undecided:
-      return fmt::format(
-          "bad frame, reason {}; it may have been committed, but the search for the next valid "
-          "frame exceeded its work limit",
-          word);
-  }
-  return {};
-}
-
 namespace {
 
 // Counts frames and remembers the largest seq.

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
 #include "varve/file_system.hpp"
 
@@ -30,8 +31,5 @@ std::string_view to_text(TailState::Kind kind);
 // whose message names the reason and the proof; a search given up is ErrorCode::limit; an append
 // seen halfway, without the lock, is ErrorCode::locked.
 Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options);
-
-// The sentence of section 7 for a bad frame: what it is, its reason, the proof.
-std::string damage_text(const Damage& damage);
 
 }  // namespace varve::arena

@@ -12,10 +12,8 @@
 #include "jss/payload/event_line.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/stream_line.hpp"
-#include "jss/write/segment_directory.hpp"
-#include "model/line_warnings.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "model/options.hpp"
-#include "model/skipping_appender.hpp"
 
 namespace varve::jss {
 
@@ -45,9 +43,7 @@ Result<std::optional<std::int64_t>> latest_time(io::FileSystem& files, const std
 }
 
 // Lines of CONTRACT section 5, or of either stream, into a writer.
-class LineAppender final : public model::SkippingAppender,
-                           public model::LineWarnings,
-                           public BlockGroups {
+class LineAppender final : public Appender, public BlockGroups {
  public:
   LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment, io::FileSystem& files,
                std::string path)
@@ -70,7 +66,8 @@ class LineAppender final : public model::SkippingAppender,
     VARVE_TRY(event);
     return append(*event);
   }
-  std::uint64_t skipped() const override { return skipped_; }
+  std::uint64_t skipped_lines() const override { return skipped_; }
+  model::BulkAppender* bulk_appender() override { return this; }
   Result<std::uint64_t> sync() override {
     VARVE_TRY(writer_->sync());
     return writer_->acknowledged();

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "jss/write/compact.hpp"
 #include "jss/write/recovery.hpp"
 #include "varve/file_system.hpp"
 #include "varve/jss.hpp"
@@ -25,10 +26,6 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
 Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request);
-// What a report says of a recovery: nothing where it had nothing to do. `shown`: the segment's name
-// in the report.
-std::vector<WriteReport::Action> actions_of(const std::string& segment, const std::string& shown,
-                                            const RecoveryDecision& decision);
 // Seals the active segment. Nothing to do is no error: the report then has no action.
 Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request);
@@ -36,12 +33,6 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request);
 
-// As compact() of varve/jss_compact.hpp. `seal` is called once what is to be folded was read and is
-// whole, before anything is changed; it says whether it sealed a segment, whose rows then take
-// part.
-Result<CompactionReport> compact(io::FileSystem& files, const std::string& path,
-                                 const CompactionOptions& options,
-                                 const std::function<Result<bool>()>& seal);
 // Makes one compaction pass (section 14.3), for which the active segment is sealed unless a writer
 // has it.
 Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,

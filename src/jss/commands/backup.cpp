@@ -12,9 +12,9 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/read/archive.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "jss/write/compaction_note.hpp"
-#include "jss/write/segment_directory.hpp"
 
 namespace varve::jss {
 

@@ -2,16 +2,18 @@
 // `compact`: the active segment sealed, then one pass.
 #include <utility>
 
+#include "io/read_meter.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/merge_blocks.hpp"
-#include "jss/write/segment_directory.hpp"
 #include "model/options.hpp"
 
 namespace varve::jss {
 
 Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
+  io::read_meter().expect_passes(1);  // one pass collects tombstones, and another rewrites
   CompactionOptions options;
   options.threads = request.threads;
   options.dry_run = request.dry_run;

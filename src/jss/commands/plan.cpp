@@ -7,6 +7,7 @@
 #include "jss/commands/partitions.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/scan_plan.hpp"
+#include "jss/read/snapshot_plan.hpp"
 
 namespace varve::jss {
 
@@ -110,6 +111,10 @@ Result<Json> View::plan(const ScanRequest& request) {
   out.set("bytes_to_read", bytes);
   out.set("segments", std::move(segments));
   return out;
+}
+
+Result<Json> View::snapshot_plan(const ScanRequest& request, std::string_view body) {
+  return snapshot_plan_document(*archive_, request, body);
 }
 
 }  // namespace varve::jss

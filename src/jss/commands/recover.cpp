@@ -9,49 +9,12 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/recovery.hpp"
-#include "jss/write/segment_directory.hpp"
 #include "jss/write/seq_resumption.hpp"
 
 namespace varve::jss {
-
-std::vector<WriteReport::Action> actions_of(const std::string& segment, const std::string& shown,
-                                            const RecoveryDecision& decision) {
-  std::vector<WriteReport::Action> actions;
-  WriteReport::Action action;
-  action.file = shown;
-  action.what = to_text(decision.step);
-  // A dry run makes no files, and cannot tell whether they may be made.
-  const auto saved = [&](std::uint64_t offset, std::uint64_t length) {
-    const std::string aside = "save a copy in " + saved_tails(segment) +
-                              (decision.applied ? "" : ", if it can be created");
-    actions.push_back(
-        {shown,
-         decision.not_saved.empty() ? aside : "could not " + aside + ": " + decision.not_saved,
-         offset, length});
-  };
-  if (decision.saves_header) {
-    saved(0, k_header_bytes);
-  }
-  switch (decision.step) {
-    case RecoveryStep::truncate:
-      action.offset = decision.frames_end;
-      action.length = decision.size_bytes - decision.frames_end;
-      if (cuts_content(decision)) {
-        saved(action.offset, action.length);
-      }
-      break;
-    case RecoveryStep::write_header:
-    case RecoveryStep::complete_seal:
-      action.length = k_header_bytes;
-      break;
-    case RecoveryStep::none:
-      return actions;
-  }
-  actions.push_back(std::move(action));
-  return actions;
-}
 
 namespace {
 

@@ -236,8 +236,8 @@ class LogScan {
     for (unsigned i = 0; i < base::thread_count(request.threads); ++i) {
       readers_.emplace_back(request.max_memory_bytes);
     }
-    if (auto* const sharing = dynamic_cast<model::UnitSharingSink*>(&sink)) {
-      units_ = &sharing->units();
+    units_ = sink.unit_cache();
+    if (units_ != nullptr) {
       decoders_.resize(readers_.size());
     }
   }
@@ -407,7 +407,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
-  auto* const follower = dynamic_cast<model::ResumableSink*>(&sink);
+  auto* const follower = sink.resumable_sink();
   if (follower != nullptr && source.resume(follower->bookmark<BlockBookmark>())) {
     follower->resume();
     if (const auto& rows = follower->bookmark<BlockBookmark>()->last_rows;

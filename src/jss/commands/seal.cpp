@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "jss/commands/append.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/write/active_segment.hpp"
 #include "jss/write/merge_blocks.hpp"
-#include "jss/write/segment_directory.hpp"
 #include "jss/write/seq_resumption.hpp"
 
 namespace varve::jss {

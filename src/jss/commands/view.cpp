@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jss/payload/log_schema.hpp"
+#include "jss/payload/render.hpp"
 #include "jss/state/state.hpp"
 
 namespace varve::jss {
@@ -13,6 +14,11 @@ View::View(std::unique_ptr<Archive> archive, OpenOptions options)
 
 const Schema& View::schema(Face face) const {
   return face == Face::state ? state_schema() : log_schema();
+}
+
+void View::render(Face face, const Batch& batch, const RenderOptions& options,
+                  std::string& out) const {
+  render_rows(face, batch, options, out);
 }
 
 }  // namespace varve::jss

@@ -5,16 +5,11 @@
 #include <memory>
 #include <string>
 
+#include "jss/format.hpp"
 #include "jss/read/archive.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
-
-// The format's entry for the registration table.
-const Format& format();
-// The same, and what a view of it learned of an archive the next ones know: for who opens one
-// archive again and again. At most 128 MiB.
-std::unique_ptr<const Format> remembering_format();
 
 class Fold;
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Rows as JSON Lines (CONTRACT sections 5 and 6). On the hot path of `cat` and `state`: the short
 // fields of a row are written into one piece of memory without checks between them.
+#include "jss/payload/render.hpp"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -11,7 +13,6 @@
 #include "base/json_writer.hpp"
 #include "base/sha256_each.hpp"
 #include "engine/json_line.hpp"
-#include "jss/commands/view.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -215,8 +216,7 @@ void render_projected_state(const Batch& batch, const RenderOptions& options, st
 
 }  // namespace
 
-void View::render(Face face, const Batch& batch, const RenderOptions& options,
-                  std::string& out) const {
+void render_rows(Face face, const Batch& batch, const RenderOptions& options, std::string& out) {
   if (batch.rows == 0) {
     return;
   }

@@ -9,7 +9,7 @@
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/archive_memory.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
 

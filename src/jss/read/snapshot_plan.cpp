@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "jss/commands/view.hpp"
 #include "jss/read/select.hpp"
 
 namespace varve::jss {

@@ -44,4 +44,8 @@ class FooterShelf {
 Result<SnapshotPlan> plan_snapshot(Archive& archive, FooterShelf& shelf,
                                    const SnapshotRequest& request, const SnapshotLimits& limits);
 
+// As StoreView::snapshot_plan().
+Result<Json> snapshot_plan_document(Archive& archive, const ScanRequest& request,
+                                    std::string_view body);
+
 }  // namespace varve::jss

@@ -6,7 +6,6 @@
 #include <charconv>
 #include <cstdint>
 
-#include "jss/commands/view.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "model/options.hpp"
 
@@ -164,7 +163,8 @@ Result<SnapshotRequest> snapshot_request_of(const Predicate& predicate, std::str
   return wanted;
 }
 
-Result<Json> View::snapshot_plan(const ScanRequest& request, std::string_view body) {
+Result<Json> snapshot_plan_document(Archive& archive, const ScanRequest& request,
+                                    std::string_view body) {
   VARVE_ASSIGN(const SnapshotRequest wanted, snapshot_request_of(request.predicate, body));
   SnapshotLimits limits;
   VARVE_ASSIGN(limits.max_entries,
@@ -172,7 +172,7 @@ Result<Json> View::snapshot_plan(const ScanRequest& request, std::string_view bo
   VARVE_ASSIGN(limits.whole_segment_share,
                share_option(request.options, "whole-segment-share", limits.whole_segment_share));
   FooterShelf shelf(0);  // one call: nothing would be looked at twice
-  VARVE_ASSIGN(const SnapshotPlan plan, plan_snapshot(*archive_, shelf, wanted, limits));
+  VARVE_ASSIGN(const SnapshotPlan plan, plan_snapshot(archive, shelf, wanted, limits));
   return plan.to_json();
 }
 

@@ -7,7 +7,7 @@
 #include "io/take_after.hpp"
 #include "io/watched_file.hpp"
 #include "jss/codec/names.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A compaction pass (section 14.3): tombstones folded from the sealed segments, then every segment
 // rewritten that holds rows which they supersede.
+#include "jss/write/compact.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <functional>
@@ -12,12 +14,11 @@
 #include "base/checksum.hpp"
 #include "base/pipeline.hpp"
 #include "io/descriptor_limit.hpp"
-#include "jss/commands/append.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/recovery.hpp"
 #include "jss/write/rewrite.hpp"
-#include "jss/write/segment_directory.hpp"
 
 namespace varve::jss {
 

@@ -10,7 +10,7 @@
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
 

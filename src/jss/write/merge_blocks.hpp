@@ -12,7 +12,7 @@
 #include <string>
 
 #include "jss/codec/segment_summary.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {

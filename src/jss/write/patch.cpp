@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "jss/read/segment_directory.hpp"
 #include "jss/write/rewrite.hpp"
-#include "jss/write/segment_directory.hpp"
 #include "varve/jss_compact.hpp"
 
 namespace varve::jss {

@@ -253,4 +253,41 @@ Result<void> apply_recovery(io::Directory& directory, const SegmentFile& segment
   return file.sync();
 }
 
+std::vector<WriteReport::Action> actions_of(const std::string& segment, const std::string& shown,
+                                            const RecoveryDecision& decision) {
+  std::vector<WriteReport::Action> actions;
+  WriteReport::Action action;
+  action.file = shown;
+  action.what = to_text(decision.step);
+  // A dry run makes no files, and cannot tell whether they may be made.
+  const auto saved = [&](std::uint64_t offset, std::uint64_t length) {
+    const std::string aside = "save a copy in " + saved_tails(segment) +
+                              (decision.applied ? "" : ", if it can be created");
+    actions.push_back(
+        {shown,
+         decision.not_saved.empty() ? aside : "could not " + aside + ": " + decision.not_saved,
+         offset, length});
+  };
+  if (decision.saves_header) {
+    saved(0, k_header_bytes);
+  }
+  switch (decision.step) {
+    case RecoveryStep::truncate:
+      action.offset = decision.frames_end;
+      action.length = decision.size_bytes - decision.frames_end;
+      if (cuts_content(decision)) {
+        saved(action.offset, action.length);
+      }
+      break;
+    case RecoveryStep::write_header:
+    case RecoveryStep::complete_seal:
+      action.length = k_header_bytes;
+      break;
+    case RecoveryStep::none:
+      return actions;
+  }
+  actions.push_back(std::move(action));
+  return actions;
+}
+
 }  // namespace varve::jss

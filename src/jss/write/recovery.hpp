@@ -13,6 +13,7 @@
 #include "jss/read/segment_file.hpp"
 #include "jss/read/walker.hpp"
 #include "varve/file_system.hpp"
+#include "varve/store.hpp"
 
 namespace varve::jss {
 
@@ -57,5 +58,10 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
 // tells if that was not possible.
 Result<void> apply_recovery(io::Directory& directory, const SegmentFile& segment, io::File& file,
                             RecoveryDecision& decision);
+
+// What a report says of a recovery: nothing where it had nothing to do. `shown`: the segment's name
+// in the report.
+std::vector<WriteReport::Action> actions_of(const std::string& segment, const std::string& shown,
+                                            const RecoveryDecision& decision);
 
 }  // namespace varve::jss

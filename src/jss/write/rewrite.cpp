@@ -9,8 +9,8 @@
 #include "base/pipeline.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
-#include "jss/write/segment_directory.hpp"
 
 namespace varve::jss {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::jss {
 

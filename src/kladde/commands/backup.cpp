@@ -7,6 +7,7 @@
 
 #include "base/whole_number.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "io/read_meter.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
 
@@ -111,6 +112,7 @@ Result<void> explain_backup_differences(model::ChangedBackup& backup) {
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
+  io::read_meter().expect_passes(1);  // the file is loaded, then copied
   const io::SplitPath split = io::split_path(path);
   VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());

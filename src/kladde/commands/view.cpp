@@ -54,15 +54,6 @@ class FirstFinding final : public FindingSink {
 
 }  // namespace
 
-Finding aside(Severity severity, const char* code, std::uint64_t offset, std::string message) {
-  Finding finding;
-  finding.severity = severity;
-  finding.code = code;
-  finding.offset = offset;
-  finding.message = std::move(message);
-  return finding;
-}
-
 Result<std::unique_ptr<View>> View::open(io::FileSystem& files, const std::string& path,
                                          const OpenOptions& options) {
   VARVE_ASSIGN(const Dialect dialect, dialect_option(options.options));

@@ -7,18 +7,12 @@
 #include <string>
 #include <utility>
 
+#include "kladde/format.hpp"
 #include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
-#include "model/sql_names.hpp"
 #include "varve/store.hpp"
 
 namespace varve::kladde {
-
-// The format's entry in the registration table.
-const Format& format();
-
-// What SQL knows of its stores besides the schemas.
-model::SqlNames sql_names();
 
 // What the format's own options say.
 Result<Dialect> dialect_option(const std::map<std::string, std::string>& options);
@@ -117,8 +111,5 @@ class View final : public StoreView {
   bool keeps_world_ = false;
   std::optional<World> kept_world_;
 };
-
-// A finding that changes no verdict.
-Finding aside(Severity severity, const char* code, std::uint64_t offset, std::string message);
 
 }  // namespace varve::kladde

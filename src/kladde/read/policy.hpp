@@ -54,4 +54,15 @@ inline Finding page_finding(PageNumber page, const char* unit, const Fault& faul
   return finding;
 }
 
+// A finding that changes no verdict.
+inline Finding aside(Severity severity, const char* code, std::uint64_t offset,
+                     std::string message) {
+  Finding finding;
+  finding.severity = severity;
+  finding.code = code;
+  finding.offset = offset;
+  finding.message = std::move(message);
+  return finding;
+}
+
 }  // namespace varve::kladde

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "base/text_coding.hpp"
-#include "kladde/commands/view.hpp"
 #include "kladde/payload/value.hpp"
+#include "kladde/read/policy.hpp"
 
 namespace varve::kladde {
 

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 namespace varve::serve {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "remote/record/record_note.hpp"
 #include "remote/record/row_mark.hpp"
 #include "varve/jss.hpp"

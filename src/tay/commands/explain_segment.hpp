@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tay/commands/explain_rows.hpp"
+#include "tay/payload/explain_rows.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/read/log_pass.hpp"
 #include "tay/read/window.hpp"

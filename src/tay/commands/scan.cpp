@@ -100,7 +100,7 @@ class LogScan {
   }
 
   Result<void> forwards(SegmentRange range) {
-    auto* const follower = dynamic_cast<model::ResumableSink*>(&sink_);
+    auto* const follower = sink_.resumable_sink();
     const std::optional<ProvenRun> known = resume_at_bookmark(snapshot_, follower, range);
     std::vector<Segment> segments = part(range);
     LogPassOptions options = pass_options(range);

@@ -7,6 +7,7 @@
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "engine/row_batcher.hpp"
+#include "io/read_meter.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/payload/map_fields.hpp"
 #include "tay/payload/value_json.hpp"
@@ -162,6 +163,7 @@ Result<void> check_state_filters(const Predicate& predicate) {
 Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& request,
                                const ExamineRequest& examine_request, BatchSink& sink,
                                FindingSink& findings) {
+  io::read_meter().expect_passes(1);  // the jobs' values are read again after the replay
   VARVE_ASSIGN(const StateFilter filter, state_filter(request.predicate));
   VARVE_ASSIGN(const Examination found, fold_log(snapshot, request, examine_request, findings));
   ScanSummary summary;

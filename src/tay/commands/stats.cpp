@@ -5,6 +5,7 @@
 
 #include "base/json_writer.hpp"
 #include "engine/tally.hpp"
+#include "io/read_meter.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/log_collector.hpp"
@@ -92,6 +93,7 @@ void add_jobs(const Examination& found, StatsReport& report) {
 }  // namespace
 
 Result<StatsReport> View::stats(FindingSink& findings) {
+  io::read_meter().expect_passes(1);  // one pass replays, and another tallies
   ExamineRequest request = examine_request(options_.threads);
   request.refused = [&](const Refusal& refusal) { findings.add(to_finding(refusal)); };
   VARVE_ASSIGN(const Examination found, examine(snapshot_, request));

@@ -4,19 +4,13 @@
 
 #include <string>
 
-#include "model/sql_names.hpp"
+#include "tay/format.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/snapshot.hpp"
 #include "varve/store.hpp"
 
 namespace varve::tay {
-
-// The format's entry for the registration table.
-const Format& format();
-
-// What SQL knows of its stores besides the schemas.
-model::SqlNames sql_names();
 
 class View final : public StoreView {
  public:

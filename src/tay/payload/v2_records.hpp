@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "tay/codec/record.hpp"
-#include "tay/commands/explain_rows.hpp"
+#include "tay/payload/explain_rows.hpp"
 #include "tay/state/job_table.hpp"
 
 namespace varve::tay {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "engine/row_batcher.hpp"
-#include "tay/commands/scan.hpp"
+#include "tay/read/log_filter.hpp"
 #include "tay/read/rows.hpp"
 #include "tay/read/walker.hpp"
 

@@ -4,8 +4,8 @@
 
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
-#include "tay/commands/scan.hpp"
 #include "tay/payload/schema2.hpp"
+#include "tay/read/log_filter.hpp"
 
 namespace varve::tay {
 

@@ -2,8 +2,8 @@
 // Creating and opening a JobStore.
 #include <utility>
 
-#include "engine/replace/salvage_in_place.hpp"
-#include "tay/commands/view.hpp"
+#include "engine/salvage_in_place.hpp"
+#include "tay/format.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/epoch_writer.hpp"

@@ -2,7 +2,6 @@
 // `append` with the lines that the streams print.
 #include <gmock/gmock.h>
 
-#include "model/skipping_appender.hpp"
 #include "tests/jss/fixture_rows.hpp"
 #include "tests/jss/view_support.hpp"
 
@@ -75,11 +74,11 @@ TEST_F(JssStreamLines, RepeatsAndNoticesAreSkippedButAnotherServerIsRefused) {
   append_all(
       {deletion(5, 50), deletion(6, 60), deletion(6, 60), R"({"$type":"error","error":"X"})",
        R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#info"}})"});
-  EXPECT_EQ(dynamic_cast<model::SkippingAppender&>(*appender).skipped(), 3U);
+  EXPECT_EQ(appender->skipped_lines(), 3U);
   reopen();
   EXPECT_FALSE(appender->append_line(deletion(2, 61)));
   append_all({deletion(5, 50), deletion(6, 60), deletion(7, 70), R"({"kind":"delete","did":"d"})"});
-  EXPECT_EQ(dynamic_cast<model::SkippingAppender&>(*appender).skipped(), 2U);
+  EXPECT_EQ(appender->skipped_lines(), 2U);
   EXPECT_EQ(printed(path, "").size(), 4U);
 }
 

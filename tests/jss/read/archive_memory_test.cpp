@@ -3,6 +3,7 @@
 // between; and it reads less.
 #include <algorithm>
 
+#include "model/descriptor.hpp"
 #include "tests/jss/generated_rows.hpp"
 #include "tests/jss/view_support.hpp"
 #include "tests/sim/simulated.hpp"
@@ -83,7 +84,7 @@ class ArchiveMemoryTest : public ::testing::Test {
   io::SimulatedFileSystem files_;
   test::RowMaker rows_{11, 300};
   std::vector<std::string> dids_;
-  std::unique_ptr<const Format> remembering_ = remembering_format();
+  std::unique_ptr<const Format> remembering_ = format().descriptor().make_remembering();
 };
 
 TEST_F(ArchiveMemoryTest, AnswersStayTheSameWhileTheArchiveChanges) {
@@ -117,7 +118,7 @@ TEST_F(ArchiveMemoryTest, AnswersStayTheSameWhileTheArchiveChanges) {
   for (int i = 0; i < 2; ++i) {
     EXPECT_EQ(ask(*remembering_, there).findings.size(), 1U);
   }
-  remembering_ = remembering_format();
+  remembering_ = format().descriptor().make_remembering();
   for (int i = 0; i < 2; ++i) {
     expect_same("hurt");
     EXPECT_EQ(ask(*remembering_, questions()[1]).findings.size(), 1U);

@@ -7,7 +7,6 @@
 #include "base/start_thread.hpp"
 #include "io/read_meter.hpp"
 #include "store/open.hpp"
-#include "store/read_passes.hpp"
 
 namespace varve::cli {
 
@@ -39,6 +38,7 @@ ReadProgress::ReadProgress(Session& session)
     : session_(session),
       read_before_(io::read_meter().bytes_read()),
       expected_before_(io::read_meter().bytes_expected()),
+      passes_before_(io::read_meter().passes_expected()),
       err_(session.context().error) {
   const std::string& verb = session.command().name;
   if (!lists_word("state diff sql stats salvage compact backup export", verb) ||
@@ -64,10 +64,9 @@ ReadProgress::ReadProgress(Session& session)
 
 ReadProgress::~ReadProgress() { stop(); }
 
-std::uint64_t ReadProgress::usual_bytes() const {
+std::uint64_t ReadProgress::store_bytes() const {
   const Context& context = session_.context();
-  const bool of_state = session_.arguments().value("face") == "state";
-  double bytes = 0;
+  std::uint64_t bytes = 0;
   for (const std::string& path : stores_) {
     const auto store =
         store::locate(context.formats, context.files, path, session_.arguments().value("format"));
@@ -75,28 +74,28 @@ std::uint64_t ReadProgress::usual_bytes() const {
       continue;
     }
     const auto directory = context.files.open_directory(store->path);
-    const std::uint64_t size =
+    bytes +=
         directory
             ? readable_bytes(**directory, 3)
             : readable_bytes(context.files.identity_of(store->path).value_or(io::FileIdentity()));
-    bytes += static_cast<double>(size) *
-             store::read_passes(*store->format, of_state ? "state" : session_.command().name);
   }
-  return static_cast<std::uint64_t>(bytes);
+  return bytes;
 }
 
 void ReadProgress::watch() {
   std::unique_lock lock(shared_.mutex);
-  std::optional<std::uint64_t> usual;
+  std::optional<std::uint64_t> size;
   std::uint64_t shown = 0;
   while (!wake_.wait_for(lock, k_progress_tick, [this] { return stopping_; })) {
-    if (!usual) {
+    if (!size) {
       lock.unlock();
-      usual = usual_bytes();
+      size = store_bytes();
       lock.lock();
     }
     const std::uint64_t done = io::read_meter().bytes_read() - read_before_;
-    const std::uint64_t total = *usual + io::read_meter().bytes_expected() - expected_before_;
+    const std::uint64_t passes = 1 + io::read_meter().passes_expected() - passes_before_;
+    const std::uint64_t total =
+        *size * passes + io::read_meter().bytes_expected() - expected_before_;
     // While nothing is read, a pager may have the terminal. An estimate that proves too low stays
     // at 99 percent.
     if (!shared_.within_line && done != shown &&

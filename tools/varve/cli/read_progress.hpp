@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Progress for the verbs that work through whole local stores. A thread compares the bytes read so
-// far with what the verb usually reads of a store of that size and format.
+// far with the size of the stores and the further reads that the command announces (io::ReadMeter).
 #pragma once
 
 #include <condition_variable>
@@ -28,12 +28,13 @@ class ReadProgress {
  private:
   void watch();
   void stop();
-  std::uint64_t usual_bytes() const;
+  std::uint64_t store_bytes() const;
 
   Session& session_;
   std::span<const std::string> stores_;
   std::uint64_t read_before_;
   std::uint64_t expected_before_;
+  std::uint64_t passes_before_;
   terminal::OutputStream err_;  // its own, because the session's streams are not thread-safe
   std::optional<terminal::Progress> progress_;
   terminal::SharedProgress shared_;

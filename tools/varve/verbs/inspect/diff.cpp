@@ -7,6 +7,8 @@
 
 #include "base/cores.hpp"
 #include "cli/exit_codes.hpp"
+#include "io/read_meter.hpp"
+#include "model/descriptor.hpp"
 #include "store/diff.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -60,7 +62,11 @@ class FaceComparison {
       request.threads = std::min(base::available_cores(), k_max_default_threads);
     }
     if (session_.arguments().value("only") != "log" && !std::exchange(census_made_, true)) {
-      VARVE_ASSIGN(census_, store::state_census(*a_.format, request));
+      if (const auto make_census = a_.format->descriptor().make_census) {
+        VARVE_ASSIGN(census_, make_census(request));
+      } else if (face == Face::log) {
+        io::read_meter().expect_passes(1);  // the states are folded in full afterwards
+      }
     }
     return face == Face::log ? run(request, findings_a_, findings_b_, true, {census_.get()})
                              : compare_state(std::move(request));

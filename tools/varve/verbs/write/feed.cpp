@@ -66,8 +66,8 @@ Result<void> Feed::take(std::string_view document) {
   auto accepted = appender_.append_line(document);
   within_appender_ = false;
   VARVE_TRY(accepted);
-  if (skipping_ != nullptr && skipping_->skipped() != skipped_) {
-    skipped_ = skipping_->skipped();
+  if (appender_.skipped_lines() != skipped_) {
+    skipped_ = appender_.skipped_lines();
     return std::chrono::steady_clock::now() >= deadline_ ? settle() : Result<void>();
   }
   ++taken_;
@@ -78,7 +78,7 @@ Result<void> Feed::take(std::string_view document) {
   if (!first_unsynced_) {
     first_unsynced_ = next_;
   }
-  warn(next_, warnings_ != nullptr ? warnings_->last_warning() : nullptr);
+  warn(next_, appender_.last_warning());
   if (pending_ >= (settings_.mode == SyncMode::each ? 1 : settings_.batch)) {
     return settle();
   }

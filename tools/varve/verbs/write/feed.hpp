@@ -10,8 +10,6 @@
 #include "cli/json_input.hpp"
 #include "cli/session.hpp"
 #include "model/bulk_appender.hpp"
-#include "model/line_warnings.hpp"
-#include "model/skipping_appender.hpp"
 #include "verbs/write/memory_reserve.hpp"
 
 namespace varve::cli {
@@ -38,9 +36,7 @@ class Feed {
       : session_(session),
         appender_(appender),
         settings_(settings),
-        warnings_(dynamic_cast<const model::LineWarnings*>(&appender)),
-        skipping_(dynamic_cast<const model::SkippingAppender*>(&appender)),
-        bulk_(dynamic_cast<model::BulkAppender*>(&appender)) {}
+        bulk_(appender.bulk_appender()) {}
 
   // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
   Result<void> read(const std::string& path);
@@ -75,9 +71,7 @@ class Feed {
   Session& session_;
   Appender& appender_;
   FeedSettings settings_;
-  const model::LineWarnings* warnings_;      // null if the format has none
-  const model::SkippingAppender* skipping_;  // likewise
-  model::BulkAppender* bulk_;                // likewise
+  model::BulkAppender* bulk_;  // null if the format has none
   std::set<std::string_view> warned_;
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records

@@ -6,7 +6,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
-#include "engine/replace/salvage_in_place.hpp"
+#include "engine/salvage_in_place.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "terminal/table.hpp"

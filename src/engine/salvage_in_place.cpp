@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/replace/salvage_in_place.hpp"
+#include "engine/salvage_in_place.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "tay/commands/explain_rows.hpp"
+#include "tay/payload/explain_rows.hpp"
 
 #include <utility>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "jss/write/segment_directory.hpp"
+#include "jss/read/segment_directory.hpp"
 
 #include <algorithm>
 #include <cerrno>

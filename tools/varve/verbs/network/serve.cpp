@@ -16,7 +16,7 @@
 #include "remote/remote_view.hpp"
 #include "serve/context.hpp"
 #include "store/remote_store.hpp"
-#include "verbs/listen_address.hpp"
+#include "verbs/network/listen_address.hpp"
 
 namespace varve::cli {
 

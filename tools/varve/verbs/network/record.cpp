@@ -15,8 +15,8 @@
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/listen_address.hpp"
-#include "verbs/write/record_status.hpp"
+#include "verbs/network/listen_address.hpp"
+#include "verbs/network/record_status.hpp"
 
 namespace varve::cli {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/write/record_status.hpp"
+#include "verbs/network/record_status.hpp"
 
 #include <fmt/format.h>
 

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Everything that shared code knows about a format beyond the public Format interface. Each format
+// fills one in its format.cpp. A new fact or capability is a new member with a default, so that no
+// caller compares a format's name or casts it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "model/sql_names.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+struct ChangedBackup;  // engine/catalogue_check.hpp
+class JobQueueFormat;  // model/job_queue_format.hpp
+class StateCensus;     // model/state_census.hpp
+
+// Sets `by_writer` where writing to the store explains a difference from its backup catalogue.
+using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);
+
+// Opens the files of a store at an address. `interrupted` may be null; requests end once it returns
+// true.
+using OpenRemoteFiles = std::function<Result<std::unique_ptr<io::FileSystem>>(
+    const std::string& url, const OpenOptions& options, std::function<bool()> interrupted)>;
+
+struct FormatDescriptor {
+  // Layout.
+
+  // A foreign file or directory among a store's own makes it a damaged store.
+  bool owns_directory = false;
+  bool may_be_one_file = false;
+
+  // Reading.
+
+  SqlNames sql = {};
+  // Null if the state has no independent parts that `diff` could count instead of folding.
+  Result<std::unique_ptr<StateCensus>> (*make_census)(const ScanRequest& request) = nullptr;
+  // Makes a format whose views share what they learn about a store, for callers that open the same
+  // store repeatedly. Null if views have nothing to share.
+  std::unique_ptr<const Format> (*make_remembering)() = nullptr;
+  // Set only for a format whose paths are addresses.
+  OpenRemoteFiles open_remote_files = nullptr;
+
+  // Writing.
+
+  // Null if every difference from the catalogue is damage.
+  ExplainDifferences explain_backup_differences = nullptr;
+  // Null if the format does not store jobs.
+  const JobQueueFormat* job_queue = nullptr;
+};
+
+}  // namespace varve::model

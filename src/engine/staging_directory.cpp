@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/staging_directory.hpp"
 
+#include <utility>
 #include <vector>
 
 #include "engine/tree_walk.hpp"
@@ -15,28 +16,44 @@ namespace {
 constexpr std::string_view k_staging_lock_name = "~lock";
 constexpr std::size_t k_staging_random_bytes = 6;
 
-StagingWatcher g_staging_watcher = nullptr;
+constexpr std::string_view k_staging_infix = ".varve-partial-";
 
-void tell_watcher(const char* path) {
-  if (g_staging_watcher != nullptr) {
-    g_staging_watcher(path);
+StagingWatcher g_staging_watcher = nullptr;
+bool g_staging_is_watched = false;  // only used with a watcher
+
+// The lock file is created if it is missing, which stops an owner that has not got that far.
+bool release_if_abandoned(io::Directory& parent, const std::string& name,
+                          const std::string& target) {
+  const auto staging = parent.open_directory(name);
+  if (!staging) {
+    return false;
+  }
+  const auto lock = (*staging)->open_file(k_staging_lock_name, io::OpenMode::create);
+  if (!lock || !(*lock)->lock(io::LockKind::exclusive)) {
+    return false;
+  }
+  const auto note = SwapNote::read(**staging);
+  return !note || note->settle(parent, target);
+}
+
+void remove_abandoned(io::Directory& parent, const std::string& target) {
+  for (const auto& entry : parent.list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (!is_staging_directory_name(entry.name)) {
+      continue;
+    }
+    const std::string owner = entry.name.substr(1, entry.name.rfind(k_staging_infix) - 1);
+    // Earlier releases staged a `salvage --replace` under the name of the kept original.
+    if ((owner == target || owner.starts_with(target + ".before-salvage-")) &&
+        release_if_abandoned(parent, entry.name, owner)) {
+      remove_tree(parent, entry.name);
+    }
   }
 }
 
-// Without a lock file that can be taken, nothing shows that the directory's owner has ended.
-bool is_abandoned(const io::Directory& parent, const std::string& name) {
-  const auto lock =
-      open_file_below(parent, io::join(name, k_staging_lock_name), io::OpenMode::read_write);
-  return lock && (*lock)->lock(io::LockKind::exclusive);
-}
-
-void remove_abandoned(io::Directory& parent, const std::string& prefix) {
-  for (const auto& entry : parent.list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (entry.name.starts_with(prefix) &&
-        entry.name.size() == prefix.size() + 2 * k_staging_random_bytes &&
-        is_abandoned(parent, entry.name)) {
-      remove_tree(parent, entry.name);
-    }
+void stop_watching(bool& watched) {
+  if (std::exchange(watched, false)) {
+    g_staging_watcher(nullptr);
+    g_staging_is_watched = false;
   }
 }
 
@@ -44,18 +61,34 @@ void remove_abandoned(io::Directory& parent, const std::string& prefix) {
 
 void watch_staging(StagingWatcher watcher) { g_staging_watcher = watcher; }
 
+bool is_staging_directory_name(std::string_view name) {
+  const std::size_t suffix_bytes = k_staging_infix.size() + 2 * k_staging_random_bytes;
+  return name.size() > suffix_bytes && name.starts_with('.') &&
+         name.substr(name.size() - suffix_bytes).starts_with(k_staging_infix);
+}
+
+void StagingDirectory::clear_abandoned(io::FileSystem& files, const std::string& target) {
+  const io::SplitPath split = io::split_path(target);
+  if (const auto parent = files.open_directory(split.parent)) {
+    remove_abandoned(**parent, split.name);
+  }
+}
+
 Result<std::unique_ptr<StagingDirectory>> StagingDirectory::create(io::FileSystem& files,
                                                                    io::Environment& environment,
                                                                    const std::string& target) {
   const io::SplitPath split = io::split_path(target);
-  const std::string prefix = '.' + split.name + ".varve-partial-";
+  const std::string prefix = '.' + split.name + std::string(k_staging_infix);
   std::unique_ptr<StagingDirectory> out(new StagingDirectory());
   out->target_name_ = split.name;
   VARVE_ASSIGN(out->parent_, files.open_directory(split.parent));
-  remove_abandoned(*out->parent_, prefix);
+  remove_abandoned(*out->parent_, split.name);
   const std::string name = io::staging_name(environment, prefix, "", k_staging_random_bytes);
   out->path_ = io::join(split.parent, name);
-  tell_watcher(out->path_.c_str());
+  if (g_staging_watcher != nullptr && !g_staging_is_watched) {
+    out->watched_ = g_staging_is_watched = true;
+    g_staging_watcher(out->path_.c_str());
+  }
   VARVE_TRY(out->parent_->make_directory(name, 0700));
   out->name_ = name;
   VARVE_ASSIGN(out->directory_, out->parent_->open_directory(name));
@@ -70,13 +103,16 @@ Result<std::unique_ptr<StagingDirectory>> StagingDirectory::create(io::FileSyste
 }
 
 StagingDirectory::~StagingDirectory() {
+  if (!settle()) {
+    return;  // the next run needs the note
+  }
   lock_.reset();  // NFS cannot remove a directory that contains an open file
   directory_.reset();
   // The second round catches what a transient error left.
   for (int round = 0; round < 2 && !name_.empty(); ++round) {
     remove_tree(*parent_, name_);
   }
-  tell_watcher(nullptr);
+  stop_watching(watched_);
 }
 
 Result<void> StagingDirectory::move_out(std::string_view name, std::string_view suffix) {
@@ -86,6 +122,37 @@ Result<void> StagingDirectory::move_out(std::string_view name, std::string_view 
 Result<void> StagingDirectory::publish(std::string_view name) {
   VARVE_TRY(move_out(name));
   return parent_->sync();
+}
+
+Result<void> StagingDirectory::swap_in(const std::string& name, const std::string& aside,
+                                       bool keep_old) {
+  VARVE_ASSIGN(const io::FileIdentity old, parent_->identity_of(target_name_));
+  VARVE_ASSIGN(const io::FileIdentity made, directory_->identity_of(name));
+  const SwapNote note{old.inode, made.inode, keep_old, aside};
+  VARVE_TRY(note.write(*directory_, *parent_));
+  stop_watching(watched_);  // a signal must not remove the note
+  swap_ = note;
+  auto swapped = note.swap(*directory_, name, *parent_, target_name_);
+  if (!swapped) {
+    if (!settle()) {
+      swapped.error().message += "; run the command again, which completes the clean-up";
+    }
+    return swapped;
+  }
+  if (swapped = parent_->sync(); !swapped) {
+    swap_.reset();
+    swapped.error().message +=
+        "; it was replaced, but a crash may undo that, so the old content is kept as " + aside;
+  }
+  return swapped;
+}
+
+Result<void> StagingDirectory::settle() {
+  if (swap_) {
+    VARVE_TRY(swap_->settle(*parent_, target_name_));
+    swap_.reset();
+  }
+  return {};
 }
 
 }  // namespace varve::model

@@ -10,20 +10,27 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "engine/swap_note.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::model {
 
 // Receives the path of a staging directory before it is created, and null once it is gone; the path
-// is valid until then. For programs that make one copy at a time. Set it before starting threads.
+// is valid until then. One that is nested in another is not reported. For programs that make one
+// copy at a time. Set it before starting threads.
 using StagingWatcher = void (*)(const char* path);
 void watch_staging(StagingWatcher watcher);
 
+bool is_staging_directory_name(std::string_view name);
+
 class StagingDirectory {
  public:
+  // Removes what killed runs for `target` left, and settles their swaps. Best effort.
+  static void clear_abandoned(io::FileSystem& files, const std::string& target);
   // The parent of `target` must exist.
   static Result<std::unique_ptr<StagingDirectory>> create(io::FileSystem& files,
                                                           io::Environment& environment,
@@ -40,6 +47,11 @@ class StagingDirectory {
   Result<void> move_out(std::string_view name, std::string_view suffix = {});
   // Moves `name` out as the target itself and makes all moves durable.
   Result<void> publish(std::string_view name);
+  // Durably puts `name` in the place of the existing target, which is renamed to `aside`. A failed
+  // swap is undone, unless the message says otherwise.
+  Result<void> swap_in(const std::string& name, const std::string& aside, bool keep_old);
+  // After swap_in(): removes the old content unless it is kept. The destructor does so too.
+  Result<void> settle();
 
  private:
   StagingDirectory() = default;
@@ -50,6 +62,8 @@ class StagingDirectory {
   std::unique_ptr<io::Directory> parent_;
   std::unique_ptr<io::Directory> directory_;
   std::unique_ptr<io::File> lock_;
+  std::optional<SwapNote> swap_;  // until it is settled
+  bool watched_ = false;
 };
 
 }  // namespace varve::model

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 
 namespace varve::model {
@@ -55,6 +56,9 @@ class Surveyor {
   }
 
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
+    if (entry.is_file() && entry.name == io::k_reserve_name) {
+      return {};  // holds no data, and the copy's writer makes its own
+    }
     VARVE_ASSIGN(const Treatment treatment,
                  inside_aside ? Treatment{Treatment::aside} : rule_(entry));
     const Treatment::Kind kind = treatment.kind;

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/replace_whole.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "engine/staging_directory.hpp"
+#include "engine/tree_walk.hpp"
+#include "io/join.hpp"
+#include "io/take_after.hpp"
+
+namespace varve::model {
+
+namespace {
+
+constexpr std::string_view k_staged_name = "new";
+constexpr std::string_view k_kept_infix = ".before-";
+constexpr std::string_view k_time_pattern = "00000000T000000Z";
+
+// The directory at `path` by a path whose last component is its own name, not "." or a link.
+Result<std::string> own_path(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath split = io::split_path(path);
+  const auto directory = files.identity_of(path);
+  if (!directory || directory->type != io::FileType::directory) {
+    return path;
+  }
+  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+  if (const auto named = parent->identity_of(split.name); named && named->same_object(*directory)) {
+    return path;
+  }
+  const std::string above = io::join(path, "..");
+  VARVE_ASSIGN(const auto real_parent, files.open_directory(above));
+  VARVE_ASSIGN(const auto entries, real_parent->list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.identity.same_object(*directory)) {
+      return io::join(above, entry.name);
+    }
+  }
+  return fail(ErrorCode::invalid_argument, "replace", "this directory cannot be renamed", path);
+}
+
+class WholeReplacement {
+ public:
+  WholeReplacement(io::FileSystem& files, io::Environment& environment,
+                   const Replacement& replacement)
+      : files_(files), environment_(environment), request_(replacement) {}
+
+  Result<Replaced> run() {
+    const auto on_staged = [this](const Replacement::Step& step) {
+      return step ? step(staged_path()) : Result<void>();
+    };
+    SafeChange change;
+    change.check = [this] { return check(); };
+    change.build = [&]() -> Result<void> {
+      VARVE_ASSIGN(staging_, StagingDirectory::create(files_, environment_, path_));
+      return on_staged(request_.build);
+    };
+    change.verify = [&] { return on_staged(request_.verify); };
+    change.swap = [this] { return swap(); };
+    change.remove = [this](const Removal&) { return staging_->settle(); };  // all at the first call
+    Replaced out;
+    VARVE_ASSIGN(out.change, apply_change(change, request_.dry_run));
+    out.kept = kept_path();
+    return out;
+  }
+
+ private:
+  std::string staged_path() const { return io::join(staging_->path(), k_staged_name); }
+
+  std::string kept_path() const {
+    if (!occupied_ || request_.old != OldTarget::keep) {
+      return {};
+    }
+    return split_.parent == "." ? aside_ : io::join(split_.parent, aside_);
+  }
+
+  Result<std::vector<Removal>> check() {
+    VARVE_ASSIGN(path_, own_path(files_, request_.target));
+    split_ = io::split_path(path_);
+    VARVE_ASSIGN(parent_, files_.open_directory(split_.parent));
+    if (!request_.dry_run) {
+      StagingDirectory::clear_abandoned(files_, path_);
+    }
+    const auto old = parent_->identity_of(split_.name);
+    if (!old && old.error().system_errno == ENOENT) {
+      return {};
+    }
+    VARVE_TRY(old);
+    occupied_ = true;
+    if (old->type == io::FileType::directory) {
+      VARVE_ASSIGN(const io::FileIdentity above, parent_->identity());
+      if (old->device != above.device) {
+        return fail(ErrorCode::invalid_argument, "replace",
+                    "a mount point cannot be replaced atomically; name a directory inside it",
+                    request_.target);
+      }
+      VARVE_ASSIGN(old_directory_, parent_->open_directory(split_.name));
+      VARVE_ASSIGN(const auto entries, old_directory_->list());
+      occupied_ = !entries.empty();
+    }
+    if (occupied_ && request_.old == OldTarget::refuse) {
+      return fail_errno(EEXIST, "create", request_.target);
+    }
+    choose_aside_name();
+    if (!occupied_ || request_.old != OldTarget::remove) {
+      return {};
+    }
+    return old_directory_ ? old_files() : std::vector<Removal>{{split_.name, old->size_bytes}};
+  }
+
+  Result<std::vector<Removal>> old_files() const {
+    std::vector<Removal> out;
+    const auto list = [&out](const TreeEntry& entry) {
+      if (!entry.is_directory()) {
+        out.push_back({entry.path, entry.identity.size_bytes});
+      }
+      return Treatment{Treatment::handled};
+    };
+    VARVE_TRY(survey_tree(*old_directory_, list, Unreadable::fail));
+    return out;
+  }
+
+  void choose_aside_name() {
+    std::string time;
+    base::append_rfc3339(time, environment_.now_us());
+    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+    time.resize(std::min(time.size(), k_time_pattern.size() - 1));
+    const std::string stem = (request_.old == OldTarget::keep ? "" : ".") + split_.name +
+                             std::string(k_kept_infix) + std::string(request_.verb) + '-' + time +
+                             'Z';
+    aside_ = stem;
+    for (int number = 2; parent_->identity_of(aside_) ||
+                         parent_->identity_of(aside_ + std::string(k_lost_and_found_suffix));
+         ++number) {
+      aside_ = stem + '-' + std::to_string(number);
+    }
+  }
+
+  Result<void> swap() {
+    VARVE_ASSIGN(const io::FileIdentity made, staging_->directory().identity_of(k_staged_name));
+    if (old_directory_ && made.type == io::FileType::directory) {
+      VARVE_ASSIGN(const auto directory, staging_->directory().open_directory(k_staged_name));
+      VARVE_TRY(io::take_after(*directory, *old_directory_));
+      VARVE_TRY(directory->sync());
+    }
+    if (request_.confirm) {
+      VARVE_TRY(request_.confirm(staged_path(), kept_path()));
+    }
+    if (occupied_) {
+      return staging_->swap_in(std::string(k_staged_name), aside_, request_.old == OldTarget::keep);
+    }
+    if (old_directory_) {
+      VARVE_TRY(parent_->remove_directory(split_.name));  // fails unless it is still empty
+    }
+    return staging_->publish(k_staged_name);
+  }
+
+  io::FileSystem& files_;
+  io::Environment& environment_;
+  const Replacement& request_;
+  std::string path_;
+  io::SplitPath split_;
+  std::unique_ptr<io::Directory> parent_;
+  std::unique_ptr<io::Directory> old_directory_;  // null if the target is absent or a file
+  bool occupied_ = false;                         // by anything but an empty directory
+  std::string aside_;
+  std::unique_ptr<StagingDirectory> staging_;
+};
+
+}  // namespace
+
+Result<Replaced> replace_whole(io::FileSystem& files, io::Environment& environment,
+                               const Replacement& replacement) {
+  return WholeReplacement(files, environment, replacement).run();
+}
+
+bool is_safety_copy(std::string_view name) {
+  if (is_staging_directory_name(name)) {
+    return true;
+  }
+  const std::size_t infix = name.rfind(k_kept_infix);
+  const std::size_t dash =
+      infix == std::string_view::npos ? infix : name.find('-', infix + k_kept_infix.size());
+  if (dash == std::string_view::npos) {
+    return false;
+  }
+  return std::ranges::equal(
+      name.substr(dash + 1, k_time_pattern.size()), k_time_pattern, [](char found, char pattern) {
+        return pattern == '0' ? found >= '0' && found <= '9' : found == pattern;
+      });
+}
+
+}  // namespace varve::model

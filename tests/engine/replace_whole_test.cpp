@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/replace_whole.hpp"
+
+#include <gmock/gmock.h>
+
+#include "base/bytes.hpp"
+#include "engine/staging_directory.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/publish.hpp"
+#include "tests/sim/crash.hpp"
+#include "tests/sim/fixed_environment.hpp"
+#include "tests/small_disk.hpp"
+
+namespace varve::model {
+namespace {
+
+using ::testing::ElementsAre;
+
+Result<void> write_version(io::FileSystem& files, const std::string& path, std::string_view text) {
+  VARVE_ASSIGN(const auto directory, files.make_directories(path));
+  return io::publish_bytes(*directory, "data", base::as_bytes(text), io::Replace::no_under_lock,
+                           io::system_environment());
+}
+
+Replacement new_version(io::FileSystem& files, const std::string& target, OldTarget old) {
+  return {.target = target, .old = old, .build = [&files](const std::string& staged) {
+            return write_version(files, staged, "new");
+          }};
+}
+
+// "NAME=CONTENT" for each entry of /d.
+std::string versions_in(io::SimulatedFileSystem& files) {
+  auto entries = files.open_directory("/d").value()->list().value();
+  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+  std::string out;
+  for (const io::DirectoryEntry& entry : entries) {
+    const auto bytes = files.get("/d/" + entry.name + "/data").value_or(base::Bytes());
+    out += entry.name + '=' + std::string(base::as_text(bytes)) + ' ';
+  }
+  return out;
+}
+
+TEST(ReplaceWhole, AfterAnyCrashTheNextRunLeavesOnlyTheOldOrTheNew) {
+  for (const io::Mount mount : {io::Mount::local, io::Mount::nfs}) {
+    for (const OldTarget old : {OldTarget::keep, OldTarget::remove}) {
+      io::SimulatedFileSystem::Options options;
+      options.mount = mount;
+      io::SimulatedFileSystem files(options);
+      io::FixedEnvironment environment;
+      ASSERT_TRUE(write_version(files, "/d/s", "old"));
+      files.settle();
+      ASSERT_TRUE(replace_whole(files, environment, new_version(files, "/d/s", old)));
+      const std::string done =
+          old == OldTarget::keep ? "s=new s.before-replace-20240101T000000Z=old " : "s=new ";
+      EXPECT_EQ(versions_in(files), done);
+      io::CrashOptions crashes;
+      crashes.max_candidates = 1500;
+      const auto report = for_each_crash(files.recording(), crashes, [&](const auto& state) {
+        const auto after = state.restart(options);
+        EXPECT_TRUE(mount != io::Mount::local || after->identity_of("/d/s/data"));
+        StagingDirectory::clear_abandoned(*after, "/d/s");
+        EXPECT_THAT(versions_in(*after), ::testing::AnyOf("s=old ", done))
+            << to_text(state.selection);
+        return !::testing::Test::HasFailure();
+      });
+      EXPECT_GT(report.states, 20U);
+    }
+  }
+}
+
+TEST(ReplaceWhole, AFailedVerificationKeepsTheOldAndADryRunNamesWhatGoes) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  ASSERT_TRUE(write_version(files, "/d/s", "old"));
+  Replacement replacement = new_version(files, "/d/s", OldTarget::remove);
+  replacement.verify = [](const std::string&) { return fail(ErrorCode::damaged, "check", "no"); };
+  EXPECT_EQ(replace_whole(files, environment, replacement).error().reason, "check");
+  replacement.dry_run = true;
+  EXPECT_THAT(replace_whole(files, environment, replacement).value().change.removed,
+              ElementsAre(::testing::Field(&Removal::file, "data")));
+  const Replacement unforced = new_version(files, "/d/s", OldTarget::refuse);
+  EXPECT_EQ(replace_whole(files, environment, unforced).error().system_errno, EEXIST);
+  EXPECT_EQ(versions_in(files), "s=old ");
+}
+
+TEST(ReplaceWhole, ALinkStandsForItsDirectory) {
+  const test::ScratchDirectory scratch;
+  io::FileSystem& files = io::posix_file_system();
+  ASSERT_TRUE(write_version(files, scratch / "volume/s", "old"));
+  test::fs::create_directory_symlink("volume/s", scratch / "link");
+  const auto replaced = replace_whole(files, io::system_environment(),
+                                      new_version(files, scratch / "link", OldTarget::remove));
+  ASSERT_TRUE(replaced) << replaced.error().text();
+  EXPECT_TRUE(test::fs::is_symlink(scratch / "link"));
+  EXPECT_EQ(test::read_file(scratch / "link/data"), "new");
+}
+
+TEST(ReplaceWhole, RecognisesItsOwnNamesOnly) {
+  for (const char* name : {"61.before-salvage-20240101T000000Z", ".s.varve-partial-0123456789ab",
+                           "s.before-restore-20240101T000000Z-2.lost+found"}) {
+    EXPECT_TRUE(is_safety_copy(name)) << name;
+  }
+  for (const char* name : {"61", "s.before-salvage-", "s.before-the-migration", ".before-"}) {
+    EXPECT_FALSE(is_safety_copy(name)) << name;
+  }
+}
+
+TEST(DiskReserve, IsSpentOnAFullDiskAndTakenAgain) {
+  VARVE_ON_SMALL_DISK(1 << 20);
+  constexpr std::size_t k_bytes = 64 << 10;
+  const auto home = io::posix_file_system().open_directory(test::small_disk()).value();
+  ASSERT_TRUE(io::hold_reserve(*home, k_bytes));
+  test::fill_small_disk();
+  EXPECT_TRUE(io::is_out_of_space(io::hold_reserve(*home, 2 * k_bytes).error()));
+  const auto write_and_remove = [&](std::size_t bytes) {
+    return io::with_reserve(*home, bytes, [&]() -> Result<void> {
+      VARVE_ASSIGN(auto staged, io::StagedFile::create(*home, "step"));
+      return staged.file().write_at(base::Bytes(bytes), 0);
+    });
+  };
+  EXPECT_TRUE(write_and_remove(k_bytes));
+  EXPECT_EQ(io::free_bytes(*home), 0U);
+  EXPECT_THAT(write_and_remove(k_bytes + 8192).error().message,
+              ::testing::HasSubstr("free at least 8192 bytes"));
+  EXPECT_EQ(io::release_reserve(*home).value(), k_bytes);
+}
+
+}  // namespace
+}  // namespace varve::model

@@ -161,7 +161,33 @@ Result<void> StreamTail::look() {
     const std::lock_guard lock(mutex_);
     segments_ = segments;
   }
-  return read_on(*segments);
+  auto read = read_on(*segments);
+  // Last, because a replaced file is first read to its end through the old handle.
+  if (before) {
+    drop_rewritten(*before, *segments);
+  }
+  return read;
+}
+
+// Forgets the kept blocks of segments that were replaced or removed, and all earlier ones. Their
+// rows may have been deleted, so clients must read what the files contain now.
+void StreamTail::drop_rewritten(const std::vector<StreamSegment>& before,
+                                const std::vector<StreamSegment>& now) {
+  std::uint64_t stale_below = 0;
+  for (const StreamSegment& old : before) {
+    const auto found = std::ranges::lower_bound(now, old.number, {}, &StreamSegment::number);
+    const bool same = found != now.end() && found->number == old.number &&
+                      (old.believed ? unchanged(old.identity, found->identity)
+                                    : old.identity.same_object(found->identity));
+    if (!same) {
+      stale_below = std::max(stale_below, old.believed ? old.header.max_seq + 1 : next_seq_.load());
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  kept_from_ = std::max(kept_from_, std::min(stale_below, next_seq_.load()));
+  while (!kept_.empty() && kept_.front()->last_seq < kept_from_) {
+    kept_.pop_front();
+  }
 }
 
 // Whether the archive still has what was read. If not, it is another one, or an older copy.

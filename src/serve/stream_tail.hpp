@@ -89,6 +89,8 @@ class StreamTail {
   Result<void> open_segment(const StreamSegment& segment);
   void take_up(const StreamSegment& segment, std::shared_ptr<jss::OpenSegment> opened);
   void publish(std::shared_ptr<LiveBlock> block, std::uint64_t first_seq);
+  void drop_rewritten(const std::vector<StreamSegment>& before,
+                      const std::vector<StreamSegment>& now);
   void note(const Result<void>& looked);
 
   StreamArchive archive_;

@@ -380,11 +380,15 @@ TEST(StreamSession, RowsThatClientsCannotParseAreSkippedAndCounted) {
                 {jss::Kind::create, "\xa0", "\xff"},
                 {jss::Kind::account, "\xff"},
                 {jss::Kind::remove, "\xff"},
+                {jss::Kind::create, "\xa1\x61v\x1b\x80\x01\x01\x01\x01\x01\x01\x01"},
+                {jss::Kind::create, "\xa1\x61v\x3b\x80\x01\x01\x01\x01\x01\x01\x01"},
+                {jss::Kind::create, "\xa1\x61v\x3b\x7f\xff\xff\xff\xff\xff\xff\xff"},
+                {jss::Kind::create, "\xa1\x65$link\x61x"},
                 {jss::Kind::update, "\xa0"}};
   for (const StreamVersion version : {v1, v2}) {
     TestArchive archive;
     const auto service = open_service(archive.path);
-    FakeClient live(*service, version, "", 3);
+    FakeClient live(*service, version, "", 5);
     for (const auto& row : k_rows) {
       jss::Event event;
       event.kind = static_cast<std::uint8_t>(row.kind);
@@ -395,13 +399,13 @@ TEST(StreamSession, RowsThatClientsCannotParseAreSkippedAndCounted) {
     }
     ASSERT_TRUE(archive.writer->flush());
     const auto restarted = open_service(archive.path);
-    FakeClient replay(*restarted, version, "cursor=1", 3);
+    FakeClient replay(*restarted, version, "cursor=1", 5);
     for (FakeClient* client : {&live, &replay}) {
       client->join();
-      EXPECT_EQ(seqs_of(client->socket), (std::vector<std::uint64_t>{1, 7, 8}));
+      EXPECT_EQ(seqs_of(client->socket), (std::vector<std::uint64_t>{1, 7, 10, 11, 12}));
     }
-    EXPECT_EQ(service->counters(version).skipped, 5U);
-    EXPECT_EQ(restarted->counters(version).skipped, 5U);
+    EXPECT_EQ(service->counters(version).skipped, 7U);
+    EXPECT_EQ(restarted->counters(version).skipped, 7U);
   }
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <utility>
 
 #include "base/escaped_text.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"
@@ -14,10 +15,12 @@ namespace {
 
 // Writes JSON into the spare capacity of a string, which grows by doubling. Its Out is the place
 // behind what is written.
+template <bool Reversible>
 class JsonHandler {
  public:
   using Out = char*;
-  static constexpr bool k_for_json = true;
+  static constexpr bool k_for_json = Reversible;
+  bool beyond_int64 = false;  // noted only if the JSON need not be reversible
 
   explicit JsonHandler(std::string& out) : out_(out), size_before_(out.size()) {
     open(out_.capacity());
@@ -56,6 +59,9 @@ class JsonHandler {
   }
   char* integer(char* to, bool negative, std::uint64_t magnitude) {
     constexpr std::size_t k_digits = 21;
+    if constexpr (!Reversible) {
+      beyond_int64 = beyond_int64 || !std::in_range<std::int64_t>(magnitude);
+    }
     if (negative && magnitude == std::numeric_limits<std::uint64_t>::max()) {
       return literal(to, "-18446744073709551616");
     }
@@ -180,18 +186,30 @@ std::optional<Fault> look(base::ByteSpan payload, Handler& handler) {
   return DagCborWalk(payload, handler).run(fine);
 }
 
-}  // namespace
-
-std::optional<Fault> append_dag_cbor_json(std::string& out, base::ByteSpan payload) {
-  JsonHandler handler(out);
+template <bool Reversible>
+std::optional<Fault> append_json(std::string& out, base::ByteSpan payload) {
+  JsonHandler<Reversible> handler(out);
   char* to = handler.start();
   auto fault = DagCborWalk(payload, handler).run(to);
+  if (!fault && handler.beyond_int64) {
+    fault = Fault{k_cbor_integer, 0, {}, {}};
+  }
   if (fault) {
     handler.give_up();
   } else {
     handler.finish(to);
   }
   return fault;
+}
+
+}  // namespace
+
+std::optional<Fault> append_dag_cbor_json(std::string& out, base::ByteSpan payload) {
+  return append_json<true>(out, payload);
+}
+
+std::optional<Fault> append_dag_cbor_for_clients(std::string& out, base::ByteSpan payload) {
+  return append_json<false>(out, payload);
 }
 
 std::optional<Fault> check_dag_cbor(base::ByteSpan payload) {

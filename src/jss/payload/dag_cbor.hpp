@@ -16,7 +16,13 @@ namespace varve::jss {
 // the payload's start) `out` is as it was. An empty payload is a fault: the caller prints null.
 std::optional<Fault> append_dag_cbor_json(std::string& out, base::ByteSpan payload);
 
-// The same check without the JSON.
+// The JSON that a Jetstream server sends. It differs in two cases: a map whose only key is a
+// literal
+// "$link" or "$bytes" is printed as it is, and an integer outside the signed 64-bit range is a
+// fault.
+std::optional<Fault> append_dag_cbor_for_clients(std::string& out, base::ByteSpan payload);
+
+// The check of append_dag_cbor_json() without the JSON.
 std::optional<Fault> check_dag_cbor(base::ByteSpan payload);
 
 // True if the payload is the map of an account row that says that the account was deleted: `active`

@@ -43,6 +43,8 @@ inline constexpr const char* k_cbor_utf8 = "cbor-utf8";
 inline constexpr const char* k_cbor_depth = "cbor-depth";
 // Strict, but {"$link": text} and {"$bytes": text} would be read back as a link and as bytes.
 inline constexpr const char* k_cbor_ambiguous = "cbor-ambiguous-json";
+// Strict, but AT Protocol integers are signed and have 64 bits.
+inline constexpr const char* k_cbor_integer = "cbor-integer-range";
 
 // Items inside this many containers are looked at; deeper ones are refused.
 inline constexpr std::size_t k_max_cbor_depth = 256;

@@ -28,7 +28,8 @@ void integer_member(std::string& out, std::string_view key, Integer value) {
 
 // The payload under `key` (null if it is empty), or its bytes under "payload". True if it was
 // decoded.
-bool payload_member(std::string& out, std::string_view key, base::ByteSpan payload) {
+bool payload_member(std::string& out, std::string_view key, base::ByteSpan payload,
+                    bool for_clients) {
   const std::size_t size_before = out.size();
   out += ",\"";
   out += key;
@@ -37,7 +38,7 @@ bool payload_member(std::string& out, std::string_view key, base::ByteSpan paylo
     out += "null";
     return false;
   }
-  if (!append_dag_cbor_json(out, payload)) {
+  if (!(for_clients ? append_dag_cbor_for_clients : append_dag_cbor_json)(out, payload)) {
     return true;
   }
   out.resize(size_before);
@@ -53,9 +54,10 @@ std::string_view operation_of(std::uint8_t kind) {
 
 // The members of a commit that both streams share, the first without its comma. `did` stands among
 // them in the v2 stream only. Returns whether the payload was decoded.
-bool commit_members(std::string& out, const Event& event, bool v2) {
+bool commit_members(std::string& out, const Event& event, bool v2, bool for_clients) {
   std::string record;
-  const bool decoded = !event.payload.empty() && payload_member(record, "record", event.payload);
+  const bool decoded =
+      !event.payload.empty() && payload_member(record, "record", event.payload, for_clients);
   const std::size_t from = out.size();
   if (decoded) {
     out += ",\"cid\":\"";
@@ -94,14 +96,15 @@ void append_stream_v2(std::string& out, const Event& event, bool* malformed) {
       "\"$type\":\"network.bsky.jetstream.subscribeEvents#";
   if (is_commit(event.kind)) {
     out += "commit\",";
-    note_malformed(event, commit_members(out, event, true), malformed);
+    note_malformed(event, commit_members(out, event, true, malformed != nullptr), malformed);
     integer_member(out, "seq", event.seq);
   } else {
     const std::string_view name = k_kind_names[event.kind];
     out += name;
     out += '"';
     text_member(out, "did", event.did);
-    note_malformed(event, payload_member(out, name, event.payload), malformed);
+    note_malformed(event, payload_member(out, name, event.payload, malformed != nullptr),
+                   malformed);
     integer_member(out, "seq", event.seq);
   }
   out += ",\"time\":\"";
@@ -127,10 +130,11 @@ bool append_stream_v1(std::string& out, const Event& event, bool* malformed) {
   const std::string_view name = commit ? "commit" : k_kind_names[event.kind];
   if (commit) {
     out += ",\"commit\":{";
-    note_malformed(event, commit_members(out, event, false), malformed);
+    note_malformed(event, commit_members(out, event, false, malformed != nullptr), malformed);
     out += '}';
   } else {
-    note_malformed(event, payload_member(out, name, event.payload), malformed);
+    note_malformed(event, payload_member(out, name, event.payload, malformed != nullptr),
+                   malformed);
   }
   integer_member(out, "cursor", event.seq);
   text_member(out, "did", event.did);

@@ -11,7 +11,8 @@ namespace varve::jss {
 // Appends the row as a subscribeEvents frame, without a line end. A payload that is not strict
 // DAG-CBOR appears as "payload":{"$bytes":...} in place of what it would have become. If given,
 // `malformed` is set to whether clients would reject the frame: for such a payload, a create or
-// update without a record, or a name that is not UTF-8. A delete needs no payload.
+// update without a record, or a name that is not UTF-8. A delete needs no payload. The payload is
+// then rendered by append_dag_cbor_for_clients().
 void append_stream_v2(std::string& out, const Event& event, bool* malformed = nullptr);
 
 // Appends the row as a legacy /subscribe frame. That stream leaves out syncs and resynced creates:

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "arena/codec/codec.hpp"
+#include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/commands/backup.hpp"
 #include "arena/commands/explain_member.hpp"
@@ -146,8 +147,8 @@ class ArenaFormat final
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
   const model::FormatDescriptor& descriptor() const override {
-    static const model::FormatDescriptor described{.explain_backup_differences =
-                                                       explain_backup_differences};
+    static const model::FormatDescriptor described{
+        .entries = k_entries, .explain_backup_differences = explain_backup_differences};
     return described;
   }
   std::string_view key_help() const override {

@@ -82,8 +82,18 @@ Result<std::unique_ptr<io::File>> open_member(io::FileSystem& files, const CopyR
   return open_file_below(*root, member.path, io::OpenMode::read);
 }
 
+Result<void> add_later_members(CopyRequest& request, Omissions& omissions) {
+  if (!request.add_later) {
+    return {};
+  }
+  request.left_behind.clear();
+  VARVE_TRY(std::exchange(request.add_later, nullptr)(request));
+  std::ranges::move(request.left_behind, std::back_inserter(omissions.left_behind));
+  return {};
+}
+
 // Writes everything into `root` and makes it durable.
-Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, const CopyRequest& request,
+Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& request,
                                          std::int64_t now_us, io::Directory& root,
                                          Omissions& omissions) {
   TreeCopy tree(root, omissions);
@@ -94,7 +104,14 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, const CopyReques
     }
   }
   std::vector<CataloguedFile> copied;
-  for (const CopyMember& member : request.members) {
+  for (std::size_t next = 0;; ++next) {
+    if (next == request.members.size()) {
+      VARVE_TRY(add_later_members(request, omissions));
+    }
+    if (next == request.members.size()) {
+      break;
+    }
+    const CopyMember& member = request.members[next];
     const std::string path = target_path_of(request, member);
     VARVE_ASSIGN(auto file, tree.copy(open_member(files, request, member), member, path));
     if (!file) {
@@ -114,8 +131,7 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, const CopyReques
   return copied;
 }
 
-Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files,
-                                                     const CopyRequest& request,
+Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files, CopyRequest& request,
                                                      io::Environment& environment,
                                                      Omissions& omissions) {
   VARVE_ASSIGN(const auto staging, StagingDirectory::create(files, environment, request.target));
@@ -162,7 +178,7 @@ Result<WriteReport> retry_while_changing(const std::function<Result<WriteReport>
   }
 }
 
-Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest& request,
+Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest request,
                                         const WriteRequest& write) {
   VARVE_TRY(io::refuse_existing(files, request.target));
   io::Environment& environment =
@@ -172,6 +188,7 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest
   Omissions omissions{request.left_behind, {}};
   if (write.dry_run) {
     VARVE_TRY(files.open_directory(io::split_path(request.target).parent));
+    VARVE_TRY(add_later_members(request, omissions));
     for (const CopyMember& member : request.members) {
       report.actions.push_back({target_path_of(request, member), "copy", 0,
                                 member.content ? member.content->size() : member.length});

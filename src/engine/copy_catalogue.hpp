@@ -37,6 +37,9 @@ struct CopyRequest {
   std::vector<CopyMember> members;       // copied in this order
   std::string target;                    // must not exist; its parent must
   Json detail = Json::object();          // the format's own words for the catalogue
+  // If set: called once `members` are copied, to append more of them. For a log whose end must be
+  // fixed after the files that describe it were copied.
+  std::function<Result<void>(CopyRequest& request)> add_later = {};
   // If set: asked when all is copied. An error means that the copy is worth nothing, and drops it.
   std::function<Result<void>()> confirm = {};
   // If set: applied to each copied file that is not foreign. What it returns, unless empty, is the
@@ -59,7 +62,7 @@ Result<WriteReport> retry_while_changing(const std::function<Result<WriteReport>
 // a member is shorter than its length or another object by now; what reading and writing gives.
 // The copy is built in a StagingDirectory. The detail of the report and of the catalogue lists the
 // Omissions. With `dry_run` nothing is written.
-Result<WriteReport> copy_with_catalogue(io::FileSystem& files, const CopyRequest& request,
+Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest request,
                                         const WriteRequest& write);
 
 }  // namespace varve::model

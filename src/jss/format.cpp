@@ -12,6 +12,7 @@
 #include "jss/commands/backup.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/archive_memory.hpp"
+#include "jss/read/server_directory.hpp"
 #include "jss/state/census.hpp"
 #include "model/descriptor.hpp"
 
@@ -144,6 +145,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
   const model::FormatDescriptor& descriptor() const override {
     static const model::FormatDescriptor described{
         .may_be_one_file = true,
+        .entries = k_entries,
         .sql = {k_queries, k_prefix_filters, k_state_key},
         .make_census = make_census,
         .make_remembering = remembering_format,

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "model/entries.hpp"
 #include "model/sql_names.hpp"
 #include "varve/store.hpp"
 
@@ -31,6 +32,8 @@ struct FormatDescriptor {
   // A foreign file or directory among a store's own makes it a damaged store.
   bool owns_directory = false;
   bool may_be_one_file = false;
+  // What each entry of a store's directory is. Empty if a store is always one file.
+  EntryRules entries = {};
 
   // Reading.
 

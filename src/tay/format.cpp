@@ -9,6 +9,7 @@
 
 #include "engine/writable_format.hpp"
 #include "model/descriptor.hpp"
+#include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/backup.hpp"
 #include "tay/commands/explain_member.hpp"
@@ -45,6 +46,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
     static constexpr model::NamedQuery k_queries[] = {{"schedules", ""}};
     static const model::FormatDescriptor described{
         .owns_directory = true,
+        .entries = k_entries,
         .sql = {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key},
         .explain_backup_differences = explain_backup_differences,
         .job_queue = this};

@@ -2,15 +2,12 @@
 #include "arena/commands/store_entries.hpp"
 
 #include <algorithm>
-#include <array>
+
+#include "arena/codec/entries.hpp"
 
 namespace varve::arena {
 
 namespace {
-
-// Rebuilt from the journal (section 12).
-constexpr std::array<std::string_view, 4> k_cache_prefixes = {"documents.text", "indices.json",
-                                                              "nsg_index", "ivf_index"};
 
 bool is_file_or_sidecar(std::string_view name, std::string_view file) {
   return name == file || (name.starts_with(file) && name.substr(file.size()) == k_sidecar_suffix);
@@ -23,17 +20,20 @@ bool is_generation(const StoreMap& map, const std::string& path) {
 }
 
 EntryRole role_in_root(const std::string& name) {
-  if (name == k_lock_name) {
-    return EntryRole::lock;
-  }
   if (is_file_or_sidecar(name, k_schema_name)) {
     return EntryRole::schema;
   }
   if (name == k_salt_name || name == k_master_key_name || name == k_key_check_name) {
     return EntryRole::key;
   }
-  const auto begins_name = [&](std::string_view prefix) { return name.starts_with(prefix); };
-  return std::ranges::any_of(k_cache_prefixes, begins_name) ? EntryRole::cache : EntryRole::unknown;
+  switch (model::kind_of(k_entries, name)) {
+    case model::EntryKind::lock:
+      return EntryRole::lock;
+    case model::EntryKind::cache:
+      return EntryRole::cache;
+    default:
+      return EntryRole::unknown;
+  }
 }
 
 EntryRole role_in_log(const StoreMap& map, const model::TreeEntry& entry) {
@@ -66,8 +66,12 @@ std::string live_entry(const StoreMap& map, std::string_view name) {
 EntryRole role_of(const StoreMap& map, const model::TreeEntry& entry) {
   const bool in_arena = entry.path == arena_entry(map, entry.name);
   if (entry.is_directory()) {
-    if (entry.parent.empty() && entry.name.starts_with(k_compaction_prefix)) {
+    const model::EntryKind kind = model::kind_of(k_entries, entry.name);
+    if (entry.parent.empty() && kind == model::EntryKind::temporary) {
       return EntryRole::temporary;
+    }
+    if (entry.parent.empty() && kind == model::EntryKind::cache) {
+      return EntryRole::cache;
     }
     const bool is_arena = !map.store_is_arena && entry.path == k_arena_directory;
     return is_arena || is_generation(map, entry.path) ? EntryRole::log_directory

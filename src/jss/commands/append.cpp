@@ -13,6 +13,7 @@
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/stream_line.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/read/server_directory.hpp"
 #include "model/options.hpp"
 
 namespace varve::jss {
@@ -148,6 +149,10 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   WriteReport report;
   report.dry_run = request.dry_run;
   const bool single = path.ends_with(k_name_suffix);
+  std::unique_ptr<io::File> server_lock;
+  if (!single) {
+    VARVE_ASSIGN(server_lock, lock_for_new_segments(files, path));
+  }
   if (request.dry_run) {
     const auto directory = files.open_directory(path);
     bool occupied = files.identity_of(path).has_value();

@@ -13,6 +13,7 @@
 #include "jss/commands/append.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/read/server_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "jss/write/compaction_note.hpp"
 
@@ -64,27 +65,32 @@ Result<std::string> segment_mark(const io::File& file) {
 
 // Whether the path, relative to an archive, is where a segment of it can be.
 bool is_segment_path(const std::string& path) {
-  const io::SplitPath split = io::split_path(path);
-  return segment_number(split.name) && (split.parent == "." || split.parent == "segments");
+  return segment_number(io::split_path(path).name) &&
+         model::kind_of(k_entries, path) == model::EntryKind::log;
 }
 
-Result<void> add_other_files(const Archive& archive, model::CopyRequest& out) {
+model::Treatment backup_treatment(const model::TreeEntry& entry) {
   using model::Treatment;
-  const std::string& first = archive.members().front().name;
-  const std::string home = first.contains('/') ? io::split_path(first).parent : "";
-  const auto rule = [&](const model::TreeEntry& entry) -> Treatment {
-    if (entry.parent != home || !entry.is_file()) {
-      return {Treatment::foreign};
+  if (entry.is_file() && is_temporary_name(entry.name) &&
+      model::kind_of(k_entries, entry.path) == model::EntryKind::temporary) {
+    return {Treatment::leave, "temporary"};
+  }
+  return {entry.is_file() && is_segment_path(entry.path) ? Treatment::handled : Treatment::foreign};
+}
+
+// The files of a server's databases, and its log folders. A database is copied file by file, which
+// gives a state that it can open only if it did no more meanwhile than extend its write-ahead log.
+std::vector<std::pair<std::string, std::uint64_t>> database_files(const model::TreeSurvey& survey) {
+  std::vector<std::pair<std::string, std::uint64_t>> out;
+  for (const model::TreeSurvey::Item& item : survey.items) {
+    const model::TreeEntry& entry = item.entry;
+    if (is_in_server_database(entry.path) ||
+        (entry.is_directory() && model::kind_of(k_entries, entry.path) == model::EntryKind::log)) {
+      const bool may_grow = entry.is_directory() || entry.name.ends_with(".log");
+      out.emplace_back(entry.path, may_grow ? 0 : entry.identity.size_bytes);
     }
-    if (is_temporary_name(entry.name)) {
-      return {Treatment::leave, "temporary"};
-    }
-    return {segment_number(entry.name) ? Treatment::handled : Treatment::foreign};
-  };
-  VARVE_ASSIGN(const auto root, archive.files().open_directory(archive.path()));
-  VARVE_ASSIGN(auto survey, model::survey_tree(*root, rule, model::Unreadable::leave));
-  out.add(std::move(survey));
-  return {};
+  }
+  return out;
 }
 
 // A writer appends to an active segment, seals it, or replaces a sealed one by another version.
@@ -108,31 +114,65 @@ Result<bool> is_newer_version(const model::ChangedBackup& backup,
   return listed.mark.empty() ? difference.bytes != listed.bytes : mark != listed.mark;
 }
 
+// Fixes the end of each log, and adds its segments.
+Result<void> add_segments(io::FileSystem& files, model::CopyRequest& copy) {
+  VARVE_ASSIGN(auto archive, Archive::open(files, copy.source_path));
+  VARVE_ASSIGN(auto logs, archive->other_logs());
+  logs.insert(logs.begin(), std::move(archive));
+  std::uint64_t segments = 0;
+  std::uint64_t active = 0;
+  for (const auto& log : logs) {
+    for (std::size_t i = 0; i < log->members().size(); ++i) {
+      VARVE_ASSIGN(model::CopyMember member, copy_member_of(*log, i, copy.left_behind));
+      active += log->members()[i].head.state == SegmentState::active ? 1 : 0;
+      ++segments;
+      copy.members.push_back(std::move(member));
+    }
+    if (log->replaced()) {
+      // Rows may be gone for newer ones that this look at the archive does not have.
+      return fail(ErrorCode::locked, "changed",
+                  "segments were rewritten during the backup; try again", copy.source_path);
+    }
+  }
+  copy.detail.set("segments", segments).set("active_segments", active);
+  return {};
+}
+
+// A server resumes from the position in its database. With an older one it fetches events again;
+// with a newer one it skips them for good. So everything else is copied before the logs' ends are
+// fixed.
 Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::string& path) {
   VARVE_ASSIGN(const auto archive, Archive::open(files, path));
-  const io::SplitPath split = io::split_path(path);
   model::CopyRequest copy;
   copy.format = "jss";
   copy.source_path = path;
   copy.single_file = !archive->is_directory();
-  copy.source_directory = copy.single_file ? split.parent : path;
+  copy.source_directory = copy.single_file ? io::split_path(path).parent : path;
   copy.store_name = model::copy_name(path, "archive");
-  std::uint64_t active = 0;
-  for (std::size_t i = 0; i < archive->members().size(); ++i) {
-    VARVE_ASSIGN(model::CopyMember member, copy_member_of(*archive, i, copy.left_behind));
-    active += archive->members()[i].head.state == SegmentState::active ? 1 : 0;
-    copy.members.push_back(std::move(member));
-  }
-  if (archive->replaced()) {
-    // Rows may be gone for newer ones that this look at the archive does not have.
-    return fail(ErrorCode::locked, "changed",
-                "segments were rewritten during the backup; try again", path);
-  }
-  copy.detail.set("segments", std::uint64_t{copy.members.size()}).set("active_segments", active);
   copy.mark = segment_mark;
-  if (archive->is_directory()) {
-    VARVE_TRY(add_other_files(*archive, copy));
+  if (copy.single_file) {
+    VARVE_TRY(add_segments(files, copy));
+    return copy;
   }
+  const auto survey_now = [&files, path]() -> Result<model::TreeSurvey> {
+    VARVE_ASSIGN(const auto root, files.open_directory(path));
+    return model::survey_tree(*root, backup_treatment, model::Unreadable::leave);
+  };
+  VARVE_ASSIGN(auto survey, survey_now());
+  copy.add_later = [&files, survey_now,
+                    before = database_files(survey)](model::CopyRequest& rest) -> Result<void> {
+    if (!before.empty()) {
+      VARVE_ASSIGN(const auto now, survey_now());
+      if (database_files(now) != before) {
+        return fail(ErrorCode::locked, "changed",
+                    "the server reorganised its database during the backup; try again, or stop "
+                    "the server",
+                    rest.source_path);
+      }
+    }
+    return add_segments(files, rest);
+  };
+  copy.add(std::move(survey));
   return copy;
 }
 
@@ -143,7 +183,7 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   return model::retry_while_changing([&]() -> Result<WriteReport> {
     VARVE_ASSIGN(model::CopyRequest copy, copy_request_of(files, path));
     copy.target = target;
-    return model::copy_with_catalogue(files, copy, request);
+    return model::copy_with_catalogue(files, std::move(copy), request);
   });
 }
 
@@ -154,7 +194,12 @@ Result<void> explain_backup_differences(model::ChangedBackup& backup) {
   VARVE_ASSIGN(const auto archive, Archive::open(backup.files, backup.path));
   const auto listed =
       std::ranges::count_if(backup.catalogue.files, is_segment, &model::ListedFile::path);
-  bool written = std::cmp_greater(archive->members().size(), listed);
+  VARVE_ASSIGN(const auto others, archive->other_logs());
+  std::size_t present = archive->members().size();
+  for (const auto& other : others) {
+    present += other->members().size();
+  }
+  bool written = std::cmp_greater(present, listed);
   for (model::Difference& difference : backup.differences) {
     if (is_segment(difference.listed.path)) {
       VARVE_ASSIGN(difference.by_writer, is_newer_version(backup, difference));

@@ -14,6 +14,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/salvage_choice.hpp"
+#include "jss/commands/salvage_log.hpp"
 #include "jss/commands/salvage_segment.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
@@ -400,96 +401,41 @@ class MemberSalvage {
   std::unique_ptr<SalvagedSegment> out_;
 };
 
-Result<SalvageReport> pass(io::FileSystem& files, const std::string& path,
-                           const SalvageRequest& request, FindingSink& sink,
-                           model::SalvageOutput* output) {
-  model::VerdictSink findings(&sink);
-  VARVE_ASSIGN(const auto archive, Archive::open(files, path));
-  SalvageReport report;
-  report.path = path;
-  report.format = "jss";
-  std::unique_ptr<io::Directory> directory;
-  std::string single_name;
-  if (output != nullptr) {
-    const io::SplitPath split = io::split_path(output->store_path());
-    single_name = split.name;
-    if (archive->is_directory()) {
-      VARVE_ASSIGN(directory, files.make_directories(output->store_path()));
-    } else {
-      VARVE_ASSIGN(directory, files.open_directory(split.parent));
-    }
-  }
-  Shared shared{request, report, findings, output, directory.get(), archive->is_directory()};
-  VARVE_ASSIGN(auto choices, choose_rows(*archive, request.max_memory_bytes));
+}  // namespace
+
+Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& request,
+                                  const SalvagePlace& place, SalvageReport& report,
+                                  model::VerdictSink& findings) {
+  Shared shared{request, report, findings, place.output, place.directory, archive.is_directory()};
+  VARVE_ASSIGN(auto choices, choose_rows(archive, request.max_memory_bytes));
   std::size_t unreadable_members = 0;
-  for (std::size_t i = 0; i < archive->members().size(); ++i) {
-    const Member& member = archive->members()[i];
+  for (std::size_t i = 0; i < archive.members().size(); ++i) {
+    const Member& member = archive.members()[i];
     VARVE_ASSIGN(const auto segment,
-                 archive->open_segment(i, {.max_memory_bytes = request.max_memory_bytes}));
-    if (archive->replaced()) {
+                 archive.open_segment(i, {.max_memory_bytes = request.max_memory_bytes}));
+    if (archive.replaced()) {
       // Rows may be gone for newer ones that this look at the archive does not have.
       return fail(ErrorCode::locked, "changed-while-reading",
                   "a compaction rewrote segments during the salvage; try again after it finishes",
-                  path);
+                  archive.path());
     }
     for (const Finding& finding : segment->findings) {
       findings.add(finding);
     }
-    if (auto gap = i != 0 ? missing_between(archive->members()[i - 1], member) : std::nullopt) {
+    if (auto gap = i != 0 ? missing_between(archive.members()[i - 1], member) : std::nullopt) {
       findings.add(*std::move(gap));  // the new archive has it too
     }
-    const bool single = !archive->is_directory();
+    const bool single = !archive.is_directory();
     // With nothing but files of an unknown version there would be no store to show for it.
-    if (unreadable(segment->head) && ++unreadable_members == archive->members().size()) {
+    if (unreadable(segment->head) && ++unreadable_members == archive.members().size()) {
       return std::unexpected(to_error(*segment->head.fault));
     }
     VARVE_TRY(MemberSalvage(shared, *segment, std::move(choices[i]),
-                            single ? single_name : member.label, single ? "file" : member.label)
+                            single ? place.single_name : member.label,
+                            single ? "file" : place.stem_prefix + member.label)
                   .run());
   }
-  if (directory) {
-    VARVE_TRY(directory->sync());
-  }
-  report.verdict = findings.verdict();
-  report.detail.set("segments", std::uint64_t{archive->members().size()})
-      .set("emptied_blocks", shared.emptied_blocks);
-  return report;
-}
-
-// The new archive has its segments at the top. What describes the old ones, or is kept with them
-// one level down, goes to lost+found. The segments themselves have ranges in the report.
-model::Treatment salvage_treatment(const model::TreeEntry& entry) {
-  using model::Treatment;
-  if (!entry.parent.empty() && entry.parent != "segments") {
-    return {Treatment::foreign};
-  }
-  if (entry.is_directory() && entry.path == "segments") {
-    return {Treatment::handled};
-  }
-  if (entry.is_file() && is_temporary_name(entry.name)) {
-    return {Treatment::leave, "temporary"};
-  }
-  const bool aside = !entry.parent.empty() || segment_number(entry.name) ||
-                     entry.name == "meta.pebble" || entry.name == ".varve-mirror";
-  return {aside ? Treatment::aside : Treatment::foreign};
-}
-
-}  // namespace
-
-Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
-                                    const SalvageRequest& request, FindingSink& findings) {
-  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
-  std::unique_ptr<io::Directory> root;
-  model::OtherFiles others;
-  if (identity.type == io::FileType::directory) {
-    VARVE_ASSIGN(root, files.open_directory(path));
-    VARVE_ASSIGN(others, model::OtherFiles::find(*root, salvage_treatment));
-  }
-  return model::salvage_with(
-      files, request, root ? model::LostAndFound::inside : model::LostAndFound::beside, others,
-      findings, [&](model::SalvageOutput* output, FindingSink& sink) {
-        return pass(files, path, request, sink, output);
-      });
+  return shared.emptied_blocks;
 }
 
 }  // namespace varve::jss

@@ -329,35 +329,44 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   report.format = "jss";
   report.version = k_version;
   model::VerdictSink all(&findings);
+  VARVE_ASSIGN(const auto others, archive_->other_logs());
+  std::vector<Archive*> logs{archive_.get()};
+  for (const auto& other : others) {
+    logs.push_back(other.get());
+  }
   std::uint64_t total = 0;
-  for (const Member& member : archive_->members()) {
-    total += member.identity.size_bytes;
+  for (const Archive* log : logs) {
+    for (const Member& member : log->members()) {
+      total += member.identity.size_bytes;
+    }
+    for (const Finding& note : log->notes()) {
+      all.add(note);
+    }
   }
   model::VerifyProgress progress(request, total);
-  for (const Finding& note : archive_->notes()) {
-    all.add(note);
-  }
-  SuccessionCheck succession(all);
   model::ReceiptWork receipt(request, "", options_.options, report, all);
-  for (std::size_t i = 0; i < archive_->members().size(); ++i) {
-    model::VerdictSink of_member(&all);
-    MemberSummary summary;
-    VARVE_ASSIGN(const bool taken, take_from_receipt(*archive_, i, receipt, report, summary));
-    if (!taken) {
-      VARVE_ASSIGN(const auto segment,
-                   archive_->open_segment(i, {.max_memory_bytes = options_.max_memory_bytes}));
-      const Counts before = report.counts;
-      MemberVerifier verifier(*segment, request, options_, report, of_member, progress);
-      VARVE_ASSIGN(summary, verifier.run());
-      // Only without any finding, or its warnings would not be told again another time.
-      if (receipt.making() && segment->head.state == SegmentState::sealed &&
-          of_member.count() == 0) {
-        VARVE_TRY(keep_in_receipt(*segment, archive_->members()[i], before, report, receipt));
+  for (Archive* log : logs) {
+    SuccessionCheck succession(all);
+    for (std::size_t i = 0; i < log->members().size(); ++i) {
+      model::VerdictSink of_member(&all);
+      MemberSummary summary;
+      VARVE_ASSIGN(const bool taken, take_from_receipt(*log, i, receipt, report, summary));
+      if (!taken) {
+        VARVE_ASSIGN(const auto segment,
+                     log->open_segment(i, {.max_memory_bytes = options_.max_memory_bytes}));
+        const Counts before = report.counts;
+        MemberVerifier verifier(*segment, request, options_, report, of_member, progress);
+        VARVE_ASSIGN(summary, verifier.run());
+        // Only without any finding, or its warnings would not be told again another time.
+        if (receipt.making() && segment->head.state == SegmentState::sealed &&
+            of_member.count() == 0) {
+          VARVE_TRY(keep_in_receipt(*segment, log->members()[i], before, report, receipt));
+        }
       }
-    }
-    if (archive_->is_directory()) {
-      report.segments.push_back({archive_->members()[i].name, of_member.verdict()});
-      succession.add(archive_->members()[i], summary);
+      if (log->is_directory()) {
+        report.segments.push_back({log->members()[i].name, of_member.verdict()});
+        succession.add(log->members()[i], summary);
+      }
     }
   }
   report.verdict = all.verdict();

@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "engine/renamed_segments.hpp"
+#include "engine/tree_walk.hpp"
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/read/server_directory.hpp"
 
 namespace varve::jss {
 
@@ -70,6 +72,9 @@ Result<void> Archive::add_directory() {
   VARVE_ASSIGN(directory_, files_.open_directory(path_));
   VARVE_ASSIGN(auto entries, list_entries(*directory_));
   const auto is_segment = [](const io::DirectoryEntry& e) { return segment_number(e.name); };
+  has_folders_ = std::ranges::any_of(entries, [](const io::DirectoryEntry& e) {
+    return e.identity.type == io::FileType::directory;
+  });
   // A data directory of the reference keeps its segments one level down.
   if (std::none_of(entries.begin(), entries.end(), is_segment) &&
       std::any_of(entries.begin(), entries.end(), [](const io::DirectoryEntry& e) {
@@ -79,6 +84,31 @@ Result<void> Archive::add_directory() {
     VARVE_ASSIGN(entries, list_entries(*directory_));
     prefix_ = "segments/";
   }
+  return add_members(entries);
+}
+
+Result<std::vector<std::unique_ptr<Archive>>> Archive::other_logs() const {
+  std::vector<std::unique_ptr<Archive>> logs;
+  if (!has_folders_) {
+    return logs;
+  }
+  VARVE_ASSIGN(const auto root, files_.open_directory(path_));
+  VARVE_ASSIGN(const auto folders, find_log_folders(*root));
+  for (const std::string& folder : folders) {
+    if (folder.empty() || folder + '/' == prefix_) {
+      continue;
+    }
+    std::unique_ptr<Archive> log(new Archive(files_, path_, nullptr));
+    log->prefix_ = folder + '/';
+    VARVE_ASSIGN(log->directory_, model::open_directory_below(*root, folder));
+    VARVE_ASSIGN(const auto entries, list_entries(*log->directory_));
+    VARVE_TRY(log->add_members(entries));
+    logs.push_back(std::move(log));
+  }
+  return logs;
+}
+
+Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries) {
   notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {
@@ -86,7 +116,7 @@ Result<void> Archive::add_directory() {
                             "left over from an interrupted rewrite; readers ignore it"));
       continue;
     }
-    if (!is_segment(entry)) {
+    if (!segment_number(entry.name)) {
       continue;
     }
     VARVE_TRY(refuse_link(*directory_, entry));

@@ -69,6 +69,11 @@ class Archive {
   const std::string& path() const { return path_; }
   bool is_directory() const { return directory_ != nullptr; }
   const std::vector<Member>& members() const { return members_; }
+  // From path() to the members: "", or a folder with a final slash.
+  const std::string& prefix() const { return prefix_; }
+  // The directory's other logs, such as that of a server's bootstrap. Readers ignore them; their
+  // members are named relative to path() too.
+  Result<std::vector<std::unique_ptr<Archive>>> other_logs() const;
   // Oddities of the directory: renamed segments, leftover temporary files, irregular entries.
   const std::vector<Finding>& notes() const { return notes_; }
 
@@ -103,6 +108,7 @@ class Archive {
   Archive(io::FileSystem& files, std::string path, std::shared_ptr<ArchiveMemory> memory)
       : files_(files), path_(std::move(path)), memory_(std::move(memory)) {}
   Result<void> add_directory();
+  Result<void> add_members(const std::vector<io::DirectoryEntry>& entries);
   Result<std::unique_ptr<io::File>> file_of(const Member& member);
   Result<void> add_member(std::string name, std::string label, std::unique_ptr<io::File> file);
 
@@ -111,6 +117,7 @@ class Archive {
   std::shared_ptr<ArchiveMemory> memory_;
   std::unique_ptr<io::Directory> directory_;  // of an archive
   std::string prefix_;                        // "segments/" if the data directory was named
+  bool has_folders_ = false;
   std::vector<Member> members_;
   std::vector<Finding> notes_;
   std::atomic<bool> replaced_ = false;  // compaction opens segments on several threads

@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "io/record_lock.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_file.hpp"
+#include "jss/read/server_directory.hpp"
 
 namespace varve::jss {
 
@@ -21,25 +21,6 @@ bool cannot_lock(const Error& error) {
 
 bool is_absent(const Error& error) {
   return error.system_errno == ENOENT || error.system_errno == ENOTDIR;
-}
-
-// The directory whose `segments` is this one, if any.
-Result<std::optional<std::string>> data_directory_of(io::FileSystem& files,
-                                                     const io::Directory& directory) {
-  if (io::SplitPath split = io::split_path(directory.path()); split.name == k_segments_directory) {
-    return std::move(split.parent);
-  }
-  // The directory may have been named as "." or through a link.
-  std::string parent = directory.path() + "/..";
-  const auto named = files.identity_of(parent + "/" + std::string(k_segments_directory));
-  if (!named) {
-    if (is_absent(named.error()) || named.error().system_errno == EACCES) {
-      return std::nullopt;
-    }
-    return std::unexpected(named.error());
-  }
-  VARVE_ASSIGN(const io::FileIdentity opened, directory.identity());
-  return named->same_object(opened) ? std::optional(std::move(parent)) : std::nullopt;
 }
 
 // A rewrite never removes its original, so such a file was left by another program.
@@ -97,26 +78,7 @@ Result<StorePlace> open_place_to_write(io::FileSystem& files, const std::string&
   if (place.single_file && !segment_number(*place.single_file)) {
     return place;
   }
-  VARVE_ASSIGN(const auto data, data_directory_of(files, *place.directory));
-  if (!data) {
-    return place;
-  }
-  const std::string lock_path = *data + "/meta.pebble/LOCK";
-  auto file = files.open_file(lock_path, io::OpenMode::read);
-  if (!file && is_absent(file.error())) {
-    return place;
-  }
-  const Result<void> locked =
-      file ? io::lock_records_shared(**file) : std::unexpected(file.error());
-  if (!locked) {
-    return fail(ErrorCode::locked, "server-running",
-                locked.error().code == ErrorCode::locked
-                    ? "a Jetstream server is running on this archive; stop it, or work on a copy"
-                    : "cannot determine whether a Jetstream server is running on this archive (" +
-                          locked.error().message + "); work on a copy of the segments",
-                lock_path);
-  }
-  place.server_lock = *std::move(file);
+  VARVE_ASSIGN(place.server_lock, lock_out_server(files, place.directory->path()));
   return place;
 }
 

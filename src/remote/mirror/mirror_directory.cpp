@@ -15,6 +15,7 @@
 #include "io/publish.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/server_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "remote/mirror/mirror_parts.hpp"
 
@@ -53,6 +54,7 @@ Result<std::unique_ptr<MirrorDirectory>> MirrorDirectory::open(io::FileSystem& f
 }
 
 Result<void> MirrorDirectory::lock(io::FileSystem& files) {
+  VARVE_ASSIGN(server_lock_, jss::lock_for_new_segments(files, path_));
   VARVE_ASSIGN(directory_, files.make_directories(path_));
   const auto made = directory_->make_directory(k_mirror_work_directory, 0700);
   if (!made && made.error().system_errno != EEXIST) {

@@ -81,6 +81,7 @@ class MirrorDirectory {
   std::unique_ptr<io::Directory> directory_;
   std::unique_ptr<io::Directory> work_;
   std::unique_ptr<io::File> lock_;
+  std::unique_ptr<io::File> server_lock_;  // null unless this is a folder of a Jetstream server
   struct Own {
     SegmentMark mark;
     std::int64_t modified_ns = 0;  // of the file when it was last found whole

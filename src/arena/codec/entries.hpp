@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What each name in a store, or in a server's data directory, is.
+#pragma once
+
+#include "model/entries.hpp"
+
+namespace varve::arena {
+
+inline constexpr model::EntryRule k_entries[] = {
+    {"vectors_data.bin", model::EntryKind::log, model::EntryRule::store},
+    {"gen-*", model::EntryKind::log, model::EntryRule::store},
+    {"seg_*.bin", model::EntryKind::log},
+    {"documents.ckpt", model::EntryKind::log},
+    {"CURRENT", model::EntryKind::metadata},
+    {"committed_end", model::EntryKind::metadata},
+    {"format.json", model::EntryKind::metadata},
+    {"format.json.crc32", model::EntryKind::metadata},
+    {"store.json", model::EntryKind::metadata},
+    {"store.json.crc32", model::EntryKind::metadata},
+    {"encryption.salt", model::EntryKind::metadata},
+    {"master.key", model::EntryKind::metadata},
+    {"key.check", model::EntryKind::metadata},
+    {".hms.lock", model::EntryKind::lock},
+    {".compact-*", model::EntryKind::temporary},
+    {".varve-stale", model::EntryKind::temporary},
+    {".varve-reserve", model::EntryKind::saved},
+    {"lost+found", model::EntryKind::saved},
+    {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
+
+    // The engine rebuilds these from the log.
+    {"vindex", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"indices.json", model::EntryKind::cache},
+    {"indices.json.crc32", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"documents.text", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"documents.text.canonical", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"nsg_index.bin", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"nsg_index_[0-9]*.bin", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"ivf_index.bin", model::EntryKind::cache, model::EntryRule::unchecked},
+    {"ivf_index_[0-9]*.bin", model::EntryKind::cache, model::EntryRule::unchecked},
+
+    // The engine's own data, of which the log has no copy.
+    {"shard_meta.json", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"audit.bin", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"hms_*.key", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"provenance_log.*", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"kel.json", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"dense-vectors", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"dense-ids.log", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"experience.wex[pj]", model::EntryKind::metadata, model::EntryRule::unchecked},
+
+    // A server's data directory.
+    {"tenants", model::EntryKind::log, model::EntryRule::folder},
+    {"tenants/*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
+    {"tenants/*", model::EntryKind::log, model::EntryRule::store},
+    {"tenant-locks", model::EntryKind::lock},
+    {"snapshots", model::EntryKind::metadata, model::EntryRule::unchecked},
+};
+
+}  // namespace varve::arena

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `salvage` of a store as a whole. Each log and each other file keeps its place, so the salvage of
+// a server's data directory is again one.
+#include <algorithm>
+#include <utility>
+
+#include "io/join.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/commands/append.hpp"
+#include "jss/commands/salvage_log.hpp"
+#include "jss/commands/view.hpp"
+#include "jss/read/server_directory.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& path,
+                                   const SalvageRequest& request, FindingSink& sink,
+                                   model::SalvageOutput* output) {
+  model::VerdictSink findings(&sink);
+  VARVE_ASSIGN(auto archive, Archive::open(files, path));
+  VARVE_ASSIGN(auto logs, archive->other_logs());
+  logs.insert(logs.begin(), std::move(archive));
+  SalvageReport report;
+  report.path = path;
+  report.format = "jss";
+  std::uint64_t segments = 0;
+  std::uint64_t emptied_blocks = 0;
+  for (const auto& log : logs) {
+    SalvagePlace place{.output = output};
+    std::unique_ptr<io::Directory> directory;
+    if (output != nullptr) {
+      const io::SplitPath split = io::split_path(output->store_path());
+      place.single_name = split.name;
+      VARVE_ASSIGN(directory, log->is_directory() ? files.make_directories(io::join(
+                                                        output->store_path(), log->prefix()))
+                                                  : files.open_directory(split.parent));
+      place.directory = directory.get();
+    }
+    if (log != logs.front()) {
+      place.stem_prefix = log->prefix();
+      std::ranges::replace(place.stem_prefix, '/', '-');
+    }
+    VARVE_ASSIGN(const std::uint64_t emptied, salvage_log(*log, request, place, report, findings));
+    emptied_blocks += emptied;
+    segments += log->members().size();
+    if (directory) {
+      VARVE_TRY(directory->sync());
+    }
+  }
+  report.verdict = findings.verdict();
+  report.detail.set("segments", segments).set("emptied_blocks", emptied_blocks);
+  return report;
+}
+
+// The segments themselves have ranges in the report. What only has a segment's name, and a mirror's
+// list of the old segments, go to lost+found.
+model::Treatment salvage_treatment(const model::TreeEntry& entry) {
+  using model::Treatment;
+  const model::EntryKind kind = model::kind_of(k_entries, entry.path);
+  if (kind == model::EntryKind::temporary && entry.is_file() && is_temporary_name(entry.name)) {
+    return {Treatment::leave, "temporary"};
+  }
+  const bool aside = (kind == model::EntryKind::log && segment_number(entry.name)) ||
+                     (kind == model::EntryKind::saved && entry.name == ".varve-mirror");
+  return {aside ? Treatment::aside : Treatment::foreign};
+}
+
+}  // namespace
+
+Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
+                                    const SalvageRequest& request, FindingSink& findings) {
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  std::unique_ptr<io::Directory> root;
+  std::unique_ptr<io::File> server_lock;
+  model::OtherFiles others;
+  if (identity.type == io::FileType::directory) {
+    // A running server would move its database past the salvaged segments.
+    if (!request.target.empty() && has_server_database(files, path)) {
+      VARVE_ASSIGN(server_lock, lock_out_server(files, path));
+    }
+    VARVE_ASSIGN(root, files.open_directory(path));
+    VARVE_ASSIGN(others, model::OtherFiles::find(*root, salvage_treatment));
+  }
+  return model::salvage_with(
+      files, request, root ? model::LostAndFound::inside : model::LostAndFound::beside, others,
+      findings, [&](model::SalvageOutput* output, FindingSink& sink) {
+        return salvage_logs(files, path, request, sink, output);
+      });
+}
+
+}  // namespace varve::jss

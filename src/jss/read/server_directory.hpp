@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// An archive's directory as a whole, which may be the data directory of a Jetstream server: what
+// its entries are, where its logs lie, and the server's lock.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "model/entries.hpp"
+#include "varve/file_system.hpp"
+
+namespace varve::jss {
+
+inline constexpr model::EntryRule k_entries[] = {
+    {"seg_*.jss", model::EntryKind::log},
+    {"seg_*.jss.tmp", model::EntryKind::temporary},
+    {"*lost+found", model::EntryKind::saved},
+    {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
+    {"varve-record.lock", model::EntryKind::lock},
+    {"varve-*", model::EntryKind::saved},
+    {".varve-*", model::EntryKind::saved},
+
+    // A server's data directory. During a bootstrap, live events go to a log of their own.
+    {"segments", model::EntryKind::log, model::EntryRule::store},
+    {"backfill", model::EntryKind::log, model::EntryRule::folder},
+    {"backfill/live_segments", model::EntryKind::log, model::EntryRule::store},
+    {"meta.pebble/LOCK", model::EntryKind::lock},
+    {"meta.pebble", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"import-rules", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"imports", model::EntryKind::metadata, model::EntryRule::unchecked},
+};
+
+// Whether a path, relative to a data directory, lies in one of the server's two databases.
+inline bool is_in_server_database(const std::string& path) {
+  return path.starts_with("meta.pebble/") || path.starts_with("import-rules/");
+}
+
+// Whether `directory` is a server's data directory.
+bool has_server_database(io::FileSystem& files, const std::string& directory);
+
+// The folders below `root` that contain segments, relative to it; "" for `root` itself. The first
+// is the archive that readers open.
+Result<std::vector<std::string>> find_log_folders(const io::Directory& root);
+
+// Keeps a Jetstream server from starting until the returned file is closed. `directory` need not
+// exist, and may be the server's data directory or any of its folders, named in any way. Null if it
+// is none of these. ErrorCode::locked, reason "server-running", if the server runs or its lock
+// cannot be tested.
+Result<std::unique_ptr<io::File>> lock_out_server(io::FileSystem& files,
+                                                  const std::string& directory);
+
+// As lock_out_server(), for a command that puts segments directly into `directory`. Also fails,
+// with EEXIST, for a data directory: those segments would hide the ones in its `segments`.
+Result<std::unique_ptr<io::File>> lock_for_new_segments(io::FileSystem& files,
+                                                        const std::string& directory);
+
+}  // namespace varve::jss

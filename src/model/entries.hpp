@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What each entry of a store's directory is. A format lists its entries once, in its descriptor;
+// writers, `verify`, `backup` and `salvage` all decide from that list.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "varve/file_system.hpp"
+
+namespace varve::model {
+
+enum class EntryKind : std::uint8_t {
+  log,        // records
+  metadata,   // cannot be rebuilt from the log: manifests, keys, an engine's databases
+  cache,      // derived from the log, and wrong once the log changes
+  lock,       // says nothing about the data
+  temporary,  // left by an interrupted operation
+  saved,      // Varve's own lost+found and notes
+  unknown,    // matches no rule
+};
+
+struct EntryRule {
+  enum Scope : std::uint8_t {
+    checked,    // `verify` reads it
+    unchecked,  // `verify` does not read it
+    folder,     // a directory whose entries have rules of their own
+    store,      // a directory to which the whole list applies again
+  };
+  // A path relative to the store, with the wildcards of fnmatch(3). Except for a folder or a store,
+  // it also covers everything below a directory that it matches.
+  const char* pattern;
+  EntryKind kind;
+  Scope scope = checked;
+};
+
+// The first rule that matches applies.
+using EntryRules = std::span<const EntryRule>;
+
+// The rule for `path`, which is relative to the store; null for an unknown entry.
+const EntryRule* rule_for(EntryRules rules, const std::string& path);
+EntryKind kind_of(EntryRules rules, const std::string& path);
+
+struct StoreEntry {
+  std::string path;  // relative to the store
+  EntryKind kind = EntryKind::unknown;
+  bool checked = false;  // by `verify`
+  bool is_directory = false;
+};
+
+// The entries of `root` in name order, with those of its folders and nested stores in place of
+// these. A folder that cannot be listed is an unchecked entry itself.
+Result<std::vector<StoreEntry>> list_store_entries(const io::Directory& root, EntryRules rules);
+
+}  // namespace varve::model

@@ -106,7 +106,8 @@ class PayloadSink {
   virtual Result<void> add(std::span<const std::byte> payload) = 0;
 };
 
-// Where compaction gets the live state from.
+// Where compaction gets the live state from. An exception from any of its functions ends the
+// compaction and reaches the caller; the journal continues in its old generation.
 class LiveStateSource {
  public:
   virtual ~LiveStateSource() = default;
@@ -144,7 +145,8 @@ using ChunkText = std::function<std::optional<std::string>(
 
 // A store open for appending. Holds `.hms.lock`. Its calls may come from several threads; appends
 // of several threads share writes and syncs. After a failed write or sync every append returns
-// ErrorCode::poisoned: what is at the end is unknown until the store is opened again.
+// ErrorCode::poisoned: what is at the end is unknown until the store is opened again. The same
+// holds after an exception during a write, and in a forked child (docs/process.md).
 class Journal {
  public:
   // Takes the lock, recovers, writes back. ErrorCode::locked if another handle has the store;

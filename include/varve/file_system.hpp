@@ -79,7 +79,8 @@ class File {
   virtual Result<void> sync() = 0;       // fsync: data and metadata
   virtual Result<void> data_sync() = 0;  // fdatasync: data and the length needed to read it
   virtual Result<FileIdentity> identity() const = 0;
-  // Takes flock without waiting; ErrorCode::locked if another open description holds it.
+  // Takes flock without waiting; ErrorCode::locked if another open description holds it. The lock
+  // stays with this process: in a forked child, a file that was ever locked is closed.
   virtual Result<void> lock(LockKind kind) = 0;
   virtual Result<void> unlock() = 0;
   // Whether another open description holds flock exclusively, found out without taking it. False
@@ -141,6 +142,9 @@ class FileSystem {
   // Makes the missing components of `path` (mode 0700), syncing the parent of each one made,
   // outermost first, and opens it.
   virtual Result<std::unique_ptr<Directory>> make_directories(const std::string& path) = 0;
+  // A file system in which relative paths keep the meaning that they have now, whatever the working
+  // directory becomes. It lives as long as this one. A handle that opens paths later keeps it.
+  virtual FileSystem& anchored() { return *this; }
 };
 
 // The operating system's. One object, alive for ever.

@@ -41,7 +41,8 @@ struct Finding {
 };
 
 // Receives findings as they are met, in log order. Implementations must be cheap: a checker calls
-// this from the thread that delivers in order, never from several threads at once.
+// this from the thread that delivers in order, never from several threads at once. An exception
+// from add() ends the call and reaches its caller, after the call's threads have ended.
 class FindingSink {
  public:
   virtual ~FindingSink() = default;

@@ -34,7 +34,8 @@ struct WriterOptions {
 // Appends to a store. One writer a store; a lock on the active file keeps a second one away.
 //
 // Rows are durable once sync() has returned. After a failed write or sync every later call returns
-// ErrorCode::poisoned: retrying could put rows into the file twice. Reopening recovers.
+// ErrorCode::poisoned: retrying could put rows into the file twice. Reopening recovers. The same
+// holds after an exception during a call, and in a forked child (docs/process.md).
 class Writer {
  public:
   // Makes a new store with one empty active segment: a file if the name ends with ".jss", else a

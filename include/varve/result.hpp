@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Errors as values. No exception leaves the library: every call that can fail returns a Result.
+// Errors as values: every call that can fail returns a Result. The only exceptions that leave the
+// library are std::bad_alloc and those thrown by the caller's own callbacks (docs/process.md).
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,7 @@ enum class ErrorCode : std::uint8_t {
   locked,            // another process holds the store, or it changes too fast
   limit,             // a budget or cap was reached
   invalid_argument,  // the caller asked for something that cannot be
-  poisoned,          // an earlier failed write or sync made this handle unusable
+  poisoned,          // a failed change, or a fork, made this handle unusable
 };
 
 // How a number in an Error or Finding is to be shown.

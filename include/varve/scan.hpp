@@ -41,7 +41,8 @@ struct Predicate {
 };
 
 // Works on a batch on the thread that decoded it, before it is delivered in order. Called from
-// several threads at once, twice where a limit cuts the batch: it leaves the columns alone.
+// several threads at once, twice where a limit cuts the batch: it leaves the columns alone. An
+// exception from map() ends the scan and is rethrown on the thread that called the scan.
 class BatchMapper {
  public:
   virtual ~BatchMapper() = default;
@@ -49,7 +50,8 @@ class BatchMapper {
 };
 
 // Takes batches in log order on the thread that called the scan. Returns false to stop the scan
-// (a limit, a closed pipe); that is not an error.
+// (a limit, a closed pipe); that is not an error. An exception from consume() ends the scan and
+// reaches its caller, after the scan's threads have ended. The view stays usable.
 class BatchSink {
  public:
   virtual ~BatchSink() = default;

@@ -42,7 +42,8 @@ struct OpenOptions {
 struct VerifyRequest {
   bool quick = false;  // headers, footers, tails only
   unsigned threads = 0;
-  // Called now and then with the bytes checked and the bytes to check; may be null.
+  // Called now and then with the bytes checked and the bytes to check; may be null. What it
+  // throws ends the call and reaches the caller.
   std::function<void(std::uint64_t done, std::uint64_t total)> progress;
   // The receipt of an earlier run: what it proves and is unchanged since is not read again. May be
   // null; must outlive the call. Not used by a quick run.
@@ -114,7 +115,7 @@ struct ExplainRow {
 class ExplainSink {
  public:
   virtual ~ExplainSink() = default;
-  // Returns false to stop.
+  // Returns false to stop. Runs on the calling thread; what it throws reaches the caller.
   virtual bool add(ExplainRow row) = 0;
 };
 
@@ -158,7 +159,8 @@ struct StatsReport {
 // appends later is not looked at); it fails only where there is nothing to look at: damage is
 // found, and told, by the calls below. Nothing here writes, locks or creates.
 //
-// One call at a time; a call may use several threads itself.
+// One call at a time; a call may use several threads itself. A view is not affected by chdir(), and
+// an idle one keeps working in a forked child.
 class StoreView {
  public:
   virtual ~StoreView() = default;
@@ -216,7 +218,9 @@ struct WriteRequest {
   std::map<std::string, std::string> options;
 };
 
-// A store open for appending. After a failure it is poisoned: reopen and look.
+// A store open for appending. One call at a time. After a failed write or an exception it is
+// poisoned: close it, reopen the store and check its last record. In a forked child, every call but
+// close() fails with the reason "forked".
 class Appender {
  public:
   virtual ~Appender() = default;

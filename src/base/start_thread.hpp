@@ -10,6 +10,7 @@
 
 namespace varve::base {
 
+// The only way to start a thread. `work` may take a std::stop_token, and must catch what it throws.
 // Errors: ErrorCode::io with the system's number (EAGAIN).
 template <class Work>
 Result<std::jthread> start_thread(Work work) {

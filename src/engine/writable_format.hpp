@@ -4,7 +4,9 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "engine/guarded_appender.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
@@ -21,7 +23,8 @@ class WritableFormat : public Format {
   }
   Result<std::unique_ptr<Appender>> open_appender(io::FileSystem& files, const std::string& path,
                                                   const WriteRequest& request) const final {
-    return open_store_appender(files, path, request);
+    VARVE_ASSIGN(auto appender, open_store_appender(files.anchored(), path, request));
+    return guard_appender(std::move(appender), path);
   }
   Result<WriteReport> recover(io::FileSystem& files, const std::string& path,
                               const WriteRequest& request) const final {

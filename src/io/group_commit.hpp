@@ -4,9 +4,11 @@
 #pragma once
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <cstddef>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -44,7 +46,8 @@ Result<void> commit_bytes(File& file, std::span<const std::byte> bytes, std::uin
 // are woken by one call, and leave without taking a lock.
 //
 // If it fails, every caller of that batch gets its error, and the queue is poisoned: whoever comes
-// later, or already waits, gets ErrorCode::poisoned.
+// later, or already waits, gets ErrorCode::poisoned. If it throws, the queue is poisoned too: the
+// exception reaches the caller on whose thread it ran, and all others get ErrorCode::poisoned.
 template <class Item>
 class GroupCommit {
  public:
@@ -79,6 +82,9 @@ class GroupCommit {
       lock.unlock();
       batch->over.wait();
     }
+    if (batch->refused) {
+      return refusal();
+    }
     return batch->outcome;
   }
 
@@ -91,10 +97,12 @@ class GroupCommit {
   struct Batch {
     std::vector<Item*> items;
     std::size_t callers = 0;
-    bool taken = false;    // by the caller who commits it
-    WakeFlag turn;         // for its first caller: the batch before it is over
-    WakeFlag over;         // for all of them
-    Result<void> outcome;  // does not change once `over` is raised
+    bool taken = false;  // by the caller who commits it
+    WakeFlag turn;       // for its first caller: the batch before it is over
+    WakeFlag over;       // for all of them
+    // These two do not change once `over` is raised. Setting `refused` needs no memory.
+    Result<void> outcome;
+    bool refused = false;
   };
 
   static std::unexpected<Error> refusal() {
@@ -111,24 +119,32 @@ class GroupCommit {
     for (Item& item : items) {
       alone_.push_back(&item);
     }
-    Result<void> outcome = commit(lock, alone_, 1);
+    Result<void> outcome;
+    const std::exception_ptr thrown = commit(lock, alone_, 1, outcome);
     last_commit_ = std::chrono::nanoseconds(0);
     pass_on(lock);
+    if (thrown) {
+      std::rethrow_exception(thrown);
+    }
     return outcome;
   }
 
-  // Adds the items to the batch that is open, or begins one.
+  // Adds the items to the batch that is open, or begins one. Changes nothing if memory runs out.
   std::shared_ptr<Batch> join(std::span<Item> items) {
-    if (open_.empty() || open_.back()->items.size() + items.size() > max_batch_items_) {
-      open_.push_back(std::make_shared<Batch>());
+    const bool begins =
+        open_.empty() || open_.back()->items.size() + items.size() > max_batch_items_;
+    std::shared_ptr<Batch> batch = begins ? std::make_shared<Batch>() : open_.back();
+    const std::size_t before = batch->items.size();
+    batch->items.resize(before + items.size());
+    for (std::size_t i = 0; i < items.size(); ++i) {
+      batch->items[before + i] = &items[i];
     }
-    Batch& batch = *open_.back();
-    for (Item& item : items) {
-      batch.items.push_back(&item);
+    if (begins) {
+      open_.push_back(batch);
     }
-    ++batch.callers;
+    ++batch->callers;
     ++waiting_;
-    return open_.back();
+    return batch;
   }
 
   bool is_next(const Batch& batch) const { return !committing_ && open_.front().get() == &batch; }
@@ -152,27 +168,39 @@ class GroupCommit {
 
   // Commits the batch at the front.
   void lead(std::unique_lock<std::mutex>& lock, Batch& batch) {
+    assert(is_next(batch) && !batch.taken && waiting_ >= batch.callers);
     batch.taken = true;
     open_.pop_front();
     waiting_ -= batch.callers;
     const auto begun = std::chrono::steady_clock::now();
-    batch.outcome = commit(lock, batch.items, batch.callers);
+    const std::exception_ptr thrown = commit(lock, batch.items, batch.callers, batch.outcome);
+    batch.refused = thrown != nullptr;
     last_commit_ = std::chrono::steady_clock::now() - begun;
     pass_on(lock);
     batch.over.raise();
+    if (thrown) {
+      std::rethrow_exception(thrown);
+    }
   }
 
-  Result<void> commit(std::unique_lock<std::mutex>& lock, std::span<Item* const> items,
-                      std::size_t callers) {
+  // Returns what `commit_` threw, if anything.
+  std::exception_ptr commit(std::unique_lock<std::mutex>& lock, std::span<Item* const> items,
+                            std::size_t callers, Result<void>& outcome) {
+    assert(!committing_ && !poisoned_);
     committing_ = true;
     lock.unlock();
-    Result<void> outcome = commit_(items);
+    std::exception_ptr thrown;
+    try {
+      outcome = commit_(items);
+    } catch (...) {
+      thrown = std::current_exception();
+    }
     lock.lock();
     committing_ = false;
     // Whoever has come meanwhile is there already when the next batch begins.
     expected_ = callers + waiting_;
-    poisoned_ = !outcome;
-    return outcome;
+    poisoned_ = thrown || !outcome;
+    return thrown;
   }
 
   // Lets the next batch begin; after a failure refuses all that wait.
@@ -187,7 +215,7 @@ class GroupCommit {
     }
     for (const auto& batch : open_) {
       batch->taken = true;
-      batch->outcome = refusal();
+      batch->refused = true;
       batch->turn.raise();
       batch->over.raise();
     }
@@ -199,7 +227,7 @@ class GroupCommit {
 
   Commit commit_;
   std::size_t max_batch_items_;
-  mutable std::mutex mutex_;
+  mutable std::mutex mutex_;  // guards what follows, and the batches until they are taken
   std::deque<std::shared_ptr<Batch>> open_;  // the next to be committed first
   std::vector<Item*> alone_;
   std::size_t waiting_ = 0;   // callers in open batches

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
@@ -195,27 +196,45 @@ class PosixDirectory final : public SystemDirectory {
   std::string origin_;
 };
 
+// With a final slash; empty if it has no path.
+std::string working_directory() {
+  std::array<char, PATH_MAX> buffer;
+  return ::getcwd(buffer.data(), buffer.size()) == nullptr ? "" : join(buffer.data(), "");
+}
+
+bool leads_to(const char* path, const FileIdentity& identity) {
+  struct stat info{};
+  return ::stat(path, &info) == 0 && identity_from(info).same_object(identity);
+}
+
 class PosixFileSystem final : public FileSystem {
  public:
+  PosixFileSystem() = default;
+  PosixFileSystem(std::string anchor, const FileIdentity& identity)
+      : anchor_(std::move(anchor)), anchor_identity_(identity) {}
+
   Result<FileIdentity> identity_of(const std::string& path) override {
-    VARVE_TRY(check_path(path));
-    struct stat info{};
-    if (::stat(path.c_str(), &info) != 0) {
-      return fail_errno(errno, "stat", path);
-    }
-    return identity_from(info);
+    return resolved(path, [&](const char* name) -> Result<FileIdentity> {
+      struct stat info{};
+      if (::stat(name, &info) != 0) {
+        return fail_errno(errno, "stat", path);
+      }
+      return identity_from(info);
+    });
   }
   Result<std::unique_ptr<Directory>> open_directory(const std::string& path) override {
-    VARVE_TRY(check_path(path));
-    Descriptor descriptor(open_directory_at(AT_FDCWD, path.c_str(), 0));
-    if (!descriptor.valid()) {
-      return fail_errno(errno, "open", path);
-    }
-    return std::make_unique<PosixDirectory>(std::move(descriptor), path, origin_of(path));
+    return resolved(path, [&](const char* name) -> Result<std::unique_ptr<Directory>> {
+      Descriptor descriptor(open_directory_at(AT_FDCWD, name, 0));
+      if (!descriptor.valid()) {
+        return fail_errno(errno, "open", path);
+      }
+      return std::make_unique<PosixDirectory>(std::move(descriptor), path, origin_of(path));
+    });
   }
   Result<std::unique_ptr<File>> open_file(const std::string& path, OpenMode mode) override {
-    VARVE_TRY(check_path(path));
-    return open_regular(AT_FDCWD, path.c_str(), mode, 0, path, origin_of(path));
+    return resolved(path, [&](const char* name) {
+      return open_regular(AT_FDCWD, name, mode, 0, path, origin_of(path));
+    });
   }
   Result<std::unique_ptr<Directory>> make_directories(const std::string& path) override {
     auto existing = open_directory(path);
@@ -234,21 +253,67 @@ class PosixFileSystem final : public FileSystem {
     VARVE_TRY(parent->sync());
     return open_directory(path);
   }
+
+  // One object per working directory, never freed. The list takes no lock, which a fork could leave
+  // held; two threads may add the same directory, which is harmless.
+  FileSystem& anchored() override {
+    static std::atomic<PosixFileSystem*> all = nullptr;
+    if (!anchor_.empty()) {
+      return *this;
+    }
+    std::string here = working_directory();
+    struct stat info{};
+    if (here.empty() || ::stat(".", &info) != 0) {
+      return *this;
+    }
+    const FileIdentity identity = identity_from(info);
+    for (PosixFileSystem* known = all; known != nullptr; known = known->next_) {
+      if (known->anchor_identity_.same_object(identity) && known->anchor_ == here) {
+        return *known;
+      }
+    }
+    auto* added = new PosixFileSystem(std::move(here), identity);
+    added->next_ = all;
+    while (!all.compare_exchange_weak(added->next_, added)) {
+    }
+    return *added;
+  }
+
+ private:
+  std::string origin_of(const std::string& path) const {
+    if (path.starts_with('/')) {
+      return {};
+    }
+    return anchor_.empty() ? working_directory() : anchor_;
+  }
+
+  // Calls with the name that `path` has for the system.
+  template <class Call>
+  auto resolved(const std::string& path, Call call) const -> decltype(call("")) {
+    VARVE_TRY(check_path(path));
+    if (anchor_.empty() || path.empty() || path.starts_with('/')) {
+      return call(path.c_str());
+    }
+    auto result = call((anchor_ + path).c_str());
+    // A process can work in a directory that it cannot reach from the root, as under `sudo -u`.
+    if (!result && !leads_to(anchor_.c_str(), anchor_identity_) &&
+        leads_to(".", anchor_identity_)) {
+      return call(path.c_str());
+    }
+    return result;
+  }
+
+  std::string anchor_;  // empty: relative paths follow the working directory
+  FileIdentity anchor_identity_;
+  PosixFileSystem* next_ = nullptr;
 };
 
 }  // namespace
 
-std::string origin_of(const std::string& path) {
-  std::array<char, PATH_MAX> buffer;
-  if (path.starts_with('/') || ::getcwd(buffer.data(), buffer.size()) == nullptr) {
-    return {};
-  }
-  return std::string(buffer.data()) + '/';
-}
-
 FileSystem& posix_file_system() {
-  static PosixFileSystem file_system;
-  return file_system;
+  // Never destroyed: other threads may use it while the process exits.
+  static auto* const file_system = new PosixFileSystem;
+  return *file_system;
 }
 
 }  // namespace varve::io

@@ -54,14 +54,11 @@ FileIdentity identity_from(const struct stat& info);
 
 // Opens a regular file relative to a directory's descriptor (or AT_FDCWD); anything else is refused
 // with reason "file_type", devices and the like without opening them. `path` names the file
-// relative to `origin`, the result of origin_of().
+// relative to `origin`: a directory with a final slash, or empty. The file keeps both so that
+// File::is_at_path() survives a chdir.
 Result<std::unique_ptr<File>> open_regular(int directory, const char* name, OpenMode mode,
                                            int extra_flags, std::string path,
                                            const std::string& origin);
-
-// The working directory, with a final slash, if `path` is relative; otherwise empty. Handles keep
-// it so that File::is_at_path() survives a chdir.
-std::string origin_of(const std::string& path);
 
 // Whether some open description of the machine holds an exclusive flock on that file, as far as the
 // system's table of locks shows (it hides those of other containers).

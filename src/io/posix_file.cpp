@@ -9,7 +9,9 @@
 #include <cerrno>
 #include <limits>
 
+#include "base/interrupt.hpp"
 #include "io/fallbacks.hpp"
+#include "io/fork.hpp"
 #include "io/posix_calls.hpp"
 #include "io/read_meter.hpp"
 #include "io/system_file.hpp"
@@ -62,8 +64,9 @@ namespace {
 class PosixFile final : public SystemFile {
  public:
   PosixFile(Descriptor descriptor, std::string path, const std::string& origin,
-            const FileIdentity& opened)
+            const FileIdentity& opened, std::uint64_t forks)
       : descriptor_(std::move(descriptor)),
+        lock_owner_(descriptor_, forks),
         path_(std::move(path)),
         absolute_path_(origin + path_),
         opened_(opened) {}
@@ -71,6 +74,7 @@ class PosixFile final : public SystemFile {
   const std::string& path() const override { return path_; }
 
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
+    base::interruption_point();
     std::size_t done = 0;
     while (done < buffer.size() && is_offset(offset + done)) {
       const ssize_t n = ::pread(descriptor_.get(), buffer.data() + done, buffer.size() - done,
@@ -208,7 +212,7 @@ class PosixFile final : public SystemFile {
 
   Result<void> lock(LockKind kind) override {
     const int operation = (kind == LockKind::exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB;
-    while (::flock(fd(), operation) != 0) {
+    while (::flock(descriptor_to_lock(), operation) != 0) {
       if (errno == EINTR) continue;
       if (errno == EWOULDBLOCK) {
         return fail(ErrorCode::locked, "locked", "another process holds the lock", path_);
@@ -232,6 +236,10 @@ class PosixFile final : public SystemFile {
   }
 
   int descriptor() const override { return fd(); }
+  int descriptor_to_lock() const override {
+    lock_owner_.enlist();
+    return fd();
+  }
   bool poisoned() const override { return poisoned_; }
   void read_ahead(std::uint64_t offset, std::uint64_t length) const override {
     ::posix_fadvise(fd(), static_cast<off_t>(offset), static_cast<off_t>(length),
@@ -268,6 +276,7 @@ class PosixFile final : public SystemFile {
   }
 
   Descriptor descriptor_;
+  mutable LockOwner lock_owner_;
   std::string path_;
   std::string absolute_path_;
   FileIdentity opened_;
@@ -311,6 +320,7 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
     return Descriptor(
         uninterrupted([&] { return ::openat(directory, name, flags | more_flags, 0600); }));
   };
+  const std::uint64_t forks = fork_count();
   Descriptor descriptor;
   if (mode == OpenMode::read) {
     // Reading leaves the access time alone where the system permits that (to the owner or root).
@@ -330,7 +340,7 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
     return refuse();
   }
   return std::make_unique<PosixFile>(std::move(descriptor), std::move(path), origin,
-                                     identity_from(info));
+                                     identity_from(info), forks);
 }
 
 }  // namespace varve::io

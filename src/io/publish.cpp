@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/interrupt.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::io {
@@ -39,7 +40,7 @@ StagedFile::StagedFile(StagedFile&& other) noexcept
 StagedFile::~StagedFile() {
   if (pending_) {
     // Nobody can be told if this fails; what stays is a stray file of a known kind of name.
-    (void)directory_->remove_file(name_);
+    base::best_effort([&] { return directory_->remove_file(name_); });
   }
 }
 

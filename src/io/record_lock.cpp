@@ -10,7 +10,7 @@
 namespace varve::io {
 
 Result<void> lock_records_shared(const File& file) {
-  const auto descriptor = descriptor_of(file);
+  const auto descriptor = descriptor_to_lock(file);
   if (!descriptor) {
     return fail_errno(ENOTSUP, "lock", file.path());
   }

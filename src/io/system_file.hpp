@@ -13,6 +13,8 @@ class SystemFile : public File {
  public:
   // Stays the file's, which must outlive its use.
   virtual int descriptor() const = 0;
+  // The same for taking a lock, which no forked child will then share.
+  virtual int descriptor_to_lock() const = 0;
 };
 
 class SystemDirectory : public Directory {
@@ -24,6 +26,10 @@ class SystemDirectory : public Directory {
 inline std::optional<int> descriptor_of(const File& file) {
   const auto* known = dynamic_cast<const SystemFile*>(&file);
   return known != nullptr ? std::optional(known->descriptor()) : std::nullopt;
+}
+inline std::optional<int> descriptor_to_lock(const File& file) {
+  const auto* known = dynamic_cast<const SystemFile*>(&file);
+  return known != nullptr ? std::optional(known->descriptor_to_lock()) : std::nullopt;
 }
 inline std::optional<int> descriptor_of(const Directory& directory) {
   const auto* known = dynamic_cast<const SystemDirectory*>(&directory);

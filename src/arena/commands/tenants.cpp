@@ -132,7 +132,7 @@ class TenantsView final : public StoreView {
  public:
   TenantsView(io::FileSystem& files, std::string path, std::vector<std::string> tenants,
               OpenOptions options)
-      : files_(files),
+      : files_(files.anchored()),
         path_(std::move(path)),
         tenants_(std::move(tenants)),
         options_(std::move(options)) {}

@@ -17,7 +17,9 @@ namespace varve::arena {
 class LogReader::Impl {
  public:
   Impl(io::FileSystem& files, std::string path, const ReaderOptions& options)
-      : files_(files), path_(std::move(path)), options_{"", std::nullopt, options.key_file} {}
+      : files_(files.anchored()),
+        path_(std::move(path)),
+        options_{"", std::nullopt, options.key_file} {}
 
   Result<void> remap() {
     VARVE_ASSIGN(StoreMap map, map_store(files_, path_, options_));

@@ -40,10 +40,10 @@ class Compactor {
             const std::optional<Position>& keep_from)
       : journal_(journal), source_(source), keep_from_(keep_from) {}
   ~Compactor() {
-    if (!name_.empty() && !published_) {
+    if (!name_.empty() && !published_ && !journal_.writer_guard.inherited()) {
       writer_.reset();
       // Nothing names it: if this fails the next compaction removes it.
-      (void)remove_log_directory(arena(), name_);
+      base::best_effort([this] { return remove_log_directory(arena(), name_); });
     }
   }
   Compactor(const Compactor&) = delete;
@@ -60,6 +60,7 @@ class Compactor {
     VARVE_TRY(catch_up());
     VARVE_TRY(save_remains());
     VARVE_TRY(take_over());
+    const base::Interruptible never(false);
     remove_old();
     return std::move(report_);
   }
@@ -116,8 +117,7 @@ class Compactor {
   // Step 1.
   Result<void> freeze() {
     const std::lock_guard guard(journal_.tail_mutex);
-    VARVE_TRY(journal_.refuse_if_dead());
-    VARVE_TRY(journal_.writer->write());
+    VARVE_TRY(journal_.write_waiting());
     report_.old_generation = journal_.generation;
     VARVE_ASSIGN(old_, report_.old_generation == k_arena_directory
                            ? journal_.files.open_directory(arena().path())
@@ -253,8 +253,7 @@ class Compactor {
       LogPlace to;
       {
         const std::lock_guard guard(journal_.tail_mutex);
-        VARVE_TRY(journal_.refuse_if_dead());
-        VARVE_TRY(journal_.writer->write());
+        VARVE_TRY(journal_.write_waiting());
         to = journal_.writer->end();
       }
       if (global(to) - global(carried_) <= k_last_batch_bytes) {
@@ -269,24 +268,25 @@ class Compactor {
   // Steps 4 to 7 for the last batch, with appends waiting.
   Result<void> take_over() {
     const std::lock_guard guard(journal_.tail_mutex);
-    VARVE_TRY(journal_.refuse_if_dead());
-    VARVE_TRY(journal_.writer->write());
+    VARVE_TRY(journal_.write_waiting());
     VARVE_ASSIGN(report_.frames_held_back, carry_to(journal_.writer->end()));
     VARVE_TRY(verify_new());
     VARVE_TRY(check_old_directory());
     VARVE_TRY(new_->sync());
     VARVE_TRY(arena().sync());
+    return journal_.writer_guard.run([this] { return switch_generation(); });
+  }
+
+  Result<void> switch_generation() {
+    published_ = true;  // until the pointer is known not to name the new generation
     const auto published = publish(arena(), k_pointer_name, name_);
     if (!published) {
       // If the rename happened it may or may not last: nobody can say which generation is live.
       const auto pointer = read_small_file(arena(), k_pointer_name);
-      if (!pointer || (*pointer && **pointer == name_)) {
-        published_ = true;
-        journal_.dead = true;
-      }
+      published_ = !pointer || (*pointer && **pointer == name_);
+      journal_.dead = published_;
       return published;
     }
-    published_ = true;
     report_.bytes_after = global(writer_->end());
     writer_->set_zero_ahead(journal_.zero_ahead_bytes());
     journal_.writer = std::move(writer_);
@@ -344,6 +344,7 @@ class Compactor {
 
 Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source,
                                                 const std::optional<Position>& keep_from) {
+  VARVE_TRY(writer_guard.check());
   const std::unique_lock one_at_a_time(compaction_mutex, std::try_to_lock);
   if (!one_at_a_time.owns_lock()) {
     return fail(ErrorCode::locked, "locked", "another compaction is already running", path);

@@ -58,16 +58,17 @@ Result<void> settle_names(const StoreMap& map) {
 Journal::Impl::Impl(io::FileSystem& file_system, std::string store_path,
                     const JournalOptions& journal_options,
                     const std::optional<Geometry>& other_geometry)
-    : files(file_system),
+    : files(file_system.anchored()),
       path(std::move(store_path)),
       options(journal_options),
       geometry(other_geometry),
       environment(options.environment != nullptr ? *options.environment : io::system_environment()),
+      writer_guard(path),
       queue([this](std::span<Item* const> batch) { return commit(batch); }) {}
 
 Journal::Impl::~Impl() {
   if (writer && !dead) {
-    (void)writer->write();  // nobody is left to be told
+    base::best_effort([this] { return write_waiting(); });  // nobody is left to be told
   }
 }
 
@@ -151,7 +152,12 @@ Result<void> Journal::Impl::refuse_if_dead() const {
     return fail(ErrorCode::poisoned, "poisoned",
                 "the journal is closed, or an earlier write failed; reopen it", path);
   }
-  return {};
+  return writer_guard.check();
+}
+
+Result<void> Journal::Impl::write_waiting() {
+  VARVE_TRY(refuse_if_dead());
+  return writer_guard.run([this] { return writer->write(); });
 }
 
 // Section 10, for stores that say what their payloads are.
@@ -201,22 +207,24 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
 }
 
 Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
-  const std::lock_guard guard(tail_mutex);
-  VARVE_TRY(refuse_if_dead());
-  bool durable = false;
-  for (Item* item : batch) {
-    item->seq = writer->next_seq();
-    VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
-    item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
-    durable = durable || item->durable;
-  }
-  if (durable) {
-    return writer->sync();
-  }
-  return writer->waiting_bytes() > options.buffer_bytes ? writer->write() : Result<void>();
+  return writer_guard.run(tail_mutex, [&]() -> Result<void> {
+    VARVE_TRY(refuse_if_dead());
+    bool durable = false;
+    for (Item* item : batch) {
+      item->seq = writer->next_seq();
+      VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
+      item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
+      durable = durable || item->durable;
+    }
+    if (durable) {
+      return writer->sync();
+    }
+    return writer->waiting_bytes() > options.buffer_bytes ? writer->write() : Result<void>();
+  });
 }
 
 Result<void> Journal::Impl::submit(std::span<Item> items) {
+  VARVE_TRY(writer_guard.check());
   for (const Item& item : items) {
     if (item.frame.size() > map.geometry.segment_bytes) {
       return fail(ErrorCode::invalid_argument, "payload-size",
@@ -258,31 +266,33 @@ Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base:
   for (const base::Bytes& frame : frames) {
     items.push_back({frame, durable, {}, 0});
   }
+  std::vector<Position> positions(items.size());  // before the commit, since it may throw
   VARVE_TRY(submit(items));
-  std::vector<Position> positions(items.size());
   std::ranges::transform(items, positions.begin(), &Item::position);
   return positions;
 }
 
 Result<void> Journal::Impl::flush() {
-  const std::lock_guard guard(tail_mutex);
-  VARVE_TRY(refuse_if_dead());
-  return writer->write();
+  return writer_guard.run(tail_mutex, [this] { return write_waiting(); });
 }
 
 Result<void> Journal::Impl::sync() {
-  const std::lock_guard guard(tail_mutex);
-  VARVE_TRY(refuse_if_dead());
-  return writer->sync();
+  return writer_guard.run(tail_mutex, [this]() -> Result<void> {
+    VARVE_TRY(refuse_if_dead());
+    return writer->sync();
+  });
 }
 
 Result<void> Journal::Impl::close() {
-  const std::lock_guard guard(tail_mutex);
-  if (dead) {
+  if (writer_guard.inherited()) {
     return {};
   }
+  const std::lock_guard guard(tail_mutex);
+  Result<void> synced;
+  if (!dead) {
+    synced = writer_guard.run([this] { return writer->sync(); });
+  }
   dead = true;
-  auto synced = writer->sync();
   writer.reset();
   lock.reset();
   return synced;
@@ -307,7 +317,7 @@ Result<std::unique_ptr<Journal>> open_journal(io::FileSystem& files, const std::
 }
 
 Journal::Journal(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Journal::~Journal() = default;
+Journal::~Journal() { impl_->writer_guard.leak_if_inherited(impl_); }
 
 Result<std::unique_ptr<Journal>> Journal::open(io::FileSystem& files, const std::string& path,
                                                const JournalOptions& options) {
@@ -330,13 +340,13 @@ Result<void> Journal::flush() { return impl_->flush(); }
 Result<void> Journal::sync() { return impl_->sync(); }
 Result<void> Journal::close() { return impl_->close(); }
 JournalEnd Journal::end() const {
-  const std::lock_guard guard(impl_->tail_mutex);
-  return impl_->end_locked();
+  const auto held = impl_->writer_guard.lock(impl_->tail_mutex);
+  return held ? impl_->end_locked() : JournalEnd();
 }
 const OpeningReport& Journal::opening() const { return impl_->opening; }
 bool Journal::poisoned() const {
-  const std::lock_guard guard(impl_->tail_mutex);
-  return impl_->queue.poisoned() || (impl_->writer && impl_->writer->poisoned());
+  const auto held = impl_->writer_guard.lock(impl_->tail_mutex);
+  return !held || impl_->queue.poisoned() || (impl_->writer && impl_->writer->poisoned());
 }
 
 }  // namespace varve::arena

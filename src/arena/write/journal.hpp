@@ -15,6 +15,7 @@
 #include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
 #include "io/group_commit.hpp"
+#include "io/writer_guard.hpp"
 #include "varve/arena.hpp"
 
 namespace varve::arena {
@@ -73,6 +74,7 @@ class Journal::Impl {
   JournalEnd end_locked() const;
   void set_generation(std::string name);
   Result<void> refuse_if_dead() const;
+  Result<void> write_waiting();
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
   std::uint64_t zero_ahead_bytes() const {
     return options.sync_each ? options.zero_ahead_bytes : 0;
@@ -83,6 +85,7 @@ class Journal::Impl {
   const JournalOptions options;
   const std::optional<Geometry> geometry;
   io::Environment& environment;
+  io::WriterGuard writer_guard;
 
   // Set by `recover`, which appends nothing: open() leaves remains in place if the disk is full.
   bool recover_only = false;

@@ -11,6 +11,7 @@
 #include "base/pipeline.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/sync_ancestors.hpp"
+#include "io/writer_guard.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/active_segment.hpp"
@@ -93,6 +94,9 @@ Result<void> create_empty_store(io::FileSystem& files, const std::string& path) 
 }  // namespace
 
 struct Writer::Impl {
+  explicit Impl(const std::string& path) : guard(path) {}
+
+  io::WriterGuard guard;
   StorePlace place;
   WriterOptions options;
   std::unique_ptr<ActiveSegment> active;  // null until there is something to put into a new one
@@ -124,16 +128,19 @@ struct Writer::Impl {
   // Runs a step that changes files; its failure is final.
   template <class Step>
   auto guarded(Step step) -> decltype(step()) {
+    VARVE_TRY(guard.check());
     if (poison) {
       return fail(ErrorCode::poisoned, "poisoned",
                   "an earlier write failed (" + poison->text() + "); reopen to recover",
                   poison->path);
     }
-    auto result = step();
-    if (!result) {
-      poison = result.error();
-    }
-    return result;
+    return guard.run([&] {
+      auto result = step();
+      if (!result) {
+        poison = result.error();
+      }
+      return result;
+    });
   }
 };
 
@@ -313,7 +320,7 @@ Result<void> Writer::Impl::sync() {
 }
 
 Writer::Writer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Writer::~Writer() = default;
+Writer::~Writer() { impl_->guard.leak_if_inherited(impl_); }
 
 Result<void> Writer::create(io::FileSystem& files, const std::string& path) {
   return io::create_or_undo(files, path, {*segment_name(0)},
@@ -322,7 +329,7 @@ Result<void> Writer::create(io::FileSystem& files, const std::string& path) {
 
 Result<std::unique_ptr<Writer>> Writer::open(io::FileSystem& files, const std::string& path,
                                              const WriterOptions& options) {
-  auto impl = std::make_unique<Impl>();
+  auto impl = std::make_unique<Impl>(path);
   impl->options = options;
   impl->options.block_rows = std::clamp(options.block_rows, 1U, k_max_block_rows);
   impl->options.block_bytes = std::min(options.block_bytes, k_max_body_bytes);
@@ -347,15 +354,18 @@ Result<std::uint64_t> Writer::append(const Event& event) {
   if (impl_->poison) {
     return impl_->guarded([]() -> Result<std::uint64_t> { return 0; });
   }
-  auto result = impl_->append(event);
-  if (!result && result.error().code != ErrorCode::invalid_argument) {
-    impl_->poison = result.error();
-  }
-  return result;
+  return impl_->guard.run([&] {
+    auto result = impl_->append(event);
+    if (!result && result.error().code != ErrorCode::invalid_argument) {
+      impl_->poison = result.error();
+    }
+    return result;
+  });
 }
 
 std::uint32_t WholeBlocks::block_rows(const Writer& writer) {
-  return writer.impl_->filling->rows.empty() ? writer.impl_->options.block_rows : 0;
+  const Writer::Impl& impl = *writer.impl_;
+  return impl.guard.usable() && impl.filling->rows.empty() ? impl.options.block_rows : 0;
 }
 
 Result<bool> WholeBlocks::append(Writer& writer, const PressedBlock& block) {
@@ -398,10 +408,16 @@ Result<std::optional<std::string>> Writer::seal() {
 }
 
 Result<void> Writer::close() {
-  VARVE_TRY(sync());
+  if (impl_->guard.inherited()) {
+    return {};
+  }
+  auto synced = sync();
+  if (synced) {
+    impl_->poison = fail(ErrorCode::poisoned, "closed", "the writer is closed").error();
+  }
   impl_->active.reset();
-  impl_->poison = fail(ErrorCode::poisoned, "closed", "the writer is closed").error();
-  return {};
+  impl_->place.server_lock.reset();
+  return synced;
 }
 
 std::uint64_t Writer::next_seq() const { return impl_->next_seq; }

@@ -29,6 +29,7 @@ Location with_step(Location location, Location::Step step, std::uint32_t type) {
 }
 
 Result<ValuePlace> place_of(const Location& location) {
+  VARVE_TRY(location.heap->guard().check());
   auto place = locate(location);
   if (!place) {
     return misuse(*location.heap, place.error());
@@ -100,23 +101,25 @@ class MapSlots {
     if (map_.image() == nullptr) {
       return map_.splice(0, 0, out.bytes);
     }
-    SlotIndex& slots = index();
-    const auto dead = slots.take_dead();
-    const std::uint32_t slot = dead.value_or(static_cast<std::uint32_t>(slots.size()));
+    auto slots = borrow_index();
+    const auto dead = slots->take_dead();
+    const std::uint32_t slot = dead.value_or(static_cast<std::uint32_t>(slots->size()));
     VARVE_TRY(map_.splice(slot * slot_bytes_, dead ? slot_bytes_ : 0, out.bytes));
-    if (slots.fits(slot)) {
-      slots.insert(base::xxh3_64(key), slot);
-    } else {
-      map_.image()->index.reset();
+    if (slots->fits(slot)) {
+      slots->insert(base::xxh3_64(key), slot);
+      map_.image()->index = std::move(slots);
     }
     return {};
   }
 
   Result<void> erase(std::uint32_t slot) const {
-    index().erase(slot, [&](std::uint32_t live) { return base::xxh3_64(key_in(live)); });
+    auto slots = borrow_index();
+    slots->erase(slot, [&](std::uint32_t live) { return base::xxh3_64(key_in(live)); });
     heap_.release(map_.element(), false, {bytes_in(slot), slot_bytes_});
     map_.invalidate();
-    return map_.splice(slot * slot_bytes_, 1, std::array{std::byte{0}});
+    VARVE_TRY(map_.splice(slot * slot_bytes_, 1, std::array{std::byte{0}}));
+    map_.image()->index = std::move(slots);
+    return {};
   }
 
  private:
@@ -138,6 +141,11 @@ class MapSlots {
       build_index();
     }
     return *map_.image()->index;
+  }
+  // A change gives the index back when it is complete; after a failure it is built again.
+  std::unique_ptr<SlotIndex> borrow_index() const {
+    index();
+    return std::move(map_.image()->index);
   }
   void build_index() const {
     const std::size_t count = map_.count();
@@ -185,7 +193,7 @@ std::unexpected<Error> nested_too_deeply() {
 }
 
 Location root_of(Heap& heap) {
-  return {&heap, heap.root(), 0, 0, 0, heap.at(heap.root()).generation};
+  return {&heap, heap.root(), 0, 0, 0, heap.guard().usable() ? heap.at(heap.root()).generation : 0};
 }
 
 Location field_of(const Location& record, std::size_t position) {

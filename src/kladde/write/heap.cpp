@@ -18,6 +18,14 @@ namespace {
 constexpr std::uint64_t k_image_overhead_bytes = 128;
 constexpr unsigned k_snapshot_attempts = 5;
 
+// Grows geometrically, as an insertion would.
+template <class Vector>
+void reserve_for(Vector& vector, std::size_t size) {
+  if (size > vector.capacity()) {
+    vector.reserve(std::max(size, 2 * vector.size()));
+  }
+}
+
 void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
   auto& bytes = image.bytes;
   const auto at = bytes.begin() + static_cast<std::ptrdiff_t>(offset);
@@ -74,6 +82,7 @@ Heap::Heap(TypeTable table, std::string path, std::unique_ptr<Store> store)
     : table_(with_variant_structs(std::move(table))),
       reader_(table_),
       path_(std::move(path)),
+      guard_(path_),
       store_(std::move(store)) {
   for (std::uint32_t type = 0; type < table_.size(); ++type) {
     sizes_.push_back(static_cast<std::uint32_t>(reader_.fixed_size(type).value_or(0)));
@@ -172,6 +181,7 @@ Image* Heap::find(Id id) {
 
 void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
                base::ByteSpan inserted) {
+  reserve_for(logged_, logged_.size() + removed.size() + inserted.size());
   edits_.push_back({kind, id, static_cast<std::uint32_t>(offset),
                     static_cast<std::uint32_t>(removed.size()),
                     static_cast<std::uint32_t>(inserted.size()), logged_.size()});
@@ -190,7 +200,7 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
   } else if (store_) {
     VARVE_ASSIGN(id, store_->fresh_id());
   }
-  log(EditKind::create, id, 0, {}, bytes);
+  log(EditKind::create, id, 0, {}, bytes);  // undone whether or not the image exists
   Image& image = images_[id];
   image.bytes.assign(bytes.begin(), bytes.end());
   invalidate(image);
@@ -204,10 +214,12 @@ void Heap::free(Id id) {
 
 Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
   Image& image = images_.at(id);
-  const base::ByteSpan bytes = image.bytes;
-  if (bytes.size() - removed + inserted.size() > k_max_u32) {
+  const std::size_t new_size = image.bytes.size() - removed + inserted.size();
+  if (new_size > k_max_u32) {
     return allocation_too_large(path_);
   }
+  reserve_for(image.bytes, new_size);
+  const base::ByteSpan bytes = image.bytes;
   const bool at_end = offset + removed == bytes.size();
   const EditKind kind = at_end && removed == 0       ? EditKind::append
                         : at_end && inserted.empty() ? EditKind::truncate
@@ -254,6 +266,7 @@ void Heap::add_record(const Edit& edit) {
 }
 
 Result<void> Heap::commit() {
+  VARVE_TRY(guard_.check());
   if (open_scopes_ == 1 && !edits_.empty()) {
     transaction_.clear();
     for (auto next = edits_.begin(); next != edits_.end();) {
@@ -273,22 +286,29 @@ Result<void> Heap::commit() {
   return {};
 }
 
-void Heap::roll_back(std::size_t mark) {
-  for (; edits_.size() > mark; edits_.pop_back()) {
-    const Edit& edit = edits_.back();
-    if (edit.kind == EditKind::create) {
-      images_.erase(edit.id);
-      spare_ids_.push_back(edit.id);
-    } else {
-      Image& image = images_[edit.id];
-      splice_bytes(image, edit.offset, edit.inserted,
-                   base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
-      image.index.reset();
-      if (edit.id != root_) {
-        invalidate(image);
-      }
+void Heap::undo(const Edit& edit) {
+  if (edit.kind == EditKind::create) {
+    images_.erase(edit.id);
+    spare_ids_.push_back(edit.id);
+  } else {
+    Image& image = images_[edit.id];
+    splice_bytes(image, edit.offset, edit.inserted,
+                 base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
+    image.index.reset();
+    if (edit.id != root_) {
+      invalidate(image);
     }
-    logged_.resize(edit.logged_at);
+  }
+  logged_.resize(edit.logged_at);
+}
+
+void Heap::roll_back(std::size_t mark) {
+  try {
+    for (; guard_.usable() && edits_.size() > mark; edits_.pop_back()) {
+      undo(edits_.back());
+    }
+  } catch (const std::bad_alloc&) {
+    guard_.abandon();
   }
   --open_scopes_;
 }
@@ -307,7 +327,10 @@ Result<void> Scope::commit() {
   return {};
 }
 
-void HeapDeleter::operator()(Heap* heap) const { delete heap; }
+void HeapDeleter::operator()(Heap* heap) const {
+  std::unique_ptr<Heap> owned(heap);
+  heap->guard().leak_if_inherited(owned);
+}
 
 Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
                          Encoder initial) {
@@ -330,6 +353,9 @@ Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
     VARVE_ASSIGN(auto store, Store::open(files, path, options));
     VARVE_TRY(check_root_type(store->roots().root_fingerprint, wanted, path));
     HeapPointer heap(new Heap(table, path, std::move(store)));
+    if (options.read_only) {
+      heap->guard().allow_in_child();
+    }
     auto loaded = heap->load(options.max_memory_bytes);
     if (loaded) {
       return heap;

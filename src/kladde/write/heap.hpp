@@ -5,6 +5,8 @@
 // 2. Each change is logged with the bytes that it removed and inserted.
 // 3. A rollback applies the log backwards; the outermost commit turns it into one transaction of
 //    the store.
+// 4. A change allocates before it logs or edits, so a lack of memory is rolled back too. If the
+//    rollback itself runs out of memory, the heap is abandoned.
 #pragma once
 
 #include <memory>
@@ -12,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "io/writer_guard.hpp"
 #include "kladde/payload/value.hpp"
 #include "kladde/state/slot_index.hpp"
 #include "varve/kladde_document.hpp"
@@ -46,6 +49,7 @@ class Heap {
     scratch_.clear();
     return scratch_;
   }
+  io::WriterGuard& guard() { return guard_; }
   Id root() const { return root_; }
   Store* idle_store() const { return open_scopes_ == 0 ? store_.get() : nullptr; }
   // Null if there is no such allocation. Valid until the allocation is freed.
@@ -78,6 +82,7 @@ class Heap {
   };
   void log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
            base::ByteSpan inserted);
+  void undo(const Edit& edit);
   void add_record(const Edit& edit);
 
   TypeTable table_;
@@ -86,6 +91,7 @@ class Heap {
   std::vector<std::uint8_t> fixed_;   // by type: whether it has a fixed encoding
   std::vector<bool> owns_;            // by type: whether its values can have pointers
   std::string path_;
+  io::WriterGuard guard_;
   std::unique_ptr<Store> store_;
   Id root_ = 0;
   std::unordered_map<Id, Image> images_;

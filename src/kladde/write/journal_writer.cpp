@@ -131,6 +131,7 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
   base::store_le(crc.data(), chain_);
   put(crc, false);
   ++transactions_;
+  evicted_.reserve(images_.size());  // nothing may throw once the transaction is in the file
   VARVE_TRY(write_out(file, first_image, from));
   if (images_.size() > k_max_images) {
     const std::size_t page_shift = pages_.size() - images_.size();

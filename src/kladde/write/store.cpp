@@ -76,6 +76,7 @@ Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::str
   if (options.read_only) {
     VARVE_ASSIGN(auto reader, files.open_file(path, io::OpenMode::read));
     auto snapshot = std::make_unique<StoreCore>(std::move(reader), path, checked);
+    snapshot->guard.allow_in_child();
     FindingList none;
     VARVE_ASSIGN(snapshot->snapshot_status,
                  read_settled(*snapshot->file, none,
@@ -232,7 +233,7 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
 }
 
 Store::Store(std::unique_ptr<StoreCore> core) : core_(std::move(core)) {}
-Store::~Store() = default;
+Store::~Store() { core_->guard.leak_if_inherited(core_); }
 
 Result<void> StoreCore::check_alive() const {
   return poisoned ? fail(ErrorCode::poisoned, "poisoned",
@@ -286,43 +287,58 @@ Result<void> StoreCore::append(const TransactionBody& body) {
                space.take(*file, journal.pages_needed(body.bytes.size())));
   std::vector<Extent> extents;
   VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, extents)));
-  checked.add_journal(journal.evicted());
-  for (const Record& record : body.records) {
-    unused_ids.erase(record.id);
-    if (const auto applied = state.apply(record, extents); !applied) {
-      poisoned = true;
-      return fail(ErrorCode::damaged, applied.error().word, "a checked record did not apply", path);
+  Result<void> outcome;
+  guard.after_commit([&] {
+    checked.add_journal(journal.evicted());
+    for (const Record& record : body.records) {
+      unused_ids.erase(record.id);
+      if (const auto applied = state.apply(record, extents); !applied) {
+        poisoned = true;
+        outcome =
+            fail(ErrorCode::damaged, applied.error().word, "a checked record did not apply", path);
+        return;
+      }
     }
+  });
+  return outcome;
+}
+
+Result<void> StoreCore::commit(const TransactionBody& body) {
+  VARVE_TRY(check(body));
+  if (body.records.empty()) {
+    return {};
   }
-  return {};
+  const bool over_budget = journal.pages().size() >= options.journal_budget_pages ||
+                           state.pool().nodes() > k_most_pieces;
+  if (must_flush || over_budget) {
+    VARVE_TRY(flush());
+  }
+  return append(body);
 }
 
 Result<void> Store::commit(const Transaction& transaction) {
-  VARVE_TRY(core_->check_writer());
-  VARVE_TRY(core_->check(*transaction.body_));
-  if (transaction.records() == 0) {
-    return {};
-  }
-  const bool over_budget = core_->journal.pages().size() >= core_->options.journal_budget_pages ||
-                           core_->state.pool().nodes() > k_most_pieces;
-  if (core_->must_flush || over_budget) {
-    VARVE_TRY(core_->flush());
-  }
-  return core_->append(*transaction.body_);
+  return core_->change([&] { return core_->commit(*transaction.body_); });
 }
 
 Result<Id> Store::fresh_id() {
-  VARVE_TRY(core_->check_writer());
-  const auto id = core_->unused_ids.take_lowest();
-  if (!id) {
-    return fail(ErrorCode::limit, word::limit, "every allocation id is in use", core_->path);
-  }
-  return static_cast<Id>(*id);
+  return core_->change([this]() -> Result<Id> {
+    const auto id = core_->unused_ids.take_lowest();
+    if (!id) {
+      return fail(ErrorCode::limit, word::limit, "every allocation id is in use", core_->path);
+    }
+    return static_cast<Id>(*id);
+  });
 }
 
-bool Store::exists(Id id) const { return core_->settled().exists(id); }
-std::uint32_t Store::size(Id id) const { return core_->settled().size(id); }
-std::vector<Id> Store::ids() const { return core_->settled().ids(); }
+bool Store::exists(Id id) const {
+  return core_->ask<bool>([id](const State& state) { return state.exists(id); });
+}
+std::uint32_t Store::size(Id id) const {
+  return core_->ask<std::uint32_t>([id](const State& state) { return state.size(id); });
+}
+std::vector<Id> Store::ids() const {
+  return core_->ask<std::vector<Id>>([](const State& state) { return state.ids(); });
+}
 
 Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) {
   if (const std::byte* held = journal.find(address, out.size())) {
@@ -333,19 +349,23 @@ Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> o
 }
 
 Result<std::size_t> Store::read(Id id, std::uint32_t offset, std::span<std::byte> out) const {
-  VARVE_TRY(core_->check_alive());
-  const std::uint64_t size = core_->settled().size(id);
+  return core_->guard.run([&] { return core_->read(id, offset, out); });
+}
+
+Result<std::size_t> StoreCore::read(Id id, std::uint32_t offset, std::span<std::byte> out) {
+  VARVE_TRY(check_alive());
+  const std::uint64_t size = settled().size(id);
   if (offset >= size) {
     return 0;
   }
   const std::uint64_t end = std::min<std::uint64_t>(size, offset + out.size());
   Result<void> outcome;
-  core_->state.for_runs(id, offset, static_cast<std::uint32_t>(end), [&](const ByteRun& run) {
+  state.for_runs(id, offset, static_cast<std::uint32_t>(end), [&](const ByteRun& run) {
     const auto part = out.subspan(run.start - offset, run.size);
     if (run.zero) {
       std::ranges::fill(part, std::byte{0});
     } else if (outcome) {
-      outcome = core_->read_bytes(run.address, part);
+      outcome = read_bytes(run.address, part);
     }
   });
   VARVE_TRY(outcome);
@@ -359,28 +379,30 @@ bool StoreCore::has_news() const {
   return roots != roots_of(header) || journal.transactions() > 0 || must_flush;
 }
 
-Result<void> Store::flush() {
-  VARVE_TRY(core_->check_writer());
-  if (!core_->has_news()) {
+Result<void> StoreCore::flush_and_trim() {
+  if (!has_news()) {
     return {};
   }
-  const bool new_roots = core_->roots != roots_of(core_->header);
-  VARVE_TRY(core_->flush());
+  const bool new_roots = roots != roots_of(header);
+  VARVE_TRY(flush());
   if (new_roots) {
-    VARVE_TRY(core_->sync());  // no journal could restore them if the header were lost
+    VARVE_TRY(sync());  // no journal could restore them if the header were lost
   }
   const std::uint64_t least =
-      std::clamp(core_->space.page_count() / 16, k_least_trim_pages, k_most_trim_pages);
-  VARVE_TRY(core_->poison_on_error(core_->space.trim(*core_->file, least, false)));
-  if (core_->options.punch_holes) {
-    VARVE_TRY(core_->space.punch(*core_->file));
+      std::clamp(space.page_count() / 16, k_least_trim_pages, k_most_trim_pages);
+  VARVE_TRY(poison_on_error(space.trim(*file, least, false)));
+  if (options.punch_holes) {
+    VARVE_TRY(space.punch(*file));
   }
   return {};
 }
 
+Result<void> Store::flush() {
+  return core_->change([this] { return core_->flush_and_trim(); });
+}
+
 Result<void> Store::compact() {
-  VARVE_TRY(core_->check_writer());
-  return core_->compact();
+  return core_->change([this] { return core_->compact(); });
 }
 
 Result<void> StoreCore::sync() {
@@ -390,8 +412,7 @@ Result<void> StoreCore::sync() {
 }
 
 Result<void> Store::sync() {
-  VARVE_TRY(core_->check_writer());
-  return core_->sync();
+  return core_->change([this] { return core_->sync(); });
 }
 
 Result<void> Store::close() {
@@ -399,17 +420,27 @@ Result<void> Store::close() {
     core_->poisoned = true;
     return {};
   }
-  VARVE_TRY(flush());
-  VARVE_TRY(core_->sync());
-  VARVE_TRY(core_->poison_on_error(
-      core_->space.trim(*core_->file, 1, core_->journal.transactions() == 0)));
-  core_->poisoned = true;  // nothing can be done with a closed store
-  return core_->file->unlock();
+  if (core_->guard.inherited()) {
+    return {};
+  }
+  auto closed = core_->change([this]() -> Result<void> {
+    VARVE_TRY(core_->flush_and_trim());
+    VARVE_TRY(core_->sync());
+    core_->poisoned = true;  // nothing can be done with a closed store
+    return core_->space.trim(*core_->file, 1, core_->journal.transactions() == 0);
+  });
+  if (core_->poisoned || !core_->guard.usable()) {  // else the disk was full: the caller may retry
+    VARVE_TRY(core_->file->unlock());
+  }
+  return closed;
 }
 
 StoreStatus Store::status() const {
   if (core_->options.read_only) {
     return core_->snapshot_status;
+  }
+  if (!core_->guard.usable()) {
+    return {};
   }
   StoreStatus out;
   out.epoch = core_->header.epoch;

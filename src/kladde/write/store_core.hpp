@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "io/writer_guard.hpp"
 #include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
@@ -28,12 +29,14 @@ struct StoreCore {
       : file(std::move(opened)),
         path(std::move(where)),
         options(wanted),
+        guard(path),
         checked(*file, k_cache_pages),
         state(committed) {}
 
   std::unique_ptr<io::File> file;
   std::string path;
   StoreOptions options;
+  io::WriterGuard guard;
   CheckedPages checked;
 
   // The committed state (what the governing header says), what the journal adds to it, and what
@@ -71,16 +74,32 @@ struct StoreCore {
   Result<void> check_alive() const;
   // As check_alive(), and fails for a read-only store.
   Result<void> check_writer() const;
+  // Runs a public call of a writer.
+  template <class Step>
+  auto change(Step step) -> decltype(step()) {
+    return guard.run([&]() -> decltype(step()) {
+      VARVE_TRY(check_writer());
+      return step();
+    });
+  }
+  // Answers a question about the state; a default value if the guard refuses.
+  template <class T, class Question>
+  T ask(Question question) {
+    return guard.run([&]() -> Result<T> { return question(settled()); }).value_or(T());
+  }
   // Says whether the records keep the bounds in the state as it is.
   Result<void> check(const TransactionBody& body);
   Result<void> append(const TransactionBody& body);
+  Result<void> commit(const TransactionBody& body);
   Result<void> flush();
+  Result<void> flush_and_trim();
   Result<void> compact();
   Result<void> sync();
   bool has_news() const;
   // The state with everything brought in.
   const State& settled();
 
+  Result<std::size_t> read(Id id, std::uint32_t offset, std::span<std::byte> out);
   // Reads verified bytes within one page, from memory where the journal still has them.
   Result<void> read_bytes(std::uint64_t address, std::span<std::byte> out);
   Result<void> write_page(PageNumber page, base::ByteSpan bytes);

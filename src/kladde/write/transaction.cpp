@@ -17,9 +17,14 @@ void TransactionBody::add(Record record, base::ByteSpan payload) {
     return;
   }
   record.position = static_cast<std::uint32_t>(bytes.size());
-  append_record(bytes, record, payload);
-  record.payload_position = static_cast<std::uint32_t>(bytes.size() - payload.size());
-  records.push_back(record);
+  try {
+    append_record(bytes, record, payload);
+    record.payload_position = static_cast<std::uint32_t>(bytes.size() - payload.size());
+    records.push_back(record);
+  } catch (...) {
+    bytes.resize(record.position);
+    throw;
+  }
 }
 
 Transaction::Transaction() : body_(std::make_unique<TransactionBody>()) {}

@@ -137,6 +137,9 @@ std::span<const std::byte> take_content(Input& in, Layout layout) {
 }
 
 std::expected<ValuePlace, const char*> locate(const Location& location) {
+  if (!location.heap->guard().usable()) {
+    return std::unexpected("the document must be opened again");
+  }
   if (location.fault != nullptr) {
     return std::unexpected(location.fault);
   }

@@ -20,17 +20,24 @@ constexpr std::chrono::milliseconds k_max_wait = std::chrono::years(100);
 
 }  // namespace
 
+Result<void> JobStore::Impl::submit(std::span<JobOperation> operations) {
+  VARVE_TRY(guard.check());
+  return queue.submit(operations);
+}
+
 Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
-  const std::lock_guard lock(mutex);
-  const std::uint64_t before = engine.writer().next_sequence();
-  auto done = perform_all(batch);
-  if (!done || engine.writer().next_sequence() != before) {
-    changed.notify_all();
-  }
-  if (done) {
-    compact_if_due();
-  }
-  return done;
+  return change([&] {
+    const std::uint64_t before = engine.writer().next_sequence();
+    auto done = perform_all(batch);
+    const bool has_news = !done || engine.writer().next_sequence() != before;
+    if (done) {
+      guard.after_commit([this] { compact_if_due(); });
+    }
+    if (has_news || !guard.usable()) {
+      changed.notify_all();
+    }
+    return done;
+  });
 }
 
 // Waiting until the tail is as large as the base bounds the rewritten bytes per appended byte.
@@ -62,7 +69,7 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
                                       std::chrono::steady_clock::time_point deadline,
                                       const std::stop_token& stop) {
   const std::stop_callback wake(stop, [this] {
-    const std::lock_guard guard(mutex);
+    const std::lock_guard lock(mutex);
     changed.notify_all();
   });
   std::unique_lock lock(mutex);
@@ -70,6 +77,9 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
     const auto now = std::chrono::steady_clock::now();
     if (stop.stop_requested() || now >= deadline) {
       return false;
+    }
+    if (!guard.usable()) {
+      return true;
     }
     const std::optional<std::uint64_t> idle = engine.idle_ms(queue_key);
     if (idle == 0U || engine.writer().poison()) {
@@ -144,7 +154,7 @@ Result<void> JobStore::Impl::perform_on(JobOperation& operation, JobEngine::Inde
 }
 
 Result<JobInfo> JobStore::Impl::submit_for_job(JobOperation operation) {
-  VARVE_TRY(queue.submit(operation));
+  VARVE_TRY(submit({&operation, 1}));
   VARVE_TRY(operation.refusal);
   return job_info(*operation.job);
 }
@@ -154,13 +164,13 @@ Result<std::optional<JobInfo>> JobStore::Impl::submit_for_queue(JobOperation::Ki
   JobOperation operation;
   operation.kind = kind;
   operation.queue_key = queue_key;
-  VARVE_TRY(queue.submit(operation));
+  VARVE_TRY(submit({&operation, 1}));
   VARVE_TRY(operation.refusal);
   return operation.job ? std::optional(job_info(*operation.job)) : std::nullopt;
 }
 
 JobStore::JobStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-JobStore::~JobStore() = default;
+JobStore::~JobStore() { impl_->guard.leak_if_inherited(impl_); }
 
 JobId JobStore::new_id() {
   JobId id{};
@@ -175,7 +185,7 @@ Result<JobStore::Insertion> JobStore::insert(const JobId& id, const JobDefinitio
   const NewJob job = impl_->engine.prepare(id, bytes);
   JobOperation operation;
   operation.new_job = &job;
-  VARVE_TRY(impl_->queue.submit(operation));
+  VARVE_TRY(impl_->submit({&operation, 1}));
   VARVE_TRY(operation.refusal);
   return Insertion{job_info(*operation.job), operation.existed};
 }
@@ -196,7 +206,7 @@ Result<std::vector<Result<JobStore::Insertion>>> JobStore::insert_all(
           &prepared.emplace_back(impl_->engine.prepare(submission.id, *bytes));
     }
   }
-  VARVE_TRY(impl_->queue.submit(std::span(operations)));
+  VARVE_TRY(impl_->submit(operations));
   std::vector<Result<Insertion>> out;
   out.reserve(submissions.size());
   auto operation = operations.begin();
@@ -219,7 +229,7 @@ Result<std::vector<JobInfo>> JobStore::start_many(std::string_view queue_key,
     operation.kind = JobOperation::Kind::start_next;
     operation.queue_key = queue_key;
   }
-  VARVE_TRY(impl_->queue.submit(std::span(operations)));
+  VARVE_TRY(impl_->submit(operations));
   std::vector<JobInfo> out;
   for (const JobOperation& operation : operations) {
     if (operation.job) {
@@ -242,7 +252,7 @@ Result<std::vector<Result<JobInfo>>> JobStore::finish_all(std::span<const Comple
     operations[i].outcome = completions[i].outcome;
     operations[i].failure = completions[i].failure;
   }
-  VARVE_TRY(impl_->queue.submit(std::span(operations)));
+  VARVE_TRY(impl_->submit(operations));
   std::vector<Result<JobInfo>> out;
   out.reserve(operations.size());
   for (const JobOperation& done : operations) {
@@ -312,30 +322,30 @@ Result<JobInfo> JobStore::retry(const JobId& id) {
 Result<std::uint64_t> JobStore::make_due_available() {
   JobOperation operation;
   operation.kind = JobOperation::Kind::make_due_available;
-  VARVE_TRY(impl_->queue.submit(operation));
+  VARVE_TRY(impl_->submit({&operation, 1}));
   VARVE_TRY(operation.refusal);
   return operation.count;
 }
 
 Result<std::uint64_t> JobStore::seal() {
-  const std::lock_guard lock(impl_->mutex);
-  auto sealed = impl_->engine.writer().rotate();
-  impl_->changed.notify_all();  // a failure poisons the store
-  return sealed;
+  return impl_->change([this] {
+    auto sealed = impl_->engine.writer().rotate();
+    impl_->changed.notify_all();  // a failure poisons the store
+    return sealed;
+  });
 }
 
 Result<Compaction> JobStore::compact() {
-  const std::lock_guard lock(impl_->mutex);
-  return impl_->compact();
+  return impl_->change([this] { return impl_->compact(); });
 }
 
 std::optional<Error> JobStore::compaction_error() const {
-  const std::lock_guard lock(impl_->mutex);
-  return impl_->compaction_error;
+  const auto lock = impl_->guard.lock(impl_->mutex);
+  return lock ? impl_->compaction_error : std::optional(lock.error());
 }
 
 Result<std::optional<JobInfo>> JobStore::find(const JobId& id) const {
-  std::unique_lock lock(impl_->mutex);
+  VARVE_ASSIGN(auto lock, impl_->guard.lock(impl_->mutex));
   VARVE_ASSIGN(const auto index, impl_->engine.find(id));
   if (!index) {
     return std::nullopt;
@@ -346,7 +356,7 @@ Result<std::optional<JobInfo>> JobStore::find(const JobId& id) const {
 }
 
 Result<std::vector<JobInfo>> JobStore::jobs() const {
-  const std::lock_guard lock(impl_->mutex);
+  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
   VARVE_TRY(impl_->check_poison());
   const JobTable& table = impl_->engine.jobs();
   std::vector<JobInfo> out;
@@ -358,13 +368,13 @@ Result<std::vector<JobInfo>> JobStore::jobs() const {
 }
 
 Result<std::array<std::uint64_t, k_job_states>> JobStore::states() const {
-  const std::lock_guard lock(impl_->mutex);
+  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
   VARVE_TRY(impl_->check_poison());
   return impl_->engine.jobs().states();
 }
 
 Result<std::optional<std::uint64_t>> JobStore::next_due_ms() const {
-  const std::lock_guard lock(impl_->mutex);
+  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
   VARVE_TRY(impl_->check_poison());
   const auto first = impl_->engine.ready().first_waiting();
   return first ? std::optional(impl_->engine.job(*first).eligible_at) : std::nullopt;
@@ -375,13 +385,13 @@ std::uint64_t JobStore::settled() const { return impl_->settled; }
 const std::string& JobStore::original_path() const { return impl_->original_path; }
 
 std::uint64_t JobStore::next_sequence() const {
-  const std::lock_guard lock(impl_->mutex);
-  return impl_->engine.writer().writable() ? impl_->engine.writer().next_sequence() : 0;
+  const auto lock = impl_->guard.lock(impl_->mutex);
+  return lock && impl_->engine.writer().writable() ? impl_->engine.writer().next_sequence() : 0;
 }
 
 bool JobStore::poisoned() const {
-  const std::lock_guard lock(impl_->mutex);
-  return impl_->engine.writer().poison().has_value();
+  const auto lock = impl_->guard.lock(impl_->mutex);
+  return !lock || impl_->engine.writer().poison().has_value();
 }
 
 }  // namespace varve::tay

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "io/group_commit.hpp"
+#include "io/writer_guard.hpp"
 #include "tay/write/job_engine.hpp"
 #include "varve/tay.hpp"
 
@@ -40,7 +41,19 @@ struct JobOperation {
 };
 
 struct JobStore::Impl {
-  Impl(JobEngine made, const JobStoreOptions& options);
+  Impl(JobEngine made, const std::string& path, const JobStoreOptions& options);
+
+  // Every change goes through one of these two.
+  Result<void> submit(std::span<JobOperation> operations);
+  template <class Step>
+  auto change(Step step) -> decltype(step()) {
+    try {
+      return guard.run(mutex, std::move(step));
+    } catch (...) {
+      changed.notify_all();
+      throw;
+    }
+  }
 
   Result<void> commit(std::span<JobOperation* const> batch);
   Result<void> perform_all(std::span<JobOperation* const> batch);
@@ -65,6 +78,7 @@ struct JobStore::Impl {
                   : Result<void>();
   }
 
+  io::WriterGuard guard;
   mutable std::mutex mutex;         // of the engine; held while a batch is written
   std::condition_variable changed;  // a job changed, or the writer failed
   JobEngine engine;

@@ -95,8 +95,9 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
 
 }  // namespace
 
-JobStore::Impl::Impl(JobEngine made, const JobStoreOptions& options)
-    : engine(std::move(made)),
+JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOptions& options)
+    : guard(path),
+      engine(std::move(made)),
       retention(options.retention),
       queue([this](std::span<JobOperation* const> batch) { return commit(batch); }) {
   if (const std::optional<Manifest>& manifest = engine.writer().manifest()) {
@@ -118,7 +119,7 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
     candidate = recover(files, path, recovery_options(options));
   }
   VARVE_ASSIGN(JobEngine engine, start_engine(std::move(candidate), options));
-  auto impl = std::make_unique<Impl>(std::move(engine), options);
+  auto impl = std::make_unique<Impl>(std::move(engine), path, options);
   impl->original_path = std::move(original_path);
   if (impl->engine.writer().writable()) {
     VARVE_ASSIGN(impl->settled, impl->engine.settle(options.crash_counts_as_attempt));
@@ -142,7 +143,7 @@ Result<std::unique_ptr<JobStore>> JobStore::create(io::FileSystem& files, const 
   VARVE_ASSIGN(JobEngine engine,
                start_engine(recover(std::move(owner), recovery_options(options)), options));
   return std::unique_ptr<JobStore>(
-      new JobStore(std::make_unique<Impl>(std::move(engine), options)));
+      new JobStore(std::make_unique<Impl>(std::move(engine), path, options)));
 }
 
 }  // namespace varve::tay

@@ -74,7 +74,7 @@ Result<Ownership> Ownership::adopt(io::FileSystem& files, std::string path,
                                    std::unique_ptr<io::Directory> root,
                                    std::unique_ptr<io::File> lock) {
   Ownership out;
-  out.files_ = &files;
+  out.files_ = &files.anchored();
   out.path_ = std::move(path);
   VARVE_ASSIGN(out.root_identity_, root->identity());
   VARVE_ASSIGN(out.lock_identity_, lock->identity());

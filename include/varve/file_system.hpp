@@ -165,6 +165,8 @@ class Environment {
   virtual std::int64_t now_ns() = 0;  // nanoseconds since 1970
   virtual void random(std::span<std::byte> out) = 0;
   virtual std::uint64_t process_id() = 0;
+  // Nanoseconds from any fixed moment, for timeouts. Setting the time of day does not affect it.
+  virtual std::int64_t monotonic_ns() { return now_ns(); }
 };
 Environment& system_environment();
 

@@ -18,6 +18,11 @@ class SystemEnvironment final : public Environment {
                std::chrono::system_clock::now().time_since_epoch())
         .count();
   }
+  std::int64_t monotonic_ns() override {
+    return std::chrono::duration_cast<std::chrono::nanoseconds>(
+               std::chrono::steady_clock::now().time_since_epoch())
+        .count();
+  }
   void random(std::span<std::byte> out) override {
     while (!out.empty()) {
       const ssize_t n = ::getrandom(out.data(), out.size(), 0);
@@ -32,8 +37,9 @@ class SystemEnvironment final : public Environment {
 }  // namespace
 
 Environment& system_environment() {
-  static SystemEnvironment environment;
-  return environment;
+  // Never destroyed: other threads may use it while the process exits.
+  static auto* const environment = new SystemEnvironment;
+  return *environment;
 }
 
 }  // namespace varve::io

@@ -35,7 +35,7 @@ class LockOwner {
   LockOwner(const LockOwner&) = delete;
   LockOwner& operator=(const LockOwner&) = delete;
 
-  // Call before taking a lock.
+  // Call before taking a lock. Also serves any other descriptor that a child must not keep.
   void enlist();
 
  private:

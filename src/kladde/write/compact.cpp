@@ -23,6 +23,10 @@ Result<void> StoreCore::compact() {
   std::uint64_t fewest_used = UINT64_MAX;
   std::uint64_t fewest_pages = UINT64_MAX;
   for (unsigned idle = 0; idle < k_idle_steps;) {
+    {
+      const base::Interruptible between_steps(true);
+      base::interruption_point();
+    }
     VARVE_TRY(sync());  // ends the quarantine of what the step before dropped
     VARVE_TRY(poison_on_error(space.trim(*file, 1, false)));
     const bool unseen = next_crumbs <= k_max_u32;

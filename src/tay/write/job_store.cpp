@@ -69,8 +69,10 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
                                       std::chrono::steady_clock::time_point deadline,
                                       const std::stop_token& stop) {
   const std::stop_callback wake(stop, [this] {
-    const std::lock_guard lock(mutex);
-    changed.notify_all();
+    if (!guard.inherited()) {
+      const std::lock_guard lock(mutex);
+      changed.notify_all();
+    }
   });
   std::unique_lock lock(mutex);
   for (;;) {

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "handles.hpp"
+#include "io/fork.hpp"
 #include "output/report_json.hpp"
 #include "store/output_place.hpp"
 
@@ -11,6 +12,7 @@ using namespace varve;
 struct varve_writer {
   std::unique_ptr<Appender> appender;
   bool accepted = false;  // the result of the last append
+  io::ProcessTag process = {};
 };
 
 namespace {
@@ -144,7 +146,7 @@ varve_code varve_writer_sync(varve_writer* writer, uint64_t* acknowledged, varve
 varve_code varve_writer_close(varve_writer* writer, varve_error** error) {
   const std::unique_ptr<varve_writer> owned(writer);
   return c::guarded(error, [&]() -> Result<void> {
-    if (writer == nullptr) {
+    if (writer == nullptr || writer->process.inherited()) {
       return {};
     }
     VARVE_TRY(writer->appender->end_of_input());

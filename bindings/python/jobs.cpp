@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/text_coding.hpp"
+#include "io/writer_guard.hpp"
 #include "requests.hpp"
 #include "varve/tay.hpp"
 
@@ -66,7 +67,8 @@ tay::JobStoreOptions job_store_options(const std::map<std::string, std::uint64_t
 class SharedJobStore {
  public:
   SharedJobStore(const std::string& path, bool create,
-                 const std::map<std::string, std::uint64_t>& numbers) {
+                 const std::map<std::string, std::uint64_t>& numbers)
+      : guard_(path) {
     io::FileSystem& files = io::posix_file_system();
     const tay::JobStoreOptions options = job_store_options(numbers);
     store_ = unwrap(create ? tay::JobStore::create(files, path, options)
@@ -144,6 +146,9 @@ class SharedJobStore {
   bool closed() const { return stop_.stop_requested(); }
 
   void close() {
+    if (guard_.inherited()) {
+      return;
+    }
     stop_.request_stop();
     const std::scoped_lock lock(mutex_);
     store_.reset();
@@ -151,6 +156,7 @@ class SharedJobStore {
 
  private:
   std::shared_lock<std::shared_mutex> use() {
+    unwrap(guard_.check());
     std::shared_lock lock(mutex_);
     if (closed()) {
       refuse("closed", "the job store is closed");
@@ -158,6 +164,7 @@ class SharedJobStore {
     return lock;
   }
 
+  io::WriterGuard guard_;  // keeps a forked child away from mutex_
   std::unique_ptr<tay::JobStore> store_;
   std::stop_source stop_;
   std::shared_mutex mutex_;
@@ -166,11 +173,11 @@ class SharedJobStore {
 }  // namespace
 
 void define_jobs(py::module_& module) {
-  const py::call_guard<py::gil_scoped_release> without_gil;
+  const py::call_guard<InHandle> without_gil;
   py::class_<SharedJobStore>(module, "JobStore")
       .def(py::init([](const std::string& path, bool create,
                        const std::map<std::string, std::uint64_t>& numbers) {
-        const py::gil_scoped_release away;
+        const InHandle away;
         return std::make_unique<SharedJobStore>(path, create, numbers);
       }))
       .def("insert", &SharedJobStore::insert, without_gil)

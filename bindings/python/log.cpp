@@ -45,7 +45,7 @@ class SharedLogReader {
     std::optional<arena::Record> found;
     std::string payload;
     {
-      const py::gil_scoped_release away;
+      const InHandle away;
       const std::scoped_lock lock(mutex_);
       const arena::Position position{at.first, at.second};
       found = wait_ms ? unwrap(reader().next(position, std::chrono::milliseconds(*wait_ms)))
@@ -80,10 +80,10 @@ class SharedLogReader {
 }  // namespace
 
 void define_log(py::module_& module) {
-  const py::call_guard<py::gil_scoped_release> without_gil;
+  const py::call_guard<InHandle> without_gil;
   py::class_<arena::Journal>(module, "Log")
       .def(py::init([](const std::string& path, const std::string& key_file) {
-        const py::gil_scoped_release away;
+        const InHandle away;
         arena::JournalOptions options;
         options.key_file = key_file;
         return unwrap(arena::Journal::open(io::posix_file_system(), path, options));
@@ -92,7 +92,14 @@ void define_log(py::module_& module) {
       .def(
           "sync", [](arena::Journal& journal) { unwrap(journal.sync()); }, without_gil)
       .def(
-          "end", [](const arena::Journal& journal) { return pair_of(journal.end().position); },
+          "end",
+          [](arena::Journal& journal) {
+            const arena::JournalEnd end = journal.end();
+            if (end.generation.empty() && journal.poisoned()) {
+              unwrap(journal.flush());  // fails with the reason
+            }
+            return pair_of(end.position);
+          },
           without_gil)
       .def(
           "drop_before",

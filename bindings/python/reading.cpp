@@ -24,7 +24,7 @@ namespace varve::python {
 
 namespace {
 
-using Unlocked = py::call_guard<py::gil_scoped_release>;
+using Unlocked = py::call_guard<WithoutGil>;
 
 class Store {
  public:
@@ -116,7 +116,7 @@ class DamageReporter {
   void poll() {
     const std::string unseen = reported_ ? "" : findings_->take_unseen();
     if (!unseen.empty() && Py_IsInitialized() != 0) {
-      const py::gil_scoped_acquire locked;
+      const WithGil locked;
       const py::object parsed = py::module_::import("json").attr("loads")(py::bytes(unseen));
       const py::object report = py::module_::import("varve._damage").attr("report");
       reported_ = report(py::bytes(path_), parsed, strict_).cast<bool>();
@@ -129,7 +129,7 @@ class DamageReporter {
       poll();
       return {};
     } catch (const py::error_already_set& raised) {
-      const py::gil_scoped_acquire locked;
+      const WithGil locked;
       return fail(ErrorCode::damaged, "damage", py::str(raised.value()).cast<std::string>());
     }
   }
@@ -259,7 +259,7 @@ void release_capsule(PyObject* capsule) {
     return;
   }
   // A consumer that took the stream has set release to null.
-  const py::gil_scoped_release unlocked;
+  const WithoutGil unlocked;
   if (stream->release != nullptr) {
     stream->release(stream);
   }
@@ -269,15 +269,23 @@ void release_capsule(PyObject* capsule) {
 py::object arrow_stream(const Store& store, const ScanArguments& arguments,
                         const std::shared_ptr<SharedFindings>& findings) {
   auto stream = std::make_unique<ArrowArrayStream>();
+  const auto poll_for_consumer = [poll = SignalPoll(true)]() mutable {
+    const bool raised = poll();
+    if (raised) {
+      raise_later();
+    }
+    return raised;
+  };
   {
-    const py::gil_scoped_release unlocked;
+    const WithoutGil unlocked;
     auto view = store.open();
     ScanRequest request = store.request(arguments);
     expand_structs(view->schema(request.face), request.columns);
-    unwrap(output::make_arrow_stream(std::move(view), std::move(request), findings,
-                                     {output::ArrowText::plain, arguments.selects_nothing(),
-                                      DamageReporter(findings, store.path(), arguments.strict)},
-                                     stream.get()));
+    unwrap(output::make_arrow_stream(
+        std::move(view), std::move(request), findings,
+        {output::ArrowText::plain, arguments.selects_nothing(),
+         DamageReporter(findings, store.path(), arguments.strict), poll_for_consumer},
+        stream.get()));
   }
   PyObject* capsule = PyCapsule_New(stream.get(), "arrow_array_stream", release_capsule);
   if (capsule == nullptr) {
@@ -291,7 +299,7 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
 // Ends a scan without the interpreter's lock: its thread is waited for.
 struct EndUnlocked {
   void operator()(LineScan* scan) const {
-    const py::gil_scoped_release unlocked;
+    const WithoutGil unlocked;
     delete scan;
   }
 };
@@ -366,7 +374,7 @@ void define_reading(py::module_& module) {
            [](const Store& store, const std::string& key, const std::string& payload,
               SharedFindings& findings) {
              const auto [document, raw] = [&] {
-               const py::gil_scoped_release unlocked;
+               const WithoutGil unlocked;
                GetResult result = store.get(key, payload, findings);
                return std::pair(result.document.text(), std::move(result.raw));
              }();
@@ -380,7 +388,7 @@ void define_reading(py::module_& module) {
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")
       .def(py::init([](const Store& store, const ScanArguments& arguments,
                        const std::shared_ptr<SharedFindings>& findings) {
-        const py::gil_scoped_release unlocked;
+        const WithoutGil unlocked;
         return std::unique_ptr<LineScan, EndUnlocked>(new LineScan(store, arguments, findings));
       }))
       .def("next", [](LineScan& scan) { return unlocked([&] { return scan.next(); }); })

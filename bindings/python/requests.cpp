@@ -133,8 +133,13 @@ PYBIND11_MODULE(_varve, module) {
       }
     } catch (const Failure& failure) {
       raise(py::reinterpret_borrow<py::object>(type), failure.error);
+    } catch (const varve::base::Interrupted&) {
+      if (PyErr_Occurred() == nullptr) {  // else a signal handler has set its own
+        PyErr_SetNone(PyExc_KeyboardInterrupt);
+      }
     }
   });
+  watch_interpreter();
   module.def("version", [] { return std::string(varve::version()); });
   module.def("formats", [] {
     std::vector<std::string> names;

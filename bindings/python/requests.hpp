@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "interpreter.hpp"
 #include "store/open.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
@@ -97,7 +98,7 @@ template <class Call>
 py::bytes unlocked(Call&& call) {
   std::string text;
   {
-    const py::gil_scoped_release away;
+    const WithoutGil away;
     text = call();
   }
   return py::bytes(text);

@@ -2,6 +2,7 @@
 // Making stores, appending to them, keeping them up.
 #include <memory>
 
+#include "io/writer_guard.hpp"
 #include "output/report_json.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
@@ -10,7 +11,7 @@ namespace varve::python {
 
 namespace {
 
-using Unlocked = py::call_guard<py::gil_scoped_release>;
+using Handled = py::call_guard<InHandle>;
 
 WriteRequest write_request_of(const Format& format, unsigned threads, bool dry_run,
                               const Words& words) {
@@ -24,28 +25,32 @@ WriteRequest write_request_of(const Format& format, unsigned threads, bool dry_r
 // One writer a store; its calls take turns.
 class Writer {
  public:
-  Writer(const std::string& path, const std::string& format, unsigned threads, const Words& words) {
+  Writer(const std::string& path, const std::string& format, unsigned threads, const Words& words)
+      : guard_(path) {
     const store::Located at = locate(path, format);
     appender_ = unwrap(at.format->open_appender(
         io::posix_file_system(), at.path, write_request_of(*at.format, threads, false, words)));
   }
   // Returns a warning about the record, or null.
   const char* append(const std::string& line) {
-    const std::scoped_lock lock(mutex_);
+    const auto lock = unwrap(guard_.lock(mutex_));
     constexpr std::string_view k_byte_order_mark = "\xEF\xBB\xBF";
     const std::size_t start = line.starts_with(k_byte_order_mark) ? k_byte_order_mark.size() : 0;
     unwrap(appender().append_line(std::string_view(line).substr(start)));
     return appender_->last_warning();
   }
   std::uint64_t flush() {
-    const std::scoped_lock lock(mutex_);
+    const auto lock = unwrap(guard_.lock(mutex_));
     return unwrap(appender().flush());
   }
   std::uint64_t sync() {
-    const std::scoped_lock lock(mutex_);
+    const auto lock = unwrap(guard_.lock(mutex_));
     return unwrap(appender().sync());
   }
   void close() {
+    if (guard_.inherited()) {
+      return;
+    }
     const std::scoped_lock lock(mutex_);
     if (const auto owned = std::move(appender_)) {
       unwrap(owned->end_of_input());
@@ -54,6 +59,9 @@ class Writer {
     }
   }
   void abandon() {
+    if (guard_.inherited()) {
+      return;
+    }
     const std::scoped_lock lock(mutex_);
     appender_.reset();
   }
@@ -66,6 +74,7 @@ class Writer {
     return *appender_;
   }
 
+  io::WriterGuard guard_;  // keeps a forked child away from mutex_
   std::unique_ptr<Appender> appender_;
   std::mutex mutex_;
 };
@@ -100,12 +109,12 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
 
 void define_writing(py::module_& module) {
   py::class_<Writer>(module, "Writer")
-      .def(py::init<const std::string&, const std::string&, unsigned, const Words&>(), Unlocked())
-      .def("append", &Writer::append, Unlocked())
-      .def("flush", &Writer::flush, Unlocked())
-      .def("sync", &Writer::sync, Unlocked())
-      .def("close", &Writer::close, Unlocked())
-      .def("abandon", &Writer::abandon, Unlocked());
+      .def(py::init<const std::string&, const std::string&, unsigned, const Words&>(), Handled())
+      .def("append", &Writer::append, Handled())
+      .def("flush", &Writer::flush, Handled())
+      .def("sync", &Writer::sync, Handled())
+      .def("close", &Writer::close, Handled())
+      .def("abandon", &Writer::abandon, Handled());
   module.def("keep_up", [](const std::string& verb, const std::string& path,
                            const std::string& format, const std::string& target, unsigned threads,
                            bool dry_run, const Words& words) {

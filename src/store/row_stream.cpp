@@ -2,10 +2,13 @@
 #include "store/row_stream.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <exception>
+#include <tuple>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "base/start_thread.hpp"
 
 namespace varve::store {
@@ -19,6 +22,48 @@ constexpr std::size_t k_small_bytes = 256 * 1024;
 constexpr std::size_t k_items_ahead = 1024;
 // How long the consumer waits for more than one item.
 constexpr std::chrono::milliseconds k_patience{5};
+
+template <class Ready>
+void wait_interruptibly(std::condition_variable& changed, std::unique_lock<std::mutex>& lock,
+                        Ready ready) {
+  while (!changed.wait_for(lock, base::k_interrupt_interval, ready)) {
+    lock.unlock();
+    base::interruption_point();
+    lock.lock();
+  }
+}
+
+// The consumers are mostly callbacks of C libraries, so a standard exception becomes an error.
+std::unexpected<Error> error_of_exception(const std::exception_ptr& thrown) {
+  try {
+    std::rethrow_exception(thrown);
+  } catch (const std::bad_alloc&) {
+    return fail(ErrorCode::limit, "exception", "out of memory");
+  } catch (const std::exception& e) {
+    return fail(ErrorCode::limit, "exception", e.what());
+  }
+}
+
+// A stopped scan normally ends with its next batch. One that finds no rows is interrupted instead.
+Result<ScanSummary> run_until_stopped(const RowStream::Work& work, RowQueue& queue) {
+  std::optional<std::chrono::steady_clock::time_point> noticed;
+  const base::InterruptScope scope([&] {
+    if (!queue.stopped()) {
+      return false;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    noticed = noticed.value_or(now);
+    return now - *noticed >= base::k_interrupt_interval;
+  });
+  try {
+    return work(queue, queue);
+  } catch (const base::Interrupted&) {
+    if (!queue.stopped()) {
+      throw;
+    }
+    return ScanSummary();
+  }
+}
 
 }  // namespace
 
@@ -40,7 +85,7 @@ bool RowQueue::push(Item item, std::size_t room) {
     wanted_ = 1;
     changed_.notify_all();
     resume_at_ = room / 2;
-    changed_.wait(lock, [&] { return stopped_ || items_.size() <= resume_at_; });
+    wait_interruptibly(changed_, lock, [&] { return stopped_ || items_.size() <= resume_at_; });
   }
   if (stopped_) {
     return false;
@@ -63,9 +108,16 @@ Result<bool> RowQueue::consume(Batch batch) {
 void RowQueue::add(Finding finding) { push(std::move(finding), k_items_ahead); }
 
 void RowQueue::end(Result<ScanSummary> outcome) {
+  end_with(outcome ? Item(*outcome) : Item(std::move(outcome).error()));
+}
+
+void RowQueue::end(std::exception_ptr thrown) { end_with(std::move(thrown)); }
+
+void RowQueue::end_with(Item last) {
   const std::scoped_lock lock(mutex_);
-  items_.push_back(outcome ? Item(*outcome) : Item(std::move(outcome).error()));
-  over_ = true;
+  if (!last_) {
+    last_ = std::move(last);
+  }
   changed_.notify_all();
 }
 
@@ -78,12 +130,16 @@ void RowQueue::stop() {
 RowQueue::Item RowQueue::take() {
   std::unique_lock lock(mutex_);
   if (items_.empty()) {
-    const auto enough = [&] { return over_ || items_.size() >= wanted_; };
+    const auto enough = [&] { return last_.has_value() || items_.size() >= wanted_; };
     wanted_ = next_wanted_;
     next_wanted_ = std::min(2 * next_wanted_, k_small_batches_ahead);
     changed_.wait_for(lock, k_patience, enough);
     wanted_ = 1;
-    changed_.wait(lock, enough);
+    wait_interruptibly(changed_, lock, enough);
+  }
+  if (items_.empty()) {
+    assert(last_);
+    return *std::move(last_);
   }
   Item item = std::move(items_.front());
   items_.pop_front();
@@ -97,6 +153,7 @@ RowQueue::Item RowQueue::take() {
 
 Result<std::optional<Batch>> RowQueue::next(FindingSink& findings) {
   while (!ended_) {
+    base::interruption_point();
     Item item = take();
     if (auto* batch = std::get_if<Batch>(&item)) {
       return std::move(*batch);
@@ -109,24 +166,27 @@ Result<std::optional<Batch>> RowQueue::next(FindingSink& findings) {
     if (auto* error = std::get_if<Error>(&item)) {
       return std::unexpected(std::move(*error));
     }
+    if (const auto* thrown = std::get_if<std::exception_ptr>(&item)) {
+      return error_of_exception(*thrown);
+    }
     verdict_ = std::get<ScanSummary>(item).verdict;
   }
   return std::nullopt;
 }
 
 RowStream::RowStream(Work work) {
-  auto started = base::start_thread([this, work = std::move(work)] {
+  RowQueue& queue = running_->queue;
+  auto started = base::start_thread([&queue, work = std::move(work)] {
     try {
-      queue_.end(work(queue_, queue_));
-    } catch (const std::exception& e) {
-      // Memory that ran out, where something catches it, is told like any other failure.
-      queue_.end(fail(ErrorCode::limit, "exception", e.what()));
+      queue.end(run_until_stopped(work, queue));
+    } catch (...) {
+      queue.end(std::current_exception());
     }
   });
   if (started) {
-    thread_ = *std::move(started);
+    running_->thread = *std::move(started);
   } else {
-    queue_.end(std::unexpected(std::move(started).error()));
+    queue.end(std::unexpected(std::move(started).error()));
   }
 }
 
@@ -136,6 +196,25 @@ RowStream::RowStream(std::shared_ptr<StoreView> view, ScanRequest request)
         return view->scan(request, sink, findings);
       }) {}
 
-RowStream::~RowStream() { queue_.stop(); }
+RowStream::~RowStream() {
+  stop();
+  if (process_.inherited()) {
+    std::ignore = running_.release();
+  }
+}
+
+Result<std::optional<Batch>> RowStream::next(FindingSink& findings) {
+  if (process_.inherited()) {
+    return fail(ErrorCode::poisoned, "forked",
+                "this scan was started before the process forked; start it again in this process");
+  }
+  return running_->queue.next(findings);
+}
+
+void RowStream::stop() {
+  if (!process_.inherited()) {
+    running_->queue.stop();
+  }
+}
 
 }  // namespace varve::store

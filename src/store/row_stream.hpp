@@ -3,8 +3,10 @@
 // batches ahead.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -12,6 +14,7 @@
 #include <thread>
 #include <variant>
 
+#include "io/fork.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -26,34 +29,40 @@ class RowQueue final : public BatchSink, public FindingSink {
   // The scan's side waits while enough is on its way. False if nobody wants more.
   Result<bool> consume(Batch batch) override;
   void add(Finding finding) override;
-  // The last call of that side; it does not wait.
+  // The last call of that side; it neither waits nor allocates. For an exception, next() returns an
+  // error if it is a std::exception, and rethrows any other.
   void end(Result<ScanSummary> outcome);
+  void end(std::exception_ptr thrown);
 
   // The next batch, or nullopt at the end. Findings that stand before it go to the sink on the
-  // calling thread. After an error or the end there is nothing more.
+  // calling thread. After an error or the end there is nothing more. The wait is an interruption
+  // point, after which next() may be called again.
   Result<std::optional<Batch>> next(FindingSink& findings);
   // Of all rows, once next() has given nullopt; clean before.
   Verdict verdict() const { return verdict_; }
   // Nobody wants more; the scan hears of it with its next batch. From any thread.
   void stop();
+  bool stopped() const { return stopped_; }
 
  private:
-  using Item = std::variant<Batch, Finding, ScanSummary, Error>;
+  using Item = std::variant<Batch, Finding, ScanSummary, Error, std::exception_ptr>;
   bool push(Item item, std::size_t room);
+  void end_with(Item last);
   Item take();
 
-  std::mutex mutex_;
+  std::mutex mutex_;  // guards what follows, up to last_
   std::condition_variable changed_;
   std::deque<Item> items_;
   std::size_t next_wanted_ = 1;
   std::size_t wanted_ = 1;     // the number of items at which the consumer wakes up
   std::size_t resume_at_ = 0;  // and the one at which the scan's side does
-  bool stopped_ = false;
-  bool over_ = false;   // of the scan's side
-  bool ended_ = false;  // of the consumer's side alone
+  std::atomic<bool> stopped_ = false;
+  std::optional<Item> last_;  // set once the scan's side has ended
+  bool ended_ = false;        // of the consumer's side alone
   Verdict verdict_ = Verdict::clean;
 };
 
+// A scan cannot continue in a forked child, which lacks its thread: next() fails there.
 class RowStream {
  public:
   // Pushes rows and findings; both sinks belong to the stream.
@@ -68,13 +77,17 @@ class RowStream {
   ~RowStream();
 
   // As those of RowQueue.
-  Result<std::optional<Batch>> next(FindingSink& findings) { return queue_.next(findings); }
-  Verdict verdict() const { return queue_.verdict(); }
-  void stop() { queue_.stop(); }
+  Result<std::optional<Batch>> next(FindingSink& findings);
+  Verdict verdict() const { return running_->queue.verdict(); }
+  void stop();
 
  private:
-  RowQueue queue_;
-  std::jthread thread_;  // last: it uses the queue
+  struct Running {
+    RowQueue queue;
+    std::jthread thread;  // last: it uses the queue
+  };
+  io::ProcessTag process_;
+  std::unique_ptr<Running> running_ = std::make_unique<Running>();  // never destroyed in a child
 };
 
 }  // namespace varve::store

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "remote/remote_http.hpp"
 #include "store/backup_directory.hpp"
 
@@ -61,7 +62,7 @@ Result<std::shared_ptr<StoreView>> ViewPool::take() {
   }
   // Given back to a state that has passed, the view goes with it.
   return std::shared_ptr<StoreView>(view.release(), [idle = std::move(idle)](StoreView* done) {
-    idle->put(std::unique_ptr<StoreView>(done));
+    base::best_effort([&] { idle->put(std::unique_ptr<StoreView>(done)); });
   });
 }
 

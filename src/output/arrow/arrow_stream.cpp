@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve {
@@ -33,9 +34,11 @@ class ScanStream {
   }
   int next(ArrowArray* out) {
     *out = {};
-    if (!scan_ || !error_.empty()) {
-      return error_.empty() ? 0 : EIO;
+    if (!scan_ || failed_ != 0) {
+      return failed_;
     }
+    const base::InterruptScope scope(
+        [this] { return options_.interrupted && options_.interrupted(); });
     auto batch = scan_->next(*findings_);
     if (batch && options_.after_findings) {
       if (auto checked = options_.after_findings(); !checked) {
@@ -43,25 +46,37 @@ class ScanStream {
       }
     }
     if (!batch) {
-      error_ = batch.error().text();
-      return EIO;
+      return end_with(EIO, batch.error().text().c_str());
     }
     if (!*batch) {
       return 0;
     }
     if (auto done = output::export_arrow_array(**std::move(batch), layout_, out); !done) {
-      error_ = done.error().text();
-      return EIO;
+      return end_with(EIO, done.error().text().c_str());
     }
     return 0;
   }
-  void remember(std::string error) { error_ = std::move(error); }
-  const char* error() const { return error_.empty() ? nullptr : error_.c_str(); }
+  // Every later get_next fails too, since a batch may have been dropped.
+  int end_with(int code, const char* message) noexcept {
+    failed_ = code;
+    base::best_effort([&] { error_ = message; });
+    if (scan_) {
+      scan_->stop();
+    }
+    return code;
+  }
+  const char* error() const {
+    if (failed_ == 0) {
+      return nullptr;
+    }
+    return error_.empty() ? "out of memory" : error_.c_str();
+  }
 
  private:
   std::shared_ptr<StoreView> view_;
   Face face_;
   output::ArrowNode layout_;
+  int failed_ = 0;
   std::string error_;
   std::shared_ptr<FindingSink> findings_;
   output::ArrowStreamOptions options_;
@@ -70,23 +85,30 @@ class ScanStream {
 
 ScanStream& of(ArrowArrayStream* stream) { return *static_cast<ScanStream*>(stream->private_data); }
 
-int get_schema(ArrowArrayStream* stream, ArrowSchema* out) {
+template <class Call>
+int without_exceptions(ArrowArrayStream* stream, Call call) noexcept {
   try {
-    of(stream).schema(out);
-    return 0;
+    return call(of(stream));
+  } catch (const base::Interrupted& e) {
+    return of(stream).end_with(EINTR, e.what());
+  } catch (const std::bad_alloc&) {
+    return of(stream).end_with(ENOMEM, "out of memory");
   } catch (const std::exception& e) {
-    of(stream).remember(e.what());
-    return ENOMEM;
+    return of(stream).end_with(EIO, e.what());
+  } catch (...) {
+    return of(stream).end_with(EIO, "unknown exception");
   }
 }
 
+int get_schema(ArrowArrayStream* stream, ArrowSchema* out) {
+  return without_exceptions(stream, [out](const ScanStream& scan) {
+    scan.schema(out);
+    return 0;
+  });
+}
+
 int get_next(ArrowArrayStream* stream, ArrowArray* out) {
-  try {
-    return of(stream).next(out);
-  } catch (const std::exception& e) {
-    of(stream).remember(e.what());
-    return ENOMEM;
-  }
+  return without_exceptions(stream, [out](ScanStream& scan) { return scan.next(out); });
 }
 
 const char* get_last_error(ArrowArrayStream* stream) { return of(stream).error(); }

@@ -16,6 +16,8 @@ struct ArrowStreamOptions {
   // Called in get_next, after the findings that precede a batch or the end have been delivered. An
   // error ends the stream.
   std::function<Result<void>()> after_findings = {};
+  // Polled during get_next, as by base::InterruptScope. True ends the stream with EINTR.
+  std::function<bool()> interrupted = {};
 };
 
 Result<void> make_arrow_stream(std::shared_ptr<StoreView> view, ScanRequest request,

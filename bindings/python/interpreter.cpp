@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "interpreter.hpp"
+
+#include <pthread.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <memory>
+
+#include "base/shutdown.hpp"
+
+namespace varve::python {
+
+namespace {
+
+namespace py = pybind11;
+
+// How long the exit waits for daemon threads to finish the write that they are in.
+constexpr std::chrono::seconds k_exit_patience(2);
+
+unsigned long g_main_thread = 0;  // changes only while the process has one thread in this module
+PyObject* g_get_handler = nullptr;
+PyObject* g_default_handler = nullptr;
+
+// During shutdown, Python ends a thread that asks for the GIL with pthread_exit(). Its unwinding
+// would abort at the first noexcept frame, so it stops here and the thread sleeps until the exit.
+template <class Take>
+[[gnu::noinline]] void take_gil_or_sleep(Take take) {
+  struct Sleeper {
+    bool unwinding = true;
+    ~Sleeper() {
+      while (unwinding) {  // NOLINT(bugprone-infinite-loop)
+        ::pause();
+      }
+    }
+  } sleeper;
+  take();
+  sleeper.unwinding = false;
+}
+
+// `_signal` is written in C, so asking it runs no handler.
+bool raise_if_ctrl_c() {
+  const auto handler =
+      py::reinterpret_steal<py::object>(PyObject_CallFunction(g_get_handler, "i", SIGINT));
+  if (!handler) {
+    return true;
+  }
+  if (handler.ptr() != g_default_handler || PyOS_InterruptOccurred() == 0) {
+    return false;
+  }
+  PyErr_SetNone(PyExc_KeyboardInterrupt);
+  return true;
+}
+
+}  // namespace
+
+void watch_interpreter() {
+  g_main_thread =
+      py::module_::import("threading").attr("main_thread")().attr("ident").cast<unsigned long>();
+  const py::module_ signals = py::module_::import("_signal");
+  g_get_handler = py::object(signals.attr("getsignal")).release().ptr();
+  g_default_handler = py::object(signals.attr("default_int_handler")).release().ptr();
+  ::pthread_atfork(nullptr, nullptr, [] { g_main_thread = PyThread_get_thread_ident(); });
+  Py_AtExit([] { base::interrupt_all(k_exit_patience); });
+}
+
+WithGil::WithGil() {
+  take_gil_or_sleep([this] { state_ = PyGILState_Ensure(); });
+}
+
+WithGil::~WithGil() { PyGILState_Release(state_); }
+
+bool SignalPoll::operator()() {
+  if (PyThread_get_thread_ident() != g_main_thread) {
+    return false;
+  }
+  const auto now = std::chrono::steady_clock::now();
+  if (last_ == std::chrono::steady_clock::time_point()) {
+    last_ = now;
+  }
+  if (now - last_ < base::k_interrupt_interval || Py_IsInitialized() == 0) {
+    return false;
+  }
+  const WithGil locked;
+  const bool raised = run_handlers_ ? PyErr_CheckSignals() != 0 : raise_if_ctrl_c();
+  last_ = std::chrono::steady_clock::now();
+  return raised;
+}
+
+WithoutGil::WithoutGil(bool run_handlers)
+    : scope_(std::in_place, SignalPoll(run_handlers)), state_(PyEval_SaveThread()) {}
+
+WithoutGil::~WithoutGil() {
+  scope_.reset();
+  take_gil_or_sleep([this] { PyEval_RestoreThread(state_); });
+}
+
+void raise_later() {
+  const WithGil locked;
+  auto raised = std::make_unique<py::error_already_set>();
+  const auto raise = [](void* pending) {
+    const std::unique_ptr<py::error_already_set> owned(
+        static_cast<py::error_already_set*>(pending));
+    owned->restore();
+    return -1;
+  };
+  if (Py_AddPendingCall(raise, raised.get()) == 0) {
+    static_cast<void>(raised.release());  // the pending call has it now
+  }
+}
+
+}  // namespace varve::python

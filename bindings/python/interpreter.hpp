@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Leaving and re-entering the interpreter. Use these classes instead of pybind11's
+// gil_scoped_release and gil_scoped_acquire, which ignore Ctrl-C and abort the process when a
+// daemon thread returns during shutdown.
+#pragma once
+
+#include <pybind11/pybind11.h>
+
+#include <chrono>
+#include <optional>
+
+#include "base/interrupt.hpp"
+
+namespace varve::python {
+
+// Registers the fork and exit handlers. Call it once, when the module is imported.
+void watch_interpreter();
+
+// Holds the GIL on any thread, whether or not the thread has it already.
+class WithGil {
+ public:
+  WithGil();
+  ~WithGil();
+  WithGil(const WithGil&) = delete;
+  WithGil& operator=(const WithGil&) = delete;
+
+ private:
+  PyGILState_STATE state_ = PyGILState_UNLOCKED;
+};
+
+// A poll for base::InterruptScope. Python delivers signals to the main thread only. If the poll
+// returns true, a Python exception is set.
+class SignalPoll {
+ public:
+  // Without `run_handlers`, only the default action of Ctrl-C is taken.
+  explicit SignalPoll(bool run_handlers) : run_handlers_(run_handlers) {}
+  bool operator()();
+
+ private:
+  bool run_handlers_;
+  std::chrono::steady_clock::time_point last_;  // the epoch before the first call
+};
+
+// Releases the GIL for a call that Ctrl-C can end. Signal handlers run during the call.
+class WithoutGil {
+ public:
+  WithoutGil() : WithoutGil(true) {}
+  ~WithoutGil();
+  WithoutGil(const WithoutGil&) = delete;
+  WithoutGil& operator=(const WithoutGil&) = delete;
+
+ protected:
+  explicit WithoutGil(bool run_handlers);
+
+ private:
+  std::optional<base::InterruptScope> scope_;
+  PyThreadState* state_ = nullptr;
+};
+
+// The same for a call that holds a handle's mutex. The program's own signal handlers wait until it
+// returns, because one that closed the handle would deadlock.
+class InHandle : public WithoutGil {
+ public:
+  InHandle() : WithoutGil(false) {}
+};
+
+// For a callback from foreign code, which cannot pass a Python exception on: clears the exception
+// that is set, and raises it when the main thread next runs Python code.
+void raise_later();
+
+}  // namespace varve::python

@@ -148,7 +148,9 @@ class ArenaFormat final
   bool has_time() const override { return false; }
   const model::FormatDescriptor& descriptor() const override {
     static const model::FormatDescriptor described{
-        .entries = k_entries, .explain_backup_differences = explain_backup_differences};
+        .entries = k_entries,
+        .log = {.index_column = "frame"},
+        .explain_backup_differences = explain_backup_differences};
     return described;
   }
   std::string_view key_help() const override {

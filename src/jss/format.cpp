@@ -92,6 +92,9 @@ constexpr model::NamedQuery k_queries[] = {
 };
 constexpr std::string_view k_prefix_filters[] = {"collection"};
 constexpr std::string_view k_state_key[] = {"did", "collection", "rkey"};
+// Not indexed_at, which a patch can change.
+constexpr std::string_view k_fingerprint[] = {"witnessed_at", "kind", "did",    "collection",
+                                              "rkey",         "rev",  "payload"};
 
 // Its views share at most 128 MiB of what they learn about an archive.
 std::unique_ptr<const Format> remembering_format();
@@ -147,6 +150,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .may_be_one_file = true,
         .entries = k_entries,
         .sql = {k_queries, k_prefix_filters, k_state_key},
+        .log = {.fingerprint_columns = k_fingerprint, .sparse = true},
         .make_census = make_census,
         .make_remembering = remembering_format,
         .explain_backup_differences = explain_backup_differences};

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "model/entries.hpp"
+#include "model/log_extent.hpp"
 #include "model/sql_names.hpp"
 #include "varve/store.hpp"
 
@@ -38,6 +39,8 @@ struct FormatDescriptor {
   // Reading.
 
   SqlNames sql = {};
+  // How a cursor recognises its record. Each scan adds the facts of its store (LogExtent).
+  LogRules log = {};
   // Null if the state has no independent parts that `diff` could count instead of folding.
   Result<std::unique_ptr<StateCensus>> (*make_census)(const ScanRequest& request) = nullptr;
   // Makes a format whose views share what they learn about a store, for callers that open the same

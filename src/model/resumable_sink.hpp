@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Lets a series of scans of a growing log read only what is new. A format leaves a bookmark at the
 // end of a forward scan, and starts the next scan there if the file still has the same bytes before
-// it. Otherwise it scans as usual, so a bookmark saves time and never changes a result.
+// it. Otherwise it scans as usual, so a bookmark saves time and never changes a result. The
+// format also gives such a sink the extent of the log.
 #pragma once
 
 #include <any>
 #include <cstdint>
 
+#include "model/log_extent.hpp"
 #include "varve/file_system.hpp"
 #include "varve/scan.hpp"
 
@@ -25,8 +27,9 @@ class ResumableSink : public BatchSink {
   virtual void resume() = 0;
   // Called with the place after the scan's last row. It counts only if the scan succeeds.
   virtual void set_bookmark(std::any place) = 0;
-  // For a log without sequence numbers that restarts in each epoch. Called before anything else.
-  virtual void set_epoch(std::uint64_t epoch) = 0;
+  // Called before anything else, also by a scan with a limit of 0. The scan leaves it to the sink
+  // to report the holes.
+  virtual void set_extent(LogExtent extent) = 0;
 
  private:
   virtual const std::any& last_bookmark() const = 0;

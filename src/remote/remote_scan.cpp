@@ -14,6 +14,7 @@
 #include "engine/scan_delivery.hpp"
 #include "jss/read/row_batch.hpp"
 #include "remote/remote_entries.hpp"
+#include "remote/remote_extent.hpp"
 #include "remote/remote_segment.hpp"
 
 namespace varve::serve {
@@ -445,15 +446,18 @@ std::optional<jss::SnapshotRequest> plan_request_of(const Predicate& predicate) 
 
 Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRequest& request,
                                     BatchSink& sink, FindingSink& findings) {
-  auto plan = source.single ? std::nullopt : plan_request_of(request.predicate);
-  if (!plan) {
-    ListedEntries listed(source.segments, request.reverse);
-    return scan_entries(source, listed, request, sink, findings);
+  const Verdict holes = report_holes(source.segments, request, sink, findings);
+  if (holes != Verdict::clean && request.strict) {
+    return ScanSummary{0, holes};
   }
-  PlannedEntries planned(*source.archive, *std::move(plan));
+  auto plan = source.single ? std::nullopt : plan_request_of(request.predicate);
+  ListedEntries listed(source.segments, request.reverse);
+  PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
   ReversedEntries reversed(planned);
-  return scan_entries(source, request.reverse ? static_cast<RemoteEntries&>(reversed) : planned,
-                      request, sink, findings);
+  RemoteEntries& by_plan = request.reverse ? static_cast<RemoteEntries&>(reversed) : planned;
+  VARVE_ASSIGN(const ScanSummary summary,
+               scan_entries(source, plan ? by_plan : listed, request, sink, findings));
+  return ScanSummary{summary.rows, worse(summary.verdict, holes)};
 }
 
 Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,

@@ -38,6 +38,7 @@ class NotedBatches final : public BatchSink {
     used = true;
     return to_.consume(std::move(batch));
   }
+  model::ResumableSink* resumable_sink() override { return to_.resumable_sink(); }
   bool used = false;
 
  private:

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/write/seq_resumption.hpp"
 
 namespace varve::serve {
@@ -131,6 +132,16 @@ Result<std::shared_ptr<jss::OpenSegment>> StreamArchive::open(const StreamSegmen
                                  : std::unexpected(to_error(out->findings.front()));
   }
   return out;
+}
+
+Result<model::LogExtent> StreamArchive::extent(std::span<const StreamSegment> segments) const {
+  std::vector<jss::ListedSegment> listed;
+  for (const StreamSegment& segment : segments) {
+    listed.push_back({segment.number, segment.believed ? &segment.header : nullptr});
+  }
+  const auto here = place();
+  return jss::listed_extent(listed, here->is_archive() ? here->directory.get() : nullptr,
+                            [&](std::size_t at) { return open(segments[at]); });
 }
 
 Result<std::optional<io::FileIdentity>> StreamArchive::identity_of(const std::string& name) const {

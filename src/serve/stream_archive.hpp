@@ -12,6 +12,7 @@
 
 #include "jss/read/archive.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "model/log_extent.hpp"
 #include "serve/stream_cursor.hpp"
 
 namespace varve::serve {
@@ -47,6 +48,8 @@ class StreamArchive {
   // Opens a segment as it is now, which may be later than the look: a sealed one with its footer.
   // ErrorCode::damaged if its header or footer breaks a rule.
   Result<std::shared_ptr<jss::OpenSegment>> open(const StreamSegment& segment) const;
+  // The start and the closed segments of the archive as a look found it; no holes.
+  Result<model::LogExtent> extent(std::span<const StreamSegment> segments) const;
   // What the name of a segment leads to now; nothing if it is gone.
   Result<std::optional<io::FileIdentity>> identity_of(const std::string& name) const;
   // Sees to it that what was written to a segment outlives a power cut. A medium that cannot be

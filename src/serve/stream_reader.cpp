@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jss/read/segment_gap.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::serve {
 
@@ -15,6 +16,19 @@ void StreamReader::begin(StreamTail::View view, jss::RowQuery query) {
   begun_ = true;
   position_ = 0;
   segment_.reset();
+}
+
+Result<void> StreamReader::check_continues() {
+  begun_ = false;
+  VARVE_ASSIGN(model::LogExtent now, archive_.extent(*view_.segments));
+  const model::Continuity answer =
+      model::check_cursor(model::cursor_before(query_.seq_first.value_or(0), extent_), now);
+  if (answer.kind != model::Continuity::Kind::continues) {
+    return std::unexpected(answer.error({}));
+  }
+  extent_ = std::move(now);
+  begun_ = true;
+  return {};
 }
 
 Result<const jss::BlockColumns*> StreamReader::next() {
@@ -71,7 +85,9 @@ Result<void> StreamReader::check_no_gap_before(std::size_t position) const {
   const auto starts_past = [&](std::uint64_t seq, std::int64_t time) {
     return query_.seq_first.value_or(0) >= seq || (query_.since_us && *query_.since_us > time);
   };
-  if (position == 0 || after.number == segments[position - 1].number + 1 ||
+  if (position == 0 ||
+      (after.number == segments[position - 1].number + 1 &&
+       segments[position - 1].state != jss::SegmentState::active) ||
       (after.believed && after.header.min_seq != 0 &&
        starts_past(after.header.min_seq, after.header.min_witnessed_at))) {
     return {};
@@ -84,8 +100,8 @@ Result<void> StreamReader::check_no_gap_before(std::size_t position) const {
       starts_past(gap->first_seq_after, gap->first_time_after)) {
     return {};
   }
-  return fail(ErrorCode::damaged, "segment-gap", "a segment before this one is missing",
-              after.name);
+  return fail(ErrorCode::damaged, model::k_hole_reason,
+              gap->gap("a segment is missing or unsealed").text(), after.name);
 }
 
 Result<void> StreamReader::select(const StreamSegment& segment) {

@@ -29,13 +29,15 @@ class StreamReader {
   // reader ended.
   Result<const jss::BlockColumns*> next();
   std::uint64_t through_seq() const { return view_.next_seq; }
+  // After begin(): the error of model::Continuity if rows from the query's first on were removed.
+  Result<void> check_continues();
   // What is being read, for messages; empty if nothing is.
   std::string segment_name() const { return segment_ ? segment_->file->name() : std::string(); }
 
  private:
   // Opens the next segment that may hold such rows; false if there is none.
   Result<bool> open_next();
-  // ErrorCode::damaged if wanted rows may be in a segment that is missing before this position.
+  // ErrorCode::damaged if wanted rows may be in a hole before this position.
   Result<void> check_no_gap_before(std::size_t position) const;
   Result<void> select(const StreamSegment& segment);
 
@@ -45,6 +47,7 @@ class StreamReader {
   StreamTail::View view_;
   jss::RowQuery query_;
   bool begun_ = false;
+  model::LogExtent extent_;   // at the last check
   std::size_t position_ = 0;  // in view_.segments
   std::shared_ptr<jss::OpenSegment> segment_;
   std::vector<jss::FrameRef> frames_;

@@ -7,6 +7,8 @@
 #include "jss/codec/block_builder.hpp"
 #include "serve/stream_options.hpp"
 
+#include "model/cursor.hpp"
+
 namespace varve::serve {
 
 namespace {
@@ -23,7 +25,7 @@ constexpr milliseconds k_listen_interval{100};
 // Worth another try with a new look at the archive.
 bool passes(const Error& error) {
   return error.code == ErrorCode::locked ||
-         (error.code == ErrorCode::io && error.system_errno == ENOENT);
+         (error.system_errno == ENOENT && error.reason != model::k_gap_reason);
 }
 
 }  // namespace
@@ -170,13 +172,15 @@ bool StreamSession::serve_kept(LiveBlock& block) {
 }
 
 bool StreamSession::serve_archive() {
+  Result<void> continues;
   if (!reader_.begun()) {
     jss::RowQuery query;
     query.filter = request_.filter.rows;
     query.seq_first = next_seq_;
     reader_.begin(tail_.view(), std::move(query));
+    continues = reader_.check_continues();
   }
-  const auto columns = reader_.next();
+  const auto columns = continues ? reader_.next() : std::unexpected(continues.error());
   if (!columns) {
     if (passes(columns.error()) && ++attempts_ <= limits_.max_attempts && tail_.look_now()) {
       return true;
@@ -269,11 +273,15 @@ bool StreamSession::end(std::string_view error, std::string_view message,
 
 bool StreamSession::fail_with(const Error& error) {
   ++counters_.failed;
+  if (error.reason == model::k_gap_reason) {
+    return end("CursorTooOld", error.message, k_internal_error);
+  }
   // The names of files in the archive are public; where it lies is not.
   const std::string file = io::split_path(error.path).name;
   return end("InternalError",
              "the archive cannot be read at " + (file.empty() ? "an unknown location" : file) +
-                 ": " + error.reason,
+                 ": " + error.reason +
+                 (error.reason == model::k_hole_reason ? ": " + error.message : ""),
              k_internal_error);
 }
 

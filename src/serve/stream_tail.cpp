@@ -341,6 +341,7 @@ Result<void> StreamTail::read_on(const std::vector<StreamSegment>& segments) {
     if (!done) {
       return {};
     }
+    passed_gap_ = passed_gap_ || current_->head.state == jss::SegmentState::active;
     last_->identity = current_->file->identity();
     current_.reset();
   }

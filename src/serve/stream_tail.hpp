@@ -108,7 +108,7 @@ class StreamTail {
     jss::IndexEntry entry;
   };
   std::optional<LastBlock> last_block_;
-  bool passed_gap_ = false;              // a segment is missing before the next block
+  bool passed_gap_ = false;              // a hole may precede the next block
   bool end_known_ = false;               // the members above hold
   io::FileIdentity directory_;           // at the last look
   std::int64_t current_changed_ns_ = 0;  // of the current segment's file

@@ -18,8 +18,9 @@ constexpr std::chrono::nanoseconds k_coarsest_time = std::chrono::seconds(2);
 
 struct Signature {
   void add(const std::string& name, const io::FileIdentity& identity) {
-    text += fmt::format("{}:{}:{}:{};", name, identity.inode, identity.size_bytes,
-                        identity.modified_ns);
+    // A restore can put back a file's size and modification time, but not its change time.
+    text += fmt::format("{}:{}:{}:{}:{};", name, identity.inode, identity.size_bytes,
+                        identity.modified_ns, identity.changed_ns);
     newest_ns = std::max(newest_ns, identity.modified_ns);
   }
   void add_members(const io::Directory& directory, int levels) {
@@ -44,7 +45,7 @@ struct Signature {
 
 // Empty if there is nothing.
 Signature signature_of(io::FileSystem& files, const std::string& path) {
-  constexpr int k_levels = 2;
+  constexpr int k_levels = 8;  // twice as deep as any format keeps a segment
   Signature out;
   if (const auto identity = files.identity_of(path)) {
     out.add("", *identity);

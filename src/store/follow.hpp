@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Delivers the log of a store, and then each record that a writer appends.
 //
-// The store is polled and opened again whenever its files change. Each scan starts at the bookmark
-// that the previous one left (model/resumable_sink.hpp). Where that no longer applies, a log with
-// sequence numbers is resumed after the last one delivered. Any other log is read from its start,
-// and a digest of the rows already delivered shows whether it was rewritten.
+// The store is polled and opened again whenever its files change. Each poll is one run of a
+// ContinuedScan.
 #pragma once
 
 #include <chrono>
@@ -12,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/cursor.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -22,6 +21,9 @@ struct FollowRequest {
   ScanRequest scan;  // of the log; its limit applies to the whole run
   RenderOptions render;
   std::optional<std::chrono::seconds> idle_exit;  // return after so long without a new record
+  // Continue after missing records, and print a log that went back from its start. Otherwise both
+  // are the error of model::Continuity.
+  bool allow_gap = false;
 };
 
 class FollowOutput {
@@ -31,8 +33,8 @@ class FollowOutput {
   virtual Result<bool> write(std::string_view line) = 0;
   // The end of a poll. False if the reader has gone.
   virtual bool flush() = 0;
-  // The log is delivered again from its start; `why` is a sentence for the user.
-  virtual void restarted(std::string_view why) = 0;
+  // The records that come next do not directly follow those before.
+  virtual void interrupted(const model::Continuity& how) = 0;
   // Waits until the next poll. False if the reader has gone.
   virtual bool wait(std::chrono::milliseconds time) = 0;
 };

@@ -47,7 +47,8 @@ TEST(Follow, PrintsALogAnewThatBeginsAsTheOneBefore) {
   make_log(scratch / "s", {"AAAA", "BBBB"});
   make_log(scratch / "new", {"AAAA", "CCCC", "DDDD"});
   const std::string wanted = run_tool({"cat", (scratch / "new").string()}).out;
-  Running follow("follow --limit 5 --idle-exit 20 '" + (scratch / "s").string() + "' 2>/dev/null");
+  Running follow("follow --allow-gap --limit 5 --idle-exit 20 '" + (scratch / "s").string() +
+                 "' 2>/dev/null");
   EXPECT_THAT(follow.line(), testing::HasSubstr("AAAA"));
   EXPECT_THAT(follow.line(), testing::HasSubstr("BBBB"));
   fs::rename(scratch / "s", scratch / "old");

@@ -18,7 +18,7 @@ class SteppedOutput final : public store::FollowOutput {
     return true;
   }
   bool flush() override { return true; }
-  void restarted(std::string_view) override { ++restarts; }
+  void interrupted(const model::Continuity&) override { ++restarts; }
   bool wait(std::chrono::milliseconds) override {
     bytes_read.push_back(io::read_meter().bytes_read() - read_before_);
     if (bytes_read.size() > steps_.size()) {

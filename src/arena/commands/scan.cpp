@@ -8,6 +8,7 @@
 
 #include "arena/commands/bookmark.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/read/extent.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_rows.hpp"
@@ -421,6 +422,9 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
 
 Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                                     FindingSink& findings) {
+  if (auto* const follower = sink.resumable_sink()) {
+    follower->set_extent(log_extent(map_.live_name));
+  }
   const Verdict structure = report_structure(findings);
   const bool unreadable =
       !map_.live || (map_.refusal && map_.refusal->reason == "unsupported-format");
@@ -435,6 +439,10 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                                                   : scan_log(request, sink, findings);
   if (summary) {
     summary->verdict = worse(summary->verdict, structure);
+  } else if (is_missing(summary.error())) {
+    return fail(ErrorCode::locked, "changing",
+                "a segment was removed while the log was read, as a compaction does; try again",
+                summary.error().path);
   }
   return summary;
 }

@@ -359,6 +359,9 @@ class InfoGatherer {
     if (archive_.is_directory()) {
       info_.detail.set("segments", std::move(segments));
     }
+    if (!archive_.gaps().empty()) {
+      info_.detail.set("gaps", model::gaps_json(archive_.gaps()));
+    }
     fill_totals();
     return std::move(info_);
   }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "jss/read/segment_gap.hpp"
 #include "model/finding_json.hpp"
 
 namespace varve::jss {
@@ -53,10 +54,9 @@ Result<Json> plan_partitions(Archive& archive, const RowQuery& query, const Plan
   const std::vector<Member>& members = archive.members();
   for (std::size_t i = 0; i < members.size(); ++i) {
     VARVE_ASSIGN(const MemberPlan plan, plan_member(archive, i, query, options));
-    if (i != 0 && may_hold_between(members[i - 1], members[i], query)) {
-      if (const auto gap = missing_between(members[i - 1], members[i])) {
-        findings.push(output::finding_json(*gap));
-      }
+    VARVE_ASSIGN(const auto hole, hole_in_query(archive, i, query));
+    if (hole) {
+      findings.push(output::finding_json(*hole));
     }
     // A damaged segment is read even if it has no rows, so that its findings are reported.
     if (plan.segment &&

@@ -19,6 +19,7 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/scan_plan.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/tail.hpp"
 #include "jss/read/walker.hpp"
 #include "jss/write/recovery.hpp"
@@ -422,8 +423,9 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     for (const Finding& finding : segment->findings) {
       findings.add(finding);
     }
-    if (auto gap = i != 0 ? missing_between(archive.members()[i - 1], member) : std::nullopt) {
-      findings.add(*std::move(gap));  // the new archive has it too
+    VARVE_ASSIGN(auto hole, hole_before(archive, i));
+    if (hole && !hole->gap.recorded) {
+      findings.add(std::move(hole->finding));
     }
     const bool single = !archive.is_directory();
     // With nothing but files of an unknown version there would be no store to show for it.

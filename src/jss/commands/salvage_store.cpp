@@ -9,11 +9,42 @@
 #include "jss/commands/append.hpp"
 #include "jss/commands/salvage_log.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/server_directory.hpp"
 
 namespace varve::jss {
 
 namespace {
+
+// The new archive lists the rows that it lacks, which would otherwise look like a compaction's
+// work.
+Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, io::Directory& out) {
+  VARVE_ASSIGN(const auto segments, list_segments(out));
+  if (segments.empty()) {
+    return {};
+  }
+  const std::string& like = segments.front().name;
+  VARVE_TRY(copy_gaps(*log.directory(), out, like));
+  VARVE_ASSIGN(const model::LogExtent extent, log_extent(log));
+  for (const model::Gap& hole : extent.holes) {
+    if (!hole.recorded) {
+      VARVE_TRY(record_gap(out, hole, like));
+    }
+  }
+  for (const SalvageRange& range : ranges) {
+    const std::uint64_t first = std::max(range.first_seq.value_or(0) + 1, extent.first);
+    if (range.fate == Fate::lost && range.last_seq > first) {
+      VARVE_TRY(record_gap(out,
+                           {.first = first,
+                            .last = range.last_seq.value_or(0) - 1,
+                            .cause = "salvage could not read them from " + range.file},
+                           like));
+    }
+  }
+  return {};
+}
 
 Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& path,
                                    const SalvageRequest& request, FindingSink& sink,
@@ -42,9 +73,13 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
       place.stem_prefix = log->prefix();
       std::ranges::replace(place.stem_prefix, '/', '-');
     }
+    const std::size_t first_range = report.ranges.size();
     VARVE_ASSIGN(const std::uint64_t emptied, salvage_log(*log, request, place, report, findings));
     emptied_blocks += emptied;
     segments += log->members().size();
+    if (directory && log->is_directory()) {
+      VARVE_TRY(record_losses(*log, std::span(report.ranges).subspan(first_range), *directory));
+    }
     if (directory) {
       VARVE_TRY(directory->sync());
     }
@@ -61,6 +96,9 @@ model::Treatment salvage_treatment(const model::TreeEntry& entry) {
   const model::EntryKind kind = model::kind_of(k_entries, entry.path);
   if (kind == model::EntryKind::temporary && entry.is_file() && is_temporary_name(entry.name)) {
     return {Treatment::leave, "temporary"};
+  }
+  if (entry.name == k_gaps_note_name && entry.is_file() && kind == model::EntryKind::saved) {
+    return {Treatment::handled};
   }
   const bool aside = (kind == model::EntryKind::log && segment_number(entry.name)) ||
                      (kind == model::EntryKind::saved && entry.name == ".varve-mirror");

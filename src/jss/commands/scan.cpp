@@ -15,6 +15,7 @@
 #include "jss/read/log_order.hpp"
 #include "jss/read/row_batch.hpp"
 #include "jss/read/scan_plan.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "model/resumable_sink.hpp"
 #include "model/unit_cache.hpp"
 
@@ -42,8 +43,14 @@ struct BlockBookmark {
   bool sealed = false;
   model::FileMark mark;      // after the last frame, or after the header of a sealed segment
   std::uint32_t blocks = 0;  // before the mark
+  // The checksum of the segment before. An empty segment alone does not identify its archive.
+  std::uint64_t checksum_before = 0;
   std::optional<BlockRows> last_rows = std::nullopt;
 };
+
+std::uint64_t checksum_before(const Archive& archive, std::size_t member) {
+  return member == 0 ? 0 : archive.members()[member - 1].head.header.checksum;
+}
 
 // Gives the tasks of all members, in order.
 class TaskSource {
@@ -66,6 +73,9 @@ class TaskSource {
       return false;
     }
     const auto index = static_cast<std::size_t>(member - members.begin());
+    if (last->blocks == 0 && last->checksum_before != checksum_before(archive_, index)) {
+      return false;
+    }
     const auto segment = archive_.open_file(index);
     if (!segment || (*segment)->file->size() < last->mark.offset() ||
         !last->mark.matches((*segment)->file->file())) {
@@ -106,8 +116,13 @@ class TaskSource {
       }
       position_ = 0;
       Task task;
-      if (auto gap = step != first_member_ ? gap_passed() : std::nullopt) {
-        task.before.push_back(*std::move(gap));
+      auto hole = hole_passed(step);
+      if (!hole) {
+        error_ = std::move(hole).error();
+        return std::nullopt;
+      }
+      if (*hole) {
+        task.before.push_back(**std::move(hole));
       }
       if (plan->segment) {
         plan_ = *std::move(plan);
@@ -137,7 +152,8 @@ class TaskSource {
                      model::FileMark::at(segment->file->file(),
                                          sealed ? k_header_bytes : plan.walk.frames_end));
         bookmark_ = {archive_.members()[member_].label, sealed, mark,
-                     first_block_ + static_cast<std::uint32_t>(plan.walk.frames.size())};
+                     first_block_ + static_cast<std::uint32_t>(plan.walk.frames.size()),
+                     checksum_before(archive_, member_)};
       }
     }
     return plan;
@@ -158,12 +174,12 @@ class TaskSource {
     return plan;
   }
 
-  // Of segments that are missing between this member and the one looked at before it, if rows of
-  // theirs were asked for.
-  std::optional<Finding> gap_passed() const {
-    const Member& before = archive_.members()[request_.reverse ? member_ : member_ - 1];
-    const Member& after = archive_.members()[request_.reverse ? member_ + 1 : member_];
-    return may_hold_between(before, after, query_) ? missing_between(before, after) : std::nullopt;
+  // Between this member and the one read before it. A sink with bookmarks has the extent instead.
+  Result<std::optional<Finding>> hole_passed(std::size_t step) {
+    if (bookmarks_ || step == 0) {
+      return std::nullopt;
+    }
+    return hole_in_query(archive_, request_.reverse ? member_ + 1 : member_, query_);
   }
 
   std::size_t ordinal(std::size_t position) const {
@@ -396,6 +412,11 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
     query.filter.narrow(k_v1_kinds);
   }
   VARVE_ASSIGN(const Projection projection, make_projection(request.columns));
+  auto* const follower = sink.resumable_sink();
+  if (follower != nullptr) {
+    VARVE_ASSIGN(model::LogExtent extent, log_extent(*archive_));
+    follower->set_extent(std::move(extent));
+  }
   if (request.limit == 0) {
     return ScanSummary{};
   }
@@ -407,7 +428,6 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
-  auto* const follower = sink.resumable_sink();
   if (follower != nullptr && source.resume(follower->bookmark<BlockBookmark>())) {
     follower->resume();
     if (const auto& rows = follower->bookmark<BlockBookmark>()->last_rows;

@@ -15,6 +15,7 @@
 #include "jss/state/fold.hpp"
 #include "jss/state/live_marks.hpp"
 #include "jss/state/live_records.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -112,7 +113,7 @@ class Watch final : public FindingSink {
  public:
   explicit Watch(FindingSink& next) : next_(next) {}
   void add(Finding finding) override {
-    if (finding.code == "segment-gap" && finding.severity == Severity::warning) {
+    if (finding.code == model::k_hole_reason) {
       return;  // check_complete() decides about gaps
     }
     if (!refusal_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
@@ -141,7 +142,7 @@ Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& find
   VARVE_ASSIGN(auto gaps, missing_segments(archive));
   if (!gaps.empty() && !partial) {
     Error error = to_error(gaps.front());
-    error.message = "rows are missing, so the state is not known: " + error.message +
+    error.message = "the state is not known, because " + error.message +
                     "; restore the segment, or use `state --partial`";
     return std::unexpected(std::move(error));
   }

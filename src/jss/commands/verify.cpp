@@ -13,6 +13,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/walker.hpp"
 
 namespace varve::jss {
@@ -283,8 +284,10 @@ class SuccessionCheck {
  public:
   explicit SuccessionCheck(FindingSink& findings) : findings_(findings) {}
 
-  void add(const Member& member, const MemberSummary& summary) {
-    if (auto gap = last_ != nullptr ? missing_between(*last_, member) : std::nullopt) {
+  void add(const Member& member, const MemberSummary& summary, const std::optional<Hole>& hole) {
+    if (hole && !hole->gap.recorded) {
+      findings_.add(hole->finding);
+    } else if (auto gap = last_ != nullptr ? missing_between(*last_, member) : std::nullopt) {
       findings_.add(*std::move(gap));
     }
     if (last_active_ != nullptr) {
@@ -365,7 +368,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
       }
       if (log->is_directory()) {
         report.segments.push_back({log->members()[i].name, of_member.verdict()});
-        succession.add(log->members()[i], summary);
+        VARVE_ASSIGN(const auto hole, hole_before(*log, i));
+        succession.add(log->members()[i], summary, hole);
       }
     }
   }

@@ -10,6 +10,7 @@
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/archive_memory.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 
@@ -27,6 +28,21 @@ Finding note(const char* code, std::string file, std::string message) {
   Finding finding = make_finding(code, "", file, 0, 0, "file", std::move(message));
   finding.severity = Severity::note;
   return finding;
+}
+
+// A listed segment that is gone says nothing about the store: the read can be repeated.
+template <class T>
+Result<void> unless_removed(const Result<T>& result) {
+  if (result) {
+    return {};
+  }
+  if (result.error().system_errno != ENOENT) {
+    return std::unexpected(result.error());
+  }
+  return fail(ErrorCode::locked, "changed-while-reading",
+              "the segment was removed while the archive was read, as retention does; run the "
+              "command again",
+              result.error().path);
 }
 
 constexpr model::SegmentNaming k_segment_naming{
@@ -116,6 +132,12 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
                             "left over from an interrupted rewrite; readers ignore it"));
       continue;
     }
+    if (entry.name == k_gaps_note_name) {
+      VARVE_ASSIGN(gaps_, read_gaps(*directory_));
+      for (const model::Gap& gap : gaps_) {
+        notes_.push_back(recorded_gap_finding(gap, prefix_ + entry.name));
+      }
+    }
     if (!segment_number(entry.name)) {
       continue;
     }
@@ -129,7 +151,7 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
     if (!file && file.error().system_errno == ENOENT && members_.empty()) {
       continue;  // retention removed the oldest segment after the listing
     }
-    VARVE_TRY(file);
+    VARVE_TRY(unless_removed(file));
     VARVE_TRY(add_member(prefix_ + entry.name, entry.name, *std::move(file)));
     const io::FileIdentity& opened = members_.back().identity;
     // Where a system numbers files differently in a listing, the times are still the same.
@@ -213,8 +235,12 @@ void Archive::forget_unsealed() {
 }
 
 Result<std::unique_ptr<io::File>> Archive::file_of(const Member& member) {
-  return directory_ != nullptr ? directory_->open_file(member.label, io::OpenMode::read)
-                               : files_.open_file(path_, io::OpenMode::read);
+  if (directory_ == nullptr) {
+    return files_.open_file(path_, io::OpenMode::read);
+  }
+  auto file = directory_->open_file(member.label, io::OpenMode::read);
+  VARVE_TRY(unless_removed(file));
+  return file;
 }
 
 Result<bool> Archive::still_same(std::size_t index) {

@@ -14,6 +14,7 @@
 #include "jss/codec/footer.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/read/walker.hpp"
+#include "model/log_extent.hpp"
 #include "varve/batch.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -68,6 +69,9 @@ class Archive {
   io::FileSystem& files() const { return files_; }
   const std::string& path() const { return path_; }
   bool is_directory() const { return directory_ != nullptr; }
+  const io::Directory* directory() const { return directory_.get(); }  // null for one file
+  // The gaps that the archive records (gap_notes.hpp).
+  const std::vector<model::Gap>& gaps() const { return gaps_; }
   const std::vector<Member>& members() const { return members_; }
   // From path() to the members: "", or a folder with a final slash.
   const std::string& prefix() const { return prefix_; }
@@ -120,6 +124,7 @@ class Archive {
   bool has_folders_ = false;
   std::vector<Member> members_;
   std::vector<Finding> notes_;
+  std::vector<model::Gap> gaps_;
   std::atomic<bool> replaced_ = false;  // compaction opens segments on several threads
   LogReader log_reader_;
 };

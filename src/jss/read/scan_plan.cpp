@@ -12,26 +12,6 @@ bool unreadable(const SegmentHead& head) {
   return head.fault && head.fault->verdict == Verdict::unknown;
 }
 
-bool may_hold_between(const Member& before, const Member& after, const RowQuery& query) {
-  const auto bounds = [](const Member& member) {
-    const Header& header = member.head.header;
-    return member.hash_holds && header.max_seq != 0 ? &header : nullptr;
-  };
-  const Header* const lower = bounds(before);
-  const Header* const upper = bounds(after);
-  if (lower != nullptr && ((query.seq_last && *query.seq_last <= lower->max_seq) ||
-                           (query.until_us && *query.until_us <= lower->max_witnessed_at))) {
-    return false;
-  }
-  if (upper == nullptr) {
-    // Who follows a log has passed the place: the next rows are those of the active segment.
-    return lower == nullptr || !query.seq_first || *query.seq_first <= lower->max_seq;
-  }
-  return !(query.seq_first && *query.seq_first >= upper->min_seq) &&
-         !(query.since_us && *query.since_us > upper->min_witnessed_at) &&
-         !(lower != nullptr && upper->min_seq == lower->max_seq + 1);
-}
-
 Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQuery& query,
                                const PlanOptions& options) {
   MemberPlan plan;

@@ -15,10 +15,6 @@ namespace varve::jss {
 // True if nothing can be read although there are bytes: another version of the format.
 bool unreadable(const SegmentHead& head);
 
-// Whether a query could find rows between two members that follow each other, had the archive more
-// segments there. Both have been planned.
-bool may_hold_between(const Member& before, const Member& after, const RowQuery& query);
-
 struct MemberPlan {
   SkipReason skip = SkipReason::none;    // why the whole member is left out
   std::shared_ptr<OpenSegment> segment;  // null if it is

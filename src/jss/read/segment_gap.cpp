@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/segment_gap.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "jss/read/block_reader.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/scan_plan.hpp"
 #include "jss/read/tail.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -18,6 +21,7 @@ Result<IndexEntry> edge_bounds(const OpenSegment& segment, bool first) {
     bounds.min_seq = segment.head.header.min_seq;
     bounds.max_seq = segment.head.header.max_seq;
     bounds.min_witnessed_at = segment.head.header.min_witnessed_at;
+    bounds.max_witnessed_at = segment.head.header.max_witnessed_at;
     return bounds;
   }
   if (unreadable(segment.head)) {
@@ -37,7 +41,40 @@ Result<IndexEntry> edge_bounds(const OpenSegment& segment, bool first) {
   return bounds;
 }
 
+// The lowest seq that an archive without its oldest segments answers for; 0 if that is unknown.
+Result<std::uint64_t> first_kept_seq(std::span<const ListedSegment> segments,
+                                     const io::Directory& directory, const SegmentOpener& open) {
+  VARVE_ASSIGN(const auto removed, read_removed_segment(directory));
+  if (removed && removed->number + 1 == segments.front().number) {
+    return removed->max_seq + 1;
+  }
+  for (std::size_t at = 0; at < segments.size(); ++at) {
+    if (const Header* const header = segments[at].sealed;
+        header != nullptr && header->max_seq != 0) {
+      return header->min_seq;
+    }
+    VARVE_ASSIGN(const auto segment, open(at));
+    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, true));
+    if (bounds.max_seq != 0) {
+      return bounds.min_seq;
+    }
+  }
+  return 0;
+}
+
 }  // namespace
+
+model::Gap RowGap::gap(std::string cause) const {
+  model::Gap out{.first = last_seq_before + 1, .cause = std::move(cause)};
+  if (last_seq_before != 0) {
+    out.since_us = last_time_before;
+  }
+  if (first_seq_after != 0) {
+    out.last = first_seq_after - 1;
+    out.until_us = first_time_after;
+  }
+  return out;
+}
 
 Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
                                            const SegmentOpener& open) {
@@ -46,6 +83,7 @@ Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
     VARVE_ASSIGN(const auto segment, open(at));
     VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, false));
     gap.last_seq_before = bounds.max_seq;
+    gap.last_time_before = bounds.max_witnessed_at;
   }
   for (std::size_t at = after; at < count && gap.first_seq_after == 0; ++at) {
     VARVE_ASSIGN(const auto segment, open(at));
@@ -59,22 +97,99 @@ Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
   return consecutive ? std::nullopt : std::optional(gap);
 }
 
+Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
+  if (member == 0) {
+    return std::nullopt;
+  }
+  const Member& before = archive.members()[member - 1];
+  const Member& after = archive.members()[member];
+  auto finding = missing_between(before, after);
+  if (!finding && before.head.state == SegmentState::active) {
+    finding =
+        make_finding(model::k_hole_reason, k_stage_verify, after.name, 0, 0, "segment",
+                     before.label + " is not sealed, although " + after.label + " follows it");
+  }
+  if (!finding) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto rows, find_row_gap(member, archive.members().size(), [&](std::size_t at) {
+                 return archive.open_segment(at, {});
+               }));
+  if (!rows) {
+    return std::nullopt;
+  }
+  Hole hole{rows->gap(finding->message), *std::move(finding)};
+  hole.finding.severity = Severity::error;
+  hole.finding.verdict = Verdict::damaged;
+  hole.finding.message = hole.gap.text();
+  hole.gap.recorded = std::ranges::any_of(
+      archive.gaps(), [&](const model::Gap& gap) { return gap.covers(hole.gap); });
+  return hole;
+}
+
+Result<std::optional<Finding>> hole_in_query(Archive& archive, std::size_t member,
+                                             const RowQuery& query) {
+  VARVE_ASSIGN(auto hole, hole_before(archive, member));
+  const Predicate ranges{query.seq_first, query.seq_last, query.since_us, query.until_us, {}};
+  if (!hole || hole->gap.recorded || !hole->gap.may_hold(ranges)) {
+    return std::nullopt;
+  }
+  return std::move(hole->finding);
+}
+
+Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
+                                       const io::Directory* directory, const SegmentOpener& open) {
+  model::LogExtent extent;
+  for (const auto& [number, header] : segments) {
+    if (header != nullptr && header->max_seq != 0) {
+      extent.segments.push_back({number, header->min_seq, header->max_seq, header->min_witnessed_at,
+                                 header->max_witnessed_at});
+    }
+  }
+  if (directory != nullptr && !segments.empty()) {
+    extent.first_segment = segments.front().number;
+    if (segments.front().number != 0) {
+      VARVE_ASSIGN(extent.first, first_kept_seq(segments, *directory, open));
+    }
+  }
+  return extent;
+}
+
+Result<model::LogExtent> log_extent(Archive& archive) {
+  std::vector<ListedSegment> listed;
+  for (const Member& member : archive.members()) {
+    const bool sealed = member.head.state == SegmentState::sealed;
+    listed.push_back({member.number.value_or(0), sealed ? &member.head.header : nullptr});
+  }
+  VARVE_ASSIGN(model::LogExtent extent,
+               listed_extent(listed, archive.directory(),
+                             [&](std::size_t at) { return archive.open_segment(at, {}); }));
+  for (std::size_t at = 1; at < listed.size(); ++at) {
+    VARVE_ASSIGN(auto hole, hole_before(archive, at));
+    if (hole) {
+      extent.holes.push_back(std::move(hole->gap));
+    }
+  }
+  // Only a gap without a source is sure to be in the archive's own numbers.
+  for (model::Gap gap : archive.gaps()) {
+    gap.recorded = true;
+    const auto is_known = [&](const model::Gap& hole) { return hole.first == gap.first; };
+    if (gap.source.empty() && gap.first && gap.last &&
+        std::ranges::none_of(extent.holes, is_known)) {
+      extent.holes.push_back(std::move(gap));
+    }
+  }
+  std::ranges::sort(extent.holes, {}, &model::Gap::first);
+  return extent;
+}
+
 Result<std::vector<Finding>> missing_segments(Archive& archive, std::uint64_t first_seq,
                                               std::uint64_t last_seq) {
-  const std::vector<Member>& members = archive.members();
-  const SegmentOpener open = [&](std::size_t at) { return archive.open_segment(at, {}); };
   std::vector<Finding> findings;
-  for (std::size_t at = 1; at < members.size(); ++at) {
-    auto finding = missing_between(members[at - 1], members[at]);
-    if (!finding) {
-      continue;
-    }
-    VARVE_ASSIGN(const auto gap, find_row_gap(at, members.size(), open));
-    if (gap && last_seq > gap->last_seq_before &&
-        (gap->first_seq_after == 0 || first_seq < gap->first_seq_after)) {
-      finding->severity = Severity::error;
-      finding->verdict = Verdict::damaged;
-      findings.push_back(*std::move(finding));
+  for (std::size_t at = 1; at < archive.members().size(); ++at) {
+    VARVE_ASSIGN(auto hole, hole_before(archive, at));
+    if (hole && hole->gap.overlaps(first_seq, last_seq)) {
+      findings.push_back(std::move(hole->finding));
     }
   }
   return findings;

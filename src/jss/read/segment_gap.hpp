@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Whether a gap in the numbers of an archive's segments is a gap in its rows. Sequence numbers are
-// not dense, so only the names reveal a missing segment; the numbers can only show that it held
-// no rows. Segments removed from the start of an archive leave no gap.
+// The one judgement on a hole in an archive. Sequence numbers are not dense, so only the files
+// reveal one: a missing name, or an unsealed segment that is not the last. The numbers can only
+// show that no row was there. Segments removed from the start of an archive leave no hole.
 #pragma once
 
 #include <cstddef>
@@ -9,9 +9,12 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "jss/read/archive.hpp"
+#include "jss/read/select.hpp"
+#include "model/log_extent.hpp"
 
 namespace varve::jss {
 
@@ -20,15 +23,38 @@ struct RowGap {
   std::uint64_t last_seq_before = 0;  // 0: no row precedes the gap
   std::uint64_t first_seq_after = 0;  // 0: no row follows it yet
   std::int64_t first_time_after = 0;  // the earliest witnessed_at at that place
+  std::int64_t last_time_before = 0;  // the latest
+
+  model::Gap gap(std::string cause) const;
 };
 
 // Opens a segment, with its footer, by its position in the archive.
 using SegmentOpener = std::function<Result<std::shared_ptr<OpenSegment>>(std::size_t)>;
 
-// Examines the gap in names before position `after` of `count` segments. Returns nullopt if the
+// Examines the place before position `after` of `count` segments. Returns nullopt if the
 // sequence numbers on both sides are consecutive.
 Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
                                            const SegmentOpener& open);
+
+struct Hole {
+  model::Gap gap;   // a recorded one is not damage, but the state is still unknown
+  Finding finding;  // the error `segment-gap`
+};
+
+// The hole between a member and the one before it; nullopt if no row can be missing there.
+Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member);
+// Its finding, unless it is recorded or cannot hold rows of the query.
+Result<std::optional<Finding>> hole_in_query(Archive& archive, std::size_t member,
+                                             const RowQuery& query);
+
+struct ListedSegment {
+  std::uint64_t number = 0;
+  const Header* sealed = nullptr;  // null for any other segment
+};
+// The extent without its holes. `directory` is null for a store of one file.
+Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
+                                       const io::Directory* directory, const SegmentOpener& open);
+Result<model::LogExtent> log_extent(Archive& archive);
 
 // One `segment-gap` error for each place where the archive may have lost rows with a seq in
 // [first_seq, last_seq].

@@ -3,13 +3,8 @@
 
 #include <simdjson.h>
 
-#include <cerrno>
 #include <string>
-#include <utility>
 
-#include "base/bytes.hpp"
-#include "io/publish.hpp"
-#include "io/take_after.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -18,35 +13,6 @@ namespace {
 constexpr std::string_view k_schema = "varve.compaction/1";
 constexpr std::size_t k_max_note_bytes = 4096;
 }  // namespace
-
-Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
-                                   std::size_t max_bytes) {
-  const auto file = directory.open_file(name, io::OpenMode::read);
-  if (!file) {
-    if (file.error().system_errno == ENOENT || file.error().code == ErrorCode::invalid_argument) {
-      return std::string();
-    }
-    return std::unexpected(file.error());
-  }
-  std::string text(max_bytes, '\0');
-  VARVE_ASSIGN(const std::size_t size,
-               (*file)->read_at(std::as_writable_bytes(std::span(text)), 0));
-  text.resize(size);
-  return text;
-}
-
-Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
-                             std::string_view segment) {
-  const std::string staging = std::string(name) + ".tmp";
-  if (auto removed = directory.remove_file(staging);
-      !removed && removed.error().system_errno != ENOENT) {
-    return std::unexpected(std::move(removed).error());
-  }
-  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
-  VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
-  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
-  return staged.publish(name, io::Replace::yes);
-}
 
 Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
   VARVE_ASSIGN(const std::string stored,

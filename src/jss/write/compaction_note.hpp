@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "jss/read/note_file.hpp"
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
 
@@ -21,13 +22,6 @@ struct CompactionNote {
   // is about those that are there, or some came, went or were put back since.
   std::uint64_t segments_hash = 0;
 };
-
-// The first `max_bytes` of a small file in an archive's directory; empty if there is none.
-Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
-                                   std::size_t max_bytes);
-// Replaces such a file atomically and durably. It gets the permissions of the file `segment`.
-Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
-                             std::string_view segment);
 
 // The note of the last pass; a watermark of 0 if there is none.
 Result<CompactionNote> read_compaction_note(const io::Directory& directory);

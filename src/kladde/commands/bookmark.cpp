@@ -31,11 +31,33 @@ Result<std::optional<World>> JournalFollower::load_header(Generation generation)
   return world;
 }
 
+void JournalFollower::report_extent(const World& world, const LoadRequest& request,
+                                    bool with_predecessor) const {
+  if (sink_ == nullptr) {
+    return;
+  }
+  model::LogExtent extent{.epoch = world.header.epoch, .restarted = true};
+  const Slot& other = world.slots.slot[1 - world.slot];
+  if (with_predecessor && other.valid() && other.header.epoch < world.header.epoch) {
+    World older;
+    older.slots = world.slots;
+    older.file_bytes = world.file_bytes;
+    older.page_count = world.page_count;
+    older.slot = 1 - world.slot;
+    older.header = other.header;
+    // The writer may have reused its pages. The walk then ends early, or in a broken transaction.
+    const auto journal = read_journal(file_, older, request, Policy::strict({}), {});
+    if (journal && !journal->went_on) {
+      extent.predecessor = {other.header.epoch, journal->records};
+    }
+  }
+  sink_->set_extent(std::move(extent));
+}
+
 std::optional<JournalPosition> JournalFollower::resume(const World& world) const {
   if (sink_ == nullptr) {
     return std::nullopt;
   }
-  sink_->set_epoch(world.header.epoch);
   if (!bookmark_ || bookmark_->epoch != world.header.epoch ||
       bookmark_->position.transactions == 0 || !bookmark_->mark.matches(file_)) {
     return std::nullopt;

@@ -18,7 +18,9 @@ class JournalFollower {
 
   // A world with only its header, or nullopt if the whole world must be loaded.
   Result<std::optional<World>> load_header(Generation generation) const;
-  // Tells the sink the epoch, and returns where the walk of the journal may start.
+  // Gives the sink the extent. `with_predecessor` reads the journal that the last flush folded.
+  void report_extent(const World& world, const LoadRequest& request, bool with_predecessor) const;
+  // Returns where the walk of the journal may start.
   std::optional<JournalPosition> resume(const World& world) const;
   Result<void> set_bookmark(const World& world, const Journal& journal) const;
 

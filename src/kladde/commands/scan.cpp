@@ -201,6 +201,9 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, SettledSink& sink
   if (!world) {
     VARVE_ASSIGN(world, load(load_options, policy));
   }
+  if (world) {
+    follower.report_extent(*world, load_options, request.limit == 0);
+  }
   if (!world || request.limit == 0) {
     summary.verdict = findings.verdict();
     return summary;

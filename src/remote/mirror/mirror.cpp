@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "engine/safe_change.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
 #include "remote/mirror/mirror_directory.hpp"
@@ -56,6 +57,7 @@ struct Mirror::Impl {
   MirrorReport report;
   std::map<std::string, MirroredSegment> changes;
   std::vector<RemoteSegment> listed;  // when the server was last asked
+  std::optional<MirrorBreak> stop;
   bool server_has_any = false;
   std::set<std::uint64_t> lacking;  // numbers of listed segments that the copy has not in full
   bool list_is_old = false;         // the copy has got a later generation than it tells of
@@ -133,6 +135,7 @@ Result<void> Mirror::Impl::find_directory() {
 Result<std::vector<Fetch>> Mirror::Impl::list() {
   VARVE_ASSIGN(listed, archive->list());
   VARVE_TRY(check_same_archive(directory->place(), listed));
+  VARVE_ASSIGN(stop, first_break(*directory, listed, options, report.gaps));
   list_is_old = false;
   server_has_any = !listed.empty();
   std::erase_if(listed, [&](const RemoteSegment& segment) {
@@ -159,7 +162,7 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
     } else if (local && !local->own) {
       has_all = is_earlier_generation(directory->place(), segment);
       tell({segment.name, SegmentFate::foreign, segment.size_bytes});
-    } else {
+    } else if (!stop || segment.index < stop->next_segment) {
       out.push_back({segment, has_all});
       bytes += segment.size_bytes;
     }
@@ -397,22 +400,28 @@ Result<void> Mirror::Impl::publish(Fetch& fetch) {
 }
 
 Result<void> Mirror::Impl::look_at_vanished() {
-  for (const std::string& name : directory->own_names()) {
-    if (std::ranges::find(listed, name, &RemoteSegment::name) != listed.end()) {
-      continue;
+  model::SafeChange pruning;
+  pruning.check = [this]() -> Result<std::vector<model::Removal>> {
+    std::vector<model::Removal> removals;
+    for (const std::string& name : directory->own_names()) {
+      VARVE_ASSIGN(const auto local, directory->look(name));
+      // A file that somebody else removed or changed is no longer the mirror's.
+      if (local && local->own && std::ranges::count(listed, name, &RemoteSegment::name) == 0) {
+        tell({name, SegmentFate::kept, local->mark.size_bytes});
+        if (options.prune && server_has_any && !stop &&
+            may_lose_rows(jss::segment_number(name).value_or(0))) {
+          removals.push_back({name, local->mark.size_bytes});
+        }
+      }
     }
-    VARVE_ASSIGN(const auto local, directory->look(name));
-    if (!local || !local->own) {
-      continue;  // removed or changed by somebody else, whose it is now
-    }
-    const bool prune =
-        options.prune && server_has_any && may_lose_rows(jss::segment_number(name).value_or(0));
-    if (prune) {
-      VARVE_TRY(directory->remove(name));
-    }
-    tell({name, prune ? SegmentFate::pruned : SegmentFate::kept, local->mark.size_bytes});
+    return removals;
+  };
+  pruning.remove = [this](const model::Removal& one) { return directory->remove(one.file); };
+  VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(pruning, false));
+  for (const model::Removal& one : outcome.removed) {
+    tell({one.file, SegmentFate::pruned, one.bytes});
   }
-  return {};
+  return outcome.removal;
 }
 
 Mirror::Mirror(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -459,6 +468,11 @@ Result<MirrorReport> Mirror::Impl::round() {
   VARVE_TRY(directory->tidy(wanted));
   if (auto followed = follow(std::move(fetches)); !followed) {
     report.error = std::move(followed).error();
+  }
+  if (stop && !ended()) {
+    report.error = stop->how.error(report.url);
+    report.error->message += "; pass --allow-gap to continue";
+    report.broken = true;
   }
   report.bytes_fetched = bytes_arrived;
   report.unfinished = directory->partial_downloads();

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "model/log_extent.hpp"
 #include "remote/remote_archive.hpp"
 #include "varve/finding.hpp"
 #include "varve/json.hpp"
@@ -19,6 +20,9 @@ namespace varve::serve {
 struct MirrorOptions {
   // Remove own segments that the server no longer has; not if it has none at all.
   bool prune = false;
+  // Record rows that neither side has as a gap and continue, and accept a server whose log went
+  // back. Otherwise the round copies only the segments before that place, and removes none.
+  bool allow_gap = false;
   // Of the segments only those with these numbers; the others are as if the server had none.
   std::uint64_t first_segment = 0;
   std::uint64_t last_segment = UINT64_MAX;
@@ -63,6 +67,8 @@ struct MirrorReport {
   bool interrupted = false;
   std::vector<MirroredSegment> changes;  // in the order of the archive
   std::optional<Error> error;            // what ended the round early
+  bool broken = false;                   // the error is that of a model::Continuity
+  std::vector<model::Gap> gaps;          // recorded by this round
   // Partial downloads that the next round resumes, relative to the directory.
   std::vector<std::string> unfinished;
 

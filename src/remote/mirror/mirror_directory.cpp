@@ -15,6 +15,7 @@
 #include "io/publish.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "remote/mirror/mirror_parts.hpp"
@@ -207,6 +208,12 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
     entry = entry->second.mark == mark ? std::next(entry) : own_.erase(entry);
   }
   return true;
+}
+
+Result<void> MirrorDirectory::record_gap(model::Gap gap) {
+  gap.source = url_;
+  return jss::record_gap(*directory_, gap,
+                         own_.empty() ? jss::segment_name(0).value_or("") : own_.begin()->first);
 }
 
 Result<void> MirrorDirectory::remove(const std::string& name) {

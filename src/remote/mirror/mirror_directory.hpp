@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "jss/codec/layout.hpp"
+#include "model/log_extent.hpp"
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
 
@@ -58,6 +59,8 @@ class MirrorDirectory {
   // An own segment was found whole as it was at that time; keep_notes() makes such notes durable.
   void note_whole(const std::string& name, std::int64_t modified_ns);
   Result<void> keep_notes() { return save(); }
+  // Adds a gap to the archive's list, durably.
+  Result<void> record_gap(model::Gap gap);
   // Removes an own segment.
   Result<void> remove(const std::string& name);
   // Removes what is left of downloads of other segments than these.

@@ -11,7 +11,9 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "remote/remote_extent.hpp"
 
 namespace varve::serve {
 
@@ -82,6 +84,46 @@ std::string why(const LocalSegment& local) {
       local.bounds.min_seq, local.bounds.max_seq);
 }
 
+Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
+                                             const std::vector<RemoteSegment>& segments) {
+  using Kind = model::Continuity::Kind;
+  std::vector<MirrorBreak> breaks;
+  if (segments.empty()) {
+    return breaks;
+  }
+  std::vector<RemoteSegment> both = segments;
+  VARVE_ASSIGN(const auto found, jss::list_segments(directory));
+  for (const jss::NumberedSegment& one : found) {
+    if (!std::ranges::binary_search(segments, one.number, {}, &RemoteSegment::index)) {
+      VARVE_ASSIGN(const auto local, look_at(directory, one, false));
+      both.push_back(
+          {.name = one.name, .index = one.number, .bounds = local.value_or(LocalSegment()).bounds});
+    }
+  }
+  std::ranges::sort(both, {}, &RemoteSegment::index);
+  const model::LogExtent extent = listed_extent(both);
+  VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
+  for (model::Gap gap : extent.holes) {
+    const auto after = std::ranges::find_if(
+        extent.segments, [&](const model::SegmentBounds& one) { return one.first > gap.first; });
+    if (after == extent.segments.end() ||
+        std::ranges::any_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
+      continue;
+    }
+    const bool expired = after->first <= listed_extent(segments).first;
+    if (expired) {
+      gap.cause = "the server removed them before they were copied";
+    }
+    breaks.push_back({{expired ? Kind::missing : Kind::hole, gap}, after->id});
+  }
+  if (!extent.segments.empty() && extent.segments.back().id > segments.back().index) {
+    const model::Gap gap{.cause = "the server's last segment is " + segments.back().name +
+                                  ", and the copy has later ones"};
+    breaks.push_back({{Kind::went_back, gap}, segments.back().index + 1});
+  }
+  return breaks;
+}
+
 }  // namespace
 
 Result<void> check_same_archive(const io::Directory& directory,
@@ -101,6 +143,26 @@ Result<void> check_same_archive(const io::Directory& directory,
     }
   }
   return {};
+}
+
+Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
+                                               const std::vector<RemoteSegment>& segments,
+                                               const MirrorOptions& options,
+                                               std::vector<model::Gap>& recorded) {
+  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), segments));
+  for (MirrorBreak& one : breaks) {
+    if (one.next_segment <= options.first_segment || one.next_segment > options.last_segment) {
+      continue;
+    }
+    if (!options.allow_gap) {
+      return std::move(one);
+    }
+    if (one.how.kind != model::Continuity::Kind::went_back) {
+      VARVE_TRY(directory.record_gap(one.how.gap));
+      recorded.push_back(std::move(one.how.gap));
+    }
+  }
+  return std::nullopt;
 }
 
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment) {

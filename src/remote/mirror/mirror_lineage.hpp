@@ -4,6 +4,9 @@
 
 #include <vector>
 
+#include "model/cursor.hpp"
+#include "remote/mirror/mirror.hpp"
+#include "remote/mirror/mirror_directory.hpp"
 #include "remote/remote_archive.hpp"
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
@@ -18,6 +21,18 @@ namespace varve::serve {
 // whose header does not hold say nothing.
 Result<void> check_same_archive(const io::Directory& directory,
                                 const std::vector<RemoteSegment>& segments);
+
+struct MirrorBreak {
+  model::Continuity how;
+  std::uint64_t next_segment = 0;  // the first one after it
+};
+// The first place where the copy cannot continue with the server's segments: rows that neither side
+// has and that the copy does not record as a gap, or the end of a log that went back. With
+// `allow_gap` there is none; such rows are recorded instead, and added to `recorded`.
+Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
+                                               const std::vector<RemoteSegment>& segments,
+                                               const MirrorOptions& options,
+                                               std::vector<model::Gap>& recorded);
 
 // Whether a file of the directory has every row of the listed segment because it is an earlier
 // generation of it. Believed only where header and footer are whole.

@@ -57,6 +57,9 @@ Json MirrorReport::to_json() const {
   if (!unfinished.empty()) {
     out.set("unfinished", Json::Array(unfinished.begin(), unfinished.end()));
   }
+  if (!gaps.empty()) {
+    out.set("gaps", model::gaps_json(gaps));
+  }
   if (error) {
     out.set("error", error->text());
   }

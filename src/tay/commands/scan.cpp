@@ -5,15 +5,35 @@
 #include <memory>
 #include <utility>
 
+#include "base/endian.hpp"
 #include "tay/commands/bookmark.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/read/refusal.hpp"
+#include "tay/read/v2_root.hpp"
 #include "tay/state/replay.hpp"
 
 namespace varve::tay {
 
 namespace {
+
+std::uint64_t folded(const Id& id) { return base::u64be(id.data()) ^ base::u64be(id.data() + 8); }
+
+model::LogExtent log_extent(const Snapshot& snapshot) {
+  model::LogExtent extent{.store = snapshot.store_id ? folded(*snapshot.store_id) : 0, .first = 1};
+  if (!snapshot.v2) {
+    return extent;
+  }
+  extent.epoch = folded(snapshot.v2->current.epoch_id);
+  const std::optional<Manifest>& manifest = snapshot.v2->manifest;
+  extent.restarted = !manifest || manifest->source_epoch_id || manifest->source_frontier != 0;
+  if (manifest && extent.restarted) {
+    // A Store v1, which an epoch without a source epoch was converted from, is epoch 0.
+    extent.predecessor = {manifest->source_epoch_id ? folded(*manifest->source_epoch_id) : 0,
+                          manifest->source_frontier + 1};
+  }
+  return extent;
+}
 
 class LogScan {
  public:
@@ -29,6 +49,9 @@ class LogScan {
 
   Result<ScanSummary> run() {
     VARVE_ASSIGN(filter_, log_filter(request_.predicate));
+    if (auto* const follower = sink_.resumable_sink()) {
+      follower->set_extent(log_extent(snapshot_));
+    }
     for (const Refusal& problem : snapshot_.problems) {
       refuse(problem);
     }

@@ -39,19 +39,19 @@ TEST(JssArchive, IsOneStore) {
   EXPECT_EQ(varve::test::tree_snapshot(fixture("plan")), before);
 }
 
-TEST(JssArchive, AGapInTheNumbersIsWarnedOf) {
+TEST(JssArchive, AMissingSegmentIsDamage) {
   VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   fs::remove(scratch / "a/seg_0000000002.jss");
   const Verified verified = verify_path(scratch / "a");
-  EXPECT_EQ(codes_of(verified), Codes{"warning segment-gap"});
-  EXPECT_EQ(verified.report.verdict, Verdict::clean);
+  EXPECT_EQ(codes_of(verified), Codes{"segment-gap"});
+  EXPECT_EQ(verified.report.verdict, Verdict::damaged);
   EXPECT_EQ(verified.findings[0].expected, Number::decimal(2));
   EXPECT_EQ(verified.findings[0].actual, Number::decimal(3));
 }
 
-TEST(JssArchive, ScansWarnOfAGapThatTheirRowsCouldBeIn) {
+TEST(JssArchive, ScansReportAGapThatTheirRowsCouldBeIn) {
   VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
@@ -63,8 +63,9 @@ TEST(JssArchive, ScansWarnOfAGapThatTheirRowsCouldBeIn) {
     request.predicate.seq_first = first;
     request.predicate.seq_last = last;
     const Scanned scanned = scan_lines(*view, request);
-    EXPECT_EQ(scanned.summary.verdict, Verdict::clean);
-    return std::ranges::count(scanned.findings, "segment-gap", &Finding::code);
+    const auto count = std::ranges::count(scanned.findings, "segment-gap", &Finding::code);
+    EXPECT_EQ(scanned.summary.verdict, count == 0 ? Verdict::clean : Verdict::damaged);
+    return count;
   };
   EXPECT_EQ(gaps(1, 5000), 1);
   EXPECT_EQ(gaps(1, 5000, true), 1);

@@ -71,6 +71,11 @@ std::string info_text(const StoreInfo& info, const Session& session) {
     add("sealed", *info.sealed ? "yes" : "no");
   }
   add("tail", terminal::printable(info.tail));
+  if (const Json* const gaps = info.detail.find("gaps")) {
+    for (const Json& gap : *gaps->as_array()) {
+      add("gap", scalar_text(*gap.find("text")));
+    }
+  }
 
   const terminal::Style& style = session.style();
   std::string out = style.bold(fmt::format("{} version {}", info.format, info.version)) + '\n' +

@@ -101,8 +101,8 @@ int code_of(const MirrorReport& report) {
   return code == k_done && foreign ? k_cannot_create : code;
 }
 
-// One round, told. Gives its exit code.
-int run_round(Session& session, serve::Mirror& mirror) {
+// One round, told. Gives its exit code, and sets `broken` if no later round can continue.
+int run_round(Session& session, serve::Mirror& mirror, bool& broken) {
   auto report = mirror.round();
   if (!report) {
     return SignalGuard::pending() != 0 ? 128 + SignalGuard::pending()
@@ -114,6 +114,10 @@ int run_round(Session& session, serve::Mirror& mirror) {
     session.out().print(mirror_text(*report, session));
   }
   session.out().flush();
+  for (const model::Gap& gap : report->gaps) {
+    session.message("warning: " + gap.text());
+  }
+  broken = report->broken;
   if (report->error) {
     session.message(report->error->text());
   }
@@ -152,6 +156,7 @@ Result<int> mirror(Session& session) {
   }
   serve::MirrorOptions options;
   options.prune = session.has("prune");
+  options.allow_gap = session.has("allow-gap");
   if (session.has("segments")) {
     const auto range = parse_seq(session.arguments().value("segments"));
     if (!range) {
@@ -180,8 +185,10 @@ Result<int> mirror(Session& session) {
                serve::Mirror::open(session.context().files, session.context().environment, url,
                                    directory, std::move(remote), std::move(options)));
   for (;;) {
-    const int code = run_round(session, *mirror);
-    if (watch_seconds == 0 || SignalGuard::pending() != 0 || session.out().closed_by_reader()) {
+    bool broken = false;
+    const int code = run_round(session, *mirror, broken);
+    if (watch_seconds == 0 || broken || SignalGuard::pending() != 0 ||
+        session.out().closed_by_reader()) {
       return code;
     }
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(watch_seconds);
@@ -208,7 +215,8 @@ const Registration k_mirror({
         "Downloads new segments, and the changed blocks of segments that the server has compacted. "
         "Each segment is verified in full before it is moved into place. An interrupted run "
         "resumes where it stopped. A segment that the server no longer has is kept and reported, "
-        "unless you pass --prune.\n\n"
+        "unless you pass --prune. The mirror stops before rows that the server removed before they "
+        "were copied (exit code 66) or lacks in the middle (2).\n\n"
         "DIR/.varve-mirror records which files the mirror wrote; it never touches others. Only one "
         "mirror can run in a directory (exit code 75).",
     .operands = {{"URL", "the archive's address: http://HOST[:PORT][/PATH]"},
@@ -219,6 +227,7 @@ const Registration k_mirror({
     .options = {{"once", "", "one round (the default)"},
                 {"watch", "SECONDS", "repeat, with this pause between rounds"},
                 {"prune", "", "remove mirrored segments that the server no longer has"},
+                {"allow-gap", "", "record rows that the server has lost as a gap, and continue"},
                 {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},
                 {"threads", "N", "threads that verify (default: all cores)"},
                 {"api-key-file", "FILE", "the server's API key (default: VARVE_API_KEY)", 0, false,

@@ -22,8 +22,12 @@ class FollowPrinter final : public store::FollowOutput {
     session_.out().flush();
     return !session_.out().closed_by_reader();
   }
-  void restarted(std::string_view why) override {
-    session_.message(fmt::format("{}: {}", path_, why));
+  void interrupted(const model::Continuity& how) override {
+    using enum model::Continuity::Kind;
+    session_.out().flush();
+    session_.message(fmt::format(
+        "{}{}: {}{}", how.kind == restarted ? "" : "warning: ", path_, how.text(),
+        how.kind == missing || how.kind == hole ? "" : "; printing it from the beginning"));
   }
   bool wait(std::chrono::milliseconds time) override { return !session_.out().closed_within(time); }
 
@@ -37,6 +41,7 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
       target.path, open_options(target), {}, render_options(session, target), {}};
   VARVE_ASSIGN(request.scan, scan_request(session, target, Face::log));
   const Arguments& arguments = session.arguments();
+  request.allow_gap = arguments.has("allow-gap");
   const auto options = target.format->options();
   if (arguments.has("from") &&
       std::ranges::find(options, "from", &OptionSpec::name) != options.end()) {
@@ -85,16 +90,18 @@ const Registration k_follow({
         "Prints the log, then each record that a writer appends, through rotation, sealing and "
         "compaction. Each poll reads only what is new. An incomplete last record is not an error; "
         "it is printed once it is complete.\n\n"
-        "If a log without sequence numbers is rewritten by a compaction or a flush, the new log is "
-        "printed from its beginning, with a notice on stderr. Records that came and went between "
-        "two polls are missing. The command ends on Ctrl-C, --limit or --idle-exit, or when the "
-        "reader closes the pipe.",
+        "If records were removed before they were printed, or the store is replaced by an older "
+        "copy or another store, the command says so and exits with 66; at a missing segment it "
+        "exits with 2. When a compaction or a flush restarts the log, the new log is printed from "
+        "its beginning, with a notice on stderr. The command otherwise ends on Ctrl-C, --limit or "
+        "--idle-exit, or when the reader closes the pipe.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"follow archive/ | jq .did", "all records, then each new one"},
                  {"follow --from 1000 archive/", "resume where an earlier run ended"}},
     .options = {{"from", "SEQ", "begin with this sequence number; arena: at this position"},
                 {"limit", "N", "exit after N records"},
-                {"idle-exit", "SECONDS", "exit after this long without a new record"}},
+                {"idle-exit", "SECONDS", "exit after this long without a new record"},
+                {"allow-gap", "", "warn and continue where records are missing"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<follow>,
 });

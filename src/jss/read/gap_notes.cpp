@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/read/gap_notes.hpp"
+
+#include <simdjson.h>
+
+#include <algorithm>
+#include <string>
+
+#include "jss/read/note_file.hpp"
+#include "jss/read/segment_file.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+constexpr std::size_t k_max_gaps_note_bytes = std::size_t{64} << 20;
+constexpr std::size_t k_max_retention_note_bytes = 4096;
+constexpr std::string_view k_retention_schema = "varve.retention/1";
+
+template <class T>
+std::optional<T> gap_note_member(simdjson::dom::element object, std::string_view key) {
+  T value{};
+  return object[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
+}
+
+model::Gap parse_gap(simdjson::dom::parser& parser, std::string_view line) {
+  simdjson::dom::element json;
+  if (parser.parse(line.data(), line.size()).get(json) != simdjson::SUCCESS || !json.is_object()) {
+    return {.cause = "this line of the list of gaps is not understood"};
+  }
+  return {gap_note_member<std::uint64_t>(json, "first"),
+          gap_note_member<std::uint64_t>(json, "last"),
+          gap_note_member<std::int64_t>(json, "since_us"),
+          gap_note_member<std::int64_t>(json, "until_us"),
+          std::string(gap_note_member<std::string_view>(json, "cause").value_or("")),
+          std::string(gap_note_member<std::string_view>(json, "source").value_or(""))};
+}
+
+}  // namespace
+
+Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  std::vector<model::Gap> gaps;
+  simdjson::dom::parser parser;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::size_t end = std::min(text.find('\n', at), text.size());
+    if (end != at) {
+      gaps.push_back(parse_gap(parser, std::string_view(text).substr(at, end - at)));
+    }
+    at = end + 1;
+  }
+  return gaps;
+}
+
+Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment) {
+  VARVE_ASSIGN(std::string text,
+               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  const std::string line = gap.json().text() + '\n';
+  if (text.contains(line)) {
+    return directory.sync();  // the run that wrote it may have been killed before this
+  }
+  if (text.size() + line.size() >= k_max_gaps_note_bytes) {
+    return fail(ErrorCode::limit, "gaps",
+                "the list of gaps is full; move " + std::string(k_gaps_note_name) + " elsewhere",
+                directory.path());
+  }
+  text += text.empty() || text.ends_with('\n') ? "" : "\n";
+  return write_note_file(directory, k_gaps_note_name, text + line, segment);
+}
+
+Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(from, k_gaps_note_name, k_max_gaps_note_bytes));
+  return text.empty() ? Result<void>() : write_note_file(to, k_gaps_note_name, text, segment);
+}
+
+Finding recorded_gap_finding(const model::Gap& gap, const std::string& file) {
+  Finding finding = make_finding("recorded-gap", k_stage_verify, file, 0, 0, "file",
+                                 gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")"));
+  finding.severity = Severity::warning;
+  return finding;
+}
+
+Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_retention_note_name, k_max_retention_note_bytes));
+  simdjson::dom::parser parser;
+  simdjson::dom::element json;
+  RemovedSegment removed;
+  if (parser.parse(text).get(json) != simdjson::SUCCESS ||
+      gap_note_member<std::string_view>(json, "schema") != k_retention_schema ||
+      json["segment"].get(removed.number) != simdjson::SUCCESS ||
+      json["max_seq"].get(removed.max_seq) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  return removed;
+}
+
+Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,
+                                    std::string_view segment) {
+  Json json = Json::object();
+  json.set("schema", k_retention_schema)
+      .set("segment", removed.number)
+      .set("max_seq", removed.max_seq);
+  return write_note_file(directory, k_retention_note_name, json.text() + '\n', segment);
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What an archive records about rows that it does not have, in two small files next to its
+// segments. Other readers of the format ignore them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "model/log_extent.hpp"
+#include "varve/file_system.hpp"
+#include "varve/finding.hpp"
+
+namespace varve::jss {
+
+inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
+inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
+
+// The gaps that the archive's writers accepted, oldest first. A line that is not understood is a
+// gap without bounds.
+Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory);
+// Adds a gap, atomically and durably, unless it is already recorded. Call it before any row after
+// the gap is written. The note gets the permissions of the file `segment`.
+Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment);
+
+// Gives the archive in `to` the list of `from`, if that has one.
+Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment);
+
+// The warning `recorded-gap`.
+Finding recorded_gap_finding(const model::Gap& gap, const std::string& file);
+
+// The newest segment that retention removed. Sequence numbers are not dense, so without this a
+// reader that stopped in that segment cannot know whether it had read all of it.
+struct RemovedSegment {
+  std::uint64_t number = 0;
+  std::uint64_t max_seq = 0;
+};
+// Nullopt if there is no note, or it is not understood.
+Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory);
+// Atomic and durable. Call it before the file `segment` is removed.
+Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,
+                                    std::string_view segment);
+
+}  // namespace varve::jss

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/read/note_file.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "io/publish.hpp"
+#include "io/take_after.hpp"
+
+namespace varve::jss {
+
+Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
+                                   std::size_t max_bytes) {
+  const auto file = directory.open_file(name, io::OpenMode::read);
+  if (!file) {
+    if (file.error().system_errno == ENOENT || file.error().code == ErrorCode::invalid_argument) {
+      return std::string();
+    }
+    return std::unexpected(file.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
+  std::string text(std::min<std::uint64_t>(max_bytes, identity.size_bytes), '\0');
+  VARVE_ASSIGN(const std::size_t size,
+               (*file)->read_at(std::as_writable_bytes(std::span(text)), 0));
+  text.resize(size);
+  return text;
+}
+
+Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
+                             std::string_view segment) {
+  const std::string staging = std::string(name) + ".tmp";
+  if (auto removed = directory.remove_file(staging);
+      !removed && removed.error().system_errno != ENOENT) {
+    return std::unexpected(std::move(removed).error());
+  }
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
+  VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
+  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
+  return staged.publish(name, io::Replace::yes);
+}
+
+}  // namespace varve::jss

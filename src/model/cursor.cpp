@@ -1,0 +1,362 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "model/cursor.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
+#include <charconv>
+#include <functional>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "model/column_types.hpp"
+#include "model/descriptor.hpp"
+#include "model/resumable_sink.hpp"
+
+namespace varve::model {
+
+namespace {
+
+using Answer = Continuity::Kind;
+
+class ExtentSink final : public ResumableSink {
+ public:
+  Result<bool> consume(Batch) override { return false; }
+  void resume() override {}
+  void set_bookmark(std::any) override {}
+  void set_extent(LogExtent reported) override { extent = std::move(reported); }
+  LogExtent extent;
+
+ private:
+  const std::any& last_bookmark() const override { return none_; }
+  std::any none_;
+};
+
+// Stops at the first row whose number is accepted.
+class RowFinder final : public BatchSink {
+ public:
+  RowFinder(const CursorMaker& maker, const LogExtent& extent,
+            std::function<bool(std::uint64_t)> accept)
+      : maker_(maker), extent_(extent), accept_(std::move(accept)) {}
+
+  Result<bool> consume(Batch batch) override {
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      const std::uint64_t number = maker_.number(batch, row, rows_, extent_);
+      if (accept_(number)) {
+        found = maker_.after(batch, row, number, extent_);
+        return false;
+      }
+    }
+    rows_ += batch.rows;
+    return true;
+  }
+  std::optional<Cursor> found;
+
+ private:
+  const CursorMaker& maker_;
+  const LogExtent& extent_;
+  std::function<bool(std::uint64_t)> accept_;
+  std::uint64_t rows_ = 0;
+};
+
+// The last closed segment that starts at or before the number; nullptr if there is none.
+const SegmentBounds* segment_from(std::uint64_t number, const LogExtent& extent) {
+  const auto after = std::ranges::upper_bound(extent.segments, number, {}, &SegmentBounds::first);
+  return after == extent.segments.begin() ? nullptr : &*std::prev(after);
+}
+
+Continuity answer(Answer kind, const LogExtent& extent, Gap gap) {
+  return {kind, std::move(gap), cursor_before(0, extent)};
+}
+
+Continuity after_rewrite(const Cursor& cursor, std::uint64_t from, const LogExtent& extent) {
+  const auto& before = extent.predecessor;
+  if (!before || before->epoch != cursor.epoch.value_or(extent.epoch) || before->end < from) {
+    return answer(Answer::missing, extent,
+                  {.first = from,
+                   .cause = "the log was compacted, salvaged or restored, and has new numbers"});
+  }
+  if (before->end == from) {
+    return answer(Answer::restarted, extent, {});
+  }
+  return answer(Answer::missing, extent,
+                {.first = from,
+                 .last = before->end - 1,
+                 .cause = "the log was compacted before they were read (the state includes their "
+                          "effect)"});
+}
+
+// Whether a sparse log can lack the cursor's record and still be the log that was read.
+bool explains_absence(const Cursor& cursor, const LogExtent& extent) {
+  const std::uint64_t number = cursor.last.value_or(0);
+  const SegmentBounds* const segment = segment_from(number, extent);
+  if (segment == nullptr || number > segment->last) {
+    return false;
+  }
+  const std::int64_t time_us = cursor.time_us.value_or(segment->earliest_us);
+  return time_us >= segment->earliest_us && time_us <= segment->latest_us;
+}
+
+}  // namespace
+
+std::string Cursor::text() const {
+  std::optional<std::uint64_t> time;
+  if (time_us) {
+    time = std::bit_cast<std::uint64_t>(*time_us);
+  }
+  std::string out;
+  for (const auto& field : {last, store, epoch, fingerprint, time, segment}) {
+    out += field ? fmt::format("{:x}-", *field) : "-";
+  }
+  return out + (segment_complete ? '1' : '0');
+}
+
+std::optional<Cursor> Cursor::parse(std::string_view text) {
+  std::array<std::optional<std::uint64_t>, 6> fields;
+  std::string_view rest = text;
+  for (std::optional<std::uint64_t>& field : fields) {
+    const std::size_t end = std::min(rest.find('-'), rest.size());
+    if (std::uint64_t value = 0;
+        std::from_chars(rest.data(), rest.data() + end, value, 16).ec == std::errc()) {
+      field = value;
+    }
+    rest.remove_prefix(std::min(end + 1, rest.size()));
+  }
+  Cursor cursor{fields[0], fields[1], fields[2], fields[3], {}, fields[5], rest == "1"};
+  if (const auto time = fields[4]) {
+    cursor.time_us = std::bit_cast<std::int64_t>(*time);
+  }
+  return cursor.text() == text ? std::optional(cursor) : std::nullopt;
+}
+
+std::string Continuity::text() const {
+  switch (kind) {
+    case Kind::continues:
+      return "the log continues";
+    case Kind::restarted:
+      return "the log was compacted after its last record was read, and its numbers restart";
+    case Kind::went_back:
+      return "the log went back, as after a restore: " + gap.cause;
+    case Kind::another_store:
+      return "this is not the store that was read before: " + gap.cause;
+    case Kind::missing:
+    case Kind::hole:
+      break;
+  }
+  return gap.text();
+}
+
+Error Continuity::error(std::string path) const {
+  if (kind == Kind::hole) {
+    return fail(ErrorCode::damaged, k_hole_reason, text(), std::move(path)).error();
+  }
+  const char* const reason = kind == Kind::missing         ? k_gap_reason
+                             : kind == Kind::another_store ? k_another_store_reason
+                                                           : k_went_back_reason;
+  Error error = fail(ErrorCode::io, reason, text(), std::move(path)).error();
+  error.system_errno = ENOENT;
+  return error;
+}
+
+Result<LogExtent> read_extent(StoreView& view) {
+  ScanRequest request;
+  request.limit = 0;
+  ExtentSink sink;
+  FindingList ignored(0);
+  VARVE_TRY(view.scan(request, sink, ignored));
+  return std::move(sink.extent);
+}
+
+Cursor cursor_before(std::uint64_t number, const LogExtent& extent) {
+  Cursor cursor{.store = extent.store, .epoch = extent.epoch};
+  if (const std::uint64_t first = std::max(number, extent.first); first != 0) {
+    cursor.last = first - 1;
+  }
+  const SegmentBounds* const closed = segment_from(cursor.last.value_or(0), extent);
+  if (extent.first_segment && closed != nullptr) {
+    cursor.segment = closed->id;
+    cursor.segment_complete = cursor.last >= closed->last;
+  } else if (extent.first_segment.value_or(0) != 0) {
+    cursor.segment = extent.first_segment.value_or(0) - 1;
+    cursor.segment_complete = true;
+  }
+  return cursor;
+}
+
+Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
+  // A damaged store may have lost its identity.
+  if (cursor.store.value_or(0) != 0 && extent.store != 0 && cursor.store != extent.store) {
+    return answer(Answer::another_store, extent, {.cause = "it has another store id"});
+  }
+  if (!cursor.last && !cursor.epoch) {
+    return answer(Answer::continues, extent, {});
+  }
+  const std::uint64_t from = cursor.last ? std::min(*cursor.last, UINT64_MAX - 1) + 1 : 0;
+  if (cursor.epoch.value_or(extent.epoch) != extent.epoch ||
+      (extent.restarted && from < extent.first)) {
+    return after_rewrite(cursor, from, extent);
+  }
+  bool removed = from < extent.first;
+  if (cursor.segment && extent.first_segment) {
+    if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint) {
+      return answer(Answer::another_store, extent,
+                    {.cause = fmt::format("its segment {} starts after record {}",
+                                          *extent.first_segment, from - 1)});
+    }
+    // If no record is left, the extent has no first number.
+    removed = (removed || extent.first == 0) &&
+              *cursor.segment + (cursor.segment_complete ? 1 : 0) < *extent.first_segment;
+  }
+  if (removed) {
+    Gap gap{.cause = "they were removed from the start of the log before they were read"};
+    if (cursor.last || !extent.first_segment) {
+      gap.first = from;
+    }
+    if (extent.first != 0) {
+      gap.last = extent.first - 1;
+    }
+    Continuity out = answer(Answer::missing, extent, std::move(gap));
+    out.next.last = std::max(out.next.last, cursor.last);
+    return out;
+  }
+  Continuity out{.next = cursor};
+  out.next.store = extent.store;
+  out.next.epoch = extent.epoch;
+  // The segment may have been closed since.
+  if (const SegmentBounds* const closed = segment_from(cursor.last.value_or(0), extent);
+      closed != nullptr && extent.first_segment && cursor.last == closed->last) {
+    out.next.segment = closed->id;
+    out.next.segment_complete = true;
+  }
+  return out;
+}
+
+Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, const Format& format,
+                                StoreView& view, const ScanRequest& reading) {
+  const Continuity by_extent = check_cursor(cursor, extent);
+  const std::uint64_t last = cursor.last.value_or(0);
+  const auto holds_last = [&](const Gap& hole) { return hole.overlaps(last, last); };
+  if (by_extent.kind != Answer::continues || (!cursor.fingerprint && !cursor.time_us) ||
+      last < extent.first || std::ranges::any_of(extent.holes, holds_last)) {
+    return by_extent;
+  }
+  const CursorMaker maker(format, view.schema(Face::log));
+  ScanRequest request;
+  request.threads = reading.threads;
+  request.max_memory_bytes = reading.max_memory_bytes;
+  if (maker.has_sequence()) {
+    request.predicate.seq_first = request.predicate.seq_last = last;
+  } else if (maker.counts_rows()) {
+    request.predicate = reading.predicate;
+    request.options = reading.options;
+  }
+  RowFinder finder(maker, extent, [&](std::uint64_t number) { return number >= last; });
+  FindingList findings(0);
+  VARVE_TRY(view.scan(request, finder, findings));
+  if (finder.found && finder.found->last == last) {
+    const bool same = (!cursor.fingerprint || cursor.fingerprint == finder.found->fingerprint) &&
+                      (!cursor.time_us || cursor.time_us == finder.found->time_us);
+    return same ? Continuity{.next = *finder.found}
+                : answer(Answer::went_back, extent,
+                         {.cause = fmt::format("record {} is not the one that was read", last)});
+  }
+  // The reader's own scan reports damage that hides the record.
+  if (findings.verdict() > Verdict::torn ||
+      (format.descriptor().log.sparse && explains_absence(cursor, extent))) {
+    return by_extent;
+  }
+  VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));
+  return answer(newest && newest->last > last ? Answer::another_store : Answer::went_back, extent,
+                {.cause = fmt::format("it has no record {}, which was read", last)});
+}
+
+Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent& extent,
+                                           const Format& format, StoreView& view) {
+  const CursorMaker maker(format, view.schema(Face::log));
+  if (maker.counts_rows()) {
+    return std::nullopt;
+  }
+  ScanRequest request;
+  request.reverse = true;
+  request.threads = 1;
+  if (maker.has_sequence() && limit != UINT64_MAX) {
+    request.predicate.seq_last = limit;
+  }
+  RowFinder finder(maker, extent, [&](std::uint64_t number) { return number <= limit; });
+  FindingList ignored(0);
+  VARVE_TRY(view.scan(request, finder, ignored));
+  return finder.found;
+}
+
+CursorMaker::CursorMaker(const Format& format, const Schema& schema) : schema_(schema) {
+  const LogRules& rules = format.descriptor().log;
+  for (std::size_t at = 0; at < schema.fields.size(); ++at) {
+    const Field& field = schema.fields[at];
+    if (rules.fingerprint_columns.empty()
+            ? field.role == ColumnRole::value && !field.computed
+            : std::ranges::count(rules.fingerprint_columns, field.name) != 0) {
+      fingerprint_.push_back(at);
+    }
+    if (field.role == ColumnRole::sequence) {
+      sequence_ = at;
+    } else if (field.name == rules.index_column) {
+      index_ = at;
+    } else if (field.type == ColumnType::timestamp_us && !time_) {
+      time_ = at;
+    }
+  }
+}
+
+void CursorMaker::add_columns(ScanRequest& request) const {
+  for (std::size_t at = 0; at < schema_.fields.size() && !request.columns.empty(); ++at) {
+    const std::string& name = schema_.fields[at].name;
+    if ((at == sequence_ || at == index_ || at == time_ ||
+         std::ranges::count(fingerprint_, at) != 0) &&
+        std::ranges::count(request.columns, name) == 0) {
+      request.columns.push_back(name);
+    }
+  }
+}
+
+std::uint64_t CursorMaker::number(const Batch& batch, std::size_t row, std::uint64_t rows_before,
+                                  const LogExtent& extent) const {
+  if (sequence_) {
+    return batch.columns[*sequence_].value<std::uint64_t>(row);
+  }
+  return extent.first +
+         (index_ ? batch.columns[*index_].value<std::uint64_t>(row) : rows_before + row);
+}
+
+Cursor CursorMaker::after(const Batch& batch, std::size_t row, std::uint64_t number,
+                          const LogExtent& extent) const {
+  std::string hashes;
+  for (const std::size_t at : fingerprint_) {
+    const Column& column = batch.columns[at];
+    if (column.layout != Column::Layout::absent && !column.is_null(row)) {
+      const std::size_t width = width_of(schema_.fields[at].type);
+      const std::string_view value =
+          width == 0
+              ? column.bytes(row)
+              : std::string_view(static_cast<const char*>(column.values) + row * width, width);
+      hashes += std::to_string(base::xxh3_64(base::as_bytes(value)));
+    }
+    hashes += ' ';
+  }
+  Cursor cursor{number, extent.store, extent.epoch, base::xxh3_64(base::as_bytes(hashes))};
+  if (time_) {
+    const Column& times = batch.columns[*time_];
+    cursor.time_us = times.is_null(row) ? 0 : times.value<std::int64_t>(row);
+  }
+  if (extent.first_segment) {
+    const SegmentBounds* const closed = segment_from(number, extent);
+    cursor.segment =
+        closed == nullptr ? *extent.first_segment : closed->id + (number > closed->last ? 1 : 0);
+    cursor.segment_complete = closed != nullptr && number == closed->last;
+  }
+  return cursor;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A reader's place in a log, and the one check that the log still continues there. Most readers
+// need only store/continued_scan.hpp, which applies the check and moves the cursor.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "model/log_extent.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// What a cursor lacks is not checked, so one can be made from a bare sequence number.
+struct Cursor {
+  // The reader has had every record up to this number.
+  std::optional<std::uint64_t> last = {};
+
+  std::optional<std::uint64_t> store = {};
+  std::optional<std::uint64_t> epoch = {};
+  // Record `last`.
+  std::optional<std::uint64_t> fingerprint = {};
+  std::optional<std::int64_t> time_us = {};
+  // The segment of record `last`, and whether it was closed with no later record.
+  std::optional<std::uint64_t> segment = {};
+  bool segment_complete = false;
+
+  // At most 103 characters, all of which can be part of a file name.
+  std::string text() const;
+  static std::optional<Cursor> parse(std::string_view text);
+  friend bool operator==(const Cursor&, const Cursor&) = default;
+};
+
+struct Continuity {
+  enum class Kind : std::uint8_t {
+    continues,
+    restarted,  // a new epoch began right after the cursor: nothing is lost, but numbers repeat
+    missing,    // `gap` names the records, which the log no longer has
+    hole,       // likewise, between two segments; only a scan finds it
+    went_back,  // the log lacks the cursor's record, or has another one in its place
+    another_store,
+  };
+  Kind kind = Kind::continues;
+  Gap gap = {};  // its cause also explains `went_back` and `another_store`
+  // Where a reader that accepts the answer continues.
+  Cursor next = {};
+
+  std::string text() const;
+  // Exit code 66 with one of the reasons below, except that a hole is damage.
+  Error error(std::string path) const;
+};
+
+inline constexpr const char* k_gap_reason = "gap";
+inline constexpr const char* k_hole_reason = "segment-gap";
+inline constexpr const char* k_went_back_reason = "log-went-back";
+inline constexpr const char* k_another_store_reason = "different-source";
+
+// The facts about the log as the view shows it. Reads headers only.
+Result<LogExtent> read_extent(StoreView& view);
+
+// Judges the cursor by the extent alone, which cannot show that a log went back within an epoch.
+// Holes after the cursor are the caller's to report when it reaches them.
+Continuity check_cursor(const Cursor& cursor, const LogExtent& extent);
+// The whole check, which also reads the cursor's record. `extent` is that of `view`. `reading`: the
+// reader's request, which matters only where it decides how rows are counted.
+Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, const Format& format,
+                                StoreView& view, const ScanRequest& reading = {});
+
+// The cursor after the last record with a number up to `limit`; nullopt if there is none, or if
+// the log's rows do not carry their numbers.
+Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent& extent,
+                                           const Format& format, StoreView& view);
+
+// Makes cursors from the rows of a scan.
+class CursorMaker {
+ public:
+  CursorMaker(const Format& format, const Schema& schema);
+
+  // Adds the columns that the other calls read to a request that names columns.
+  void add_columns(ScanRequest& request) const;
+  bool has_sequence() const { return sequence_.has_value(); }
+  // Whether a row's number is known only by counting the rows before it.
+  bool counts_rows() const { return !sequence_ && !index_; }
+  // `rows_before`: the rows of the log that precede the batch.
+  std::uint64_t number(const Batch& batch, std::size_t row, std::uint64_t rows_before,
+                       const LogExtent& extent) const;
+  // The cursor after a row that has this number.
+  Cursor after(const Batch& batch, std::size_t row, std::uint64_t number,
+               const LogExtent& extent) const;
+
+ private:
+  const Schema& schema_;
+  std::vector<std::size_t> fingerprint_;
+  std::optional<std::size_t> sequence_;
+  std::optional<std::size_t> index_;
+  std::optional<std::size_t> time_;
+};
+
+// The cursor of a reader that wants the records from this number on, and has read none.
+Cursor cursor_before(std::uint64_t number, const LogExtent& extent);
+
+}  // namespace varve::model

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "model/log_extent.hpp"
+
+#include <fmt/format.h>
+
+#include "base/json_writer.hpp"
+
+namespace varve::model {
+
+bool Gap::may_hold(const Predicate& predicate) const {
+  return overlaps(predicate.seq_first.value_or(0), predicate.seq_last.value_or(UINT64_MAX)) &&
+         !(since_us && predicate.until_us && *predicate.until_us <= *since_us) &&
+         !(until_us && predicate.since_us && *predicate.since_us > *until_us);
+}
+
+std::string Gap::text() const {
+  std::string range = "records may be missing";
+  if (first && last) {
+    range = first == last ? fmt::format("record {} is missing", *first)
+                          : fmt::format("records {} to {} are missing", *first, *last);
+  } else if (first) {
+    range = fmt::format("records from {} on may be missing", *first);
+  } else if (last) {
+    range = fmt::format("records up to {} may be missing", *last);
+  } else {
+    if (since_us) {
+      base::append_rfc3339(range += " from ", *since_us);
+    }
+    if (until_us) {
+      base::append_rfc3339(range += " until ", *until_us);
+    }
+  }
+  return cause.empty() ? range : range + ": " + cause;
+}
+
+Json Gap::json() const {
+  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
+  return Json::object()
+      .set("first", or_null(first))
+      .set("last", or_null(last))
+      .set("since_us", or_null(since_us))
+      .set("until_us", or_null(until_us))
+      .set("cause", cause)
+      .set("source", source);
+}
+
+Json gaps_json(std::span<const Gap> gaps) {
+  Json out = Json::array();
+  for (const Gap& gap : gaps) {
+    out.push(gap.json().set("text", gap.text()));
+  }
+  return out;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a format knows about the records that its log holds, and about those that it lacks. A cursor
+// is judged against these facts (model/cursor.hpp).
+//
+// Each record has a number, which ascends within an epoch: its sequence number, or else its place
+// in the log, counted from LogExtent::first.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/json.hpp"
+#include "varve/scan.hpp"
+
+namespace varve::model {
+
+// The facts that hold for every store of a format.
+struct LogRules {
+  // Together they identify a record, and nothing that keeps the record changes them. Empty: all
+  // columns that are stored.
+  std::span<const std::string_view> fingerprint_columns = {};
+  // Of a log without sequence numbers: a uint64 column that counts its records from 0, corrupt ones
+  // included. Empty: the rows are counted.
+  std::string_view index_column = {};
+  // A number can be absent although nothing is lost, because of a compaction or a filter.
+  bool sparse = false;
+};
+
+// Records that a reader cannot get. An absent bound is unknown.
+struct Gap {
+  std::optional<std::uint64_t> first = {};  // numbers, inclusive
+  std::optional<std::uint64_t> last = {};
+  std::optional<std::int64_t> since_us = {};  // the times on both sides of the gap
+  std::optional<std::int64_t> until_us = {};
+  std::string cause = {};   // a clause: "they were removed from the start of the log"
+  std::string source = {};  // the path or address that lacked them, where that is another store
+  bool recorded = false;    // the store lists it as a known loss
+
+  bool overlaps(std::uint64_t from, std::uint64_t to) const {
+    return first.value_or(0) <= to && from <= last.value_or(UINT64_MAX);
+  }
+  // Whether a record of this gap accounts for `hole`.
+  bool covers(const Gap& hole) const {
+    return first && first <= hole.first &&
+           (last ? hole.last && last >= hole.last : first == hole.first);
+  }
+  // Whether the ranges of the predicate can match one of the records.
+  bool may_hold(const Predicate& predicate) const;
+  // "records 5 to 9 are missing: CAUSE"
+  std::string text() const;
+  Json json() const;
+  friend bool operator==(const Gap&, const Gap&) = default;
+};
+
+Json gaps_json(std::span<const Gap> gaps);
+
+// A closed segment. Its bounds include the records that a compaction has dropped.
+struct SegmentBounds {
+  std::uint64_t id = 0;  // consecutive along the log
+  std::uint64_t first = 0;
+  std::uint64_t last = 0;
+  std::int64_t earliest_us = 0;
+  std::int64_t latest_us = 0;
+};
+
+struct LogExtent {
+  std::uint64_t store = 0;  // 0 if the format gives a store no identity
+  std::uint64_t epoch = 0;  // the numbers restart when it changes
+
+  // Whether a rewrite gave the records new numbers: in a new epoch, or from `first` on.
+  bool restarted = false;
+  // The epoch before that rewrite, with the number after its last record, if the store says so.
+  struct Predecessor {
+    std::uint64_t epoch = 0;
+    std::uint64_t end = 0;
+  };
+  std::optional<Predecessor> predecessor = {};
+
+  // Every record with a lower number was removed from the start of the log. Of a log without
+  // sequence numbers it is also the number of the first record.
+  std::uint64_t first = 0;
+
+  // For a format that removes whole segments: the id of the oldest one left, and the closed
+  // segments that have had records, in order.
+  std::optional<std::uint64_t> first_segment = {};
+  std::vector<SegmentBounds> segments = {};
+
+  std::vector<Gap> holes = {};  // between segments, ascending; `first` is always known
+};
+
+}  // namespace varve::model

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "remote/remote_extent.hpp"
+
+#include <utility>
+
+#include "jss/read/segment_gap.hpp"
+#include "model/cursor.hpp"
+#include "model/resumable_sink.hpp"
+
+namespace varve::serve {
+
+model::LogExtent listed_extent(std::span<const RemoteSegment> segments) {
+  model::LogExtent extent;
+  if (segments.empty()) {
+    return extent;
+  }
+  extent.first_segment = segments.front().index;
+  jss::RowGap rows;
+  std::string cause;  // set while a name is missing and no row has followed
+  for (std::size_t at = 0; at < segments.size(); ++at) {
+    const RemoteSegment& segment = segments[at];
+    if (at != 0 && segment.index != segments[at - 1].index + 1) {
+      cause =
+          "the server lists no segment between " + segments[at - 1].name + " and " + segment.name;
+    }
+    const SegmentBounds& bounds = segment.bounds;
+    if (bounds.max_seq == 0) {
+      continue;
+    }
+    rows.first_seq_after = bounds.min_seq;
+    rows.first_time_after = bounds.min_witnessed_at;
+    if (!cause.empty() && bounds.min_seq - 1 > rows.last_seq_before) {
+      extent.holes.push_back(rows.gap(cause));
+    }
+    cause.clear();
+    rows = {.last_seq_before = bounds.max_seq, .last_time_before = bounds.max_witnessed_at};
+    extent.segments.push_back({segment.index, bounds.min_seq, bounds.max_seq,
+                               bounds.min_witnessed_at, bounds.max_witnessed_at});
+  }
+  if (!cause.empty()) {
+    extent.holes.push_back(rows.gap(cause));
+  }
+  if (extent.first_segment != 0 && !extent.segments.empty()) {
+    extent.first = extent.segments.front().first;
+  }
+  return extent;
+}
+
+Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
+                     BatchSink& sink, FindingSink& findings) {
+  model::LogExtent extent = listed_extent(segments);
+  if (auto* const follower = sink.resumable_sink()) {
+    follower->set_extent(std::move(extent));
+    return Verdict::clean;
+  }
+  Verdict verdict = Verdict::clean;
+  for (const model::Gap& hole : extent.holes) {
+    if (request.limit != 0 && hole.may_hold(request.predicate)) {
+      findings.add(jss::make_finding(model::k_hole_reason, jss::k_stage_verify, "", 0, 0, "segment",
+                                     hole.text()));
+      verdict = Verdict::damaged;
+    }
+  }
+  return verdict;
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a server's listing shows of its archive's extent and holes.
+#pragma once
+
+#include <span>
+
+#include "model/log_extent.hpp"
+#include "remote/remote_archive.hpp"
+#include "varve/scan.hpp"
+
+namespace varve::serve {
+
+model::LogExtent listed_extent(std::span<const RemoteSegment> segments);
+
+// Gives the extent to a sink that takes it. For any other sink, reports the holes that may hold
+// rows of the request as findings, and returns their verdict.
+Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
+                     BatchSink& sink, FindingSink& findings);
+
+}  // namespace varve::serve

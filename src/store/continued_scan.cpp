@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/continued_scan.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "model/batch_slice.hpp"
+#include "model/resumable_sink.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Continuity;
+
+class FirstNumber final : public BatchSink {
+ public:
+  explicit FirstNumber(const model::CursorMaker& maker) : maker_(maker) {}
+  Result<bool> consume(Batch batch) override {
+    number = maker_.number(batch, 0, 0, {});
+    return false;
+  }
+  std::uint64_t number = 0;
+
+ private:
+  const model::CursorMaker& maker_;
+};
+
+// The lowest sequence number that the log has had since its oldest segment began; 0 if it is empty.
+Result<std::uint64_t> first_sequence(StoreView& view, const model::LogExtent& extent,
+                                     const model::CursorMaker& maker) {
+  if (extent.first != 0 || !extent.segments.empty()) {
+    return extent.first != 0 ? extent.first : extent.segments.front().first;
+  }
+  ScanRequest request;
+  request.limit = 1;
+  FirstNumber first(maker);
+  FindingList ignored(0);
+  VARVE_TRY(view.scan(request, first, ignored));
+  return first.number;
+}
+
+}  // namespace
+
+// One scan of the view.
+class ContinuedScan::Pass final : public model::ResumableSink {
+ public:
+  // Unless the cursor was `checked`, the pass delivers only if the bookmark applies.
+  Pass(ContinuedScan& scan, const model::CursorMaker& maker, const ScanRequest& request,
+       BatchSink& sink, bool checked)
+      : scan_(scan), maker_(maker), request_(request), sink_(sink), checked_(checked) {}
+
+  void set_extent(model::LogExtent extent) override {
+    // The format may begin its scan again, as long as it has delivered nothing.
+    extent_ = std::move(extent);
+    rows_ = 0;
+    resumed_ = false;
+    reached_.reset();
+    const Continuity now = model::check_cursor(scan_.cursor_, extent_);
+    continues_ = now.kind == Continuity::Kind::continues;
+    next_ = now.next;
+  }
+  void resume() override {
+    rows_ = scan_.bookmark_rows_;
+    resumed_ = true;
+  }
+  void set_bookmark(std::any place) override { reached_ = std::move(place); }
+
+  Result<bool> consume(Batch batch) override {
+    stopped_ = true;
+    if (!applies()) {
+      return false;
+    }
+    if (batch.rows != 0) {
+      VARVE_ASSIGN(const bool more, deliver(std::move(batch)));
+      if (!more) {
+        return false;
+      }
+    }
+    stopped_ = false;
+    return true;
+  }
+
+  bool applies() const { return continues_ && (checked_ || resumed_); }
+
+  // After a successful scan that applied. `end`: of the log before the scan, for a filtered one.
+  Result<void> finish(const ScanSummary& summary, const std::optional<model::Cursor>& end) {
+    if (stopped_ || summary.rows >= request_.limit ||
+        (request_.strict && summary.verdict > Verdict::torn)) {
+      return {};
+    }
+    const std::uint64_t limit = request_.predicate.seq_last.value_or(UINT64_MAX);
+    VARVE_TRY(pass_holes(limit));
+    model::Cursor& cursor = scan_.cursor_;
+    if (cursor.last == next_.last) {
+      cursor = next_;
+    }
+    if (end && end->last > cursor.last) {
+      cursor = *end;
+    }
+    scan_.has_read_ = scan_.has_read_ || maker_.has_sequence();
+    // A compaction may have dropped the last records of a closed segment.
+    for (const model::SegmentBounds& segment : extent_.segments) {
+      if (segment.last <= limit && segment.last > cursor.last && segment.last != UINT64_MAX) {
+        cursor = model::cursor_before(segment.last + 1, extent_);
+      }
+    }
+    if (reached_.has_value()) {
+      scan_.bookmark_ = std::move(reached_);
+      scan_.bookmark_rows_ = rows_;
+    }
+    return {};
+  }
+
+ private:
+  const std::any& last_bookmark() const override { return scan_.bookmark_; }
+
+  Result<bool> deliver(Batch batch) {
+    const std::uint64_t rows_before = std::exchange(rows_, rows_ + batch.rows);
+    const auto number = [&](std::size_t row) {
+      return maker_.number(batch, row, rows_before, extent_);
+    };
+    model::Cursor& cursor = scan_.cursor_;
+    std::size_t newest = batch.rows - 1;
+    std::size_t known = 0;
+    if (maker_.has_sequence()) {
+      // The request leaves out the known rows, but rows need not ascend.
+      std::uint64_t highest = number(newest);
+      for (std::size_t row = 0; row < batch.rows; ++row) {
+        if (const std::uint64_t one = number(row); one > highest) {
+          highest = one;
+          newest = row;
+        }
+      }
+      VARVE_TRY(pass_holes(highest));
+    } else {
+      while (known < batch.rows && number(known) <= cursor.last) {
+        ++known;
+      }
+    }
+    if (known == batch.rows) {
+      return true;
+    }
+    if (number(newest) > cursor.last) {
+      cursor = maker_.after(batch, newest, number(newest), extent_);
+    }
+    scan_.has_read_ = true;
+    if (known != 0) {
+      batch = model::slice_batch(batch, known, batch.rows - known);
+      if (request_.mapper != nullptr) {
+        request_.mapper->map(batch);
+      }
+    }
+    return sink_.consume(std::move(batch));
+  }
+
+  // Asks about the holes after the cursor that start at or before this number.
+  Result<void> pass_holes(std::uint64_t number) {
+    for (; hole_ < extent_.holes.size() && extent_.holes[hole_].first <= number; ++hole_) {
+      model::Gap gap = extent_.holes[hole_];
+      const std::optional<std::uint64_t> last = scan_.cursor_.last;
+      if ((gap.last && gap.last <= last) || !gap.may_hold(request_.predicate) ||
+          (!gap.last && gap.first == scan_.open_hole_) || (gap.recorded && is_first_)) {
+        continue;
+      }
+      if (last >= gap.first) {
+        gap.first = last.value_or(0) + 1;
+      }
+      const model::Cursor next =
+          gap.last ? model::cursor_before(*gap.last + 1, extent_) : scan_.cursor_;
+      VARVE_TRY(scan_.on_break_({Continuity::Kind::hole, gap, next}));
+      scan_.cursor_ = next;
+      scan_.has_read_ = true;
+      scan_.open_hole_ = extent_.holes[hole_].first;
+    }
+    return {};
+  }
+
+  ContinuedScan& scan_;
+  const model::CursorMaker& maker_;
+  const ScanRequest& request_;
+  BatchSink& sink_;
+  bool checked_;
+  // A new reader takes the log as it is, with the losses that it lists and warns about.
+  bool is_first_ = !scan_.has_read_;
+  model::LogExtent extent_;
+  bool continues_ = true;
+  model::Cursor next_ = scan_.cursor_;  // the cursor of the pass's start, in this extent
+  std::any reached_;
+  std::uint64_t rows_ = 0;  // of the log so far
+  std::size_t hole_ = 0;    // the next one of the extent
+  bool resumed_ = false;
+  bool stopped_ = false;
+};
+
+Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
+                                  const model::LogExtent& extent, FindingSink& findings) {
+  const model::CursorMaker maker(format_, view.schema(Face::log));
+  const std::uint64_t wanted = maker.has_sequence() ? request.predicate.seq_first.value_or(0) : 0;
+  cursor_ = model::cursor_before(wanted, extent);
+  if (!maker.has_sequence() || !request.predicate.seq_first) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::uint64_t first, first_sequence(view, extent, maker));
+  if (first > std::max<std::uint64_t>(wanted, 1)) {
+    Finding finding;
+    finding.severity = Severity::warning;
+    finding.code = "start-unavailable";
+    finding.message = fmt::format("the log starts at record {}; it lacks records {} to {}", first,
+                                  wanted, first - 1);
+    findings.add(std::move(finding));
+  }
+  return {};
+}
+
+ScanRequest ContinuedScan::after_cursor(ScanRequest request,
+                                        const model::CursorMaker& maker) const {
+  if (!has_read_) {
+    return request;
+  }
+  request.options.erase("from");
+  if (maker.has_sequence()) {
+    request.predicate.seq_first = cursor_.last ? *cursor_.last + 1 : 0;
+  }
+  return request;
+}
+
+Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, BatchSink& sink,
+                                       FindingSink& findings) {
+  assert(request.face == Face::log && !request.reverse);
+  if (cursor_.last == UINT64_MAX) {
+    return ScanSummary{};  // no record can follow
+  }
+  const model::CursorMaker maker(format_, view.schema(Face::log));
+  maker.add_columns(request);
+  if (bookmark_.has_value()) {
+    const ScanRequest rest = after_cursor(request, maker);
+    Pass pass(*this, maker, rest, sink, false);
+    VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, findings));
+    if (pass.applies()) {
+      VARVE_TRY(pass.finish(summary, std::nullopt));
+      return summary;
+    }
+    bookmark_.reset();
+  }
+
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
+  if (cursor_ == model::Cursor()) {
+    VARVE_TRY(start(view, request, extent, findings));
+  } else {
+    VARVE_ASSIGN(const Continuity answer,
+                 model::check_cursor(cursor_, extent, format_, view, request));
+    if (answer.kind != Continuity::Kind::continues) {
+      VARVE_TRY(on_break_(answer));
+      has_read_ = true;
+    }
+    cursor_ = answer.next;
+  }
+  // A filtered scan also passes the records that it does not deliver. Their end is found first,
+  // because a later look could see records that the scan did not.
+  std::optional<model::Cursor> end;
+  const Predicate& filter = request.predicate;
+  if (!filter.terms.empty() || filter.since_us || filter.until_us) {
+    VARVE_ASSIGN(end,
+                 model::cursor_up_to(filter.seq_last.value_or(UINT64_MAX), extent, format_, view));
+  }
+  const ScanRequest rest = after_cursor(request, maker);
+  Pass pass(*this, maker, rest, sink, true);
+  VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, findings));
+  if (!pass.applies()) {
+    return fail(ErrorCode::locked, "changed-while-reading",
+                "the log was rewritten while it was read; try again");
+  }
+  VARVE_TRY(pass.finish(summary, end));
+  return summary;
+}
+
+}  // namespace varve::store

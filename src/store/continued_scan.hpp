@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reads a log forwards from a cursor (model/cursor.hpp), for every reader that resumes. Each run
+//
+// 1. checks that the log continues at the cursor, unless the format's bookmark of the previous run
+//    still applies, which shows the same;
+// 2. delivers the records after the cursor, and moves the cursor with each batch;
+// 3. asks the reader before it passes anything that breaks the sequence.
+#pragma once
+
+#include <any>
+#include <functional>
+#include <optional>
+
+#include "model/cursor.hpp"
+
+namespace varve::store {
+
+class ContinuedScan {
+ public:
+  // Gets every answer but `continues`. An error ends the run with the cursor where it was;
+  // otherwise the run continues at Continuity::next.
+  using OnBreak = std::function<Result<void>(const model::Continuity&)>;
+
+  // An empty cursor starts at the log's first record, or at the request's first sequence number.
+  ContinuedScan(const Format& format, model::Cursor cursor, OnBreak on_break)
+      : format_(format), cursor_(cursor), on_break_(std::move(on_break)) {}
+
+  // Every run must have the same request, for the log face and not reversed. Batches may have more
+  // columns than it names. ErrorCode::locked if the log was rewritten during the run.
+  Result<ScanSummary> run(StoreView& view, ScanRequest request, BatchSink& sink,
+                          FindingSink& findings);
+
+  // While the sink consumes a batch, the cursor is already after it.
+  const model::Cursor& cursor() const { return cursor_; }
+
+ private:
+  class Pass;
+
+  Result<void> start(StoreView& view, const ScanRequest& request, const model::LogExtent& extent,
+                     FindingSink& findings);
+  ScanRequest after_cursor(ScanRequest request, const model::CursorMaker& maker) const;
+
+  const Format& format_;
+  model::Cursor cursor_;
+  OnBreak on_break_;
+  std::any bookmark_;
+  std::uint64_t bookmark_rows_ = 0;           // of the log, before the bookmark
+  std::optional<std::uint64_t> open_hole_;    // the start of an accepted hole that has no end yet
+  bool has_read_ = cursor_.last.has_value();  // the request's own start no longer applies
+};
+
+}  // namespace varve::store

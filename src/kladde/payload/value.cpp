@@ -2,6 +2,7 @@
 #include "kladde/payload/value.hpp"
 
 #include <bit>
+#include <cmath>
 #include <limits>
 
 #include "base/cursor.hpp"
@@ -42,6 +43,14 @@ std::string utf8_of(std::uint32_t c) {
     put(0x80 | (c & 0x3F));
   }
   return out;
+}
+
+// JSON has no number for an infinity or a NaN.
+Json float_json(double value) {
+  if (std::isfinite(value)) {
+    return Json(value);
+  }
+  return Json::object().set("$float", std::isnan(value) ? "nan" : value > 0 ? "inf" : "-inf");
 }
 
 std::int64_t unzigzag(std::uint64_t value) {
@@ -355,10 +364,10 @@ class Reading {
       case Primitive::i8:
         return put_signed(static_cast<std::int8_t>(raw), 8, json);
       case Primitive::f32:
-        json = Json(double{std::bit_cast<float>(static_cast<std::uint32_t>(raw))});
+        json = float_json(double{std::bit_cast<float>(static_cast<std::uint32_t>(raw))});
         return true;
       case Primitive::f64:
-        json = Json(std::bit_cast<double>(raw));
+        json = float_json(std::bit_cast<double>(raw));
         return true;
       case Primitive::boolean:
         if (raw > 1) {

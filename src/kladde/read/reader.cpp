@@ -201,7 +201,7 @@ class WorldLoad {
     for (const Fragment& fragment : outside) {
       VARVE_TRY(complain_outside(id, fragment));
     }
-    world_.allocations[id] = std::move(resolution.allocation);
+    world_.allocations.put(id, std::move(resolution.allocation));
     return {};
   }
 

@@ -4,6 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
 
 #include "kladde/state/fragments.hpp"
 #include "kladde/state/id_map.hpp"
@@ -30,6 +33,74 @@ struct Allocation {
   FragmentList fragments;
 };
 
-using Allocations = IdMap<Allocation>;
+// The allocations of a world, in id order. Most are one statement that has all their bytes; such an
+// allocation takes 16 bytes here, and is unpacked when it is read. What an iterator refers to lasts
+// until the iterator moves or ends.
+class Allocations {
+  struct Entry {
+    std::uint32_t table;  // the statement's page; with a size of 0, an index in general_
+    PageNumber page;      // of the bytes
+    std::uint16_t offset;
+    std::uint16_t size : 14;
+    std::uint16_t in_line : 1;
+    std::uint16_t witnessed : 1;  // the statement also states the size
+  };
+
+ public:
+  class Iterator {
+   public:
+    using value_type = std::pair<Id, Allocation>;
+    using difference_type = std::ptrdiff_t;
+
+    Iterator() = default;
+    Iterator(const Allocations* all, IdMap<Entry>::const_iterator at) : all_(all), at_(at) {}
+    const value_type& operator*() const {
+      if (!current_) {
+        current_.emplace(at_->first, all_->unpack(at_->second));
+      }
+      return *current_;
+    }
+    const value_type* operator->() const { return &**this; }
+    Iterator& operator++() {
+      ++at_;
+      current_.reset();
+      return *this;
+    }
+    void operator++(int) { ++*this; }
+    friend bool operator==(const Iterator& a, const Iterator& b) { return a.at_ == b.at_; }
+
+   private:
+    const Allocations* all_ = nullptr;
+    IdMap<Entry>::const_iterator at_;
+    mutable std::optional<value_type> current_;
+  };
+
+  bool empty() const { return entries_.empty(); }
+  std::size_t size() const { return entries_.size(); }
+  Iterator begin() const { return {this, entries_.begin()}; }
+  Iterator end() const { return {this, entries_.end()}; }
+  Iterator find(Id id) const { return {this, entries_.find(id)}; }
+  Iterator lower_bound(Id id) const { return {this, entries_.lower_bound(id)}; }
+  bool contains(Id id) const { return entries_.contains(id); }
+  // One that does not exist if no statement names the id. It shares its fragments with the stored
+  // one, so a caller that changes them must put() it back.
+  Allocation at(Id id) const {
+    const auto found = entries_.find(id);
+    return found != entries_.end() ? unpack(found->second) : Allocation();
+  }
+
+  void put(Id id, Allocation allocation);
+  void erase(Id id);
+  void clear() { *this = Allocations(); }
+
+ private:
+  static std::optional<Entry> pack(const Allocation& allocation);
+  Allocation unpack(const Entry& entry) const;
+  void release(const Entry& entry);
+
+  IdMap<Entry> entries_;
+  std::deque<Allocation> general_;
+  std::vector<std::uint32_t> unused_;  // indexes in general_
+};
 
 }  // namespace varve::kladde

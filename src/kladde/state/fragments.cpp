@@ -132,7 +132,7 @@ void FragmentList::splice_one(Position first, std::size_t removed_count,
   if (all.size() <= 1) {
     return;
   }
-  many_ = std::make_unique<Many>();
+  many_ = std::make_shared<Many>();
   many_->count = all.size();
   for (const Fragment& fragment : all) {
     many_->covered += fragment.size;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "kladde/codec/layout.hpp"
@@ -34,11 +35,12 @@ struct Fragment {
   Fragment clipped(std::uint64_t from, std::uint64_t to) const;
 };
 
+// Copies are cheap, because they share a list of several fragments: after a change of one copy, the
+// others must not be used.
 class FragmentList {
  public:
   FragmentList() = default;
-  FragmentList(FragmentList&&) noexcept = default;
-  FragmentList& operator=(FragmentList&&) noexcept = default;
+  explicit FragmentList(const Fragment& only) : one_(only) {}
 
   bool empty() const { return count() == 0; }
   std::size_t count() const { return many_ ? many_->count : (one_.size > 0 ? 1 : 0); }
@@ -86,7 +88,7 @@ class FragmentList {
   // Most allocations have one fragment, and there may be millions of them: nothing is kept here
   // that only the others need.
   Fragment one_;  // the only fragment, while there is no more than one; else of size 0
-  std::unique_ptr<Many> many_;
+  std::shared_ptr<Many> many_;
 };
 
 template <class F>
@@ -116,6 +118,12 @@ void FragmentList::replace(std::uint64_t from, std::uint64_t to, std::span<const
     }
     added(fresh.front());
     one_ = fresh.front();
+    return;
+  }
+  if (!many_ && fresh.empty() && from <= one_.start && one_.end() <= to) {
+    if (one_.size > 0) {
+      removed(std::exchange(one_, {}));
+    }
     return;
   }
   std::vector<Fragment> instead;

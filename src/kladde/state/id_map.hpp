@@ -148,15 +148,20 @@ class IdMap {
 
   // Where an id stands or would be put: in the last chunk that does not begin behind it.
   Place place_of(Id id) const {
-    const auto behind = std::upper_bound(firsts_.begin(), firsts_.end(), id);
-    if (behind == firsts_.begin()) {
+    if (firsts_.empty() || id < firsts_.front()) {
       return {0, 0};
     }
-    const auto at = static_cast<std::size_t>(behind - firsts_.begin()) - 1;
+    std::size_t at = std::min((id - firsts_.front()) / k_chunk_entries, firsts_.size() - 1);
+    if (firsts_[at] > id || (at + 1 < firsts_.size() && firsts_[at + 1] <= id)) {
+      at = static_cast<std::size_t>(std::ranges::upper_bound(firsts_, id) - firsts_.begin()) - 1;
+    }
     const Chunk& chunk = chunks_[at];
     const std::size_t guess = id - firsts_[at];
     if (guess < chunk.size() && chunk[guess].first == id) {
       return {at, guess};
+    }
+    if (id > chunk.back().first) {
+      return {at, chunk.size()};
     }
     const auto entry = std::partition_point(
         chunk.begin(), chunk.end(), [&](const value_type& value) { return value.first < id; });

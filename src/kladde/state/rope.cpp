@@ -24,6 +24,16 @@ RopePool::Root RopePool::make(const Piece& piece) {
 
 RopePool::Root RopePool::leaf(const Piece& piece) { return piece.length == 0 ? 0 : make(piece); }
 
+RopePool::Root RopePool::build(std::span<const Piece> pieces) {
+  if (pieces.empty()) {
+    return 0;
+  }
+  const std::size_t half = pieces.size() / 2;
+  const Root left = build(pieces.first(half));
+  const Root middle = make(pieces[half]);
+  return connect(left, middle, build(pieces.subspan(half + 1)));
+}
+
 void RopePool::update(Root root) {
   Node& node = nodes_[root];
   const Node& left = nodes_[node.left];
@@ -145,9 +155,10 @@ void RopePool::release(Root root) {
   if (root == 0) {
     return;
   }
-  release(nodes_[root].left);
+  // Backwards, so that build() gets the nodes in the order in which they were used.
   release(nodes_[root].right);
   unused_.push_back(root);
+  release(nodes_[root].left);
   --used_;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -41,6 +42,8 @@ class RopePool {
   RopePool() : nodes_(1) {}
 
   Root leaf(const Piece& piece);  // the empty rope for a piece of length 0
+  // A rope of these pieces, none of them empty, in linear time.
+  Root build(std::span<const Piece> pieces);
   std::uint32_t length(Root root) const { return nodes_[root].total; }
   Root join(Root left, Root right);
   // The first `at` bytes and the rest.

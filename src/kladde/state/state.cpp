@@ -13,6 +13,8 @@ namespace {
 constexpr std::size_t k_copies_a_piece = 16;  // bounds the time that hostile copies can take
 constexpr std::size_t k_most_noted = std::size_t{1} << 16;  // 1.5 MiB of changes
 constexpr std::size_t k_worth_sorting = 256;
+// Rebuilding a rope costs about a sixteenth per piece of what one write into it costs.
+constexpr std::size_t k_pieces_per_write = 16;
 
 Piece zeros(std::uint64_t length) {
   return {PieceKind::zero, 0, static_cast<std::uint32_t>(length), 0};
@@ -200,6 +202,58 @@ void State::bring_in(const Change& change) {
   }
 }
 
+// 1. Sort the writes by offset, and find the groups that overlap.
+// 2. Where a group writes one range again and again, keep its last write; set other groups aside.
+// 3. Merge the kept writes with the rope's pieces into a new rope.
+// 4. Apply what was set aside one by one, in the journal's order.
+void State::bring_in_writes(std::span<const Change> writes) {
+  const std::vector<std::uint32_t> order = order_by(writes, &Change::offset);
+  std::vector<Change> kept;
+  std::vector<std::uint32_t> aside;
+  for (auto first = order.begin(); first != order.end();) {
+    const Change& lead = writes[*first];
+    std::uint32_t end = lead.offset + lead.length;
+    bool alike = lead.length > 0;
+    auto last = first + 1;
+    for (; last != order.end() && writes[*last].offset < end; ++last) {
+      const Change& other = writes[*last];
+      alike = alike && other.offset == lead.offset && other.length == lead.length;
+      end = std::max(end, other.offset + other.length);
+    }
+    if (alike) {
+      kept.push_back(writes[*(last - 1)]);
+    } else {
+      aside.insert(aside.end(), first, last);
+    }
+    first = last;
+  }
+  Touched& touched = touch(writes.front().id);
+  grow(touched, kept.empty() ? 0 : kept.back().offset + kept.back().length);
+  std::vector<Piece> pieces;
+  pieces.reserve(pool_.nodes() + 2 * kept.size());
+  auto next = kept.begin();
+  std::uint32_t done = 0;
+  pool_.for_range(touched.rope, 0, pool_.length(touched.rope),
+                  [&](std::uint32_t at, const Piece& piece) {
+                    for (const std::uint32_t end = at + piece.length; done < end;) {
+                      if (next != kept.end() && next->offset == done) {
+                        pieces.push_back({PieceKind::literal, 0, next->length, next->at});
+                        ++next;
+                      } else {
+                        const auto to = next != kept.end() ? std::min(end, next->offset) : end;
+                        pieces.push_back(piece.part(done - at, to - done));
+                      }
+                      done += pieces.back().length;
+                    }
+                  });
+  pool_.release(touched.rope);
+  touched.rope = pool_.build(pieces);
+  std::ranges::sort(aside);
+  for (const std::uint32_t index : aside) {
+    bring_in(writes[index]);
+  }
+}
+
 std::expected<void, Fault> State::settle() {
   const std::vector<Change> changes = std::exchange(noted_, {});
   std::expected<void, Fault> done;
@@ -211,8 +265,18 @@ std::expected<void, Fault> State::settle() {
     return done;
   }
   const std::vector<std::uint32_t> order = order_by_id(std::span(changes));
-  for (std::size_t i = 0; i < order.size() && done; ++i) {
-    bring_in(changes[order[i]]);
+  std::vector<Change> run;  // consecutive writes to one id, or one other change
+  for (std::size_t i = 0; i < order.size() && done;) {
+    run.assign(1, changes[order[i++]]);
+    while (run[0].kind == RecordKind::write && i < order.size() &&
+           changes[order[i]].id == run[0].id && changes[order[i]].kind == RecordKind::write) {
+      run.push_back(changes[order[i++]]);
+    }
+    if (run.size() >= k_worth_sorting && run.size() * k_pieces_per_write >= pool_.nodes()) {
+      bring_in_writes(run);
+    } else {
+      std::ranges::for_each(run, [&](const Change& change) { bring_in(change); });
+    }
     done = check_pieces();
   }
   return done;

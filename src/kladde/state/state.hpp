@@ -78,6 +78,9 @@ class State {
     assert(noted_.empty());
     return touched_;
   }
+  // No more pieces than this exist after settle(): a change splits one, adds one, and may first
+  // touch its id.
+  std::size_t max_settled_pieces() const { return pool_.nodes() + 3 * noted_.size(); }
   const RopePool& pool() const { return pool_; }
   const Allocations& committed() const { return *committed_; }
   // Forgets the records: what they led to is the committed state now.
@@ -99,6 +102,7 @@ class State {
   };
   void note_write(const Record& record, std::span<const Extent> extents);
   void bring_in(const Change& change);
+  void bring_in_writes(std::span<const Change> writes);  // to one id
   std::expected<void, Fault> check_pieces() const;
   Touched& touch(Id id);
   void grow(Touched& touched, std::uint64_t end);

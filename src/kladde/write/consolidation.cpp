@@ -27,6 +27,8 @@ constexpr std::uint64_t k_least_budget_pages = 32;
 constexpr std::uint64_t k_budget_per_journal_page = 2;
 constexpr std::uint64_t k_budget_part_of_data = 10;
 constexpr std::uint64_t k_full_budget_pages = 1024;  // of one step of a full consolidation
+// In addition, for stretches that the journal overwrote in many places.
+constexpr std::uint64_t k_dense_budget_per_journal_page = 12;
 
 // Packing leaves that much of the pages empty at worst, in percent.
 constexpr std::uint64_t k_data_waste = 5;
@@ -58,8 +60,10 @@ class Chooser {
     VARVE_TRY(sparse_data());
     VARVE_TRY(sparse_tables());
     VARVE_TRY(end_of_file());
+    const std::uint64_t dense_budget =
+        k_dense_budget_per_journal_page * store_.journal.pages().size() * k_page_content;
     for (const CrumbRun& run :
-         full_ ? next_crumbs(store_, left()) : crumbs_beside_news(store_, left())) {
+         full_ ? next_crumbs(store_, left()) : crumbs_beside_news(store_, left(), dense_budget)) {
       VARVE_TRY(join(run));
     }
     for (auto& [id, ranges] : out_.rewrites) {
@@ -118,7 +122,7 @@ class Chooser {
     const State& state = store_.state;
     std::uint64_t bytes = 0;
     for (const PageUse& use : store_.ledger.data_page(page)->uses) {
-      const Fragment& fragment = *store_.committed.at(use.id).fragments.at(use.start);
+      const Fragment fragment = *store_.committed.at(use.id).fragments.at(use.start);
       const auto touched = state.touched().find(use.id);
       if (touched == state.touched().end()) {
         bytes += fragment.size;
@@ -258,8 +262,7 @@ class Chooser {
     }
     evacuated_.insert(page);
     for (const PageUse& use : store_.ledger.data_page(page)->uses) {
-      const Fragment* fragment = store_.committed.at(use.id).fragments.at(use.start);
-      add(use.id, use.start, fragment->end());
+      add(use.id, use.start, store_.committed.at(use.id).fragments.at(use.start)->end());
     }
     return {};
   }

@@ -14,6 +14,20 @@ constexpr std::uint32_t k_crumb_bytes = 512;
 constexpr std::uint32_t k_many_crumbs = 16;
 constexpr std::uint32_t k_few_crumbs = 4;
 constexpr std::uint32_t k_crumb_window = 3500;
+// So many small writes to a page's worth of bytes cost more as statements than copying the page.
+constexpr std::size_t k_dense_writes = 12;
+
+// The adjacent fragments from the one with byte `at` on, as many as fit a page.
+CrumbRun page_from(Id id, const FragmentList& fragments, std::uint64_t at) {
+  CrumbRun run{.id = id};
+  fragments.for_range(at, at + k_page_bytes, [&](const Fragment& fragment) {
+    const bool follows = run.count == 0 ? fragment.start <= at : fragment.start == run.to;
+    if (follows && fragment.has_bytes() && run.bytes() + fragment.size <= k_page_bytes) {
+      run.add(fragment);
+    }
+  });
+  return run;
+}
 
 // The first run of many crumbs that reaches near `at` and begins at `from` or behind it; an empty
 // one if there is none.
@@ -71,29 +85,44 @@ void CrumbRun::add(const Fragment& fragment) {
   ++count;
 }
 
-std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget) {
+std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget,
+                                         std::uint64_t dense_budget) {
   std::vector<CrumbRun> out;
+  std::vector<std::uint32_t> writes;  // where the small ones begin
   const State& state = store.state;
   for (const auto& [id, touched] : state.touched()) {
-    const auto committed = store.committed.find(id);
-    if (committed == store.committed.end() || committed->second.fragments.count() < k_many_crumbs) {
+    const FragmentList fragments = store.committed.at(id).fragments;
+    if (fragments.empty()) {
       continue;
     }
-    const FragmentList& fragments = committed->second.fragments;
+    writes.clear();
+    state.pool().for_range(touched.rope, 0, state.pool().length(touched.rope),
+                           [&](std::uint32_t at, const Piece& piece) {
+                             if (piece.kind == PieceKind::literal && piece.length <= k_crumb_bytes) {
+                               writes.push_back(at);
+                             }
+                           });
     std::uint64_t done = 0;
-    const auto look = [&](std::uint32_t at, const Piece& piece) {
-      if (piece.kind != PieceKind::literal || piece.length > k_crumb_bytes ||
-          budget < k_crumb_window) {
-        return;
+    for (std::size_t i = 0; i < writes.size(); ++i) {
+      const std::uint64_t last =
+          i + k_dense_writes <= writes.size() ? writes[i + k_dense_writes - 1] : UINT64_MAX;
+      if (writes[i] < done) {
+        continue;
       }
-      const CrumbRun run = run_around(id, fragments, at, done);
-      if (run.count > 0) {
+      CrumbRun run;
+      if (last - writes[i] < k_page_bytes && dense_budget >= k_page_bytes) {
+        run = page_from(id, fragments, writes[i]);
+        dense_budget -= run.bytes();
+      }
+      if (run.count == 0 && fragments.count() >= k_many_crumbs && budget >= k_crumb_window) {
+        run = run_around(id, fragments, writes[i], done);
         budget -= run.bytes();
+      }
+      if (run.count > 0) {
         done = run.to;
         out.push_back(run);
       }
-    };
-    state.pool().for_range(touched.rope, 0, state.pool().length(touched.rope), look);
+    }
   }
   return out;
 }

@@ -55,7 +55,7 @@ void Flush::replace(Id id, FragmentList& fragments, std::uint64_t from, std::uin
 
 void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statements) {
   const auto present = plan.present_kept + static_cast<std::uint32_t>(statements.size());
-  Allocation& allocation = store_.committed[plan.id];
+  Allocation allocation = store_.committed.at(plan.id);
   for (const ByteRange& range : plan.cleared) {
     replace(plan.id, allocation.fragments, range.from, range.to, {});
   }
@@ -93,6 +93,8 @@ void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statement
   apply_witness(plan, allocation, old_anchor, anchor, size);
   if (!plan.exists && present == 0) {
     store_.committed.erase(plan.id);
+  } else {
+    store_.committed.put(plan.id, std::move(allocation));
   }
 }
 

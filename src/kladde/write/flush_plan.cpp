@@ -6,8 +6,6 @@
 namespace varve::kladde {
 
 namespace {
-const Allocation k_nothing;
-
 std::span<const ByteRange> ranges_of(const Rewrites& rewrites, Id id) {
   const auto found = rewrites.find(id);
   return found != rewrites.end() ? std::span<const ByteRange>(found->second)
@@ -22,15 +20,32 @@ bool is_rewritten(std::span<const ByteRange> ranges, const Fragment& fragment) {
   const auto after = std::ranges::upper_bound(ranges, fragment.start, {}, &ByteRange::from);
   return after != ranges.begin() && fragment.start < std::prev(after)->to;
 }
+
+// Plans a copy of the source at `start`.
+void add_bytes(PlannedId& plan, std::uint32_t start, ByteSource source, bool aged) {
+  if (plan.content.empty() || plan.content.back().kind != PlannedContent::Kind::bytes ||
+      plan.content.back().end() != start) {
+    PlannedContent& fresh = plan.content.emplace_back();
+    fresh.start = start;
+    fresh.kind = PlannedContent::Kind::bytes;
+    fresh.aged = true;
+  }
+  PlannedContent& content = plan.content.back();
+  content.size += source.size;
+  content.aged = content.aged && aged;
+  content.sources.push_back(source);
+}
 }  // namespace
 
 // What is known of the id at hand while it is planned.
 struct FlushPlanner::Context {
   PlannedId plan;
-  const Allocation& old;
+  const Allocation old;
   std::span<const DroppedStatement> dropped;
   std::span<const ByteRange> rewrites;
   bool anchor_restated = false;  // dialect A: the anchor goes, and something older stays
+  std::vector<Fragment> orphans = {};  // see find_orphans()
+  std::size_t next_orphan = 0;         // kept ranges come in ascending order
 };
 
 FlushPlanner::FlushPlanner(const PlanRequest& request)
@@ -51,6 +66,17 @@ void FlushPlanner::find_movable() {
     bool in_place;
   };
   std::vector<Use> uses;
+  bool any_moved = false;
+  for (const auto& [id, touched] : state_.touched()) {
+    state_.pool().for_range(touched.rope, 0, state_.pool().length(touched.rope),
+                            [&, owner = id](std::uint32_t position, const Piece& piece) {
+                              any_moved |= piece.kind == PieceKind::stored &&
+                                           (piece.source != owner || piece.at != position);
+                            });
+  }
+  if (!any_moved) {
+    return;
+  }
   for (const auto& [id, touched] : state_.touched()) {
     state_.pool().for_range(touched.rope, 0, state_.pool().length(touched.rope),
                             [&, owner = id](std::uint32_t position, const Piece& piece) {
@@ -89,7 +115,7 @@ std::vector<PlannedId> FlushPlanner::run() {
   for (const auto& [id, ranges] : rewrites_) {
     ids.push_back(id);
   }
-  std::ranges::sort(ids);
+  std::ranges::stable_sort(ids);  // a merge of three sorted runs
   ids.erase(std::ranges::unique(ids).begin(), ids.end());
   std::vector<PlannedId> out;
   out.reserve(ids.size());
@@ -100,10 +126,9 @@ std::vector<PlannedId> FlushPlanner::run() {
 }
 
 PlannedId FlushPlanner::plan(Id id) {
-  const auto committed = state_.committed().find(id);
   const auto dropped = dropped_.find(id);
   Context context{{},
-                  committed != state_.committed().end() ? committed->second : k_nothing,
+                  state_.committed().at(id),
                   dropped != dropped_.end() ? std::span<const DroppedStatement>(dropped->second)
                                             : std::span<const DroppedStatement>(),
                   ranges_of(rewrites_, id)};
@@ -129,6 +154,7 @@ PlannedId FlushPlanner::plan(Id id) {
     plan_missing(context);
     return std::move(plan);
   }
+  find_orphans(context);
   plan_bytes(context);
   tidy(plan);
   if (dialect_ == Dialect::a) {
@@ -164,20 +190,35 @@ void FlushPlanner::plan_bytes(Context& context) {
   });
 }
 
+// Finds the committed fragments whose statements are dropped and whose bytes are not rewritten, in
+// order. Visits each fragment once, however the statements overlap.
+void FlushPlanner::find_orphans(Context& context) const {
+  std::vector<DroppedStatement> dropped(context.dropped.begin(), context.dropped.end());
+  std::ranges::sort(dropped, {}, &DroppedStatement::from);
+  std::uint64_t done = 0;
+  for (const DroppedStatement& statement : dropped) {
+    context.old.fragments.for_range(
+        std::max<std::uint64_t>(done, statement.from), statement.to, [&](const Fragment& fragment) {
+          if (is_dropped(fragment.table) && !is_rewritten(context.rewrites, fragment)) {
+            context.orphans.push_back(fragment);
+          }
+          done = fragment.end();
+        });
+  }
+}
+
 // Bytes that stay where they are: what dropped pages decide of them is stated again, and what is to
 // be rewritten is.
 void FlushPlanner::keep(Context& context, std::uint32_t from, std::uint32_t to) {
-  for (const DroppedStatement& statement : context.dropped) {
-    const std::uint64_t first = std::max(from, statement.from);
-    const std::uint64_t end = std::min<std::uint64_t>(to, statement.to);
-    if (first >= end) {
-      continue;
+  for (std::size_t& next = context.next_orphan;
+       next < context.orphans.size() && context.orphans[next].start < to; ++next) {
+    const Fragment& orphan = context.orphans[next];
+    if (orphan.end() > from) {
+      restate(context, orphan.clipped(from, to));
     }
-    context.old.fragments.for_range(first, end, [&](const Fragment& fragment) {
-      if (fragment.table == statement.table && !is_rewritten(context.rewrites, fragment)) {
-        restate(context, fragment.clipped(first, end));
-      }
-    });
+    if (orphan.end() > to) {
+      break;  // the next kept range may have more of it
+    }
   }
   rewrite(context, from, to);
 }
@@ -192,13 +233,7 @@ void FlushPlanner::rewrite(Context& context, std::uint32_t from, std::uint32_t t
         return;
       }
       const Fragment fragment = whole.clipped(first, end);
-      PlannedContent content;
-      content.start = fragment.start;
-      content.size = fragment.size;
-      content.kind = PlannedContent::Kind::bytes;
-      content.sources.push_back({fragment.address, fragment.size});
-      content.aged = true;
-      context.plan.content.push_back(std::move(content));
+      add_bytes(context.plan, fragment.start, {fragment.address, fragment.size}, true);
     });
   }
 }
@@ -213,10 +248,7 @@ void FlushPlanner::restate(Context& context, const Fragment& fragment) {
       content.address = fragment.address;
       break;
     case FragmentKind::in_line:
-      content.kind = PlannedContent::Kind::bytes;
-      content.sources.push_back({fragment.address, fragment.size});
-      content.aged = true;
-      break;
+      return add_bytes(context.plan, fragment.start, {fragment.address, fragment.size}, true);
     case FragmentKind::zero:
     case FragmentKind::denied:
       return zero(context, fragment.start, static_cast<std::uint32_t>(fragment.end()));
@@ -226,24 +258,11 @@ void FlushPlanner::restate(Context& context, const Fragment& fragment) {
 
 // Bytes that come from elsewhere: the journal, or another place of the committed state.
 void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece) {
-  const auto add_bytes = [&](std::uint32_t start, std::uint32_t size, std::uint64_t address) {
-    PlannedContent content;
-    content.start = start;
-    content.size = size;
-    content.kind = PlannedContent::Kind::bytes;
-    content.sources.push_back({address, size});
-    context.plan.content.push_back(std::move(content));
-  };
   if (piece.kind == PieceKind::literal) {
-    PlannedContent content;
-    content.start = at;
-    content.size = piece.length;
-    content.kind = PlannedContent::Kind::bytes;
     for_stream_parts(piece.at, piece.length,
-                     [&](std::uint32_t, std::uint32_t size, std::uint64_t address) {
-                       content.sources.push_back({address, size});
+                     [&](std::uint32_t skip, std::uint32_t size, std::uint64_t address) {
+                       add_bytes(context.plan, at + skip, {address, size}, false);
                      });
-    context.plan.content.push_back(std::move(content));
     return;
   }
   const bool movable = movable_.contains({piece.source, piece.at});
@@ -273,7 +292,7 @@ void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece)
         content.address = fragment.address;
         context.plan.content.push_back(std::move(content));
       } else {
-        add_bytes(here(fragment.start), fragment.size, fragment.address);
+        add_bytes(context.plan, here(fragment.start), {fragment.address, fragment.size}, false);
       }
       done = fragment.end();
     });

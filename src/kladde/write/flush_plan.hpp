@@ -116,6 +116,7 @@ class FlushPlanner {
   PlannedId plan(Id id);
   void plan_missing(Context& context);
   void plan_bytes(Context& context);
+  void find_orphans(Context& context) const;
   void keep(Context& context, std::uint32_t from, std::uint32_t to);
   void rewrite(Context& context, std::uint32_t from, std::uint32_t to);
   void restate(Context& context, const Fragment& fragment);

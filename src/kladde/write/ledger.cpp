@@ -46,8 +46,16 @@ void Ledger::load(const Allocations& allocations) {
   settle();
 }
 
+TableUse& Ledger::changed_table(PageNumber page) {
+  TableUse& use = tables_.at(page);
+  if (!use.changed) {
+    changed_tables_.push_back(page);
+    use.changed = true;
+  }
+  return use;
+}
+
 void Ledger::count_dead(PageNumber page, const TableUse& use) {
-  changed_tables_.push_back(page);
   if (use.live == 0 && is_leaf(page, use)) {
     dead_tables_.insert(page);
   } else {
@@ -59,19 +67,21 @@ void Ledger::rest_on(PageNumber table) {
   if (table == k_no_table) {
     return;
   }
-  TableUse& use = tables_.at(table);
-  ++use.live;
-  count_dead(table, use);
+  TableUse& use = changed_table(table);
+  if (++use.live == 1) {
+    count_dead(table, use);
+  }
 }
 
 void Ledger::rest_no_more(PageNumber table) {
   if (table == k_no_table) {
     return;
   }
-  TableUse& use = tables_.at(table);
+  TableUse& use = changed_table(table);
   assert(use.live > 0);
-  --use.live;
-  count_dead(table, use);
+  if (--use.live == 0) {
+    count_dead(table, use);
+  }
 }
 
 void Ledger::add(Id id, const Fragment& fragment) {
@@ -83,7 +93,9 @@ void Ledger::add(Id id, const Fragment& fragment) {
   DataPageUse& use = data_[page];
   use.live += fragment.size;
   live_bytes_ += fragment.size;
-  changed_data_.push_back(page);
+  if (changed_data_.empty() || changed_data_.back() != page) {
+    changed_data_.push_back(page);
+  }
   if (use.uses.size() == k_page_bytes) {
     use.fixed = true;
     use.uses = {};
@@ -103,7 +115,9 @@ void Ledger::remove(Id id, const Fragment& fragment) {
   assert(use.live >= fragment.size);
   use.live -= fragment.size;
   live_bytes_ -= fragment.size;
-  changed_data_.push_back(page);
+  if (changed_data_.empty() || changed_data_.back() != page) {
+    changed_data_.push_back(page);
+  }
   if (!use.fixed) {
     // At most a page's worth of them.
     const auto gone = std::ranges::find(use.uses, PageUse{id, fragment.start});
@@ -115,6 +129,8 @@ void Ledger::remove(Id id, const Fragment& fragment) {
 
 void Ledger::add_table(PageNumber page, const TableUse& use) {
   tables_[page] = use;
+  changed_table(page);
+  statements_ += use.statements;
   leaves_ += is_leaf(page, use) ? 1 : 0;
   count_dead(page, use);
 }
@@ -125,7 +141,8 @@ void Ledger::erase_table(PageNumber page) {
     list(sparse_tables_, page, found->second, 0, false);
     leaves_ -= is_leaf(page, found->second) ? 1 : 0;
     leaf_bytes_ -= found->second.counted;
-    tables_.erase(found);
+    statements_ -= found->second.statements;
+    tables_.erase(page);
   }
   dead_tables_.erase(page);
 }
@@ -142,6 +159,7 @@ void Ledger::settle() {
     const auto found = tables_.find(page);
     if (found != tables_.end()) {
       TableUse& use = found->second;
+      use.changed = false;
       if (is_leaf(page, use)) {
         leaf_bytes_ += use.coverage() - use.counted;
         use.counted = use.coverage();

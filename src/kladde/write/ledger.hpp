@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <set>
 #include <span>
 #include <unordered_map>
@@ -21,6 +20,7 @@ struct TableUse {
   std::uint32_t live = 0;        // fragments, anchors and size witnesses that rest on it
   bool interior = false;         // has children
   bool fixed = false;            // found damaged: not read again
+  bool changed = false;          // since the last Ledger::settle()
   std::uint32_t statements = 0;  // that stand in it, dead ones included
   std::uint32_t content_bytes = 0;
   std::uint32_t listed = 0;   // the coverage it is listed under, plus one; 0: not listed
@@ -71,7 +71,7 @@ class Ledger {
   void settle();
 
   std::uint64_t epoch_of(PageNumber table) const { return tables_.at(table).epoch; }
-  const std::map<PageNumber, TableUse>& tables() const { return tables_; }
+  const IdMap<TableUse>& tables() const { return tables_; }
   // Leaves (slots aside) without any live statement.
   const std::set<PageNumber>& dead_tables() const { return dead_tables_; }
   // Takes the data pages that nothing uses any more since the last call.
@@ -89,16 +89,20 @@ class Ledger {
   const BySparsity& sparse_tables() const { return sparse_tables_; }
   std::uint64_t leaves() const { return leaves_; }
   std::uint64_t leaf_bytes() const { return leaf_bytes_; }
+  // In all table pages, dead ones included.
+  std::uint64_t statements() const { return statements_; }
 
  private:
+  TableUse& changed_table(PageNumber page);
   void count_dead(PageNumber page, const TableUse& use);
 
-  std::map<PageNumber, TableUse> tables_;  // slots included
+  IdMap<TableUse> tables_;  // slots included
   std::set<PageNumber> dead_tables_;
   std::unordered_map<PageNumber, DataPageUse> data_;
   std::uint64_t live_bytes_ = 0;
   BySparsity sparse_data_;
   BySparsity sparse_tables_;
+  std::uint64_t statements_ = 0;
   std::uint64_t leaves_ = 0;
   std::uint64_t leaf_bytes_ = 0;
   std::vector<PageNumber> changed_data_;

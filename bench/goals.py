@@ -66,14 +66,6 @@ RATIOS = [
     ("kladde: replay of 1 GiB in writes of 1 KiB, compared with CRC-32C and a copy", 1,
      KLADDE_SMALL, JOURNAL, COPY),
     ("kladde: the same in writes of 16 KiB", 1, KLADDE_LARGE, JOURNAL, COPY),
-    *((f"kladde: map {work} at one million keys, compared with {other}", goal,
-       ("kladde_map", f"map {work}, {kind}", ""), "varve", other)
-      for work in ("inserts", "lookups")
-      for kind, other, goal in (("peers", "LMDB", 1), ("peers", "SQLite", 2),
-                                ("growth", "varve, 100,000 keys", 0.67))),
-    ("kladde: `find_all` at one million keys, compared with 100,000", 0.67,
-     ("kladde_map", "map lookups in batches", ""), "varve, find_all",
-     "varve, find_all, 100,000 keys"),
 ]
 
 
@@ -87,6 +79,16 @@ TIMES = [("tay: a job store of 10,000 jobs opens in", 0.1,
           "tay", "JobStore::open of a million jobs takes")]
 # Benchmark, name of the note, its highest acceptable value, unit.
 CEILINGS = [
+    *(("kladde_map", f"{work}, time over the faster LMDB's", 1, "times")
+      for work in ("random inserts", "ascending inserts", "300,000 string pairs",
+                   "random overwrites", "half reads, half overwrites", "random erases",
+                   "100,000 rollbacks of one put")),
+    ("kladde_map", "ten million overwrites, longest commit", 250, "ms"),
+    ("kladde_map", "ten million overwrites, last million over first", 1.3, "times"),
+    *(("kladde_map", f"opening {kind}, over reading and checksumming", 3, "times")
+      for kind in ("integers", "strings")),
+    *(("kladde_map", f"a million string pairs, peak memory {work}", 4, "times the data")
+      for work in ("writing", "opening")),
     ("cluster", "peak memory of a worker", 512, "MiB"),
     ("record", "peak memory, 20 million events", 128, "MiB"),
     ("record", "peak memory, growth over ten times the run", 1.05, "times"),

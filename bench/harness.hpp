@@ -131,6 +131,7 @@ class Runner {
       const std::string_view argument = argv[i];
       const char* value = i + 1 < argc ? argv[i + 1] : "";
       if (argument == "--quick") {
+        quick_ = true;
         rounds_ = 3;
         min_seconds_ = 0.005;
         continue;
@@ -150,6 +151,8 @@ class Runner {
       ++i;
     }
   }
+
+  bool quick() const { return quick_; }
 
   // True if a measurement of that name is wanted; to spare the making of its data.
   bool wants(std::string_view measurement) const {
@@ -181,6 +184,58 @@ class Runner {
       }
     }
     return report(measurement, contenders, seconds);
+  }
+
+  // Reports runs that the caller timed: the seconds of each round, by contender. Gives their
+  // median rates.
+  std::vector<double> report(const Measurement& measurement,
+                             const std::vector<Contender>& contenders,
+                             const std::vector<std::vector<double>>& seconds) {
+    std::vector<double> medians;
+    const auto limit = std::ranges::find(contenders, Role::limit, &Contender::role);
+    const auto limit_index = static_cast<std::size_t>(limit - contenders.begin());
+    std::printf("### %s\n\n| contender | rate | spread | of the limit |\n|---|---|---|---|\n",
+                measurement.name.c_str());
+    Json rows = Json::array();
+    for (std::size_t i = 0; i < contenders.size(); ++i) {
+      std::vector<double> rates;
+      std::vector<double> ratios;  // round by round, so that a slow moment hits both
+      for (std::size_t round = 0; round < seconds[i].size(); ++round) {
+        rates.push_back(static_cast<double>(measurement.work) / seconds[i][round]);
+        if (limit != contenders.end()) {
+          ratios.push_back(seconds[limit_index][round] / seconds[i][round]);
+        }
+      }
+      const auto [least, most] = std::ranges::minmax(rates);
+      const double middle = median(rates);
+      medians.push_back(middle);
+      char spread[32];
+      std::snprintf(spread, sizeof spread, "%.0f%%..%.0f%%", 100 * least / middle,
+                    100 * most / middle);
+      char ratio[32] = "";
+      Json row = Json::object();
+      row.set("contender", contenders[i].name);
+      row.set("role", contenders[i].role == Role::limit  ? "limit"
+                      : contenders[i].role == Role::ours ? "ours"
+                                                         : "peer");
+      row.set("median_per_s", middle).set("least_per_s", least).set("most_per_s", most);
+      if (!ratios.empty()) {
+        std::snprintf(ratio, sizeof ratio, "%.2f", median(ratios));
+        row.set("of_the_limit", median(ratios));
+      }
+      std::printf("| %s | %s | %s | %s |\n", contenders[i].name.c_str(),
+                  rate_text(middle, measurement.unit).c_str(), spread, ratio);
+      rows.push(std::move(row));
+    }
+    std::printf("\n");
+    std::fflush(stdout);
+    Json entry = Json::object();
+    entry.set("name", measurement.name).set("unit", measurement.unit);
+    entry.set("work", measurement.work);
+    entry.set("timing", measurement.timing == Timing::cpu ? "cpu" : "wall");
+    entry.set("contenders", std::move(rows));
+    measurements_.push(std::move(entry));
+    return medians;
   }
 
   // A figure that is not a time: memory, bytes a record.
@@ -257,57 +312,8 @@ class Runner {
     return text;
   }
 
-  std::vector<double> report(const Measurement& measurement,
-                             const std::vector<Contender>& contenders,
-                             const std::vector<std::vector<double>>& seconds) {
-    std::vector<double> medians;
-    const auto limit = std::ranges::find(contenders, Role::limit, &Contender::role);
-    const auto limit_index = static_cast<std::size_t>(limit - contenders.begin());
-    std::printf("### %s\n\n| contender | rate | spread | of the limit |\n|---|---|---|---|\n",
-                measurement.name.c_str());
-    Json rows = Json::array();
-    for (std::size_t i = 0; i < contenders.size(); ++i) {
-      std::vector<double> rates;
-      std::vector<double> ratios;  // round by round, so that a slow moment hits both
-      for (std::size_t round = 0; round < seconds[i].size(); ++round) {
-        rates.push_back(static_cast<double>(measurement.work) / seconds[i][round]);
-        if (limit != contenders.end()) {
-          ratios.push_back(seconds[limit_index][round] / seconds[i][round]);
-        }
-      }
-      const auto [least, most] = std::ranges::minmax(rates);
-      const double middle = median(rates);
-      medians.push_back(middle);
-      char spread[32];
-      std::snprintf(spread, sizeof spread, "%.0f%%..%.0f%%", 100 * least / middle,
-                    100 * most / middle);
-      char ratio[32] = "";
-      Json row = Json::object();
-      row.set("contender", contenders[i].name);
-      row.set("role", contenders[i].role == Role::limit  ? "limit"
-                      : contenders[i].role == Role::ours ? "ours"
-                                                         : "peer");
-      row.set("median_per_s", middle).set("least_per_s", least).set("most_per_s", most);
-      if (!ratios.empty()) {
-        std::snprintf(ratio, sizeof ratio, "%.2f", median(ratios));
-        row.set("of_the_limit", median(ratios));
-      }
-      std::printf("| %s | %s | %s | %s |\n", contenders[i].name.c_str(),
-                  rate_text(middle, measurement.unit).c_str(), spread, ratio);
-      rows.push(std::move(row));
-    }
-    std::printf("\n");
-    std::fflush(stdout);
-    Json entry = Json::object();
-    entry.set("name", measurement.name).set("unit", measurement.unit);
-    entry.set("work", measurement.work);
-    entry.set("timing", measurement.timing == Timing::cpu ? "cpu" : "wall");
-    entry.set("contenders", std::move(rows));
-    measurements_.push(std::move(entry));
-    return medians;
-  }
-
   std::string name_;
+  bool quick_ = false;
   int rounds_ = 9;
   double min_seconds_ = 0.040;
   std::string only_;

@@ -1,148 +1,315 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A durable map of 32-bit keys to 8-byte values, compared with LMDB and SQLite at one million keys
-// and with itself at 100,000. Keys come in random order, 1,000 inserts per transaction. In every
-// contender a commit survives the death of the process, the timed inserts end with a sync, and all
-// data fits in its cache.
-#include <algorithm>
-#include <numeric>
-#include <optional>
-#include <random>
+// A durable map compared with LMDB and SQLite, which keep their keys sorted and do not load them on
+// opening. One million keys of 32 bits with 8-byte values, unless stated; 1,000 operations per
+// transaction; a final sync is part of the time.
+//
+// Each run is a process of its own, so that its peak memory is its own; mapped pages count. The two
+// slowest contenders run once, the others three times. With --quick, sizes are a twentieth.
+#include <sys/wait.h>
+#include <unistd.h>
 
-#include "bench/kladde_peers.hpp"
-#include "varve/kladde_document.hpp"
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <numeric>
+
+#include "base/checksum.hpp"
+#include "bench/kladde_map_stores.hpp"
 
 namespace {
 
 using namespace varve;
-using Keys = std::span<const std::uint32_t>;
-using MapFile = kladde::Document<std::unordered_map<std::uint32_t, std::uint64_t>>;
 
-constexpr std::uint32_t k_keys = 1'000'000;
-constexpr std::size_t k_inserts_per_transaction = 1000;
-constexpr std::uint64_t k_value = 42;
+constexpr std::uint32_t k_per_transaction = 1000;
+constexpr std::uint32_t k_key_chars = 16;
+constexpr std::uint32_t k_value_chars = 20;
 
-// The interface of the peers.
-class KladdeMap {
- public:
-  explicit KladdeMap(const std::string& path)
-      : document_(MapFile::create(io::posix_file_system(), path)) {
-    bench::must(document_.has_value(), "create");
+enum class Work : std::uint8_t {
+  random_inserts,
+  ascending_inserts,
+  strings,
+  overwrites,
+  mixed,
+  erases,
+  rollbacks,
+  lookups,
+  reopen,
+};
+
+struct Workload {
+  const char* name;
+  Work work;
+  std::uint32_t keys;
+  std::uint32_t operations;
+  bool starts_full() const { return work > Work::strings; }
+};
+
+struct Figures {
+  double seconds = 0;
+  double processor_seconds = 0;
+  double longest_seconds = 0;      // of one transaction with its commit
+  double first_tenth_seconds = 0;  // of processor time, as is the last
+  double last_tenth_seconds = 0;
+  double peak_mib = 0;
+};
+
+double wall_seconds() {
+  return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
+}
+double processor_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
+
+// A permutation of the 32-bit numbers.
+std::uint32_t scrambled(std::uint32_t x) {
+  x = (x ^ (x >> 16)) * 0x7FEB352DU;
+  x = (x ^ (x >> 15)) * 0x846CA68BU;
+  return x ^ (x >> 16);
+}
+
+// Visits each of the keys once, in an order without locality: the step is a prime.
+std::uint32_t scattered(std::uint32_t i, std::uint32_t keys) {
+  return static_cast<std::uint32_t>(std::uint64_t{i} * 2'654'435'761U % keys);
+}
+
+const std::string& text_of(std::uint32_t number, std::size_t length, std::string& out) {
+  out.assign(length, '.');
+  std::to_chars(out.data(), out.data() + length, number);
+  return out;
+}
+
+template <class Step>
+Figures in_child(Step step) {
+  std::array<int, 2> ends{};
+  bench::must(::pipe(ends.data()) == 0, "pipe");
+  std::fflush(stdout);
+  Figures figures;
+  const pid_t child = ::fork();
+  if (child == 0) {
+    figures = step();
+    ::_exit(::write(ends[1], &figures, sizeof figures) == sizeof figures ? 0 : 1);
   }
-  void commit(std::span<const bench::Put> puts) {
-    const auto done = document_->transact([&]() -> Result<void> {
-      const auto map = document_->root();
-      for (const bench::Put& put : puts) {
-        VARVE_TRY(map.put(put.id, k_value));
+  ::close(ends[1]);
+  bench::must(child > 0 && ::read(ends[0], &figures, sizeof figures) == sizeof figures, "a run");
+  ::close(ends[0]);
+  ::waitpid(child, nullptr, 0);
+  return figures;
+}
+
+// Runs operation(i) for each i in transactions, then syncs.
+template <class Map, class Operation>
+Figures time_transactions(Map& map, const Workload& load, Operation operation) {
+  const bool keep = load.work != Work::rollbacks;
+  const std::uint32_t step = keep ? k_per_transaction : 1;
+  Figures out;
+  const double began = wall_seconds();
+  const double processor_began = processor_seconds();
+  for (std::uint32_t first = 0; first < load.operations; first += step) {
+    if (first == load.operations / 10) {
+      out.first_tenth_seconds = processor_seconds() - processor_began;
+    } else if (first == load.operations / 10 * 9) {
+      out.last_tenth_seconds = processor_seconds();
+    }
+    const double before = wall_seconds();
+    map.transact(keep, [&] {
+      for (std::uint32_t i = first; i < first + step; ++i) {
+        operation(i);
       }
-      return {};
     });
-    bench::must(done.has_value(), "transact");
+    out.longest_seconds = std::max(out.longest_seconds, wall_seconds() - before);
   }
-  void sync() { bench::must(document_->flush().has_value(), "flush"); }
-  void find(Keys keys) {
-    const auto map = document_->root();
-    for (const std::uint32_t key : keys) {
-      bench::must(map.find(key).value_or(std::nullopt) == k_value, "find");
-    }
-  }
+  out.last_tenth_seconds = processor_seconds() - out.last_tenth_seconds;
+  map.sync();
+  out.seconds = wall_seconds() - began;
+  out.processor_seconds = processor_seconds() - processor_began;
+  out.peak_mib = static_cast<double>(bench::peak_resident_bytes()) / (1 << 20);
+  return out;
+}
 
- protected:
-  Result<MapFile> document_;
-};
+template <class Step>
+Figures time_once(Step step) {
+  Figures out;
+  const double began = wall_seconds();
+  const double processor_began = processor_seconds();
+  [[maybe_unused]] const auto kept_open = step();
+  out.seconds = wall_seconds() - began;
+  out.processor_seconds = processor_seconds() - processor_began;
+  out.peak_mib = static_cast<double>(bench::peak_resident_bytes()) / (1 << 20);
+  return out;
+}
 
-struct BatchedKladdeMap : KladdeMap {
-  using KladdeMap::KladdeMap;
-  void find(Keys keys) {
-    for (std::size_t at = 0; at < keys.size(); at += k_inserts_per_transaction) {
-      const auto found = document_->root().find_all(keys.subspan(at, k_inserts_per_transaction));
-      bench::must(found && std::ranges::count(*found, k_value) == std::ssize(*found), "find_all");
-    }
-  }
-};
-
-struct LmdbMap : bench::Lmdb {
-  explicit LmdbMap(const std::string& path) : Lmdb(path, false) {}
-};
-
-struct SqliteMap : bench::Sqlite {
-  explicit SqliteMap(const std::string& path) : Sqlite(path, "OFF") { cache_everything(); }
-};
-
-// One contender's store, in a directory of its own.
 template <class Map>
-class Subject {
- public:
-  Subject(const char* name, bench::Role role, const std::string& directory, std::uint32_t count)
-      : name_(name), role_(role), directory_(directory + "/" + name), keys_(count) {
-    std::mt19937 random(count);
-    std::iota(keys_.begin(), keys_.end(), 1U);
-    std::ranges::shuffle(keys_, random);
-    wanted_ = keys_;
-    std::ranges::shuffle(wanted_, random);
+Figures run_integers(const std::string& path, const Workload& load) {
+  if (load.work == Work::reopen) {
+    return time_once([&] {
+      auto map = std::make_unique<Map>(path);
+      map->transact(true, [&] { map->find(load.keys / 2); });
+      return map;
+    });
   }
+  Map map(path);
+  if (load.starts_full()) {
+    map.transact(true, [&] { map.find(0); });
+  }
+  return time_transactions(map, load, [&](std::uint32_t i) {
+    if (!load.starts_full()) {
+      map.put(load.work == Work::random_inserts ? scrambled(i) : i, i);
+    } else if (load.work == Work::erases) {
+      map.erase(scattered(i, load.keys));
+    } else if (load.work == Work::lookups || (load.work == Work::mixed && i % 2 == 0)) {
+      map.find(scrambled(i) % load.keys);
+    } else {
+      map.put(scrambled(i) % load.keys, i);
+    }
+  });
+}
 
-  bench::Contender inserting() {
-    return {name_, role_, [this] { insert(); }, share(), [this] { clear(); }};
+template <template <class, class> class Map>
+Figures run(const std::string& directory, const Workload& load) {
+  using Integers = Map<std::uint32_t, std::uint64_t>;
+  std::filesystem::remove_all(directory);
+  std::filesystem::create_directory(directory);
+  const std::string path = directory + "/map";
+  if (load.starts_full()) {
+    const Workload fill{"", Work::ascending_inserts, load.keys, load.keys};
+    in_child([&] { return run_integers<Integers>(path, fill); });
   }
-  bench::Contender finding() {
-    const auto fill = [this] {
-      if (!map_) {
-        clear();
-        insert();
-      }
-    };
-    return {name_, role_, [this] { map_->find(wanted_); }, share(), fill};
-  }
+  return in_child([&] {
+    if (load.work != Work::strings) {
+      return run_integers<Integers>(path, load);
+    }
+    Map<std::string, std::string> map(path);
+    std::string key;
+    std::string value;
+    return time_transactions(map, load, [&](std::uint32_t i) {
+      map.put(text_of(scrambled(i), k_key_chars, key), text_of(i, k_value_chars, value));
+    });
+  });
+}
 
- private:
-  double share() const { return static_cast<double>(keys_.size()) / k_keys; }
-  void clear() {
-    map_.reset();
-    std::filesystem::remove_all(directory_);
-    std::filesystem::create_directory(directory_);
-    map_.emplace(directory_ + "/map");
-  }
-  void insert() {
-    std::vector<bench::Put> puts;
-    for (const std::uint32_t key : keys_) {
-      puts.push_back({key, std::as_bytes(std::span(&k_value, 1))});
-      if (puts.size() == k_inserts_per_transaction) {
-        map_->commit(puts);
-        puts.clear();
+template <class Key, class Value>
+using PlainLmdb = bench::LmdbMap<Key, Value, 0>;
+template <class Key, class Value>
+using MappedLmdb = bench::LmdbMap<Key, Value, MDB_WRITEMAP>;
+
+struct Entrant {
+  const char* name;
+  bench::Role role;
+  Figures (*run)(const std::string&, const Workload&);
+  int rounds;
+};
+constexpr std::array<Entrant, 4> k_entrants{{
+    {"varve", bench::k_ours, run<bench::KladdeMap>, 3},
+    {"LMDB WRITEMAP", bench::k_peer, run<MappedLmdb>, 3},
+    {"LMDB", bench::k_peer, run<PlainLmdb>, 1},
+    {"SQLite", bench::k_peer, run<bench::SqliteMap>, 1},
+}};
+
+// Adds the workload's rows to `table`.
+void compare(bench::Runner& runner, const std::string& directory, const Workload& load,
+             std::string& table) {
+  std::vector<std::vector<Figures>> runs(k_entrants.size());
+  for (int round = 0; round < k_entrants[0].rounds; ++round) {
+    for (std::size_t i = 0; i < runs.size(); ++i) {
+      if (round < k_entrants[i].rounds) {
+        runs[i].push_back(k_entrants[i].run(directory, load));
       }
     }
-    map_->sync();
   }
+  std::vector<bench::Contender> contenders;
+  std::vector<std::vector<double>> seconds(runs.size());
+  for (std::size_t i = 0; i < runs.size(); ++i) {
+    contenders.push_back({k_entrants[i].name, k_entrants[i].role, nullptr});
+    std::ranges::sort(runs[i], {}, &Figures::seconds);
+    std::ranges::transform(runs[i], std::back_inserter(seconds[i]), &Figures::seconds);
+    const Figures& median = runs[i][runs[i].size() / 2];
+    std::array<char, 200> row{};
+    std::snprintf(row.data(), row.size(), "| %s | %s | %.3g | %.3g | %.3g | %.0f |\n",
+                  i == 0 ? load.name : "", k_entrants[i].name, median.seconds,
+                  median.processor_seconds, 1000 * median.longest_seconds, median.peak_mib);
+    table += row.data();
+  }
+  const auto rates = runner.report({load.name, "operations", load.operations}, contenders, seconds);
+  runner.note(std::string(load.name) + ", time over the faster LMDB's",
+              std::max(rates[1], rates[2]) / rates[0], "times");
+}
 
-  const char* name_;
-  bench::Role role_;
-  std::string directory_;
-  std::vector<std::uint32_t> keys_;
-  std::vector<std::uint32_t> wanted_;
-  std::optional<Map> map_;
-};
+// Reads and checksums a file as fast as this machine can.
+std::uint32_t checksum_of(const std::string& path) {
+  const auto file = io::posix_file_system().open_file(path, io::OpenMode::read);
+  bench::must(file.has_value(), "open");
+  base::Bytes buffer(std::size_t{256} << 10);
+  std::uint32_t sum = 0;
+  for (std::uint64_t offset = 0;; offset += buffer.size()) {
+    const std::size_t size = (*file)->read_at(buffer, offset).value_or(0);
+    if (size == 0) {
+      return sum;
+    }
+    sum = base::crc32c(base::ByteSpan(buffer).first(size), sum);
+  }
+}
+
+template <class Key, class Value>
+Figures note_opening(bench::Runner& runner, const std::string& what, const std::string& path) {
+  const Figures read = in_child([&] { return time_once([&] { return checksum_of(path); }); });
+  const Figures opened = in_child([&] {
+    return time_once([&] { return std::make_unique<bench::KladdeMap<Key, Value>>(path); });
+  });
+  runner.note("opening " + what, 1000 * opened.seconds, "ms");
+  runner.note("opening " + what + ", over reading and checksumming", opened.seconds / read.seconds,
+              "times");
+  return opened;
+}
+
+// The goals that concern Varve alone.
+void note_limits(bench::Runner& runner, const std::string& directory, std::uint32_t keys) {
+  const std::string path = directory + "/map";
+  if (runner.wants("ten million overwrites")) {
+    const Figures long_run =
+        run<bench::KladdeMap>(directory, {"", Work::overwrites, keys, 10 * keys});
+    runner.note("ten million overwrites, longest commit", 1000 * long_run.longest_seconds, "ms");
+    runner.note("ten million overwrites, last million over first",
+                long_run.last_tenth_seconds / long_run.first_tenth_seconds, "times");
+  }
+  if (runner.wants("opening integers")) {
+    run<bench::KladdeMap>(directory, {"", Work::random_inserts, keys, keys});
+    note_opening<std::uint32_t, std::uint64_t>(runner, "integers", path);
+  }
+  if (runner.wants("a million string pairs")) {
+    const double data_mib = 1.0 * keys * (k_key_chars + k_value_chars) / (1 << 20);
+    const Figures written = run<bench::KladdeMap>(directory, {"", Work::strings, keys, keys});
+    const Figures opened = note_opening<std::string, std::string>(runner, "strings", path);
+    runner.note("a million string pairs, peak memory writing", written.peak_mib / data_mib,
+                "times the data");
+    runner.note("a million string pairs, peak memory opening", opened.peak_mib / data_mib,
+                "times the data");
+  }
+}
 
 }  // namespace
 
 int main(int argc, char** argv) {
   bench::Runner runner("kladde_map", argc, argv);
+  const std::uint32_t keys = runner.quick() ? 50'000 : 1'000'000;
   const std::string directory = bench::scratch_directory();
-  Subject<KladdeMap> ours("varve", bench::k_ours, directory, k_keys);
-  Subject<KladdeMap> small("varve, 100,000 keys", bench::k_limit, directory, k_keys / 10);
-  Subject<LmdbMap> lmdb("LMDB", bench::k_peer, directory, k_keys);
-  Subject<SqliteMap> sqlite("SQLite", bench::k_peer, directory, k_keys);
-  runner.compare({"map inserts, growth", "inserts", k_keys}, {small.inserting(), ours.inserting()});
-  runner.compare({"map lookups, growth", "lookups", k_keys, bench::Timing::cpu},
-                 {small.finding(), ours.finding()});
-  Subject<BatchedKladdeMap> batched("varve, find_all", bench::k_ours, directory, k_keys);
-  Subject<BatchedKladdeMap> small_batched("varve, find_all, 100,000 keys", bench::k_limit,
-                                          directory, k_keys / 10);
-  runner.compare({"map lookups in batches, growth", "lookups", k_keys, bench::Timing::cpu},
-                 {small_batched.finding(), batched.finding()});
-  runner.compare({"map inserts, peers", "inserts", k_keys},
-                 {ours.inserting(), lmdb.inserting(), sqlite.inserting()});
-  runner.compare({"map lookups, peers", "lookups", k_keys, bench::Timing::cpu},
-                 {ours.finding(), lmdb.finding(), sqlite.finding()});
+  std::string table =
+      "| workload | store | seconds | processor seconds | longest commit, ms | peak MiB |\n"
+      "|---|---|---|---|---|---|\n";
+  for (const Workload& load : std::initializer_list<Workload>{
+           {"random inserts", Work::random_inserts, keys, keys},
+           {"ascending inserts", Work::ascending_inserts, keys, keys},
+           {"300,000 string pairs", Work::strings, keys / 10 * 3, keys / 10 * 3},
+           {"random overwrites", Work::overwrites, keys, keys},
+           {"half reads, half overwrites", Work::mixed, keys, keys},
+           {"random erases", Work::erases, keys, keys},
+           {"100,000 rollbacks of one put", Work::rollbacks, keys, keys / 10},
+           {"random lookups", Work::lookups, keys, keys},
+           {"reopen and first lookup", Work::reopen, keys, 1},
+       }) {
+    if (runner.wants(load.name)) {
+      compare(runner, directory, load, table);
+    }
+  }
+  note_limits(runner, directory, keys);
+  std::printf("%s\n", table.c_str());
   std::filesystem::remove_all(directory);
   return runner.finish();
 }

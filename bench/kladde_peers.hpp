@@ -31,12 +31,11 @@ class Sqlite {
     run("PRAGMA synchronous=" + synchronous);
     run("CREATE TABLE IF NOT EXISTS v(id INTEGER PRIMARY KEY, bytes BLOB)");
     put_ = prepare("INSERT OR REPLACE INTO v VALUES(?,?)");
-    find_ = prepare("SELECT bytes FROM v WHERE id=?");
     begin_ = prepare("BEGIN IMMEDIATE");
     commit_ = prepare("COMMIT");
   }
   ~Sqlite() {
-    for (sqlite3_stmt* statement : {put_, find_, begin_, commit_}) {
+    for (sqlite3_stmt* statement : {put_, begin_, commit_}) {
       sqlite3_finalize(statement);
     }
     sqlite3_close(db_);
@@ -51,23 +50,6 @@ class Sqlite {
       sqlite3_bind_blob(put_, 2, put.bytes.data(), static_cast<int>(put.bytes.size()),
                         SQLITE_STATIC);
       step(put_);
-    }
-    step(commit_);
-  }
-  void cache_everything() { run("PRAGMA cache_size=-1048576"); }
-  // Makes all commits durable, in the database file itself.
-  void sync() {
-    run("PRAGMA synchronous=FULL");
-    run("PRAGMA wal_checkpoint(FULL)");
-  }
-  // Looks up ids that exist, in one transaction.
-  void find(std::span<const std::uint32_t> ids) {
-    step(begin_);
-    for (const std::uint32_t id : ids) {
-      sqlite3_bind_int64(find_, 1, id);
-      must(sqlite3_step(find_) == SQLITE_ROW, "sqlite3_step");
-      keep(sqlite3_column_blob(find_, 0));
-      sqlite3_reset(find_);
     }
     step(commit_);
   }
@@ -88,7 +70,6 @@ class Sqlite {
 
   sqlite3* db_ = nullptr;
   sqlite3_stmt* put_ = nullptr;
-  sqlite3_stmt* find_ = nullptr;
   sqlite3_stmt* begin_ = nullptr;
   sqlite3_stmt* commit_ = nullptr;
 };
@@ -117,19 +98,6 @@ class Lmdb {
       must(mdb_put(transaction, table_, &key, &value, 0) == 0, "mdb_put");
     }
     must(mdb_txn_commit(transaction) == 0, "mdb_txn_commit");
-  }
-  void sync() { must(mdb_env_sync(environment_, 1) == 0, "mdb_env_sync"); }
-  // Looks up ids that exist, in one transaction.
-  void find(std::span<const std::uint32_t> ids) {
-    MDB_txn* transaction = nullptr;
-    must(mdb_txn_begin(environment_, nullptr, MDB_RDONLY, &transaction) == 0, "mdb_txn_begin");
-    for (std::uint32_t id : ids) {
-      MDB_val key{sizeof id, &id};
-      MDB_val value{};
-      must(mdb_get(transaction, table_, &key, &value) == 0, "mdb_get");
-      keep(value.mv_data);
-    }
-    mdb_txn_abort(transaction);
   }
 
  private:

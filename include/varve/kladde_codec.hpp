@@ -70,6 +70,9 @@ struct SmallVector : std::vector<T> {
   using std::vector<T>::vector;
 };
 
+// A byte string: a value, or the key of a map. std::vector<std::uint8_t> is stored alike.
+using Bytes = std::vector<std::byte>;
+
 // A string that is stored as a SmallVector is.
 struct SmallString : std::string {
   using std::string::string;
@@ -158,7 +161,10 @@ std::uint32_t Descriptors::index_of() {
 }
 
 template <class T>
-concept Scalar = std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, char>;
+concept Scalar = (std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, char>) ||
+                 std::is_same_v<T, std::byte>;
+template <class T>
+concept ByteString = std::same_as<T, Bytes> || std::same_as<T, std::vector<std::uint8_t>>;
 template <class T>
 concept Enum = std::is_enum_v<T> && requires(T value) { kladde_enumerators(value); };
 template <class T>
@@ -293,6 +299,9 @@ struct Codec<V> {
     return all.container_of(all.index_of<T>(), layout);
   }
   static Result<void> encode(Output& out, const V& value) {
+    if constexpr (ByteString<V>) {
+      return put_content(out, layout, std::as_bytes(std::span(value)));
+    }
     std::vector<std::byte> content;
     Output inner{out.heap, content, layout != Layout::slotted};
     for (std::size_t i = 0; i < value.size(); ++i) {
@@ -302,6 +311,11 @@ struct Codec<V> {
   }
   static bool decode(Input& in, V& value) {
     const auto content = take_content(in, layout);
+    if constexpr (ByteString<V>) {
+      const auto* const first = reinterpret_cast<const T*>(content.data());
+      value.assign(first, first + content.size());
+      return true;
+    }
     Input inner{in.heap, content.data(), layout != Layout::slotted, in.depth + 1};
     value.clear();
     while (inner.at != content.data() + content.size()) {
@@ -323,8 +337,9 @@ struct Codec<M> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(Id);
   static Type describe(Descriptors& all) {
-    static_assert((Scalar<K> && std::is_integral_v<K>) || std::is_same_v<K, std::string>,
-                  "the key of a map is an integer or a std::string");
+    static_assert(
+        (Scalar<K> && std::is_integral_v<K>) || std::is_same_v<K, std::string> || ByteString<K>,
+        "the key of a map is an integer, a std::string or a byte string");
     static_assert(Codec<V>::fixed, "the value of a map cannot contain small strings or vectors");
     const std::array types{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()};
     return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),

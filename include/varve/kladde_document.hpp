@@ -19,6 +19,9 @@
 
 namespace varve::kladde {
 
+template <class T>
+class Ref;
+
 namespace detail {
 
 // Where a value is stored: a place of fixed offset, and the steps from there through enums and
@@ -51,7 +54,7 @@ Encoder encoder_of(const T& value) {
 }
 template <class K>
 std::span<const std::byte> key_bytes(const K& key) {
-  if constexpr (std::is_same_v<K, std::string>) {
+  if constexpr (std::is_same_v<K, std::string> || ByteString<K>) {
     return std::as_bytes(std::span(key));
   } else {
     return std::as_bytes(std::span(&key, 1));
@@ -89,9 +92,12 @@ struct HeapDeleter {
 };
 using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
 Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
-                         Encoder initial);
+                         Encoder initial, const StoreOptions& options);
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                               const TypeTable& table, const StoreOptions& options);
+// Replaces the heap's file by one with another type and value.
+Result<void> migrate_heap(HeapPointer heap, const TypeTable& table, Encoder value);
+Result<void> purge_heap(Heap& heap);
 Location root_of(Heap& heap);
 // Fails inside a transaction.
 Result<Store*> idle_store(Heap& heap);
@@ -110,6 +116,57 @@ class Scope {
   std::size_t mark_;
   bool committed_ = false;
 };
+
+// An iteration in progress. The heap keeps `next` in step with changes of the container.
+struct Walk {
+  explicit Walk(Location walked);
+  ~Walk();
+  Walk(const Walk&) = delete;
+  Walk& operator=(const Walk&) = delete;
+  // These set the last three members; false at the end.
+  Result<bool> next_entry();
+  Result<bool> next_element();
+
+  Location container;
+  std::size_t next = 0;  // a slot of a map, or an element of a vector
+  std::uint32_t serial = 0;
+  Input key{};
+  Input value{};
+  Location location;  // of the value
+};
+
+// What for_each() passes for a T: see Ref.
+template <class T>
+auto view_of(Input in, const Location& location) {
+  if constexpr (Scalar<T> || Enum<T>) {
+    T value{};
+    Codec<T>::decode(in, value);
+    return value;
+  } else if constexpr (std::same_as<T, std::string>) {
+    const auto bytes = take_content(in, Layout::packed);
+    return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  } else if constexpr (ByteString<T>) {
+    const auto bytes = take_content(in, Layout::slotted);
+    return std::span(reinterpret_cast<const typename T::value_type*>(bytes.data()), bytes.size());
+  } else {
+    return Ref<T>(location);
+  }
+}
+
+// Calls a visitor of for_each(), and returns whether to continue.
+template <class Visit, class First, class Second>
+Result<bool> visit_with(Visit& visit, First first, Second second) {
+  using Returned = std::invoke_result_t<Visit&, First&, Second&>;
+  if constexpr (std::is_void_v<Returned>) {
+    visit(first, second);
+    return true;
+  } else if constexpr (std::same_as<Returned, Result<void>>) {
+    VARVE_TRY(visit(first, second));
+    return true;
+  } else {
+    return visit(first, second);
+  }
+}
 
 // What a reference to any type offers.
 template <class T>
@@ -143,6 +200,13 @@ class RefBase {
 // call that reads or writes. So is a reference that has become stale: one into a container that has
 // since been replaced, lost an element, had one inserted before its end, or had a change rolled
 // back. A reference into a SmallVector names a position, and does not become stale.
+//
+// Vectors and maps have for_each(), which copies nothing. Its visitor gets a number or an enum by
+// value, a std::string as std::string_view, a byte string as std::span, and any other value as a
+// Ref. It returns void, bool (false stops), Result<void> or Result<bool>; an error or an exception
+// ends the iteration. It may change the document, and erase from the container: each element that
+// stays is visited once. A view survives erase(), put() and set(), but not an edit of that very
+// string in place, nor the end of the visit.
 template <class T>
 class Ref : public detail::RefBase<T> {
  public:
@@ -227,9 +291,22 @@ class Ref<V> : public detail::RefBase<V> {
     VARVE_ASSIGN(const std::size_t count, size());
     return erase(count - 1);
   }
+  // Calls visit(index, element) in order. `index` is the element's position at the time.
+  template <class Visit>
+  Result<void> for_each(Visit visit) const {
+    detail::Walk walk(this->location());
+    for (bool more = true; more;) {
+      VARVE_ASSIGN(more, walk.next_element());
+      if (more) {
+        VARVE_ASSIGN(more, detail::visit_with(visit, walk.next - 1,
+                                              detail::view_of<T>(walk.value, walk.location)));
+      }
+    }
+    return {};
+  }
 };
 
-// Keys are integers or strings. The first keyed access builds a hash index in memory.
+// Keys are integers, strings or byte strings. The first keyed access builds a hash index in memory.
 template <detail::Map M>
 class Ref<M> : public detail::RefBase<M> {
   using K = typename M::key_type;
@@ -278,6 +355,19 @@ class Ref<M> : public detail::RefBase<M> {
   Result<bool> erase(const K& key) const {
     return detail::erase_entry(this->location(), detail::key_bytes(key));
   }
+  // Calls visit(key, value) in no particular order. An entry that the visitor adds may be visited.
+  template <class Visit>
+  Result<void> for_each(Visit visit) const {
+    detail::Walk walk(this->location());
+    for (bool more = true; more;) {
+      VARVE_ASSIGN(more, walk.next_entry());
+      if (more) {
+        VARVE_ASSIGN(more, detail::visit_with(visit, detail::view_of<K>(walk.key, walk.location),
+                                              detail::view_of<V>(walk.value, walk.location)));
+      }
+    }
+    return {};
+  }
 
  private:
   Result<std::optional<V>> value_at(const std::byte* bytes) const {
@@ -291,14 +381,15 @@ class Ref<M> : public detail::RefBase<M> {
 };
 
 // A file whose root is a T. Not thread-safe. Durability is that of Store: a completed mutation
-// survives the death of the process, and a power cut once sync() or close() has returned.
+// survives the death of the process, and a power cut once sync() or close() has returned. A change
+// after which the file would not open with the same options fails with ErrorCode::limit.
 template <class T>
 class Document {
  public:
   // The file appears with its type and root, or not at all. EEXIST if the path exists.
   static Result<Document> create(io::FileSystem& files, const std::string& path,
                                  const T& initial = {}, const StoreOptions& options = {}) {
-    VARVE_TRY(detail::create_heap(files, path, types(), detail::encoder_of(initial)));
+    VARVE_TRY(detail::create_heap(files, path, types(), detail::encoder_of(initial), options));
     return open(files, path, options);
   }
   // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
@@ -313,6 +404,23 @@ class Document {
                                          const T& initial = {}, const StoreOptions& options = {}) {
     return options.read_only || files.identity_of(path) ? open(files, path, options)
                                                         : create(files, path, initial, options);
+  }
+  // Opens a file whose root is a T, or converts one whose root is an Old. `convert` takes the Old
+  // and returns a T or a Result<T>. The file is replaced atomically: after a crash it has the old
+  // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
+  // memory for both values, and disk space for both files.
+  template <class Old, std::invocable<Old> Convert>
+  static Result<Document> migrate(io::FileSystem& files, const std::string& path, Convert convert,
+                                  const StoreOptions& options = {}) {
+    if (auto current = open(files, path, options);
+        current || current.error().reason != "schema-mismatch") {
+      return current;
+    }
+    VARVE_ASSIGN(auto old, Document<Old>::open(files, path, options));
+    VARVE_ASSIGN(Old value, old.root().get());
+    VARVE_ASSIGN(const T converted, Result<T>(convert(std::move(value))));
+    VARVE_TRY(detail::migrate_heap(std::move(old.heap_), types(), detail::encoder_of(converted)));
+    return open(files, path, options);
   }
   // The descriptor table that the file stores.
   static TypeTable types() {
@@ -337,8 +445,14 @@ class Document {
   Result<void> flush() { return with_store(&Store::flush); }
   Result<void> compact() { return with_store(&Store::compact); }
   Result<void> close() { return with_store(&Store::close); }
+  // Replaces the file, atomically and durably, by one that has only the current value: no erased
+  // key and no overwritten byte. References into maps that had erased keys become stale. Needs disk
+  // space for both files; not allowed inside transact() or for_each().
+  Result<void> purge() { return detail::purge_heap(*heap_); }
 
  private:
+  template <class>
+  friend class Document;
   explicit Document(detail::HeapPointer heap) : heap_(std::move(heap)) {}
   Result<void> with_store(Result<void> (Store::*call)()) {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));

@@ -21,7 +21,8 @@ struct TransactionBody;
 
 struct StoreOptions {
   Dialect dialect = Dialect::a;
-  // A commit first flushes once the journal has so many pages of 4096 bytes; at least 1.
+  // A commit first flushes once the journal has so many pages of 4096 bytes (at least 1), or has
+  // created or freed 32 times as many allocations.
   std::uint32_t journal_budget_pages = 1024;
   // Runs of changed bytes up to this length stand in the address table itself, at most 125.
   std::uint32_t inline_bytes = 64;
@@ -30,16 +31,17 @@ struct StoreOptions {
   // Flushes give the blocks of reusable pages back to the file system; writing allocates them
   // again.
   bool punch_holes = false;
-  // Caps one recovered transaction and the address table when opening.
+  // Caps one recovered transaction and the address table when opening. A commit that would exceed
+  // it fails with ErrorCode::limit.
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
   // That opening may use, for large stores; 0: one a core.
   unsigned threads = 0;
   // For callers that do not know the file's dialect: with Dialect::a, opening for writing fails
   // (ErrorCode::unsupported) if the file is also a store of dialect B with other contents.
   bool refuse_ambiguous_dialect = false;
-  // Takes no lock and changes no byte; the journal is replayed in memory. The store shows the state
-  // at the time of opening. If another process has reused a page since, a read of it fails with
-  // ErrorCode::locked: open the store again. Calls that write fail with
+  // Blocks no writer and changes no byte; the journal is replayed in memory. The store shows the
+  // state at the time of opening. If another process has reused a page since, a read of it fails
+  // with ErrorCode::locked: open the store again. Calls that write fail with
   // ErrorCode::invalid_argument.
   bool read_only = false;
 };
@@ -148,12 +150,14 @@ class Store {
   // and a sync each step. Contents, sizes and ids stay. Between two steps the file may grow by 4
   // MiB.
   Result<void> compact();
-  // Flushes, syncs, gives back what is free at the end of the file, and closes.
+  // Flushes, syncs, gives back what is free at the end of the file, and closes. A second call does
+  // nothing; other calls then fail with ErrorCode::poisoned and the reason "closed".
   Result<void> close();
 
   StoreStatus status() const;
 
  private:
+  friend struct StoreCore;
   explicit Store(std::unique_ptr<StoreCore> core);
   std::unique_ptr<StoreCore> core_;
 };

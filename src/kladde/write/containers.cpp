@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 
-#include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/write/value_place.hpp"
@@ -28,6 +27,12 @@ Location with_step(Location location, Location::Step step, std::uint32_t type) {
   return location;
 }
 
+Location element_at(const Location& vector, const Container& elements, std::size_t index,
+                    std::size_t offset) {
+  return elements.packed() ? with_step(vector, {index, elements.generation()}, elements.element())
+                           : elements.location_at(offset, elements.element());
+}
+
 Result<ValuePlace> place_of(const Location& location) {
   VARVE_TRY(location.heap->guard().check());
   auto place = locate(location);
@@ -44,47 +49,37 @@ class MapSlots {
       : heap_(heap),
         map_(heap, std::move(place)),
         fields_(heap.table()[map_.element()].fields),
-        slot_bytes_(heap.size_of(map_.element())),
-        key_bytes_(heap.size_of(fields_[1].type)),
-        has_text_keys_(heap.table()[fields_[1].type].kind == TypeKind::pointer) {}
+        layout_{heap.size_of(map_.element()), heap.size_of(fields_[1].type),
+                heap.table()[fields_[1].type].kind == TypeKind::pointer} {}
 
   std::size_t size() const { return map_.image() != nullptr ? index().size() : 0; }
-  Location value_in(std::uint32_t slot) const {
-    return map_.location_at(slot * slot_bytes_ + 1 + key_bytes_, fields_[2].type);
+  Location value_in(std::size_t slot) const {
+    return map_.location_at(slot * layout_.slot_bytes + 1 + layout_.key_bytes, fields_[2].type);
   }
-  const std::byte* value_bytes(std::uint32_t slot) const { return bytes_in(slot) + 1 + key_bytes_; }
+  const std::byte* bytes_in(std::size_t slot) const {
+    return map_.bytes().data() + slot * layout_.slot_bytes;
+  }
+  const std::byte* value_bytes(std::size_t slot) const {
+    return bytes_in(slot) + 1 + layout_.key_bytes;
+  }
+  // The first live slot from this one on.
+  std::optional<std::size_t> live_from(std::size_t slot) const {
+    for (; slot * layout_.slot_bytes < map_.bytes().size(); ++slot) {
+      if (*bytes_in(slot) != std::byte{0}) {
+        return slot;
+      }
+    }
+    return std::nullopt;
+  }
 
   std::optional<std::uint32_t> find(base::ByteSpan key) const {
-    if (map_.image() == nullptr) {
-      return std::nullopt;
-    }
-    return find(base::xxh3_64(key), key);
+    return map_.image() != nullptr ? index().find(key) : std::nullopt;
   }
-
-  // A pipeline of three stages, each of which prefetches what the next one reads.
   void find_all(std::span<const base::ByteSpan> keys, const std::byte** values) const {
     if (map_.image() == nullptr) {
       std::fill_n(values, keys.size(), nullptr);
-      return;
-    }
-    const SlotIndex& slots = index();
-    std::array<std::uint64_t, k_keys_per_batch> hashes{};
-    constexpr std::size_t k_lag = 8;  // keys between two stages
-    for (std::size_t step = 0; step < keys.size() + 2 * k_lag; ++step) {
-      if (step < keys.size()) {
-        hashes[step] = base::xxh3_64(keys[step]);
-        slots.prefetch(hashes[step]);
-      }
-      if (const std::size_t i = step - k_lag; step >= k_lag && i < keys.size()) {
-        if (const auto likely = slots.find(hashes[i], [](std::uint32_t) { return true; })) {
-          __builtin_prefetch(bytes_in(*likely));
-          __builtin_prefetch(bytes_in(*likely) + slot_bytes_ - 1);
-        }
-      }
-      if (const std::size_t i = step - 2 * k_lag; step >= 2 * k_lag) {
-        const auto slot = find(hashes[i], keys[i]);
-        values[i] = slot ? value_bytes(*slot) : nullptr;
-      }
+    } else {
+      index().find_all(keys, values);
     }
   }
 
@@ -92,81 +87,65 @@ class MapSlots {
   Result<void> insert(base::ByteSpan key, Encoder value) const {
     Output out{heap_, heap_.scratch(), false};
     out.bytes.push_back(std::byte{1});
-    if (has_text_keys_) {
+    if (!layout_.key_is_pointer) {
+      out.bytes.insert(out.bytes.end(), key.begin(), key.end());
+    } else if (has_text_keys()) {
       VARVE_TRY(put_utf8(out, Layout::packed, base::as_text(key)));
     } else {
-      out.bytes.insert(out.bytes.end(), key.begin(), key.end());
+      VARVE_TRY(put_content(out, Layout::slotted, key));
     }
     VARVE_TRY(value.encode(out, value.value));
     if (map_.image() == nullptr) {
       return map_.splice(0, 0, out.bytes);
     }
-    auto slots = borrow_index();
-    const auto dead = slots->take_dead();
-    const std::uint32_t slot = dead.value_or(static_cast<std::uint32_t>(slots->size()));
-    VARVE_TRY(map_.splice(slot * slot_bytes_, dead ? slot_bytes_ : 0, out.bytes));
-    if (slots->fits(slot)) {
-      slots->insert(base::xxh3_64(key), slot);
-      map_.image()->index = std::move(slots);
-    }
+    const std::uint32_t slot = index().free_slot();
+    const std::size_t offset = slot * layout_.slot_bytes;
+    VARVE_TRY(
+        map_.splice(offset, offset < map_.bytes().size() ? layout_.slot_bytes : 0, out.bytes));
+    heap_.index_slot(map_.id(), slot);
     return {};
   }
 
+  // The slot must come from find().
   Result<void> erase(std::uint32_t slot) const {
-    auto slots = borrow_index();
-    slots->erase(slot, [&](std::uint32_t live) { return base::xxh3_64(key_in(live)); });
-    heap_.release(map_.element(), false, {bytes_in(slot), slot_bytes_});
+    heap_.unindex_slot(map_.id(), slot);
+    heap_.release(map_.element(), false, {bytes_in(slot), layout_.slot_bytes});
     map_.invalidate();
-    VARVE_TRY(map_.splice(slot * slot_bytes_, 1, std::array{std::byte{0}}));
-    map_.image()->index = std::move(slots);
-    return {};
+    return map_.splice(slot * layout_.slot_bytes, 1, std::array{std::byte{0}});
   }
 
  private:
-  std::optional<std::uint32_t> find(std::uint64_t hash, base::ByteSpan key) const {
-    return index().find(hash, [&](std::uint32_t slot) {
-      return base::as_text(key_in(slot)) == base::as_text(key);
-    });
-  }
-  const std::byte* bytes_in(std::uint32_t slot) const {
-    return map_.bytes().data() + slot * slot_bytes_;
-  }
-  base::ByteSpan key_in(std::uint32_t slot) const {
-    Input in{&heap_, bytes_in(slot) + 1, false, 0};
-    return has_text_keys_ ? take_content(in, Layout::packed) : base::ByteSpan(in.at, key_bytes_);
+  bool has_text_keys() const {
+    const TypeTable& table = heap_.table();
+    return table[table[fields_[1].type].references.front()].kind == TypeKind::packed;
   }
   // The map must have an allocation.
-  SlotIndex& index() const {
-    if (!map_.image()->index) {
-      build_index();
+  MapIndex& index() const {
+    Image& image = *map_.image();
+    if (!image.index) {
+      image.index = std::make_unique<MapIndex>(heap_.images(), image.bytes, layout_);
     }
-    return *map_.image()->index;
-  }
-  // A change gives the index back when it is complete; after a failure it is built again.
-  std::unique_ptr<SlotIndex> borrow_index() const {
-    index();
-    return std::move(map_.image()->index);
-  }
-  void build_index() const {
-    const std::size_t count = map_.count();
-    auto built = std::make_unique<SlotIndex>(count);
-    for (std::uint32_t slot = 0; slot < count; ++slot) {
-      if (*bytes_in(slot) == std::byte{0}) {
-        built->add_dead(slot);
-      } else {
-        built->insert(base::xxh3_64(key_in(slot)), slot);
-      }
-    }
-    map_.image()->index = std::move(built);
+    return *image.index;
   }
 
   Heap& heap_;
   Container map_;
   const std::vector<TypeField>& fields_;
-  std::size_t slot_bytes_;
-  std::size_t key_bytes_;
-  bool has_text_keys_;
+  SlotLayout layout_;
 };
+
+// Keeps the iterations over the vector at `place` on their next element, when `inserted` elements
+// replace `removed` ones at `index`.
+void shift_walks(Heap& heap, const ValuePlace& place, std::size_t index, std::size_t removed,
+                 std::size_t inserted) {
+  for (Walk* walk : heap.walks()) {
+    const auto walked = locate(walk->container);
+    if (walked && walked->bytes == place.bytes && walked->type == place.type &&
+        walk->next > index) {
+      heap.move_walk(*walk, walk->next - std::min(removed, walk->next - index) + inserted);
+    }
+  }
+}
 
 Result<void> check_text(const Heap& heap, std::string_view text) {
   return base::is_utf8(text) ? Result<void>()
@@ -193,7 +172,8 @@ std::unexpected<Error> nested_too_deeply() {
 }
 
 Location root_of(Heap& heap) {
-  return {&heap, heap.root(), 0, 0, 0, heap.guard().usable() ? heap.at(heap.root()).generation : 0};
+  return {&heap, heap.root(), 0,
+          0,     0,           heap.guard().usable() ? heap.find(heap.root())->generation : 0};
 }
 
 Location field_of(const Location& record, std::size_t position) {
@@ -229,8 +209,7 @@ Location element_of(const Location& vector, std::size_t index) {
   if (!offset || *offset == elements.bytes().size()) {
     return faulty(vector, k_out_of_range);
   }
-  return elements.packed() ? with_step(vector, {index, elements.generation()}, elements.element())
-                           : elements.location_at(*offset, elements.element());
+  return element_at(vector, elements, index, *offset);
 }
 
 Location entry_of(const Location& map, std::span<const std::byte> key) {
@@ -292,13 +271,14 @@ Result<void> insert_element(const Location& vector, std::optional<std::size_t> i
                             Encoder value) {
   Heap& heap = *vector.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(vector));
-  const Container elements(heap, std::move(place));
+  const Container elements(heap, place);
   const std::size_t end = elements.bytes().size();
   const auto offset = index ? elements.offset_of(*index) : end;
   if (!offset) {
     return misuse(heap, k_out_of_range);
   }
   Scope scope(heap);
+  shift_walks(heap, place, index.value_or(SIZE_MAX), 0, 1);
   Output out{heap, heap.scratch(), elements.packed()};
   VARVE_TRY(value.encode(out, value.value));
   if (*offset < end) {
@@ -311,7 +291,7 @@ Result<void> insert_element(const Location& vector, std::optional<std::size_t> i
 Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count) {
   Heap& heap = *vector.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(vector));
-  const Container elements(heap, std::move(place));
+  const Container elements(heap, place);
   const auto begin = elements.offset_of(index);
   const auto end = count <= SIZE_MAX - index ? elements.offset_of(index + count) : std::nullopt;
   if (!begin || !end) {
@@ -321,6 +301,7 @@ Result<void> erase_elements(const Location& vector, std::size_t index, std::size
     return {};
   }
   Scope scope(heap);
+  shift_walks(heap, place, index, count, 0);
   for (std::size_t at = *begin; at < *end;) {
     const base::ByteSpan element = bytes_of(heap, elements.place_at(at));
     heap.release(elements.element(), elements.packed(), element);
@@ -374,6 +355,35 @@ Result<bool> erase_entry(const Location& map, std::span<const std::byte> key) {
   Scope scope(*map.heap);
   VARVE_TRY(slots.erase(*slot));
   VARVE_TRY(scope.commit());
+  return true;
+}
+
+Walk::Walk(Location walked) : container(std::move(walked)) { container.heap->enter(*this); }
+
+Walk::~Walk() { container.heap->leave(*this); }
+
+Result<bool> Walk::next_entry() {
+  VARVE_ASSIGN(ValuePlace place, place_of(container));
+  const MapSlots slots(*container.heap, std::move(place));
+  const auto slot = slots.live_from(next);
+  if (slot) {
+    next = *slot + 1;
+    key = {container.heap, slots.bytes_in(*slot) + 1, false, 0};
+    value = {container.heap, slots.value_bytes(*slot), false, 0};
+    location = slots.value_in(*slot);
+  }
+  return slot.has_value();
+}
+
+Result<bool> Walk::next_element() {
+  VARVE_ASSIGN(ValuePlace place, place_of(container));
+  const Container elements(*container.heap, std::move(place));
+  const auto offset = elements.offset_of(next);
+  if (!offset || *offset == elements.bytes().size()) {
+    return false;
+  }
+  value = {container.heap, elements.bytes().data() + *offset, elements.packed(), 0};
+  location = element_at(container, elements, next++, *offset);
   return true;
 }
 

@@ -96,12 +96,13 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
       continue;
     }
     writes.clear();
-    state.pool().for_range(touched.rope, 0, state.pool().length(touched.rope),
-                           [&](std::uint32_t at, const Piece& piece) {
-                             if (piece.kind == PieceKind::literal && piece.length <= k_crumb_bytes) {
-                               writes.push_back(at);
-                             }
-                           });
+    state.pool().for_range(
+        touched.rope, 0, state.pool().length(touched.rope),
+        [&](std::uint32_t at, const Piece& piece) {
+          if (piece.kind == PieceKind::literal && piece.length <= k_crumb_bytes) {
+            writes.push_back(at);
+          }
+        });
     std::uint64_t done = 0;
     for (std::size_t i = 0; i < writes.size(); ++i) {
       const std::uint64_t last =

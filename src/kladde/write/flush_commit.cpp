@@ -38,7 +38,8 @@ void Flush::commit() {
   store_.bytes_moved += consolidation_.bytes;
   store_.shape = std::move(layout_.shape);
   store_.mixed_tables.clear();
-  store_.space.committed();
+  store_.space.committed(epoch_);
+  store_.lifetimes = 0;
   store_.state.clear();
   store_.journal.begin(epoch_ + 1, next_journal_);
   store_.recovered_journal.clear();

@@ -43,7 +43,7 @@ struct FlushPlanner::Context {
   const Allocation old;
   std::span<const DroppedStatement> dropped;
   std::span<const ByteRange> rewrites;
-  bool anchor_restated = false;  // dialect A: the anchor goes, and something older stays
+  bool anchor_restated = false;        // dialect A: the anchor goes, and something older stays
   std::vector<Fragment> orphans = {};  // see find_orphans()
   std::size_t next_orphan = 0;         // kept ranges come in ascending order
 };

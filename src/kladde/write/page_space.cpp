@@ -6,23 +6,25 @@
 
 namespace varve::kladde {
 
-void PageSpace::start(std::uint64_t page_count, const PageSet& live) {
+void PageSpace::start(std::uint64_t page_count, const PageSet& live, std::uint64_t epoch) {
   assert(page_count >= k_slot_count);
   page_count_ = page_count;
   ready_ = {};
   punched_ = {};
-  retiring_.clear();
   dropped_.clear();
+  retired_.assign(1, {epoch, {}});
+  PageSet& unused = retired_.front().pages;
   std::uint64_t at = k_first_free_page;
   for (const auto& [first, end] : live.runs()) {
     if (first > at) {
-      ready_.insert_run(at, first);
+      unused.insert_run(at, first);
     }
     at = std::max(at, end);
   }
   if (at < page_count) {
-    ready_.insert_run(at, page_count);
+    unused.insert_run(at, page_count);
   }
+  release_retired();
 }
 
 Result<std::vector<PageNumber>> PageSpace::take(io::File& file, std::size_t count) {
@@ -59,6 +61,11 @@ Result<std::vector<PageNumber>> PageSpace::take(io::File& file, std::size_t coun
 
 void PageSpace::assume_holes() {
   punched_ = ready_;
+  for (const Retired& retired : retired_) {
+    for (const auto& [first, end] : retired.pages.runs()) {
+      punched_.insert_run(first, end);
+    }
+  }
   if (reserved_ >= k_first_free_page && reserved_ < page_count_) {
     punched_.insert(reserved_);
   }
@@ -135,16 +142,24 @@ Result<void> PageSpace::make(io::File& file, PageNumber page) {
   return {};
 }
 
-void PageSpace::committed() {
-  release(retiring_);
-  retiring_ = std::move(dropped_);
+void PageSpace::release_retired() {
+  for (; !retired_.empty() && !reads_before_(retired_.front().epoch); retired_.pop_front()) {
+    for (const auto& [first, end] : retired_.front().pages.runs()) {
+      ready_.insert_run(first, end);
+    }
+  }
+}
+
+void PageSpace::committed(std::uint64_t epoch) {
+  release_retired();
+  PageSet& pages = retired_.emplace_back(epoch, PageSet()).pages;
+  for (const PageNumber page : dropped_) {
+    pages.insert(page);
+  }
   dropped_.clear();
 }
 
-void PageSpace::header_is_durable() {
-  release(retiring_);
-  retiring_.clear();
-}
+void PageSpace::header_is_durable() { release_retired(); }
 
 Result<void> PageSpace::trim(io::File& file, std::uint64_t least, bool with_reserved) {
   std::uint64_t end = page_count_;

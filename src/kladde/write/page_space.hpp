@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <vector>
 
 #include "kladde/codec/layout.hpp"
@@ -16,7 +18,12 @@ class PageSpace {
  public:
   // `live` are the pages of the governing world, its journal included; every other page of the file
   // is reusable (the governing header must be durable). Both header slots must be there.
-  void start(std::uint64_t page_count, const PageSet& live);
+  void start(std::uint64_t page_count, const PageSet& live, std::uint64_t epoch);
+  // `reads_before(epoch)` says whether a reader is loading a world older than that epoch. Pages of
+  // such a world stay in quarantine. Call it before start().
+  void watch_readers(std::function<bool(std::uint64_t)> reads_before) {
+    reads_before_ = std::move(reads_before);
+  }
 
   std::uint64_t page_count() const { return page_count_; }
   const PageSet& ready() const { return ready_; }
@@ -47,7 +54,7 @@ class PageSpace {
   // A page that the flush at hand stops using.
   void drop(PageNumber page) { dropped_.push_back(page); }
   // The header of the flush at hand is written: what the flush before dropped is reusable.
-  void committed();
+  void committed(std::uint64_t epoch);
   // The newer header is durable: what only the older world uses is reusable.
   void header_is_durable();
 
@@ -57,14 +64,21 @@ class PageSpace {
 
  private:
   void release(const std::vector<PageNumber>& pages);
+  void release_retired();
 
+  // Pages that only worlds before `epoch` use.
+  struct Retired {
+    std::uint64_t epoch = 0;
+    PageSet pages;
+  };
+  std::function<bool(std::uint64_t)> reads_before_ = [](std::uint64_t) { return false; };
   std::uint64_t page_count_ = 0;
   PageNumber reserved_ = 0;
   PageSet ready_;
   PageSet punched_;  // pages without blocks
   bool can_punch_ = true;
-  std::vector<PageNumber> retiring_;  // dropped by the last commit
-  std::vector<PageNumber> dropped_;   // by the flush at hand
+  std::deque<Retired> retired_;      // oldest first: by the last commit, or kept for a reader
+  std::vector<PageNumber> dropped_;  // by the flush at hand
 };
 
 }  // namespace varve::kladde

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The store's calls: creating, opening, transactions, reading, closing. Flushing is in flush.cpp.
+// The store's calls: creating, recovery, transactions, reading, closing. Flushing is in flush.cpp.
 #include <algorithm>
 #include <cassert>
 #include <cerrno>
+#include <utility>
 
 #include "io/create_or_undo.hpp"
-#include "io/watched_file.hpp"
 #include "kladde/codec/roots.hpp"
-#include "kladde/read/live.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/read/sizes.hpp"
@@ -23,7 +22,6 @@ constexpr std::uint64_t k_most_gap_pages =
 // So many reusable pages at the end a flush cuts off: a sixteenth of the file, within these.
 constexpr std::uint64_t k_least_trim_pages = 8;
 constexpr std::uint64_t k_most_trim_pages = 64;
-constexpr std::size_t k_most_pieces = std::size_t{1} << 22;
 
 }  // namespace
 
@@ -68,40 +66,6 @@ Result<void> Store::create(io::FileSystem& files, const std::string& path) {
   });
 }
 
-Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::string& path,
-                                           const StoreOptions& options) {
-  StoreOptions checked = options;
-  checked.journal_budget_pages = std::max<std::uint32_t>(options.journal_budget_pages, 1);
-  checked.inline_bytes = std::min(options.inline_bytes, k_b_max_inline_bytes);
-  if (options.read_only) {
-    VARVE_ASSIGN(auto reader, files.open_file(path, io::OpenMode::read));
-    auto snapshot = std::make_unique<StoreCore>(std::move(reader), path, checked);
-    snapshot->guard.allow_in_child();
-    FindingList none;
-    VARVE_ASSIGN(snapshot->snapshot_status,
-                 read_settled(*snapshot->file, none,
-                              [&](Epoch, FindingSink&) { return snapshot->load_read_only(); }));
-    return std::unique_ptr<Store>(new Store(std::move(snapshot)));
-  }
-  VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read_write));
-  VARVE_TRY(file->lock(io::LockKind::exclusive));
-  VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
-  auto core = std::make_unique<StoreCore>(std::move(file), path, checked);
-  LoadRequest request = load_request_for(checked);
-  request.sum_journal_pages = true;
-  const Policy policy = Policy::strict(path);
-  VARVE_ASSIGN(auto world, load_world(*core->file, request, policy));
-  VARVE_TRY(check_dialect(*core->file, *world, checked));
-  VARVE_TRY(core->make_slots(*world));
-  // The governing header may not be durable yet: no page may be reused before it is.
-  VARVE_TRY(core->file->data_sync());
-  core->committed = std::move(world->allocations);
-  world->allocations.clear();
-  world->tree.statements = {};  // resolved: nothing looks at them any more
-  VARVE_TRY(core->recover(files, *world, request));
-  return std::unique_ptr<Store>(new Store(std::move(core)));
-}
-
 Result<StoreStatus> StoreCore::load_read_only() {
   LoadRequest request = load_request_for(options);
   request.sum_journal_pages = true;
@@ -109,6 +73,7 @@ Result<StoreStatus> StoreCore::load_read_only() {
   VARVE_ASSIGN(auto world, load_world(*file, request, policy));
   header = world->header;
   roots = roots_of(header);
+  world->tree.statements = std::vector<Statement>();  // resolved: nothing reads them any more
   // read_journal() needs the flushed sizes, so they move only after the replay.
   state = State(world->allocations, pieces_within(options.max_memory_bytes));
   const auto found = replay_journal(*file, *world, request, policy, state);
@@ -168,12 +133,13 @@ void StoreCore::load(const World& world) {
     }
   }
   ledger.load(committed);
-  unused_ids.insert_run(1, k_max_u32 + 1);
   for (const auto& [id, allocation] : committed) {
     if (allocation.exists) {
-      unused_ids.erase(id);
+      unused_ids.insert_run(std::uint64_t{highest_id} + 1, id);
+      highest_id = id;
     }
   }
+  unused_ids.insert_run(std::uint64_t{highest_id} + 1, k_max_u32 + 1);
   std::ranges::sort(shape.header_names);
 }
 
@@ -204,7 +170,7 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   for (const PageNumber page : found.pages) {
     live.insert(page);
   }
-  space.start(world.page_count, live);
+  space.start(world.page_count, live, header.epoch);
   const PageNumber pointer = header.journal_pointer;
   const bool too_far = pointer > world.page_count + k_most_gap_pages;
   // A header that hid something is written over before anything rests on the one that governs.
@@ -236,6 +202,9 @@ Store::Store(std::unique_ptr<StoreCore> core) : core_(std::move(core)) {}
 Store::~Store() { core_->guard.leak_if_inherited(core_); }
 
 Result<void> StoreCore::check_alive() const {
+  if (closed) {
+    return fail(ErrorCode::poisoned, "closed", "the store is closed; open it again", path);
+  }
   return poisoned ? fail(ErrorCode::poisoned, "poisoned",
                          "an earlier write or sync failed; reopen the store", path)
                   : Result<void>();
@@ -290,8 +259,14 @@ Result<void> StoreCore::append(const TransactionBody& body) {
   Result<void> outcome;
   guard.after_commit([&] {
     checked.add_journal(journal.evicted());
+    Id previous = 0;
     for (const Record& record : body.records) {
-      unused_ids.erase(record.id);
+      if (std::exchange(previous, record.id) != record.id) {
+        unused_ids.erase(record.id);
+        const bool created = record.id > highest_id;
+        highest_id = std::max(highest_id, record.id);
+        lifetimes += created || record.kind == RecordKind::free ? 1 : 0;
+      }
       if (const auto applied = state.apply(record, extents); !applied) {
         poisoned = true;
         outcome =
@@ -308,11 +283,7 @@ Result<void> StoreCore::commit(const TransactionBody& body) {
   if (body.records.empty()) {
     return {};
   }
-  const bool over_budget = journal.pages().size() >= options.journal_budget_pages ||
-                           state.pool().nodes() > k_most_pieces;
-  if (must_flush || over_budget) {
-    VARVE_TRY(flush());
-  }
+  VARVE_TRY(make_room(body));
   return append(body);
 }
 
@@ -416,8 +387,8 @@ Result<void> Store::sync() {
 }
 
 Result<void> Store::close() {
-  if (core_->options.read_only) {
-    core_->poisoned = true;
+  if (core_->options.read_only || core_->closed) {
+    core_->closed = true;
     return {};
   }
   if (core_->guard.inherited()) {
@@ -426,10 +397,12 @@ Result<void> Store::close() {
   auto closed = core_->change([this]() -> Result<void> {
     VARVE_TRY(core_->flush_and_trim());
     VARVE_TRY(core_->sync());
-    core_->poisoned = true;  // nothing can be done with a closed store
+    core_->closed = true;
     return core_->space.trim(*core_->file, 1, core_->journal.transactions() == 0);
   });
-  if (core_->poisoned || !core_->guard.usable()) {  // else the disk was full: the caller may retry
+  // Otherwise the disk was full, and the caller may retry.
+  if (core_->closed || core_->poisoned || !core_->guard.usable()) {
+    core_->signals.release_all();
     VARVE_TRY(core_->file->unlock());
   }
   return closed;

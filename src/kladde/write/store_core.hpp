@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "io/range_lock.hpp"
 #include "io/writer_guard.hpp"
 #include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
@@ -25,15 +26,27 @@ LoadRequest load_request_for(const StoreOptions& options);
 struct StoreCore {
   static constexpr std::size_t k_cache_pages = 4096;  // 16 MiB
 
-  StoreCore(std::unique_ptr<io::File> opened, std::string where, const StoreOptions& wanted)
+  StoreCore(std::unique_ptr<io::File> opened, std::string where, const StoreOptions& wanted,
+            std::size_t cache_pages = k_cache_pages)
       : file(std::move(opened)),
         path(std::move(where)),
         options(wanted),
         guard(path),
-        checked(*file, k_cache_pages),
+        checked(*file, cache_pages),
         state(committed) {}
 
+  // What the library's own callers choose beyond StoreOptions.
+  struct Use {
+    std::size_t cache_pages;
+    bool stay_pinned;  // a snapshot keeps its pages from being reused until unpin()
+  };
+  static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
+                                             const StoreOptions& options, const Use& use);
+  static StoreCore& of(Store& store) { return *store.core_; }
+  void unpin() const;
+
   std::unique_ptr<io::File> file;
+  io::RangeLocks signals;  // on the file; see store_open.cpp
   std::string path;
   StoreOptions options;
   io::WriterGuard guard;
@@ -58,6 +71,10 @@ struct StoreCore {
   bool recovering = false;  // the flush at hand folds a recovered journal
   bool must_flush = false;  // before the first append (section 3.1)
   bool poisoned = false;
+  bool closed = false;
+  Id highest_id = 0;                  // that has existed in this run
+  std::uint64_t lifetimes = 0;        // about how many allocations the journal creates or frees
+  std::uint64_t compacted_epoch = 0;  // see make_room()
   std::uint64_t bytes_written = 0;
   std::uint64_t bytes_moved = 0;    // by consolidation
   std::uint64_t damaged_pages = 0;  // that consolidation came across
@@ -89,6 +106,8 @@ struct StoreCore {
   }
   // Says whether the records keep the bounds in the state as it is.
   Result<void> check(const TransactionBody& body);
+  // Flushes if the journal is over its budget, and refuses what would keep the file from opening.
+  Result<void> make_room(const TransactionBody& body);
   Result<void> append(const TransactionBody& body);
   Result<void> commit(const TransactionBody& body);
   Result<void> flush();

@@ -15,7 +15,7 @@ constexpr std::size_t k_max_inline_bytes = 128;  // a longer small container spi
 constexpr std::size_t k_min_spilled_bytes = 64;  // a shorter one returns
 
 base::ByteSpan bytes_from(const Heap& heap, Spot spot) {
-  return base::ByteSpan(heap.at(spot.id).bytes).subspan(spot.offset);
+  return heap.bytes(spot.id).subspan(spot.offset);
 }
 
 void advance(ValuePlace& place, std::size_t length) {
@@ -73,11 +73,11 @@ Result<std::size_t> resize_small(Heap& heap, Spot small, std::size_t growth) {
   }
   Input in{&heap, stored.data() + 1, true, 0};
   const auto id = static_cast<Id>(take_number(in, sizeof(Id)));
-  if (heap.at(id).bytes.size() >= k_min_spilled_bytes) {
+  if (heap.bytes(id).size() >= k_min_spilled_bytes) {
     return 0;
   }
   const auto length = static_cast<std::size_t>(in.at - stored.data());
-  VARVE_TRY(put_content(out, Layout::small, heap.at(id).bytes));
+  VARVE_TRY(put_content(out, Layout::small, heap.bytes(id)));
   heap.free(id);
   VARVE_TRY(heap.splice(small.id, small.offset, length, encoded));
   return encoded.size() - length;
@@ -133,7 +133,7 @@ std::span<const std::byte> take_content(Input& in, Layout layout) {
     }
   }
   const auto id = static_cast<Id>(take_number(in, sizeof(Id)));
-  return id != 0 ? base::ByteSpan(in.heap->at(id).bytes) : base::ByteSpan();
+  return in.heap->bytes(id);
 }
 
 std::expected<ValuePlace, const char*> locate(const Location& location) {

@@ -51,6 +51,7 @@ class Container {
 
   base::ByteSpan bytes() const { return bytes_; }
   Image* image() const { return image_; }  // null if it has no allocation
+  Id id() const { return content_.id; }    // of the allocation that has the elements
   std::uint32_t element() const { return element_; }
   bool packed() const { return packed_; }
   // What a reference to a packed element compares to detect that it is stale.

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Opening a store, for writing or as a snapshot.
+//
+// A snapshot of a large file takes longer to load than a busy writer takes to reuse its pages. So
+// the reader pins the epoch that it saw, with a signal that the writer checks before it reuses the
+// pages of an older world. The writer holds a signal of its own, which says that it checks.
+// Without that signal, a snapshot counts only if no flush intervened.
+#include <algorithm>
+
+#include "io/watched_file.hpp"
+#include "kladde/write/store_core.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+constexpr unsigned k_load_attempts = 8;
+constexpr std::uint64_t k_writer_signal = 0;
+constexpr std::uint64_t k_first_pin_signal = 2;  // of epoch 0
+
+Result<void> load_snapshot(StoreCore& core) {
+  core.guard.allow_in_child();
+  for (unsigned attempt = 0; attempt < k_load_attempts; ++attempt) {
+    VARVE_ASSIGN(const auto before, governing_epoch(*core.file));
+    core.unpin();
+    const bool pinned = before && core.signals.hold(k_first_pin_signal + *before);
+    auto status = core.load_read_only();
+    VARVE_ASSIGN(const auto after, governing_epoch(*core.file));
+    if (before == after ||
+        (status && pinned && core.signals.held_elsewhere(k_writer_signal, k_writer_signal + 1))) {
+      VARVE_ASSIGN(core.snapshot_status, std::move(status));
+      return {};
+    }
+  }
+  return changed_while_read(*core.file, 0);
+}
+
+Result<void> load_for_writing(io::FileSystem& files, StoreCore& core) {
+  core.signals.hold(k_writer_signal);
+  core.space.watch_readers([&signals = core.signals](std::uint64_t epoch) {
+    return signals.held_elsewhere(k_first_pin_signal, k_first_pin_signal + epoch);
+  });
+  LoadRequest request = load_request_for(core.options);
+  request.sum_journal_pages = true;
+  VARVE_ASSIGN(auto world, load_world(*core.file, request, Policy::strict(core.path)));
+  VARVE_TRY(check_dialect(*core.file, *world, core.options));
+  VARVE_TRY(core.make_slots(*world));
+  // The governing header may not be durable yet: no page may be reused before it is.
+  VARVE_TRY(core.file->data_sync());
+  core.committed = std::move(world->allocations);
+  world->allocations.clear();
+  world->tree.statements = std::vector<Statement>();  // resolved: nothing reads them any more
+  return core.recover(files, *world, request);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std::string& path,
+                                               const StoreOptions& options, const Use& use) {
+  StoreOptions checked = options;
+  checked.journal_budget_pages = std::max<std::uint32_t>(options.journal_budget_pages, 1);
+  checked.inline_bytes = std::min(options.inline_bytes, k_b_max_inline_bytes);
+  VARVE_ASSIGN(auto file, files.open_file(path, options.read_only ? io::OpenMode::read
+                                                                  : io::OpenMode::read_write));
+  const io::RangeLocks signals(*file);
+  if (!options.read_only) {
+    VARVE_TRY(file->lock(io::LockKind::exclusive));
+    VARVE_ASSIGN(const bool named, file->is_at_path());
+    if (!named) {
+      return fail(ErrorCode::locked, "locked",
+                  "the file was replaced while it was being opened; try again", path);
+    }
+    VARVE_ASSIGN(file, io::watch_for_replacement(std::move(file)));
+  }
+  auto core = std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages);
+  core->signals = signals;
+  VARVE_TRY(options.read_only ? load_snapshot(*core) : load_for_writing(files, *core));
+  if (!use.stay_pinned) {
+    core->unpin();
+  }
+  return std::unique_ptr<Store>(new Store(std::move(core)));
+}
+
+void StoreCore::unpin() const {
+  if (options.read_only) {
+    signals.release_all();
+  }
+}
+
+Result<std::unique_ptr<Store>> Store::open(io::FileSystem& files, const std::string& path,
+                                           const StoreOptions& options) {
+  return StoreCore::open(files, path, options, {StoreCore::k_cache_pages, false});
+}
+
+}  // namespace varve::kladde

@@ -3,6 +3,7 @@
 
 #include <isa-l/igzip_lib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #include <algorithm>
 #include <array>
@@ -18,6 +19,7 @@ class TextDecoder::Decompressor {
     std::size_t produced = 0;
     bool corrupt = false;
     bool member_ended = false;
+    const char* refusal = nullptr;  // why intact data cannot be decoded further
   };
 
   explicit Decompressor(std::string_view format) : name(format) {}
@@ -27,6 +29,7 @@ class TextDecoder::Decompressor {
   std::string_view name;
   bool within_member = false;
   bool corrupt = false;
+  const char* refusal = nullptr;
 };
 
 namespace {
@@ -42,7 +45,6 @@ struct Signature {
 constexpr std::array k_signatures{
     Signature{"\x1f\x8b\x08"sv, {"gzip", "gunzip"}},
     Signature{"\x28\xb5\x2f\xfd"sv, {"zstd", "unzstd"}},
-    Signature{"\x50\x2a\x4d\x18"sv, {"zstd", "unzstd"}},  // pzstd starts with a skippable frame
     Signature{"\xfd\x37zXZ"sv, {"xz", "unxz"}},
     Signature{"BZh"sv, {"bzip2", "bunzip2"}},
     Signature{"\x04\x22\x4d\x18"sv, {"LZ4", "unlz4"}},
@@ -53,6 +55,13 @@ constexpr std::array k_signatures{
 // Whether `head` is too short to rule out `signature`.
 bool may_become(std::string_view head, std::string_view signature) {
   return head.size() < signature.size() && signature.starts_with(head);
+}
+
+// Whether `head` agrees, as far as it goes, with one of zstd's 16 magics of skippable frames, which
+// pzstd and others write first.
+bool may_be_skippable_frame(std::string_view head) {
+  return !head.empty() && (static_cast<unsigned char>(head[0]) & 0xF0U) == 0x50 &&
+         "\x2a\x4d\x18"sv.starts_with(head.substr(1, 3));
 }
 
 std::unexpected<Error> undecodable(std::string message) {
@@ -83,9 +92,15 @@ class GzipStream final : public TextDecoder::Decompressor {
   Step run(std::string& in, char* out, std::size_t capacity) override {
     if (!past_header_) {
       const std::string_view magic = k_signatures.front().bytes;
+      if (in.starts_with('\0')) {  // dd, tar and tapes pad the last member to a block
+        return {std::min(in.find_first_not_of('\0'), in.size()), 0, false, true};
+      }
+      if (!in.starts_with(magic) && !may_become(in, magic)) {
+        return {0, 0, false, false,
+                "other data follows the gzip data; the text before it matches its checksum"};
+      }
       const auto header = gzip_header_bytes(in);
-      const bool invalid = !(in.starts_with(magic) || may_become(in, magic)) ||
-                           (!header && in.size() > k_unpacked_piece_bytes);
+      const bool invalid = !header && in.size() > k_unpacked_piece_bytes;
       past_header_ = header.has_value();
       return {header.value_or(0), 0, invalid, false};
     }
@@ -122,6 +137,20 @@ class ZstdStream final : public TextDecoder::Decompressor {
     ZSTD_inBuffer from{in.data(), in.size(), 0};
     ZSTD_outBuffer to{out, capacity, 0};
     const std::size_t status = ZSTD_decompressStream(stream_.get(), &to, &from);
+    switch (ZSTD_getErrorCode(status)) {
+      case ZSTD_error_frameParameter_windowTooLarge:
+        return {
+            0, 0, false, false,
+            "the zstd data has a window above 128 MiB; unpack it with `zstd -d --long=31` first"};
+      case ZSTD_error_dictionary_wrong:
+        return {0, 0, false, false,
+                "the zstd data needs a dictionary; unpack it with `zstd -d -D DICTIONARY` first"};
+      case ZSTD_error_prefix_unknown:
+        return {0, 0, false, false,
+                "other data follows the zstd data; the frames before it are complete"};
+      default:
+        break;
+    }
     return {from.pos, to.pos, ZSTD_isError(status) != 0, status == 0};
   }
 
@@ -147,6 +176,9 @@ std::optional<Packing> packing_of(std::string_view head) {
       return signature.packing;
     }
   }
+  if (head.size() >= 4 && may_be_skippable_frame(head)) {
+    return Packing{"zstd", "unzstd"};
+  }
   constexpr std::size_t k_tar_magic_offset = 257;
   if (head.size() > k_tar_magic_offset && head.substr(k_tar_magic_offset).starts_with("ustar") &&
       head.substr(0, k_tar_magic_offset).contains('\0')) {
@@ -170,6 +202,9 @@ Result<bool> TextDecoder::unpack() {
         })) {
       return false;
     }
+    if (!finished_ && packed_.size() < 4 && may_be_skippable_frame(packed_)) {
+      return false;
+    }
     const auto packing = packing_of(packed_);
     if (!packing) {
       encoded_.swap(packed_);
@@ -187,6 +222,9 @@ Result<bool> TextDecoder::unpack() {
     return false;
   }
   Decompressor& stream = *decompressor_;
+  if (stream.refusal != nullptr) {
+    return undecodable(stream.refusal);
+  }
   if (stream.corrupt) {
     return undecodable("the " + std::string(stream.name) +
                        " data is corrupt; text decoded before this point may be wrong too");
@@ -200,8 +238,10 @@ Result<bool> TextDecoder::unpack() {
   encoded_.resize(kept + (step.corrupt ? 0 : step.produced));
   packed_.erase(0, step.consumed);
   stream.corrupt = step.corrupt;
+  stream.refusal = step.refusal;
   stream.within_member = !step.member_ended;
-  const bool progressed = step.corrupt || step.member_ended || step.consumed + step.produced > 0;
+  const bool progressed = step.corrupt || step.refusal != nullptr || step.member_ended ||
+                          step.consumed + step.produced > 0;
   if (!progressed && finished_) {
     return undecodable("the " + std::string(stream.name) + " data is truncated");
   }

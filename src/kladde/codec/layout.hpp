@@ -111,6 +111,7 @@ inline constexpr const char* value = "value-not-of-its-type";
 inline constexpr const char* leak = "unreachable-allocation";
 inline constexpr const char* dangling = "dangling-pointer";
 inline constexpr const char* cycle = "pointer-cycle";
+inline constexpr const char* shared = "shared-allocation";
 inline constexpr const char* dangling_root = "dangling-root";
 inline constexpr const char* version_not_kept = "version-not-kept";
 inline constexpr const char* corrupt_transaction = "corrupt-transaction";

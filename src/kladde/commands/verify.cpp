@@ -55,19 +55,39 @@ bool all_zero(base::ByteSpan bytes) {
   return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
 }
 
-void note_slots(const World& world, FindingSink& findings) {
+// A file that was written again in one piece on closing: one header, and pages of its epoch only.
+Result<bool> is_consolidated(const io::File& file, const World& world) {
+  if (world.slot != 0 || !all_zero(world.slots.bytes[1]) ||
+      world.header.journal_pointer < world.page_count) {
+    return false;
+  }
+  PageReader pages(file, world.page_count);
+  for (std::uint64_t page = k_first_free_page; page < world.page_count; ++page) {
+    VARVE_ASSIGN(const base::ByteSpan bytes, pages.page(page));
+    if (base::u64le(bytes.data() + k_epoch_offset) != world.header.epoch) {
+      return false;
+    }
+  }
+  return true;
+}
+
+Result<void> note_slots(const io::File& file, const World& world, FindingSink& findings) {
   const unsigned other = 1 - world.slot;
   const Slot& slot = world.slots.slot[other];
   // Zeros are what a new store has there, until its first flush.
   if (slot.valid() || (world.header.epoch == 0 && all_zero(world.slots.bytes[other]))) {
-    return;
+    return {};
   }
-  Finding finding = aside(Severity::warning, word::other_slot, other * k_page_bytes,
-                          "slot " + std::to_string(other) +
-                              ", which does not govern, is invalid: " + to_text(slot.status));
+  VARVE_ASSIGN(const bool consolidated, is_consolidated(file, world));
+  Finding finding = aside(
+      consolidated ? Severity::note : Severity::warning, word::other_slot, other * k_page_bytes,
+      consolidated ? "slot 1 is blank, as in a file that was consolidated when it was closed"
+                   : "slot " + std::to_string(other) +
+                         ", which does not govern, is invalid: " + to_text(slot.status));
   finding.unit = "header";
   finding.index = other;
   findings.add(std::move(finding));
+  return {};
 }
 
 void note_partial_page(const World& world, FindingSink& findings) {
@@ -247,7 +267,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report_tail(journal, findings);
   VARVE_ASSIGN(const bool told, note_hidden_state(*file_, *world, journal, findings));
   if (!told) {
-    note_slots(*world, findings);
+    VARVE_TRY(note_slots(*file_, *world, findings));
   }
   note_partial_page(*world, findings);
   note_unsized(*world, dialect_, findings);

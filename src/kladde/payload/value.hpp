@@ -56,6 +56,15 @@ class ValueReader {
   // Takes one value from bytes that read_root() or read_target() accepted.
   Json take(std::uint32_t type, Encoding encoding, base::ByteCursor& cursor, bool want_json) const;
   std::optional<std::uint64_t> fixed_size(std::uint32_t type) const { return sizes_[type]; }
+  // Whether the target of a pointer of this type is a string, which must be UTF-8.
+  bool is_packed_text(std::uint32_t type) const {
+    if (table_[type].kind != TypeKind::packed) {
+      return false;
+    }
+    const auto& sequence = table_[table_[type].references.front()].references;
+    return !sequence.empty() && table_[sequence.front()].kind == TypeKind::primitive &&
+           table_[sequence.front()].primitive == Primitive::character;
+  }
   // Whether a value of the type can hold pointers, or bytes that no descriptor explains.
   bool may_point(std::uint32_t type) const;
 

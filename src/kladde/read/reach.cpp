@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/read/reach.hpp"
 
-#include <map>
 #include <set>
 
 #include "base/text_coding.hpp"
@@ -36,15 +35,18 @@ class ReachCheck {
       return {};
     }
     const Fingerprint fingerprint = type_fingerprint(*table);
-    if (fingerprint != header_.root_fingerprint) {
+    types_verified_ = fingerprint == header_.root_fingerprint;
+    if (!types_verified_) {
       note(word::fingerprint, "the header's root fingerprint is not that of the schema table, " +
                                   base::to_hex(fingerprint));
     }
     if (!state_.exists(header_.root_allocation)) {
+      if (header_.root_allocation != 0 && types_verified_) {
+        fault(word::dangling, "the root value does not exist");
+      }
       return {};
     }
-    const ValueReader reader(*table);
-    VARVE_TRY(walk(reader));
+    VARVE_TRY(walk(*table));
     compare();
     return {};
   }
@@ -73,7 +75,24 @@ class ReachCheck {
     findings_.add(std::move(finding));
   }
 
-  Result<void> walk(const ValueReader& reader) {
+  // Document::open refuses such a value. Under types that are unverified or partly opaque, the walk
+  // itself may be wrong.
+  void fault(const char* code, std::string message) {
+    if (!types_verified_ || opaque_) {
+      note(code, std::move(message));
+      return;
+    }
+    Finding finding;
+    finding.code = code;
+    finding.unit = "types";
+    finding.message = std::move(message) +
+                      "; the pages are intact, and `varve get --root` shows what can be read";
+    findings_.add(std::move(finding));
+  }
+
+  Result<void> walk(const TypeTable& table) {
+    const ValueReader reader(table);
+    reached_.insert(header_.schema_table);
     std::vector<Target> waiting{{header_.root_allocation, 0, true}};
     std::set<Id> ancestors;
     while (!waiting.empty()) {
@@ -84,8 +103,8 @@ class ReachCheck {
         continue;
       }
       if (!reached_.insert(target.id).second) {
-        if (ancestors.contains(target.id)) {
-          cyclic_.insert(target.id);
+        if (!dangling_.contains(target.id)) {
+          (ancestors.contains(target.id) ? cyclic_ : shared_).insert(target.id);
         }
         continue;
       }
@@ -93,20 +112,16 @@ class ReachCheck {
         dangling_.insert(target.id);
         continue;
       }
-      const auto [leaf, fresh] = points_.try_emplace(target.type, true);
-      if (fresh) {
-        leaf->second = reader.may_point(target.type);
-      }
-      if (!leaf->second && !target.root) {
+      VARVE_ASSIGN(const auto bytes, contents(target.id));
+      if (!bytes) {
+        too_large_ = true;
         continue;
       }
-      VARVE_ASSIGN(const auto bytes, contents(target.id));
-      const auto read = !bytes ? std::unexpected(ValueFault{0, "too large"})
-                        : target.root
+      const auto read = target.root
                             ? reader.read_root(base::as_bytes(*bytes), false)
                             : reader.read_target(target.type, base::as_bytes(*bytes), false);
-      if (!read) {
-        ++unreadable_;
+      if (!read || (reader.is_packed_text(target.type) && !base::is_utf8(*bytes))) {
+        invalid_.insert(target.id);
         continue;
       }
       opaque_ = opaque_ || read->opaque;
@@ -127,25 +142,22 @@ class ReachCheck {
         leaked.push_back(id);
       }
     }
-    if (!dangling_.empty()) {
-      note(word::dangling, std::to_string(dangling_.size()) +
-                               " pointers lead to allocations that do not exist: " +
-                               list(std::vector<Id>(dangling_.begin(), dangling_.end())));
-    }
-    if (!cyclic_.empty()) {
-      note(word::cycle, "pointers lead in a cycle back to these allocations: " +
-                            list(std::vector<Id>(cyclic_.begin(), cyclic_.end())));
-    }
-    if (!leaked.empty() && !opaque_ && unreadable_ == 0) {
+    const auto report = [this](const char* code, const std::set<Id>& ids, const char* what) {
+      if (!ids.empty()) {
+        fault(code, what + list({ids.begin(), ids.end()}));
+      }
+    };
+    report(word::dangling, dangling_, "pointers lead to allocations that do not exist: ");
+    report(word::cycle, cyclic_, "pointers lead in a cycle back to these allocations: ");
+    report(word::shared, shared_, "these allocations have more than one owner: ");
+    report(word::value, invalid_, "these allocations do not match their type descriptors: ");
+    if (too_large_) {
+      note(word::limit, "an allocation exceeds --max-memory, so its value was not checked");
+    } else if (!leaked.empty() && !opaque_ && invalid_.empty()) {
       note(word::leak, std::to_string(leaked.size()) +
                            " allocations are neither reached from the root nor named by the "
                            "header: " +
                            list(leaked));
-    }
-    if (unreadable_ > 0) {
-      note(word::value,
-           std::to_string(unreadable_) +
-               " allocations do not match their type descriptors, so leaks cannot be detected");
     }
   }
 
@@ -165,8 +177,10 @@ class ReachCheck {
   std::set<Id> reached_;
   std::set<Id> dangling_;
   std::set<Id> cyclic_;
-  std::map<std::uint32_t, bool> points_;
-  std::uint64_t unreadable_ = 0;
+  std::set<Id> shared_;
+  std::set<Id> invalid_;
+  bool too_large_ = false;
+  bool types_verified_ = false;
   bool opaque_ = false;
 };
 

@@ -13,8 +13,9 @@ namespace varve::kladde {
 std::vector<Finding> dangling_roots(const World& world, const State& state);
 
 // Compares the live allocations with those that the root value reaches and the header names, and
-// reports notes: allocations nothing reaches, pointers that lead nowhere, a schema table that is
-// none, a fingerprint that is not the table's. Says nothing where the store names no types.
+// reports errors for what Document::open refuses, and notes for allocations that nothing reaches, a
+// malformed schema table and a fingerprint that is not the table's. Says nothing where the store
+// names no types.
 Result<void> check_reach(CheckedPages& pages, const World& world, const State& state,
                          std::uint64_t max_memory_bytes, FindingSink& findings);
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `compact` of a closed Store v2.
+#include "io/join.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
+#include "tay/state/other_epochs.hpp"
 #include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
@@ -20,7 +22,11 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return needs_store_v2(path);
   }
   Manifest next = *candidate.facts.manifest;
-  const std::string old_epoch = epoch_path(next.epoch_id);
+  VARVE_ASSIGN(const auto epochs, candidate.owner.root().open_directory(k_epochs_name));
+  VARVE_ASSIGN(OtherEpochs others,
+               judge_other_epochs(*epochs, {next, candidate.jobs, candidate.facts.totals.records},
+                                  options.budgets));
+  others.obsolete.insert(others.obsolete.begin(), epoch_name(next.epoch_id));
   Compaction done;
   std::string new_epoch(k_epochs_name);
   if (request.dry_run) {
@@ -37,8 +43,25 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   }
   WriteReport report = report_for(request);
   report.actions = {{new_epoch, "write a new epoch", 0, 0},
-                    {std::string(k_current_name), "replace", 0, k_current_bytes},
-                    {old_epoch, "remove", 0, 0}};
+                    {std::string(k_current_name), "replace", 0, k_current_bytes}};
+  std::string warning;
+  const auto warn = [&warning](const std::string& name, std::string_view why) {
+    warning += (warning.empty() ? "" : "; ") + io::join(std::string(k_epochs_name), name);
+    warning += why;
+  };
+  for (const std::string& name : others.obsolete) {
+    if (request.dry_run || !epochs->identity_of(name)) {
+      report.actions.push_back({io::join(std::string(k_epochs_name), name), "remove", 0, 0});
+    } else {
+      warn(name, " could not be removed completely");
+    }
+  }
+  for (const std::string& name : others.kept) {
+    warn(name, " is not removed because it may have records that the current epoch lacks");
+  }
+  if (!warning.empty()) {
+    report.detail.set("warning", warning);
+  }
   report.detail.set("jobs", done.jobs)
       .set("expired_jobs", done.expired_jobs)
       .set("retention", retention_text(retention_of(next)))

@@ -7,8 +7,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "engine/staging_directory.hpp"
-#include "io/join.hpp"
+#include "engine/replace_whole.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/v2_records.hpp"
@@ -82,20 +81,21 @@ Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path
   Manifest manifest;
   manifest.captured_at = wall_clock_ms(*options.environment);
   set_retention(manifest, initialize_with.retention.value_or(k_keep_forever));
-  if (!request.dry_run) {
-    VARVE_ASSIGN(const auto staging,
-                 model::StagingDirectory::create(files, *options.environment, target));
-    constexpr std::string_view k_staged_store = "store";
-    const std::string staged = io::join(staging->path(), k_staged_store);
-    initialize_with.version = 2;
-    initialize_with.store_id = source.facts.store_id;
-    initialize_with.environment = options.environment;
-    initialize_with.initial = &initial;
+  initialize_with.version = 2;
+  initialize_with.store_id = source.facts.store_id;
+  initialize_with.environment = options.environment;
+  initialize_with.initial = &initial;
+  model::Replacement replacement{.target = target, .dry_run = request.dry_run};
+  replacement.build = [&](const std::string& staged) -> Result<void> {
     VARVE_TRY(initialize(files, staged, initialize_with));
+    return {};
+  };
+  replacement.verify = [&](const std::string& staged) -> Result<void> {
     VARVE_ASSIGN(const Candidate made, recovered(files, staged, options, Replayed::nothing));
     manifest = made.facts.manifest.value_or(manifest);
-    VARVE_TRY(staging->publish(k_staged_store));
-  }
+    return {};
+  };
+  VARVE_TRY(model::replace_whole(files, *options.environment, replacement));
   const std::uint64_t kept = retained_jobs(initial.jobs, manifest).size();
   WriteReport report = report_for(request);
   report.actions.push_back({target, "create a Store v2", 0, 0});

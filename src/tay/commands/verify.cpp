@@ -6,6 +6,7 @@
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/read/examine.hpp"
+#include "tay/state/other_epochs.hpp"
 
 namespace varve::tay {
 
@@ -18,6 +19,28 @@ Finding finding_of(const Refusal& refusal, bool memory_limited) {
     finding.code = "limit";
   }
   return finding;
+}
+
+void warn_of_kept_epochs(const Snapshot& snapshot, const Examination& found, const Budgets& budgets,
+                         FindingSink& findings) {
+  const auto is_epoch = [](const std::string& path) { return path.starts_with(k_epochs_name); };
+  // The older epochs of a checkpoint are part of the state, and are not listed as ignored.
+  if (!snapshot.v2 || !snapshot.v2->manifest ||
+      std::ranges::none_of(snapshot.listing.ignored, is_epoch)) {
+    return;
+  }
+  const auto epochs = snapshot.root->open_directory(k_epochs_name);
+  if (!epochs) {
+    return;
+  }
+  const auto others = judge_other_epochs(
+      **epochs, {*snapshot.v2->manifest, found.jobs, found.totals.records}, budgets);
+  // A compaction that ran meanwhile has made a later epoch.
+  if (others && check_still_current(snapshot)) {
+    for (const std::string& name : others->kept) {
+      findings.add(kept_epoch_finding(name));
+    }
+  }
 }
 
 }  // namespace
@@ -45,6 +68,9 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   examine_with.proven = std::move(since.proven);
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   tell_surroundings(snapshot_, false, findings);
+  if (examine_with.replay) {
+    warn_of_kept_epochs(snapshot_, found, budgets_.budgets, findings);
+  }
   const bool replayed =
       all_replayed || (since.replayed && !has_new_records(found.segments, proven));
   if (!replayed) {

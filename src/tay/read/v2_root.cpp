@@ -328,6 +328,8 @@ Result<void> read_epochs(Snapshot& snapshot, V2State& state) {
   return list_other_epochs(snapshot, *epochs, entries, state);
 }
 
+}  // namespace
+
 // An epoch is deleted only after CURRENT has ceased to name it.
 Result<void> check_still_current(const Snapshot& snapshot) {
   const Snapshot::Marker* before = snapshot.marker(k_current_name);
@@ -342,8 +344,6 @@ Result<void> check_still_current(const Snapshot& snapshot) {
   }
   return {};
 }
-
-}  // namespace
 
 Refusal epoch_refusal(const char* word, std::string file, std::string message, Verdict verdict) {
   Refusal out = make_refusal(verdict == Verdict::unknown ? RefusalKind::unsupported_physical

@@ -79,6 +79,11 @@ struct V2State {
 // "e-<id>", and the id of a directory with such a name.
 std::string epoch_name(const Id& id);
 std::optional<Id> epoch_id_of(const io::DirectoryEntry& entry);
+// An epoch that is being written or removed.
+inline bool is_candidate(const io::DirectoryEntry& entry) {
+  return entry.identity.type == io::FileType::directory &&
+         entry.name.starts_with(k_candidate_prefix) && entry.name.ends_with(k_stage_suffix);
+}
 // "epochs/e-<id>"
 std::string epoch_path(const Id& epoch_id);
 
@@ -92,6 +97,9 @@ Result<base::Sha256> sha256_of(const io::File& file, std::uint64_t bytes);
 // the epoch that its remains identify, or the only one. ErrorCode::locked, reason "changed", if a
 // compaction replaced CURRENT meanwhile.
 Result<void> open_epoch(Snapshot& snapshot);
+
+// ErrorCode::locked, reason "changed", if CURRENT is no longer that of the snapshot.
+Result<void> check_still_current(const Snapshot& snapshot);
 
 // Compares the base segments' bytes with the digests in the manifest.
 Result<void> check_base_digests(const Snapshot& snapshot,

@@ -2,29 +2,32 @@
 // Compaction of a Store v2 by its writer (section 21).
 //
 //   step                               after a failure or crash
-//   1. remove abandoned candidates     the old epoch is current
+//   1. remove obsolete epochs          the old epoch is current
 //   2. write and verify a new epoch    the old epoch is current; the writer continues in it
 //   3. stage CURRENT                   the same
 //   4. replace CURRENT, sync the root  either epoch is current; the writer is poisoned
-//   5. remove all other epochs         the new epoch is current; the next compaction finishes this
+//   5. remove the old epoch            the new epoch is current; the next compaction finishes this
 //
-// The old epoch is not sealed or otherwise changed, so a full disk cannot tear it.
-#include <algorithm>
+// The old epoch is not sealed or otherwise changed, so a full disk cannot tear it. Any other epoch
+// with records of its own stays (state/other_epochs.hpp).
 #include <cassert>
+#include <tuple>
 #include <utility>
 
+#include "engine/safe_change.hpp"
 #include "engine/tree_walk.hpp"
+#include "tay/state/other_epochs.hpp"
 #include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
 
 namespace {
 
-template <class Predicate>
-void remove_epochs_if(io::Directory& epochs, Predicate is_obsolete) {
-  for (const auto& entry : epochs.list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (is_obsolete(entry)) {
-      remove_epoch(epochs, entry.name);
+// Those of compactions that were killed.
+void remove_staged_pointers(io::Directory& root) {
+  for (const auto& entry : root.list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.starts_with(k_current_stage_prefix) && entry.name.ends_with(k_stage_suffix)) {
+      std::ignore = root.remove_file(entry.name);
     }
   }
 }
@@ -44,7 +47,13 @@ Result<NewEpoch> LogWriter::compact(const JobTable& jobs, const EpochState& stat
   VARVE_TRY(commit());
   VARVE_TRY(owner_.check());
   VARVE_ASSIGN(const auto epochs, owner_.root().open_directory(k_epochs_name));
-  remove_epochs_if(*epochs, is_candidate);
+  VARVE_ASSIGN(
+      const OtherEpochs others,
+      judge_other_epochs(*epochs, {*manifest_, jobs, written_sequence_ - 1}, options_.budgets));
+  // CURRENT is durable since activation, and these may be what fills the disk.
+  for (const std::string& name : others.obsolete) {
+    remove_epoch(*epochs, name);
+  }
 
   Manifest next;
   next.store_id = manifest_->store_id;
@@ -53,22 +62,36 @@ Result<NewEpoch> LogWriter::compact(const JobTable& jobs, const EpochState& stat
   next.source_frontier =
       written_sequence_ == 1 ? manifest_->source_frontier : written_sequence_ - 1;
   set_retention(next, retention.value_or(retention_of(*manifest_)));
-  VARVE_ASSIGN(NewEpoch made, write_epoch(*epochs, std::move(next), jobs, state, options_,
-                                          {owner_.segments(), name_}));
-  Bytes current;
-  encode_current(made.current, current);
-  auto staged =
-      stage_root_file(owner_.root(), k_current_stage_prefix, current, *options_.environment,
-                      {&owner_.root(), std::string(k_current_name)});
-  if (!staged) {
-    remove_epoch(*epochs, epoch_name(made.current.epoch_id));
-    return std::unexpected(std::move(staged).error());
-  }
-  VARVE_TRY(guarded([&] { return enter_epoch(*staged, made.facts); }));
-  remove_epochs_if(*epochs, [&made](const io::DirectoryEntry& entry) {
-    const std::optional<Id> id = epoch_id_of(entry);
-    return id && *id != made.current.epoch_id;
-  });
+  NewEpoch made;
+  std::optional<io::StagedFile> staged;
+  model::SafeChange change;
+  change.check = [&]() -> Result<std::vector<model::Removal>> {
+    return std::vector<model::Removal>{{epoch_name(manifest_->epoch_id)}};
+  };
+  change.build = [&]() -> Result<void> {  // write_epoch() verifies what it writes
+    VARVE_ASSIGN(made, write_epoch(*epochs, std::move(next), jobs, state, options_,
+                                   {owner_.segments(), name_}));
+    Bytes current;
+    encode_current(made.current, current);
+    VARVE_ASSIGN(
+        io::StagedFile file,
+        stage_root_file(owner_.root(), k_current_stage_prefix, current, *options_.environment,
+                        {&owner_.root(), std::string(k_current_name)}));
+    staged.emplace(std::move(file));
+    return {};
+  };
+  change.discard = [&] {
+    if (!is_zero(made.current.epoch_id)) {
+      remove_epoch(*epochs, epoch_name(made.current.epoch_id));
+    }
+  };
+  change.swap = [&] { return guarded([&] { return enter_epoch(*staged, made.facts); }); };
+  change.remove = [&](const model::Removal& old) -> Result<void> {
+    remove_epoch(*epochs, old.file);
+    return {};
+  };
+  VARVE_TRY(model::apply_change(change, false));
+  remove_staged_pointers(owner_.root());
   return made;
 }
 

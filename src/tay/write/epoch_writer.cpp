@@ -274,7 +274,18 @@ Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view pre
   return staged;
 }
 
-void remove_epoch(io::Directory& epochs, const std::string& name) {
+void remove_epoch(io::Directory& epochs, const std::string& epoch_or_candidate) {
+  // Half an epoch would look like a damaged one with records of its own; half a candidate does not.
+  // An epoch with foreign files gets its name back.
+  std::string name = epoch_or_candidate;
+  if (name.starts_with(k_epoch_prefix)) {
+    const std::string doomed = std::string(k_candidate_prefix) +
+                               name.substr(k_epoch_prefix.size()) + std::string(k_stage_suffix);
+    if (epochs.rename_under_lock(name, doomed)) {
+      name = doomed;
+      std::ignore = epochs.sync();
+    }
+  }
   if (const auto epoch = epochs.open_directory(name)) {
     std::ignore = (*epoch)->remove_file(k_manifest_name);
     std::ignore = (*epoch)->remove_file(k_recovery_name);
@@ -287,7 +298,9 @@ void remove_epoch(io::Directory& epochs, const std::string& name) {
     }
     std::ignore = (*epoch)->remove_directory(k_segments_name);
   }
-  std::ignore = epochs.remove_directory(name);
+  if (!epochs.remove_directory(name) && name != epoch_or_candidate) {
+    std::ignore = epochs.rename_under_lock(name, epoch_or_candidate);
+  }
 }
 
 }  // namespace varve::tay

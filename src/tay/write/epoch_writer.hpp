@@ -62,9 +62,4 @@ Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view pre
 // nothing else is in them. Best effort.
 void remove_epoch(io::Directory& epochs, const std::string& name);
 
-inline bool is_candidate(const io::DirectoryEntry& entry) {
-  return entry.identity.type == io::FileType::directory &&
-         entry.name.starts_with(k_candidate_prefix) && entry.name.ends_with(k_stage_suffix);
-}
-
 }  // namespace varve::tay

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/state/other_epochs.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "tay/state/replay.hpp"
+#include "tay/state/v2_judge.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// Whether the walked base of `manifest` has only jobs that `current` has in the same or a later
+// revision.
+Result<bool> base_is_covered(const io::Directory& directory, const std::vector<Segment>& segments,
+                             const Manifest& manifest, const JobTable& current,
+                             const Budgets& budgets) {
+  JobTable jobs;
+  EpochState state;
+  EpochPlan plan;
+  plan.store_id = manifest.store_id;
+  plan.base_segments = manifest.base_segments.size();
+  plan.availability_frontier = manifest.availability_frontier;
+  V2Judge judge(jobs, state, budgets.event, plan);
+  ReplayOptions options;
+  options.v2 = &judge;
+  options.budgets = budgets;
+  VARVE_ASSIGN(const auto refusals, replay(directory, segments, options, jobs));
+  for (std::uint32_t index = 0; index < jobs.size(); ++index) {
+    const Job& job = jobs.jobs()[index];
+    const Job* const live = current.find(job.id);
+    if (live == nullptr || live->revision < job.revision) {
+      return false;
+    }
+  }
+  return refusals.empty();
+}
+
+Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& name, const Id& id,
+                               const CurrentEpoch& current, const Budgets& budgets) {
+  VARVE_ASSIGN(const auto epoch, epochs.open_directory(name));
+  VARVE_ASSIGN(const auto directory, epoch->open_directory(k_segments_name));
+  VARVE_ASSIGN(auto entries, directory->list());
+  Listing listing;
+  judge_segments(std::move(entries), k_no_limit, listing);
+  std::vector<Segment> segments = segments_of(listing);
+  if (std::ranges::all_of(segments, [](const Segment& s) { return s.bytes() <= k_header_bytes; })) {
+    return true;
+  }
+  LogPassOptions pass;
+  pass.policy = Policy::report;
+  pass.store_id = current.manifest.store_id;
+  VARVE_ASSIGN(const LogPassResult walked, run_log_pass(*directory, segments, pass));
+  const std::uint64_t last = std::ranges::max(segments, {}, &Segment::last_sequence).last_sequence;
+  if (id == current.manifest.source_epoch_id) {
+    return last <= current.manifest.source_frontier;
+  }
+  Snapshot read;
+  Manifest manifest;
+  if (!walked.refusals.empty() ||
+      !read_marker(*epoch, k_manifest_name, {}, k_max_manifest_bytes, read) ||
+      decode_manifest(read.markers.front().bytes, manifest) ||
+      manifest.source_epoch_id != current.manifest.epoch_id ||
+      manifest.source_frontier > current.records || last >= manifest.tail_first_sequence) {
+    return false;
+  }
+  // A restored epoch that was written to since can be as long again, with other jobs.
+  return base_is_covered(*directory, segments, manifest, current.jobs, budgets);
+}
+
+}  // namespace
+
+Result<OtherEpochs> judge_other_epochs(const io::Directory& epochs, const CurrentEpoch& current,
+                                       const Budgets& budgets) {
+  VARVE_ASSIGN(auto entries, epochs.list());
+  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+  OtherEpochs out;
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::optional<Id> id = epoch_id_of(entry);
+    if (is_candidate(entry)) {
+      out.obsolete.push_back(entry.name);
+    } else if (id && *id != current.manifest.epoch_id) {
+      const auto obsolete = is_obsolete_epoch(epochs, entry.name, *id, current, budgets);
+      // What has vanished was being removed.
+      const bool goes = obsolete ? *obsolete : obsolete.error().system_errno == ENOENT;
+      (goes ? out.obsolete : out.kept).push_back(entry.name);
+    }
+  }
+  return out;
+}
+
+Finding kept_epoch_finding(const std::string& name) {
+  Finding finding;
+  finding.severity = Severity::warning;
+  finding.code = "orphan-epoch";
+  finding.file = std::string(k_epochs_name) + '/' + name;
+  finding.unit = "epoch";
+  finding.message =
+      "CURRENT does not name this epoch, but it has records that the current one may lack, as "
+      "after an older backup was copied over the store; compaction keeps it until you remove it";
+  return finding;
+}
+
+}  // namespace varve::tay

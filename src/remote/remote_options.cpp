@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
-#include "base/bytes.hpp"
 #include "base/whole_number.hpp"
+#include "io/secret.hpp"
 #include "remote/remote_view.hpp"
 #include "varve/file_system.hpp"
 
@@ -27,10 +26,7 @@ Result<std::string> read_api_key(const std::string& path) {
     const char* value = std::getenv("VARVE_API_KEY");
     key = value != nullptr ? value : "";
   } else {
-    VARVE_ASSIGN(const auto file, io::posix_file_system().open_file(path, io::OpenMode::read));
-    std::array<std::byte, k_most_key_bytes> bytes{};
-    VARVE_ASSIGN(const std::size_t n, file->read_at(bytes, 0));
-    key = base::as_text(base::ByteSpan(bytes).first(n));
+    VARVE_ASSIGN(key, io::read_secret(io::posix_file_system(), path, k_most_key_bytes));
   }
   while (key.ends_with('\n') || key.ends_with('\r') || key.ends_with(' ')) {
     key.pop_back();

@@ -10,10 +10,10 @@
 #include "arena/commands/salvage_files.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/read/findings.hpp"
+#include "arena/read/later_generations.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/write/log_writer.hpp"
-#include "base/whole_number.hpp"
 #include "engine/salvage_output.hpp"
 #include "io/publish.hpp"
 
@@ -322,19 +322,13 @@ class SalvageWalk {
   std::uint64_t lost_frame_ = 0;
 };
 
-// When a generation was made: the last part of "gen-<pid>-<nanos>".
-std::uint64_t made_ns(const std::string& generation) {
-  const std::string_view name = generation;
-  return base::whole_number<std::uint64_t>(name.substr(name.rfind('-') + 1)).value_or(0);
-}
-
 // The generations from the newest to the oldest, and the arena directory, which is older than all.
 std::vector<std::string> by_age(const StoreMap& map) {
   std::vector<std::string> names;
   for (const Generation& generation : map.generations) {
     names.push_back(generation.name);
   }
-  std::ranges::stable_sort(names, std::greater(), made_ns);
+  std::ranges::stable_sort(names, std::greater(), generation_time_ns);
   if (map.arena_has_segments) {
     names.emplace_back(k_arena_directory);
   }
@@ -458,6 +452,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         VARVE_TRY(walk_log(map, walk, handler));
         if (store) {
           VARVE_TRY(store->finish());
+          VARVE_TRY(renew_key_check(files, map, output->store_path()));
         }
         report.detail.set("generation", map.live_name)
             .set("other_generations", generations_json(map))

@@ -67,6 +67,17 @@ Result<void> write_salvaged_manifest(const StoreMap& map, io::Directory& arena) 
   return {};
 }
 
+Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const std::string& store) {
+  if (!map.key_check_damaged || !map.key) {
+    return {};
+  }
+  VARVE_ASSIGN(const base::Bytes check, seal_envelope(*map.key, base::as_bytes(k_key_check_text),
+                                                      base::as_bytes(k_key_check_name)));
+  VARVE_ASSIGN(const auto directory, files.open_directory(store));
+  return io::publish_bytes(*directory, k_key_check_name, check, io::Replace::no,
+                           io::system_environment());
+}
+
 Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::TreeEntry& entry) {
   using model::Treatment;
   switch (role_of(map, entry)) {
@@ -77,7 +88,8 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
     case EntryRole::schema:
       return Treatment{map.schema ? Treatment::member : Treatment::aside};
     case EntryRole::key:
-      return Treatment{Treatment::member};
+      return Treatment{map.key_check_damaged && entry.name == k_key_check_name ? Treatment::aside
+                                                                               : Treatment::member};
     case EntryRole::pointer:
       return Treatment{map.pointer == map.live_sub ? Treatment::handled : Treatment::aside};
     case EntryRole::manifest: {

@@ -20,4 +20,7 @@ Result<void> write_salvaged_manifest(const StoreMap& map, io::Directory& arena);
 // `map.schema` must be empty unless store.json is intact.
 Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::TreeEntry& entry);
 
+// Gives the new store at `store` a key.check, if the source's is damaged.
+Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const std::string& store);
+
 }  // namespace varve::arena

@@ -11,6 +11,7 @@
 #include "arena/state/state_rows.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "engine/replace_whole.hpp"
 #include "io/join.hpp"
 
 namespace varve::arena {
@@ -341,6 +342,9 @@ std::vector<std::string> find_tenants(io::FileSystem& files, const std::string& 
   const std::string root = path + "/";
   for (const io::DirectoryEntry& entry :
        (*directory)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (model::is_safety_copy(entry.name)) {
+      continue;
+    }
     const std::string tenant = prefix + entry.name;
     const bool has_arena = is_store(root + tenant);
     any_store = any_store || has_arena;

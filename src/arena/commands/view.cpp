@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "arena/read/header_walk.hpp"
+#include "arena/read/key_trial.hpp"
 #include "arena/read/log_walk.hpp"
 #include "engine/verdict_sink.hpp"
 
@@ -12,23 +13,16 @@ namespace varve::arena {
 
 namespace {
 
-Result<Key> key_from_file(io::FileSystem& files, const io::Directory& store,
-                          const std::string& path) {
-  VARVE_ASSIGN(const auto salt, read_small_file(store, k_salt_name));
-  if (!salt) {
-    return fail(ErrorCode::invalid_argument, "decrypt-failed",
-                "the store has no encryption.salt, so it does not use a passphrase");
-  }
-  const io::SplitPath split = io::split_path(path);
-  VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
-  VARVE_ASSIGN(auto passphrase, read_small_file(*directory, split.name));
-  if (!passphrase) {
-    return fail(ErrorCode::invalid_argument, "decrypt-failed", "no such passphrase file", path);
-  }
-  if (passphrase->ends_with('\n')) {
-    passphrase->pop_back();
-  }
-  return derive_key(*passphrase, base::as_bytes(*salt));
+// Every command then reports it, also one that would pass envelopes on without opening them.
+Finding wrong_passphrase(const StoreMap& map) {
+  Finding finding;
+  finding.verdict = Verdict::unknown;
+  finding.code = "decrypt-failed";
+  finding.file = map.store_file(k_salt_name);
+  finding.message =
+      "the passphrase does not decrypt the records; check --passphrase-file, and that this salt "
+      "belongs to the store";
+  return finding;
 }
 
 std::string option(const OpenOptions& options, const std::string& name) {
@@ -44,10 +38,16 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
   MapOptions mapping = MapOptions::of(options.options);
   mapping.geometry = geometry;
   VARVE_ASSIGN(StoreMap map, map_store(files, path, mapping));
-  std::unique_ptr<ArenaView> view(new ArenaView(files, std::move(map), options));
+  std::unique_ptr<ArenaView> view(new ArenaView(files.anchored(), std::move(map), options));
   const std::string passphrase_file = option(options, "passphrase-file");
   if (!passphrase_file.empty() && !view->payloads_.key) {
-    VARVE_ASSIGN(view->payloads_.key, key_from_file(files, *view->map_.store, passphrase_file));
+    VARVE_ASSIGN(const Key key, passphrase_key(files, view->map_, passphrase_file));
+    view->payloads_.key = key;
+    VARVE_ASSIGN(const KeyTrial trial, try_key(view->map_, key));
+    view->payloads_.key_verified = trial == KeyTrial::opens;
+    if (trial == KeyTrial::fails) {
+      view->map_.add(wrong_passphrase(view->map_));
+    }
   }
   return view;
 }

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "arena/read/findings.hpp"
+#include "arena/read/key_trial.hpp"
+#include "arena/read/later_generations.hpp"
 #include "base/checksum.hpp"
 #include "engine/renamed_segments.hpp"
+#include "io/secret.hpp"
 
 namespace varve::arena {
 
@@ -51,21 +54,16 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
   return {};
 }
 
-// Reads a file of key material; nullopt if it is missing. Such files are often links into a secret
-// store, so links are followed. A file that is too long is cut, which every caller rejects.
-Result<std::optional<base::Bytes>> read_secret(io::FileSystem& files, const std::string& path) {
-  constexpr std::size_t k_max_secret_bytes = 256;
-  auto file = files.open_file(path, io::OpenMode::read);
-  if (!file) {
-    if (is_missing(file.error())) {
-      return std::optional<base::Bytes>();
-    }
-    return std::unexpected(std::move(file).error());
+// nullopt if the file is missing. One that is too long is cut, which every caller rejects.
+Result<std::optional<std::string>> read_key_material(io::FileSystem& files,
+                                                     const std::string& path) {
+  constexpr std::size_t k_max_key_material_bytes = 256;
+  auto bytes = io::read_secret(files, path, k_max_key_material_bytes);
+  if (!bytes && is_missing(bytes.error())) {
+    return std::optional<std::string>();
   }
-  base::Bytes bytes(k_max_secret_bytes);
-  VARVE_ASSIGN(const std::size_t size, (*file)->read_at(bytes, 0));
-  bytes.resize(size);
-  return bytes;
+  VARVE_TRY(bytes);
+  return *std::move(bytes);
 }
 
 std::string path_in_store(const StoreMap& map, std::string_view name) {
@@ -87,32 +85,44 @@ Result<void> check_salt(io::FileSystem& files, StoreMap& map) {
 
 Result<void> read_master_key(io::FileSystem& files, const std::string& key_file, StoreMap& map) {
   const std::string key_path = key_file.empty() ? path_in_store(map, k_master_key_name) : key_file;
-  VARVE_ASSIGN(const auto check, read_secret(files, path_in_store(map, k_key_check_name)));
-  if (!check) {
+  VARVE_ASSIGN(const auto check, read_key_material(files, path_in_store(map, k_key_check_name)));
+  VARVE_ASSIGN(const auto bytes, read_key_material(files, key_path));
+  if (!bytes && !key_file.empty()) {
+    return fail_errno(ENOENT, "open", key_file);
+  }
+  if (bytes && bytes->size() == k_key_bytes) {
+    Key key{};
+    std::ranges::copy(base::as_bytes(*bytes), key.begin());
+    if (!check || !opens_key_check(key, base::as_bytes(*check))) {
+      VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
+      map.key_check_damaged = trial == KeyTrial::opens;
+      map.key = map.key_check_damaged ? std::optional(key) : std::nullopt;
+    } else {
+      map.key = key;
+    }
+  }
+  if (map.key_check_damaged) {
+    map.add(
+        damaged_file(check ? "key-mismatch" : "key-missing", map.store_file(k_key_check_name),
+                     std::string(check ? "this file is corrupt" : "this file is missing") +
+                         ", but the key decrypts the records; `varve salvage` writes a new one"));
+  } else if (!check) {
     map.add(damaged_file(
         "key-missing", map.store_file(k_key_check_name),
         "the engine does not open the store without this file; restore it from a backup"));
-  }
-  VARVE_ASSIGN(const auto bytes, read_secret(files, key_path));
-  if (!bytes && !key_file.empty()) {
-    return fail_errno(ENOENT, "open", key_file);
   }
   if (!bytes) {
     map.add(damaged_file("key-missing", map.store_file(k_master_key_name),
                          "the payloads cannot be decrypted without this key; restore it, or pass "
                          "--key-file if it is kept elsewhere"));
   }
-  if (!bytes || !check) {
+  if (map.key || !bytes || !check) {
     return {};
   }
-  Key key{};
-  std::copy_n(bytes->begin(), std::min(bytes->size(), key.size()), key.begin());
-  if (bytes->size() == key.size() && opens_key_check(key, *check)) {
-    map.key = key;
-  } else if (key_file.empty()) {
+  if (key_file.empty()) {
     map.add(damaged_file("key-mismatch", map.store_file(k_master_key_name),
                          "the key does not open key.check: one of them is corrupt or belongs to "
-                         "another store; restore both from a backup"));
+                         "another store; restore both from a backup, or pass --key-file"));
   } else {
     return fail(ErrorCode::invalid_argument, "key-mismatch",
                 "this is not the store's 32-byte key: it does not open key.check", key_file);
@@ -169,6 +179,36 @@ Result<void> read_committed_end(StoreMap& map) {
     map.add(
         note_finding("committed-end-invalid", map.live_prefix + std::string(k_committed_end_name),
                      "the file is unreadable or fails its checksum; the next writer rewrites it"));
+  }
+  return {};
+}
+
+Result<void> report_leftovers(bool by_pointer, StoreMap& map) {
+  constexpr const char* k_orphan = "orphan-generation";
+  std::vector<std::string> later;
+  if (by_pointer && map.live && !std::ranges::all_of(map.generations, &Generation::live)) {
+    VARVE_ASSIGN(later, later_generations(*map.arena, map.live_sub));
+  }
+  for (const Generation& generation : map.generations) {
+    Finding finding = note_finding(k_orphan, map.arena_prefix + generation.name,
+                                   "CURRENT does not name this generation");
+    if (std::ranges::find(later, generation.name) != later.end()) {
+      finding.severity = Severity::warning;
+      finding.message +=
+          ", but it may have records that the live one lacks, as after an older backup was copied "
+          "over the store; --generation reads it, and compaction keeps it until you remove it";
+    }
+    if (!generation.live) {
+      map.add(std::move(finding));
+    }
+  }
+  if (map.pointer_present && map.arena_has_segments && !map.live_sub.empty()) {
+    map.add(note_finding(k_orphan, map.arena_prefix,
+                         "segments from before the first compaction are still here"));
+  }
+  for (const std::string& name : map.abandoned) {
+    map.add(
+        note_finding(k_orphan, map.store_file(name), "left behind by an interrupted compaction"));
   }
   return {};
 }

@@ -21,6 +21,10 @@ Result<void> read_keys(io::FileSystem& files, const std::string& key_file, Store
 // end appear to lie past the log.
 Result<void> read_committed_end(StoreMap& map);
 
+// `orphan-generation` for each log besides the live one: a note, or with `by_pointer` (CURRENT
+// chose the live one) a warning for a later generation.
+Result<void> report_leftovers(bool by_pointer, StoreMap& map);
+
 void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map);
 
 }  // namespace varve::arena

@@ -100,7 +100,7 @@ class Mapper {
     }
     VARVE_TRY(check_sidecars(map_));
     VARVE_TRY(read_keys(files_, options_.key_file, map_));
-    note_leftovers();
+    VARVE_TRY(report_leftovers(options_.generation.empty(), map_));
     return std::move(map_);
   }
 
@@ -396,7 +396,7 @@ class Mapper {
       guess_geometry();
     }
     if (map_.segments.empty()) {
-      if (!map_.fresh() || !map_.store_is_arena || map_.schema_present) {
+      if (!map_.fresh() || !map_.store_is_arena || map_.schema_present || map_.committed_end) {
         missing_segments();
       }
       return;
@@ -422,6 +422,12 @@ class Mapper {
   }
 
   void missing_segments() {
+    if (map_.committed_end > LogPlace{}) {
+      damaged("segments-missing", map_.live_prefix,
+              "there is no segment, but committed_end shows that records were durable; restore "
+              "the store from a backup");
+      return;
+    }
     if (map_.fresh() && map_.manifest) {
       if (!map_.arena_has_segments) {
         note("no-segment", map_.live_prefix, "nothing was ever written to this arena");
@@ -429,22 +435,6 @@ class Mapper {
       return;
     }
     damaged("segments-missing", map_.live_prefix, "there is no segment");
-  }
-
-  void note_leftovers() {
-    for (const Generation& generation : map_.generations) {
-      if (!generation.live) {
-        note("orphan-generation", map_.arena_prefix + generation.name,
-             "CURRENT does not name this generation");
-      }
-    }
-    if (map_.pointer_present && map_.arena_has_segments && !map_.live_sub.empty()) {
-      note("orphan-generation", map_.arena_prefix,
-           "segments from before the first compaction are still here");
-    }
-    for (const std::string& name : map_.abandoned) {
-      note("orphan-generation", map_.store_file(name), "left behind by an interrupted compaction");
-    }
   }
 
   io::FileSystem& files_;

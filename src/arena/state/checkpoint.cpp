@@ -17,7 +17,6 @@ namespace varve::arena {
 namespace {
 
 constexpr std::string_view k_checkpoint_magic{"HMSCKP\0", 7};
-constexpr std::string_view k_sealed_checkpoint_magic = "HMSCKPE";
 constexpr unsigned k_newest_checkpoint = 4;
 
 // Offsets of the header's words.

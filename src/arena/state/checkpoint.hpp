@@ -24,6 +24,7 @@ namespace varve::arena {
 
 inline constexpr std::size_t k_checkpoint_header_bytes = 328;
 inline constexpr std::size_t k_sealed_checkpoint_header_bytes = 40;
+inline constexpr std::string_view k_sealed_checkpoint_magic = "HMSCKPE";
 
 struct Checkpoint {
   struct Section {

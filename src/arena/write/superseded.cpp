@@ -3,6 +3,9 @@
 
 #include <algorithm>
 
+#include "arena/read/later_generations.hpp"
+#include "io/take_after.hpp"
+
 namespace varve::arena {
 
 namespace {
@@ -65,21 +68,44 @@ Result<void> refuse_foreign_files(const io::Directory& live, bool is_generation,
 Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
   Superseded out;
   VARVE_ASSIGN(const auto entries, entries_by_name(*map.arena));
+  VARVE_ASSIGN(const auto later, later_generations(*map.arena, live.empty() ? map.live_sub : live));
+  std::vector<Superseded::Entry> staged_pointers;
   for (const io::DirectoryEntry& entry : entries) {
     const std::string& name = entry.name;
-    if (entry.identity.type == io::FileType::directory && valid_generation_name(name) &&
-        name != live) {
+    if (std::ranges::find(later, name) != later.end()) {
+      out.warning += (out.warning.empty() ? "" : "; ") + map.arena_prefix + name +
+                     " is not removed because it may have records that the live generation lacks";
+    } else if (entry.identity.type == io::FileType::regular &&
+               is_staging_name(name, k_pointer_name)) {
+      staged_pointers.push_back({false, name, false});
+    } else if (entry.identity.type == io::FileType::directory && valid_generation_name(name) &&
+               name != live) {
       VARVE_TRY(add_old_directory(map, {false, name, true}, out));
     } else if (entry.identity.type == io::FileType::regular &&
-               (segment_number(name) || name == k_committed_end_name ||
-                is_staging_name(name, k_pointer_name))) {
+               (segment_number(name) || name == k_committed_end_name)) {
       out.removable.push_back({false, name, false});
     }
   }
   for (const std::string& name : map.abandoned) {
     VARVE_TRY(add_old_directory(map, {true, name, true}, out));
   }
+  // Last, because each identifies its generation as unpublished.
+  out.removable.insert(out.removable.end(), staged_pointers.begin(), staged_pointers.end());
   return out;
+}
+
+Result<void> mark_later_generations(const io::Directory& arena, std::string_view live) {
+  VARVE_ASSIGN(const auto later, later_generations(arena, live));
+  for (const std::string& name : later) {
+    VARVE_ASSIGN(const auto generation, arena.open_directory(name));
+    if (!generation->identity_of(k_keep_marker_name)) {
+      VARVE_ASSIGN(const auto marker,
+                   generation->open_file(k_keep_marker_name, io::OpenMode::create));
+      VARVE_TRY(io::take_after(*marker, *generation, segment_name(0), io::MadeFor::reading));
+    }
+    VARVE_TRY(generation->sync());
+  }
+  return {};
 }
 
 Result<void> remove_log_directory(io::Directory& parent, const std::string& name) {

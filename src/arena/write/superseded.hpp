@@ -32,8 +32,11 @@ struct Superseded {
 };
 
 // The generations other than `live`, the log from before the first generation, and the leftovers of
-// interrupted compactions.
+// interrupted compactions. Later generations stay.
 Result<Superseded> superseded(const StoreMap& map, std::string_view live);
+
+// Durably marks the generations that are later than `live`, before a new one makes them look old.
+Result<void> mark_later_generations(const io::Directory& arena, std::string_view live);
 
 // Removes a directory that contains only the files of a log. Fails if it contains anything else.
 Result<void> remove_log_directory(io::Directory& parent, const std::string& name);

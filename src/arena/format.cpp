@@ -147,10 +147,13 @@ class ArenaFormat final
   bool has_seq() const override { return false; }
   bool has_time() const override { return false; }
   const model::FormatDescriptor& descriptor() const override {
+    static constexpr model::OtherReading k_readings[] = {{"generation"}};
     static const model::FormatDescriptor described{
         .entries = k_entries,
         .log = {.index_column = "frame"},
-        .explain_backup_differences = explain_backup_differences};
+        .explain_backup_differences = explain_backup_differences,
+        .other_readings = k_readings,
+        .outside_key = {k_master_key_name, "key-file"}};
     return described;
   }
   std::string_view key_help() const override {

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/interrupt.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
@@ -103,15 +104,17 @@ Result<std::unique_ptr<StagingDirectory>> StagingDirectory::create(io::FileSyste
 }
 
 StagingDirectory::~StagingDirectory() {
-  if (!settle()) {
-    return;  // the next run needs the note
-  }
-  lock_.reset();  // NFS cannot remove a directory that contains an open file
-  directory_.reset();
-  // The second round catches what a transient error left.
-  for (int round = 0; round < 2 && !name_.empty(); ++round) {
-    remove_tree(*parent_, name_);
-  }
+  base::best_effort([this] {
+    if (!settle()) {
+      return;  // the next run needs the note
+    }
+    lock_.reset();  // NFS cannot remove a directory that contains an open file
+    directory_.reset();
+    // The second round catches what a transient error left.
+    for (int round = 0; round < 2 && !name_.empty(); ++round) {
+      remove_tree(*parent_, name_);
+    }
+  });
   stop_watching(watched_);
 }
 

@@ -63,10 +63,12 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   bool has_time() const override { return false; }
   const model::FormatDescriptor& descriptor() const override {
     static constexpr std::string_view k_state_key[] = {"id"};
+    static constexpr model::OtherReading k_readings[] = {{"dialect", "b"}, {"dialect"}, {"world"}};
     static const model::FormatDescriptor described{
         .may_be_one_file = true,
         .sql = {.queries = {}, .prefix_filters = {}, .state_key = k_state_key},
-        .explain_backup_differences = explain_backup_differences};
+        .explain_backup_differences = explain_backup_differences,
+        .other_readings = k_readings};
     return described;
   }
   std::string_view key_help() const override {

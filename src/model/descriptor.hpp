@@ -6,7 +6,9 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "model/entries.hpp"
 #include "model/log_extent.hpp"
@@ -26,6 +28,18 @@ using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);
 // true.
 using OpenRemoteFiles = std::function<Result<std::unique_ptr<io::FileSystem>>(
     const std::string& url, const OpenOptions& options, std::function<bool()> interrupted)>;
+
+// Another way to read the same files: with `option` set to `value`, or without it if that is empty.
+struct OtherReading {
+  std::string_view option;
+  std::string_view value = {};
+};
+
+// A key `file` of a store that may be kept elsewhere and named by `option`.
+struct OutsideKey {
+  std::string_view file = {};
+  std::string_view option = {};
+};
 
 struct FormatDescriptor {
   // Layout.
@@ -55,6 +69,9 @@ struct FormatDescriptor {
   ExplainDifferences explain_backup_differences = nullptr;
   // Null if the format does not store jobs.
   const JobQueueFormat* job_queue = nullptr;
+  // `salvage --replace` refuses a store that is better in one of these, or lacks only its key.
+  std::span<const OtherReading> other_readings = {};
+  OutsideKey outside_key = {};
 };
 
 }  // namespace varve::model

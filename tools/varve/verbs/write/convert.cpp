@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve convert`: a job store in the latest version of its format.
+#include "engine/staging_directory.hpp"
 #include "model/job_queue_format.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"
@@ -14,6 +15,9 @@ int run_convert(Session& session) {
     return session.report(
         fail(ErrorCode::invalid_argument, "usage", "convert: name the new store with -o DIR")
             .error());
+  }
+  if (!session.has("dry-run")) {
+    model::StagingDirectory::clear_abandoned(session.context().files, output);
   }
   if (const auto free = check_new_path(session.context().files, output); !free) {
     return report(session, free.error());

@@ -7,6 +7,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/salvage_in_place.hpp"
+#include "engine/staging_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "terminal/table.hpp"
@@ -147,6 +148,9 @@ int run_salvage(Session& session) {
     }
     request.max_loss = *max_loss;
   }
+  if (replace) {  // a swap that was killed on NFS may have left the store under another name
+    model::StagingDirectory::clear_abandoned(session.context().files, path);
+  }
   const auto limit = max_findings(session);
   const auto target = locate_target(session, path);
   if (!limit || !target) {
@@ -195,7 +199,8 @@ const Registration k_salvage({
         "saved in lost+found, or reported as left behind. The output appears atomically.\n\n"
         "With --replace, the new store replaces STORE and keeps its owner and mode; the original "
         "is renamed to STORE.before-salvage-TIME. This is refused while a writer has the store "
-        "open.\n\n"
+        "open, for a part of a store, and for a store that is clean in another dialect or with its "
+        "key.\n\n"
         "The files of STORE are never modified. The exit code is the verdict on STORE (0 clean, 1 "
         "torn, 2 damaged, 3 unknown), even if the salvage succeeds, and is 2 if data from a clean "
         "store is set aside. A script therefore cannot mistake a store with gaps for a complete "

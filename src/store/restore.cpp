@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/restore.hpp"
+
+#include <cerrno>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "engine/catalogue_check.hpp"
+#include "engine/replace_whole.hpp"
+#include "engine/staging_directory.hpp"
+#include "engine/store_guard.hpp"
+#include "engine/tree_copy.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/join.hpp"
+#include "store/open.hpp"
+#include "store/output_place.hpp"
+
+namespace varve::store {
+
+namespace {
+
+class Restorer {
+ public:
+  Restorer(std::span<const Format* const> formats, io::FileSystem& files,
+           const RestoreRequest& request)
+      : formats_(formats), files_(files), request_(request) {}
+
+  Result<Restored> run() {
+    VARVE_TRY(find_backup());
+    VARVE_TRY(check_target());
+    // A dry run has no copy to read back, so it hashes the backup.
+    VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run));
+    VARVE_TRY(survey());
+    model::Replacement replacement{
+        .target = request_.target,
+        .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
+        .verb = "restore",
+        .dry_run = request_.write.dry_run};
+    replacement.build = [this](const std::string& staged) { return copy_to(staged); };
+    replacement.verify = [this](const std::string& staged) {
+      return compare_with_catalogue(staged, false);
+    };
+    replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
+      if (!guard_) {
+        return {};
+      }
+      VARVE_TRY(guard_->share_access(staged, {}));
+      return guard_->confirm_unchanged();
+    };
+    io::Environment* const environment = request_.write.environment;
+    auto replaced = model::replace_whole(
+        files_, environment != nullptr ? *environment : io::system_environment(), replacement);
+    if (!replaced) {
+      return std::unexpected(io::explain_full_disk(std::move(replaced).error(), *parent_, bytes_));
+    }
+    return Restored{format_, report(replaced->kept)};
+  }
+
+ private:
+  Result<void> find_backup() {
+    VARVE_TRY(files_.identity_of(request_.backup));
+    directory_ = request_.backup;
+    auto catalogue = model::read_catalogue(files_, directory_);
+    if (const io::SplitPath split = io::split_path(directory_); !catalogue) {
+      directory_ = split.parent;
+      catalogue = model::read_catalogue(files_, directory_);
+      catalogue = catalogue && catalogue->store == split.name ? catalogue : std::nullopt;
+    }
+    if (!catalogue) {
+      return fail(ErrorCode::not_a_store, "catalogue-missing",
+                  "there is no valid backup.json here; name a directory that `varve backup` wrote",
+                  request_.backup);
+    }
+    catalogue_ = *std::move(catalogue);
+    source_ = io::join(directory_, catalogue_.store);
+    format_ = find_format(formats_, catalogue_.format);
+    if (format_ == nullptr) {
+      return fail(ErrorCode::unsupported, "format",
+                  "backup.json names the unknown format '" + catalogue_.format + "'", directory_);
+    }
+    return {};
+  }
+
+  std::unexpected<Error> target_in_the_way(std::string message) const {
+    auto refusal = fail_errno(EEXIST, "create", request_.target);
+    refusal.error().message = std::move(message);
+    return refusal;
+  }
+
+  Result<void> check_target() {
+    const std::string& target = request_.target;
+    VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
+    VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
+    VARVE_TRY(keep_output_outside(formats_, files_, directory_, target));
+    if (!request_.write.dry_run) {
+      model::StagingDirectory::clear_abandoned(files_, target);
+    }
+    const auto old = files_.identity_of(target);
+    if (!old) {
+      return {};  // replace_whole() reports anything but absence
+    }
+    if (old->type == io::FileType::directory) {
+      VARVE_ASSIGN(const auto directory, files_.open_directory(target));
+      VARVE_ASSIGN(const auto entries, directory->list());
+      if (entries.empty()) {
+        return {};
+      }
+    }
+    if (format_->detect(files_, target) == Confidence::none) {
+      return target_in_the_way("this exists and is not a " + catalogue_.format +
+                               " store; move it away, or choose another path");
+    }
+    if (!request_.replace) {
+      return target_in_the_way(
+          "a store is already here; --replace puts the backup in its place and keeps it");
+    }
+    const auto named = parent_->identity_of(io::split_path(target).name);
+    if (!named || !named->same_object(*old)) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "give a path that ends in the store's own name, not in a link or a dot", target);
+    }
+    if (!keep_output_outside({}, files_, target, source_)) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "the backup is inside the store that it would replace; move it out first",
+                  target);
+    }
+    VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
+    guard_.emplace(std::move(guard));
+    return {};
+  }
+
+  Result<void> compare_with_catalogue(const std::string& store, bool quick) const {
+    VARVE_ASSIGN(const auto findings,
+                 model::check_catalogue(files_, store, catalogue_, quick, nullptr));
+    if (findings.empty()) {
+      return {};
+    }
+    const Finding& first = findings.front();
+    return fail(ErrorCode::damaged, first.code,
+                first.message.substr(0, first.message.find(';')) +
+                    ", so nothing was restored; `varve verify` shows whether the backup is damaged "
+                    "or was written to, and in the latter case `varve backup` copies it again",
+                first.file.empty() ? source_ : io::join(source_, first.file));
+  }
+
+  // Everything in the backup's store is copied: the catalogue lists no directories.
+  Result<void> survey() {
+    VARVE_ASSIGN(const io::FileIdentity identity, files_.identity_of(source_));
+    if (identity.type != io::FileType::directory) {
+      survey_.items.push_back({{"", "", catalogue_.store, identity}, model::Treatment::member});
+    } else {
+      VARVE_ASSIGN(root_, files_.open_directory(source_));
+      const auto all = [](const model::TreeEntry&) {
+        return model::Treatment{model::Treatment::member};
+      };
+      VARVE_ASSIGN(survey_, model::survey_tree(*root_, all, model::Unreadable::fail));
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      bytes_ += item.entry.identity.allocated_bytes;
+    }
+    return {};
+  }
+
+  Result<void> copy_to(const std::string& staged) {
+    const io::SplitPath to = io::split_path(staged);
+    VARVE_ASSIGN(const auto home, files_.open_directory(to.parent));
+    model::Omissions omissions;
+    model::TreeCopy tree(*home, omissions);
+    if (root_) {
+      VARVE_TRY(tree.make_directories(to.name));
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      const std::string path = root_ ? io::join(to.name, item.entry.path) : to.name;
+      if (item.entry.is_directory()) {
+        VARVE_TRY(tree.make_directories(path));
+        continue;
+      }
+      const auto file = root_ ? model::open_file_below(*root_, item.entry.path, io::OpenMode::read)
+                              : files_.open_file(source_, io::OpenMode::read);
+      VARVE_TRY(tree.copy(file, model::member_of(item), path));
+    }
+    return tree.sync();
+  }
+
+  WriteReport report(const std::string& kept) const {
+    std::set<std::string_view> listed;
+    for (const model::ListedFile& file : catalogue_.files) {
+      listed.insert(file.path);
+    }
+    WriteReport out;
+    out.dry_run = request_.write.dry_run;
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      if (item.entry.is_file()) {
+        out.actions.push_back(
+            {root_ ? item.entry.path : request_.target,
+             listed.contains(item.entry.path) ? "copy" : "copy (not in catalogue)", 0,
+             item.entry.identity.size_bytes});
+      }
+    }
+    out.detail.set("target", request_.target);
+    if (!kept.empty()) {
+      out.detail.set("original", kept);
+    }
+    model::Omissions{survey_.left_behind, {}}.add_to(out.detail);
+    return out;
+  }
+
+  std::span<const Format* const> formats_;
+  io::FileSystem& files_;
+  const RestoreRequest& request_;
+  std::string directory_;  // of backup.json
+  std::string source_;     // the store in it
+  model::Catalogue catalogue_;
+  const Format* format_ = nullptr;
+  std::unique_ptr<io::Directory> parent_;   // of the target
+  std::optional<model::StoreGuard> guard_;  // of a store that is replaced
+  std::unique_ptr<io::Directory> root_;     // of `source_`; null if that is a file
+  model::TreeSurvey survey_;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
+                         const RestoreRequest& request) {
+  return Restorer(formats, files, request).run();
+}
+
+}  // namespace varve::store

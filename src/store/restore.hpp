@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Makes a store from a backup directory.
+//
+//   1. Check the target, and the presence and length of every file in the catalogue.
+//   2. Copy the store next to the target.
+//   3. Read the copy back and compare its SHA-256 sums with the catalogue.
+//   4. Swap it in (engine/replace_whole.hpp).
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct RestoreRequest {
+  std::string backup;  // the directory with backup.json, or the store in it
+  std::string target;  // absent or an empty directory, unless `replace` is set
+  bool replace = false;
+  WriteRequest write = {};
+};
+
+struct Restored {
+  const Format* format = nullptr;
+  WriteReport report;  // the detail "original" names a store that was replaced and kept
+};
+
+// The backup is only read. Errors: ErrorCode::damaged if it differs from its catalogue; EEXIST if
+// the target is in the way; ErrorCode::locked if a writer has the store to be replaced.
+Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
+                         const RestoreRequest& request);
+
+}  // namespace varve::store

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve restore`: a store from a backup, checked against its catalogue.
+#include "store/restore.hpp"
+
+#include "cli/exit_codes.hpp"
+#include "verbs/write/write_report.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+int run_restore(Session& session) {
+  const Context& context = session.context();
+  store::RestoreRequest request{session.arguments().operands.front(),
+                                session.arguments().value("output"), session.has("replace")};
+  if (request.target.empty()) {
+    return session.report(
+        fail(ErrorCode::invalid_argument, "usage", "restore: name the store with -o STORE")
+            .error());
+  }
+  request.write.environment = &context.environment;
+  request.write.dry_run = session.has("dry-run");
+  const auto restored = store::restore(context.formats, context.files, request);
+  if (!restored) {
+    return session.report(restored.error(), request.backup);
+  }
+  Target target;
+  target.format = restored->format;
+  target.path = request.backup;
+  print_write_report(session, target, restored->report);
+  return k_done;
+}
+
+const Registration k_restore({
+    .name = "restore",
+    .group = Group::write,
+    .order = 6,
+    .summary = "make a store from a backup, checked against its catalogue",
+    .description =
+        "Copies the store in BACKUP to STORE, reads the copy back, and compares it with the "
+        "SHA-256 sums in backup.json. STORE appears only when all of it matches and is durable. It "
+        "must not exist, or be an empty directory.\n\n"
+        "With --replace, the copy replaces an existing store and keeps its owners and modes; the "
+        "old store is renamed to STORE.before-restore-TIME. This is refused while a writer has the "
+        "store open.",
+    .operands = {{"BACKUP", "a directory that `varve backup` wrote"}},
+    .examples = {{"restore copy -o events", "make a new store"},
+                 {"restore copy -o events --replace", "replace a store, and keep the old one"}},
+    .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
+                {"replace", "", "replace an existing store, and keep it next to the new one"}},
+    .shared = k_json_option | k_dry_run_option | k_progress_option,
+    .run = run_restore,
+});
+
+}  // namespace
+
+}  // namespace varve::cli

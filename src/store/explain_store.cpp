@@ -32,7 +32,9 @@ Result<Verdict> StoreExplainer::run(const ExplainRequest& where) {
   }
   if (!where.file.empty() && where.file != io::split_path(target_.path).name) {
     return fail(ErrorCode::invalid_argument, "file",
-                "the store is a single file and has no member " + where.file, target_.path);
+                "the store is a single file and has no member " + where.file +
+                    "; write a position as @OFFSET",
+                target_.path);
   }
   VARVE_TRY(explain_member("", where.offset));
   return verdict_;

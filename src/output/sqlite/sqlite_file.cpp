@@ -122,9 +122,11 @@ struct SqliteFile::Impl {
     return rc == SQLITE_DONE ? Result<void>() : error();
   }
 
+  // A file that is not durable is private to this run, which holds its own lock on it.
   Result<void> open() {
     if (sqlite3_open_v2(request.path.c_str(), &connection,
-                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr) != SQLITE_OK) {
+                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
+                        request.durable ? nullptr : "unix-none") != SQLITE_OK) {
       return error();
     }
     VARVE_TRY(execute(request.durable ? "pragma journal_mode = delete; pragma synchronous = full;"

@@ -73,8 +73,11 @@ Result<void> take_format_option(const Session& session, const std::string& name,
       return {};
     }
   }
-  return usage(name, fmt::format("--{} does not apply to a {} store (only to: {})", name,
-                                 format.name(), offered_by(session, name)));
+  return usage(name, fmt::format("--{} does not apply to a {} store (only to: {}){}", name,
+                                 format.name(), offered_by(session, name),
+                                 name == "from" && format.has_seq()
+                                     ? "; --seq N.. starts at a sequence number"
+                                     : ""));
 }
 
 Result<void> take_log_options(const Session& session, Target& target) {

@@ -58,6 +58,9 @@ std::string unknown_option(const std::string& word, std::span<const Option> opti
   std::string name = word.substr(0, word.find('='));
   name.erase(0, name.find_first_not_of('-'));
   const Option* nearest = nearest_option(name, options);
+  if (nearest == nullptr && lists_word("port host bind address", name)) {
+    nearest = nearest_option("listen", options);
+  }
   return fmt::format("unknown option {}{}", word,
                      nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
 }
@@ -74,8 +77,12 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
                          fmt::format("{} is missing", command.operands[operands.size()].name));
   }
   if (!unlimited && operands.size() > command.operands.size()) {
-    return command_usage(
-        command, fmt::format("unexpected argument '{}'", operands[command.operands.size()]));
+    const std::string& extra = operands[command.operands.size()];
+    const bool has_output = std::ranges::any_of(
+        command.options, [](const Option& option) { return option.short_name == 'o'; });
+    return command_usage(command,
+                         fmt::format("unexpected argument '{}'{}", extra,
+                                     has_output ? "; did you mean -o " + extra + '?' : ""));
   }
   for (std::size_t i = 0; i < operands.size(); ++i) {
     const Operand& operand = command.operands[std::min(i, command.operands.size() - 1)];

@@ -41,7 +41,7 @@ ReadProgress::ReadProgress(Session& session)
       passes_before_(io::read_meter().passes_expected()),
       err_(session.context().error) {
   const std::string& verb = session.command().name;
-  if (!lists_word("state diff sql stats salvage compact backup export", verb) ||
+  if (!lists_word("state diff sql stats salvage compact backup restore export", verb) ||
       session.progress_mode() == terminal::ProgressMode::never) {
     return;
   }

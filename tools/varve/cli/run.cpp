@@ -63,7 +63,13 @@ int print_text(const Context& context, const Command& command, Arguments argumen
 
 std::string unknown_verb(const std::string& word) {
   std::string message = fmt::format("unknown verb '{}'", word);
-  if (const Command* nearest = nearest_command(word)) {
+  if (lists_word("check fsck validate test", word)) {
+    message += "; `varve verify STORE` checks a store";
+  } else if (lists_word("repair fix rescue", word)) {
+    message +=
+        "; `varve verify STORE` says what is wrong, and `varve salvage STORE` shows what can be "
+        "recovered; neither writes";
+  } else if (const Command* nearest = nearest_command(word)) {
     message += fmt::format("; did you mean `varve {}`?", nearest->name);
   }
   return message + " (`varve --help` lists the verbs)";

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "cli/remedy.hpp"
 #include "output/report_json.hpp"
 
 namespace varve::cli {
@@ -61,7 +62,7 @@ int Session::report(const Error& error, const std::string& path, std::optional<i
     full.path = path;
   }
   const int ends_with = code.value_or(exit_code(full));
-  message(full.text());
+  message(error_with_remedy(*this, error, path));
   if (json()) {
     print_json(output::error_json(full, ends_with));
   }

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <charconv>
 #include <span>
+#include <tuple>
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
@@ -38,6 +39,24 @@ std::expected<std::unique_ptr<io::Directory>, OutputError> directory_for(io::Fil
     return std::unexpected(replaceable.error());
   }
   return std::move(*directory);
+}
+
+// Removes the staging files of killed runs. A live run holds the lock of its own.
+void remove_abandoned_outputs(io::Directory& directory, const std::string& prefix) {
+  constexpr std::string_view k_suffix = ".tmp";
+  constexpr std::size_t k_random_digits = 16;
+  for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
+    const std::string_view name = entry.name;
+    if (name.size() != prefix.size() + k_random_digits + k_suffix.size() ||
+        !name.starts_with(prefix) || !name.ends_with(k_suffix) ||
+        !base::from_hex(name.substr(prefix.size(), k_random_digits))) {
+      continue;
+    }
+    const auto file = directory.open_file(name, io::OpenMode::read_write);
+    if (file && (*file)->lock(io::LockKind::exclusive)) {
+      std::ignore = directory.remove_file(name);
+    }
+  }
 }
 
 // The content of a file, empty if there is none or if it is far too large.
@@ -99,11 +118,14 @@ std::expected<std::unique_ptr<StagedOutput>, OutputError> StagedOutput::create(
   if (!directory) {
     return std::unexpected(directory.error());
   }
-  auto file =
-      io::StagedFile::create(**directory, io::staging_name(environment, "." + split.name + "."));
+  const std::string prefix = "." + split.name + ".";
+  remove_abandoned_outputs(**directory, prefix);
+  auto file = io::StagedFile::create(**directory, io::staging_name(environment, prefix));
   if (!file) {
     return std::unexpected(OutputError{file.error(), k_cannot_create});
   }
+  // Where locks do not work, no other run can take this one either.
+  std::ignore = file->file().lock(io::LockKind::exclusive);
   std::unique_ptr<StagedOutput> out(
       new StagedOutput(environment, std::move(*directory), std::move(*file), split, force));
   out->when_interrupted_.emplace(out->path_);

@@ -18,7 +18,12 @@ inline Result<void> read_listen_address(const std::string& option, std::string_v
   if (host.starts_with('[') && host.ends_with(']')) {
     host = host.substr(1, host.size() - 2);
   }
-  VARVE_ASSIGN(const std::uint64_t number, parse_count(option, port));
+  const auto parsed = parse_count(option, port);
+  if (!parsed) {
+    return fail(ErrorCode::invalid_argument, option,
+                "--" + option + " '" + std::string(text) + "': expected PORT or ADDR:PORT");
+  }
+  const std::uint64_t number = *parsed;
   if (number > 65535) {
     return fail(ErrorCode::invalid_argument, option,
                 "--" + option + ": the port must be at most 65535");

@@ -18,6 +18,9 @@ void FindingPrinter::add(Finding finding) {
   if (++seen_ > limit_) {
     return;
   }
+  if (finding.severity == Severity::error && first_error_.empty()) {
+    first_error_ = finding.message;
+  }
   std::string text = fmt::format("{}: {}: {}: {}", store_, place_of(finding),
                                  to_text(finding.severity), finding.code);
   if (!finding.message.empty()) {
@@ -68,7 +71,11 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   session.out().flush();
   findings.finish();
   if (!summary) {
-    return std::unexpected(summary.error());
+    Error error = summary.error();
+    if (!session.json() && findings.has_printed(error)) {
+      error.message = "stopped at the fault above";
+    }
+    return std::unexpected(std::move(error));
   }
   return exit_code(summary->verdict);
 }

@@ -36,7 +36,12 @@ class FindingPrinter final : public FindingSink {
   // The worst of what was found.
   Verdict verdict() const { return verdict_; }
 
+  bool has_printed(const Error& error) const {
+    return !first_error_.empty() && error.message == first_error_;
+  }
+
  private:
+  std::string first_error_;  // its message
   Session& session_;
   std::string store_;
   std::size_t limit_;

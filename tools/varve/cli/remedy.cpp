@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "cli/remedy.hpp"
+
+#include <fmt/format.h>
+
+#include <cerrno>
+
+#include "io/disk_reserve.hpp"
+#include "store/open.hpp"
+#include "verbs/inspect/verify_text.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+std::string command_on(const Session& session, const char* verb, const std::string& store) {
+  return fmt::format("`varve {}{} {}`", verb, carried_options(session, *find_command(verb)),
+                     shell_word(store));
+}
+
+// A rewrite never takes more than the store occupies now.
+std::string space_remedy(const Session& session, const std::string& store) {
+  const Context& context = session.context();
+  const auto found = store::locate(context.formats, context.files, store);
+  if (found) {
+    if (const auto view = found->format->open(context.files, found->path, {})) {
+      if (const auto info = (*view)->info()) {
+        return fmt::format("free up to {} bytes and try again", info->bytes_allocated);
+      }
+    }
+  }
+  return {};
+}
+
+std::string next_step(const Session& session, const Error& error, const std::string& store) {
+  const Command& verb = session.command();
+  const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
+  if (broken && verb.name == "state" && !session.has("partial") &&
+      !error.message.contains("--partial")) {
+    return "--partial folds what is intact";
+  }
+  if (error.message.contains("`varve ") || error.message.contains("--")) {
+    return {};
+  }
+  if (broken && verb.group == Group::write && verb.name != "salvage") {
+    return fmt::format("{} lists the faults, and {} shows what can be recovered",
+                       command_on(session, "verify", store), command_on(session, "salvage", store));
+  }
+  if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
+    return fmt::format("`varve init --format FORMAT {}` creates a store", shell_word(store));
+  }
+  if (io::is_out_of_space(error) && !error.message.contains("; free ") &&
+      lists_word("backup compact convert salvage", verb.name)) {
+    return space_remedy(session, store);
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string error_with_remedy(const Session& session, const Error& error,
+                              const std::string& store) {
+  // An error in an option has nothing to do with the store.
+  if (store.empty() || (error.path.empty() && error.code == ErrorCode::invalid_argument &&
+                        error.message.starts_with("--"))) {
+    return error.text();
+  }
+  Error named = error;
+  named.path = error.path.empty() ? store : error.path;
+  std::string text = named.text();
+  const bool of_content = error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
+                          error.code == ErrorCode::unsupported;
+  if (of_content && !named.path.starts_with(store)) {
+    text = store + ": " + text;
+  }
+  if (of_content && error.code != ErrorCode::unsupported &&
+      lists_word("compact convert recover seal", session.command().name)) {
+    text = session.command().name + " refused: " + text;
+  }
+  const std::string next = next_step(session, error, store);
+  return next.empty() ? text : text + "; " + next;
+}
+
+}  // namespace varve::cli

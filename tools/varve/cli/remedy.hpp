@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Completes an error for a person. The library knows the file and the cause; only the program knows
+// the store as it was named, and which command to run next.
+#pragma once
+
+#include <string>
+
+#include "cli/session.hpp"
+
+namespace varve::cli {
+
+// `store` is the operand that the verb was working on, or empty.
+std::string error_with_remedy(const Session& session, const Error& error, const std::string& store);
+
+}  // namespace varve::cli

@@ -10,6 +10,9 @@ pkg_check_modules(VARVE_XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(VARVE_ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(VARVE_ARGON2 REQUIRED IMPORTED_TARGET libargon2)
 pkg_check_modules(VARVE_SQLITE REQUIRED IMPORTED_TARGET sqlite3)
+# It has neither a CMake nor a pkg-config file in Debian.
+find_path(VARVE_CCTZ_INCLUDE cctz/time_zone.h REQUIRED)
+find_library(VARVE_CCTZ cctz REQUIRED)
 # Headers alone.
 find_path(VARVE_FLATBUFFERS flatbuffers/flatbuffers.h REQUIRED)
 # Headers alone, too: the library is loaded at the first use of an address.

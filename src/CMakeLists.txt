@@ -14,7 +14,7 @@ endif()
 set(varve_libraries
     Threads::Threads ${CMAKE_DL_LIBS} OpenSSL::Crypto simdjson::simdjson fmt::fmt
     PkgConfig::VARVE_ZSTD PkgConfig::VARVE_LZ4 PkgConfig::VARVE_XXHASH PkgConfig::VARVE_ISAL
-    PkgConfig::VARVE_ARGON2
+    PkgConfig::VARVE_ARGON2 "${VARVE_CCTZ}"
     PkgConfig::VARVE_SQLITE)
 
 add_library(varve_objects OBJECT ${varve_sources})
@@ -23,6 +23,8 @@ target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
 target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS})
+set_source_files_properties(tay/state/recurrence.cpp PROPERTIES
+                            INCLUDE_DIRECTORIES "${VARVE_CCTZ_INCLUDE}")
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.

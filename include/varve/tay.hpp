@@ -18,7 +18,9 @@
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
 #include "varve/tay_job.hpp"
+#include "varve/tay_listen.hpp"
 #include "varve/tay_options.hpp"
+#include "varve/tay_schedule.hpp"
 
 namespace varve::tay {
 
@@ -29,10 +31,13 @@ struct JobStoreOptions {
   std::uint64_t rotation_bytes = 67'108'864;
   Budgets budgets;
   InsertionLimits insertion;
-  unsigned threads = 1;                    // of recovery; 0: all cores
-  io::Environment* environment = nullptr;  // clock and randomness; null: the system's
+  unsigned threads = 1;  // of recovery; 0: all cores
+  // Clock and randomness; null: the system's. With any other, no thread of the store watches the
+  // time: call make_due_available() to run schedules and apply the retention.
+  io::Environment* environment = nullptr;
   // open() settles a job that it finds executing as a failed attempt (Failure::died) instead of an
-  // interruption, so that a job which crashes its process is discarded after max_attempts.
+  // interruption, so that a job which crashes its process is discarded after max_attempts. The
+  // same applies to the runs of a worker that disconnects from the socket.
   bool crash_counts_as_attempt = false;
   // A run that lasts JobDefinition::timeout_ms is ended with Outcome::timeout by the next call that
   // may change a job, or by a waiting wait_next(). Its worker is not stopped; its finish() fails
@@ -50,6 +55,7 @@ struct JobStoreOptions {
   std::optional<std::chrono::minutes> retention = std::nullopt;
   // Store v2: compact automatically when the log has grown by this many bytes since the last
   // compaction, and has at least doubled. 0: never. Unset: 32 MiB, or never if no job can expire.
+  // Unless it is 0, a store also compacts itself when jobs have expired or the disk is full.
   std::optional<std::uint64_t> compact_after_bytes = std::nullopt;
 };
 
@@ -66,7 +72,8 @@ struct JobStoreOptions {
 // state does not allow it, or the execution is not its current one), `conflict` (the id is taken by
 // a job of another definition), `invalid_definition`, `job_id`; limit with the word of the budget
 // that is reached (retained_jobs, payload_bytes, sequence_exhausted...). None of these changes
-// anything.
+// anything. Nor does ErrorCode::io with ENOSPC in a store that applies a retention automatically,
+// unless poisoned() is true.
 class JobStore {
  public:
   // Makes a new store in a directory that must not exist, and opens it. With `finish_existing` it
@@ -81,6 +88,11 @@ class JobStore {
   // or limit as recovery refuses it, and nothing was changed then.
   static Result<std::unique_ptr<JobStore>> open(io::FileSystem& files, const std::string& path,
                                                 const JobStoreOptions& options = {});
+  // Opens the store, or creates it if `path` is missing, an empty directory, or what an interrupted
+  // creation left. A directory that holds anything else is refused.
+  static Result<std::unique_ptr<JobStore>> open_or_create(io::FileSystem& files,
+                                                          const std::string& path,
+                                                          const JobStoreOptions& options = {});
   ~JobStore();  // lets go of the lock
   JobStore(const JobStore&) = delete;
   JobStore& operator=(const JobStore&) = delete;
@@ -113,6 +125,12 @@ class JobStore {
   // more of Outcome::worker_failure.
   Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
                          Failure failure = Failure::returned_error);
+  // Store v2: ends the run successfully and stores its result, any JSON value of up to 512 KiB, in
+  // the same record. The result expires with its job. If it is refused, the run continues.
+  Result<JobInfo> complete(const JobId& id, std::uint64_t execution, std::string_view result_json);
+  // The stored result as JSON. If there is none, invalid_argument with the reason `unknown_job`,
+  // `result_not_ready`, `task_failed`, `task_cancelled` or `result_missing`.
+  Result<std::string> result(const JobId& id) const;
   // Of any job that has not ended, running or not.
   Result<JobInfo> cancel(const JobId& id);
   // Makes a job available at once: a retryable one now instead of later, a discarded one anew from
@@ -120,6 +138,20 @@ class JobStore {
   Result<JobInfo> retry(const JobId& id);
   // Makes every scheduled and retryable job available whose time has come; gives their number.
   Result<std::uint64_t> make_due_available();
+
+  // Store v2: makes or replaces the schedule `id` (1 to 128 bytes). The same definition again
+  // changes nothing, so a program can declare its schedules at each start. While the store is open,
+  // a thread of its own inserts one job per due time. Refusal: `invalid_schedule`.
+  Result<ScheduleInfo> schedule(const std::string& id, const ScheduleDefinition& definition);
+  // The jobs that it has inserted stay. Refusal: `unknown_schedule`.
+  Result<ScheduleInfo> cancel_schedule(const std::string& id);
+  Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
+
+  // Lets other processes enqueue and run jobs, with Tay's executor protocol on a Unix socket, until
+  // the store is destroyed. Returns the socket's absolute path. Their runs always have timeouts.
+  Result<std::string> listen(const ListenOptions& options = {});
+  // Why listening has stopped, which happens when the store is poisoned; otherwise unset.
+  std::optional<Error> listener_error() const;
 
   // Batches: one write and one sync for many jobs of one caller. The elements succeed or fail
   // separately, in order, with the errors of the single calls; a crash may keep any prefix.

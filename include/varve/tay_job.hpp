@@ -54,8 +54,9 @@ struct JobDefinition {
   std::optional<std::uint64_t> scheduled_at_ms;  // since 1970; not to start before
 };
 
-// In a Store v2, `revision`, `cycle` and `execution` count the job's own changes from 1, and
-// `available_order` is a counter of its own.
+// In a Store v2, `revision` and `cycle` count the job's own changes from 1, and `available_order`
+// is a counter of its own. No two runs of one id have the same `execution`, even if the id expired
+// in between; once jobs have expired, it may therefore differ from the token in the log.
 struct JobInfo {
   JobId id{};
   JobState state = JobState::scheduled;

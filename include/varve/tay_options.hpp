@@ -31,10 +31,14 @@ struct Budgets {
   std::uint64_t recovery_deadline_ms = 900'000;
   std::uint64_t activation_deadline_ms = 900'000;
   std::uint64_t activation_window_ms = 30'000;  // how long a recovered store may wait for activate
-  // What the live jobs may be charged, in sum. Jobs that have ended are free.
-  std::uint64_t retained_jobs = 100'000;
-  std::uint64_t retained_bytes = 268'435'456;
-  std::uint64_t retained_nodes = 2'000'000;
+  // What the live jobs may be charged in sum, by the rules of the original engine before 2.0. Jobs
+  // that have ended are free. A JobStore applies these to new jobs only, and opens above them.
+  std::uint64_t retained_jobs = k_no_limit;
+  std::uint64_t retained_bytes = k_no_limit;
+  std::uint64_t retained_nodes = k_no_limit;
+  // The memory of the live jobs, above which no job is inserted: about 600 bytes per job, plus its
+  // arguments. It never stops a store from opening.
+  std::uint64_t backlog_bytes = std::uint64_t{1} << 30;
 };
 
 // When an append is acknowledged (section 10).

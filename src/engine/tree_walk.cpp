@@ -8,6 +8,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
+#include "model/job_queue_format.hpp"
 
 namespace varve::model {
 
@@ -56,7 +57,7 @@ class Surveyor {
   }
 
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
-    if (entry.is_file() && entry.name == io::k_reserve_name) {
+    if (entry.is_file() && (entry.name == io::k_reserve_name || entry.name == k_socket_note_name)) {
       return {};  // holds no data, and the copy's writer makes its own
     }
     VARVE_ASSIGN(const Treatment treatment,

@@ -3,13 +3,18 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "model/descriptor.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
+
+// The file in which the owner of a job store names its socket. Readers and copies ignore it.
+inline constexpr std::string_view k_socket_note_name = ".varve-socket";
 
 // A change to one job. Unset fields get the format's defaults.
 struct JobChange {
@@ -25,12 +30,28 @@ struct JobChange {
   std::optional<std::uint64_t> scheduled_at_ms;
 };
 
-// Both calls take the store's lock: ErrorCode::locked while another process owns it.
+// How to serve a store's jobs to other processes.
+struct JobService {
+  std::string socket_path;  // empty: the format's default
+  std::uint32_t socket_mode = 0600;
+  bool crash_counts_as_attempt = false;
+  bool salvage_torn_tail = true;
+  // None may be empty. `log` may be called from another thread, but never by two at once.
+  std::function<void(const std::string& socket_path)> listening;
+  std::function<void(std::string_view sentence)> log;
+  std::function<bool()> stop;  // polled
+};
+
+// Each call takes the store's lock: ErrorCode::locked while another process owns it.
 class JobQueueFormat {
  public:
   virtual ~JobQueueFormat() = default;
 
-  // Makes the change durable. The report's detail has the text members `job_id` and `state`.
+  // Owns the store until `service.stop` returns true or a write fails.
+  virtual Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
+                                  const JobService& service, const WriteRequest& request) const = 0;
+  // Makes the change durable, through the store's owner if one listens. The report's detail has the
+  // text members `job_id` and `state`.
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;

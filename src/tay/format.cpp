@@ -129,6 +129,11 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                               const WriteRequest& request) const override {
     return convert_store(files, path, target, request);
   }
+  Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
+                          const model::JobService& service,
+                          const WriteRequest& request) const override {
+    return tay::serve_jobs(files, path, service, request);
+  }
   Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                  const model::JobChange& change,
                                  const WriteRequest& request) const override {

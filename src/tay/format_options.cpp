@@ -32,20 +32,19 @@ constexpr std::array k_options = {
                "recover append seal compact convert job"},
     OptionSpec{"deadline-ms", "MS", "time limit for recovery (900000)",
                "recover append seal compact convert job"},
-    OptionSpec{"retained-jobs", "N", "maximum live jobs (reading: no limit; else 100000)",
+    OptionSpec{"retained-jobs", "N", "maximum live jobs (no limit)", k_replaying},
+    OptionSpec{"retained-bytes", "BYTES", "maximum bytes charged to live jobs (no limit)",
                k_replaying},
-    OptionSpec{"retained-bytes", "BYTES",
-               "maximum bytes charged to live jobs (reading: no limit; else 268435456)",
-               k_replaying},
-    OptionSpec{"retained-nodes", "N",
-               "maximum nodes charged to live jobs (reading: no limit; else 2000000)", k_replaying},
+    OptionSpec{"retained-nodes", "N", "maximum nodes charged to live jobs (no limit)", k_replaying},
+    OptionSpec{"backlog-bytes", "BYTES", "memory of live jobs above which none is added (1G)",
+               "append job"},
     OptionSpec{"store-id", "HEX", "the new store's id, 32 hex digits (random)", "init"},
     OptionSpec{"format-version", "N", "1 for Store v1 (the default), 2 for Store v2", "init",
                "1 2"},
     OptionSpec{"retention", "TIME",
                "how long a Store v2 keeps a job that has ended: 30m, 24h, 7d or infinity (default: "
                "unchanged; infinity for a new store)",
-               "init compact convert"},
+               "init compact convert job"},
     OptionSpec{"existing", "",
                "accept a directory that is empty or left from an interrupted initialization",
                "init"},
@@ -139,9 +138,8 @@ Result<ReadBudgets> read_budgets(const OptionMap& options) {
                number_option(options, "replay-records", budgets.replay_records));
   VARVE_ASSIGN(budgets.recovery_deadline_ms,
                number_option(options, "deadline-ms", budgets.recovery_deadline_ms));
-  for (const char* name : {"retained-jobs", "retained-bytes", "retained-nodes"}) {
-    out.retained_given = out.retained_given || options.contains(name);
-  }
+  VARVE_ASSIGN(budgets.backlog_bytes,
+               number_option(options, "backlog-bytes", budgets.backlog_bytes));
   VARVE_ASSIGN(budgets.retained_jobs,
                number_option(options, "retained-jobs", budgets.retained_jobs));
   VARVE_ASSIGN(budgets.retained_bytes,

@@ -20,7 +20,6 @@ std::span<const FilterSpec> filter_specs();
 // a reader that keeps no definitions is not bound by them.
 struct ReadBudgets {
   Budgets budgets;
-  bool retained_given = false;  // the retained budgets were asked for: reaching one is an error
 };
 Result<ReadBudgets> read_budgets(const OptionMap& options);
 

@@ -13,7 +13,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"CURRENT", model::EntryKind::metadata},     {"ADOPTION", model::EntryKind::metadata},
     {"RECOVERY", model::EntryKind::metadata},    {".tay-owner.lock", model::EntryKind::lock},
     {".tay-*", model::EntryKind::temporary},     {"lost+found", model::EntryKind::saved},
-    {".varve-reserve", model::EntryKind::saved},
+    {".varve-reserve", model::EntryKind::saved}, {".varve-socket", model::EntryKind::saved},
 };
 
 }  // namespace varve::tay

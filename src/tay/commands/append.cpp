@@ -167,6 +167,16 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
       report.actions.push_back({file, "create", 0, bytes});
     }
   }
+  if (options.version == 1) {
+    report.detail.set("note",
+                      "this is a Store v1, and the original engine opens only Store v2 since "
+                      "release 1.5; --format-version 2 creates one");
+  } else if (options.retention) {
+    report.detail.set("note",
+                      "the original engine ignores a new store's retention and applies its own, "
+                      "24 hours by default; it obeys this one after a job was added and the store "
+                      "compacted");
+  }
   if (request.dry_run) {
     VARVE_TRY(may_initialize(files, path, options));
     return report;

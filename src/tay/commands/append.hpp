@@ -32,6 +32,8 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
 // See model::JobQueueFormat.
 Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path,
                                   const std::string& target, const WriteRequest& request);
+Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
+                        const model::JobService& service, const WriteRequest& request);
 Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                const model::JobChange& change, const WriteRequest& request);
 // Section 17's cold copy under the lock. If another process owns the store, a copy of what was

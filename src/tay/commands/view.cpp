@@ -21,7 +21,6 @@ ExamineRequest View::examine_request(unsigned threads) const {
   ExamineRequest request;
   request.threads = threads;
   request.budgets = budgets_.budgets;
-  request.retained_given = budgets_.retained_given;
   return request;
 }
 

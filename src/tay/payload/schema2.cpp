@@ -47,7 +47,9 @@ void read_schedule_definition(MapFields& record, Schedule& out) {
   if (!in.is_nil("timezone")) {
     read_name(in, "timezone");
   }
-  record.require(in.good() && !in.has_unread());
+  ValueUse use;
+  record.require(in.good() && !in.has_unread() &&
+                 !check_value(bytes, {k_u64_max, k_u64_max, k_u64_max}, &use) && !use.opaque);
   out.definition.assign(bytes.begin(), bytes.end());
 }
 
@@ -92,6 +94,17 @@ void read_job_result(MapFields& in, const EventBudget& budget, Schema2Record& ou
 }
 
 }  // namespace
+
+bool is_member_id(std::string_view text) {
+  return text.size() == 2 * k_id_bytes &&
+         text.find_first_not_of("0123456789abcdef") == std::string_view::npos &&
+         text.find_first_not_of('0') != std::string_view::npos;
+}
+
+bool has_valid_members(const Schedule& schedule) {
+  return (!schedule.active_job_id || is_member_id(*schedule.active_job_id)) &&
+         std::ranges::all_of(schedule.active_job_ids, is_member_id);
+}
 
 std::string_view schema2_name(std::uint8_t type) {
   const std::size_t index = type - k_first_schema2_type;
@@ -180,10 +193,13 @@ void encode_schedule_membership(std::string_view id, const Schedule& schedule, B
 }
 
 void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t at, ByteSpan result,
-                       Bytes& out) {
+                       Bytes& out, std::uint64_t execution_token) {
   ValueWriter map(out);
-  map.map(4);
+  map.map(execution_token != 0 ? 5 : 4);
   map.text("at"), map.integer(at);
+  if (execution_token != 0) {
+    map.text("execution_token"), map.integer(execution_token);
+  }
   map.text("expected_revision"), map.integer(revision);
   map.text("job_id"), map.opaque(job_id);
   map.text("result");

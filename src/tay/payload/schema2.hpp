@@ -46,6 +46,11 @@ struct Schedule {
   friend bool operator==(const Schedule&, const Schedule&) = default;
 };
 
+// Whether the original engine accepts the text as a job's id: 32 lowercase hex digits, not all
+// zero.
+bool is_member_id(std::string_view text);
+bool has_valid_members(const Schedule& schedule);
+
 // One decoded record. The type decides which fields are set. Views point into the payload.
 struct Schema2Record {
   Schema2Type type = Schema2Type::result;
@@ -65,9 +70,10 @@ struct Schema2Record {
 std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
                                          const EventBudget& budget, Schema2Record& out);
 
-// Append the payloads that a base segment holds for a schedule and for a result.
+// Append the payloads that a base segment holds for a schedule and for a result. With an
+// `execution_token`, the result is a record of the type `succeeded`.
 void encode_schedule_membership(std::string_view id, const Schedule& schedule, Bytes& out);
 void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t at, ByteSpan result,
-                       Bytes& out);
+                       Bytes& out, std::uint64_t execution_token = 0);
 
 }  // namespace varve::tay

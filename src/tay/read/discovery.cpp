@@ -8,6 +8,8 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
+#include "io/disk_reserve.hpp"
+#include "model/job_queue_format.hpp"
 #include "tay/read/refusal.hpp"
 
 namespace varve::tay {
@@ -150,6 +152,10 @@ class Judge {
       } else {
         (name == k_store_name ? out_.store : out_.lock) = entry.identity;
       }
+      return true;
+    }
+    if (entry.identity.type == io::FileType::regular &&
+        (name == io::k_reserve_name || name == model::k_socket_note_name)) {
       return true;
     }
     if (!directory && (name == k_store_v2_name || name == k_current_name)) {

@@ -13,7 +13,7 @@ namespace varve::tay {
 
 namespace {
 
-// Section 16's budgets on retained jobs: the format's own engine would keep them in memory.
+// Section 16's budgets on retained jobs, where the caller has set them.
 void judge_retained(const Examination& found, const ExamineRequest& request,
                     const std::function<void(Refusal)>& refuse) {
   const char* limit = exceeded_budget(found.jobs, request.budgets);
@@ -23,14 +23,51 @@ void judge_retained(const Examination& found, const ExamineRequest& request,
   Refusal refusal =
       semantic_refusal(RefusalKind::resource_limit, limit, "the live jobs exceed the budget");
   refusal.unit = "store";
-  if (request.retained_given) {
-    refuse(std::move(refusal));
-    return;
+  refuse(std::move(refusal));
+}
+
+// The default budgets of the original engine: all three in a Store v1, whose last reader is release
+// 1.4, and that of bytes in a Store v2, where results count too unless an index holds them.
+const char* exceeded_engine_budget(const Snapshot& snapshot, const Examination& found) {
+  Budgets engine;
+  engine.retained_bytes = 268'435'456;
+  if (!snapshot.v2) {
+    engine.retained_jobs = 100'000;
+    engine.retained_nodes = 2'000'000;
+  } else if (!snapshot.v2->is_checkpoint()) {
+    engine.retained_bytes -= std::min(engine.retained_bytes, found.epoch.result_bytes());
   }
-  Finding finding = to_finding(refusal);
-  finding.severity = Severity::warning;
-  finding.message = "the live jobs exceed the default budgets of the original engine";
-  if (request.warned) {
+  return engine.retained_bytes == 0 ? "retained_bytes" : exceeded_budget(found.jobs, engine);
+}
+
+// Varve reads and writes such a store, because no record is in doubt.
+void judge_for_engine(const Snapshot& snapshot, const ExamineRequest& request, Examination& out) {
+  const auto report = [&](const Refusal& refusal) {
+    out.engine_refuses = true;
+    request.warned(to_finding(refusal));
+  };
+  const std::string adoption(k_adoption_name);
+  if (snapshot.v2 && snapshot.marker(k_current_name) != nullptr &&
+      std::ranges::count(snapshot.listing.root, adoption, &io::DirectoryEntry::name) != 0) {
+    report(epoch_refusal("leftover_adoption", adoption,
+                         "the original engine refuses a store with this file since release 1.5; "
+                         "if nothing else is reported, the adoption is complete: delete the file"));
+  }
+  if (const std::uint64_t sequence = out.epoch.invalid_member_sequence(); sequence != 0) {
+    Refusal refusal = epoch_refusal(
+        "invalid_schedule_member", epoch_path(snapshot.v2->current.epoch_id),
+        "a schedule names a job by other text than 32 lowercase hex digits, so the original engine "
+        "refuses the store; `varve compact` removes such names");
+    refusal.sequence = sequence;
+    report(refusal);
+  }
+  if (const char* const limit = exceeded_engine_budget(snapshot, out)) {
+    Refusal refusal = semantic_refusal(
+        RefusalKind::resource_limit, limit,
+        "the live jobs and results exceed the default budgets of the original engine");
+    refusal.unit = "store";
+    Finding finding = to_finding(refusal);
+    finding.severity = Severity::warning;
     request.warned(finding);
   }
 }
@@ -139,15 +176,15 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
   if (snapshot.v2 && request.policy == Policy::report) {
     check_base_coordinates(snapshot, out.segments, refuse);
   }
-  if (!request.replay) {
-    return out;
-  }
-  if (!along || !along->complete() || out.first) {
+  if (request.replay && (!along || !along->complete() || out.first)) {
     out.jobs = JobTable(request.keep_values);
     out.epoch = EpochState(request.keep_values);
     VARVE_TRY(replay_by_itself(snapshot, request, refuse, out));
   }
   judge_retained(out, request, refuse);
+  if (request.warned) {
+    judge_for_engine(snapshot, request, out);
+  }
   return out;
 }
 

@@ -18,9 +18,9 @@ struct ExamineRequest {
   bool keep_values = false;  // Store v2: definitions and results stay in memory
   unsigned threads = 1;
   Budgets budgets;
-  bool retained_given = false;                  // see ReadBudgets
   std::function<void(const Refusal&)> refused;  // each refusal, in order; may be empty
-  std::function<void(const Finding&)> warned;   // likewise
+  // Warnings, and what only the original engine would refuse; may be empty.
+  std::function<void(const Finding&)> warned;
   std::function<void(std::uint64_t done)> progress;
   // See LogPassOptions. Replay needs all records: it is off if this is not empty.
   std::vector<ProvenRun> proven;
@@ -38,8 +38,11 @@ struct Examination {
   IndexFiles index_files;
   // The segments of older epochs that the index points into, named by their path below the root.
   std::vector<Segment> older;
+  bool engine_refuses = false;  // see ExamineRequest::warned
 
-  Verdict verdict() const { return first ? first->verdict : Verdict::clean; }
+  Verdict verdict() const {
+    return first ? first->verdict : engine_refuses ? Verdict::damaged : Verdict::clean;
+  }
 };
 
 Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& request);

@@ -44,6 +44,9 @@ void deliver(const std::optional<std::string>& job_id, const JobTable& jobs, Sch
 bool EpochState::apply(const Schema2Record& record, std::uint64_t sequence, SegmentPlace place,
                        ByteSpan payload, JobTable& jobs) {
   if (is_zero(record.job_id)) {
+    if (invalid_member_sequence_ == 0 && !has_valid_members(record.schedule)) {
+      invalid_member_sequence_ = sequence;
+    }
     return apply_to_schedule(record, sequence, jobs);
   }
   const std::optional<std::uint32_t> index = jobs.index_of(record.job_id);
@@ -67,6 +70,26 @@ bool EpochState::apply(const Schema2Record& record, std::uint64_t sequence, Segm
     values_[*index].assign(record.result.begin(), record.result.end());
   }
   return true;
+}
+
+std::uint64_t EpochState::result_bytes() const {
+  std::uint64_t total = 0;
+  for (const StoredResult& result : results_) {
+    total += result.length;
+  }
+  return total;
+}
+
+void EpochState::drop_invalid_members() {
+  for (auto& [id, schedule] : schedules_) {
+    if (!has_valid_members(schedule)) {
+      std::erase_if(schedule.active_job_ids, std::not_fn(is_member_id));
+      if (!is_member_id(schedule.active_job_id.value_or(""))) {
+        schedule.active_job_id.reset();
+      }
+      schedule.membership_complete = false;
+    }
+  }
 }
 
 bool EpochState::apply_to_schedule(const Schema2Record& record, std::uint64_t sequence,
@@ -95,6 +118,8 @@ bool EpochState::apply_to_schedule(const Schema2Record& record, std::uint64_t se
       if (record.type == Schema2Type::schedule_delivered) {
         old->revision = record.expected_revision + 1;
         deliver(next.active_job_id, jobs, *old);
+      } else {
+        old->membership_complete = false;  // the record does not name the job
       }
       return true;
     case Schema2Type::schedule_cancelled:

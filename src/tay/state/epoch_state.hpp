@@ -50,6 +50,11 @@ class EpochState {
     return job < values_.size() ? ByteSpan(values_[job]) : ByteSpan();
   }
   const std::map<std::string, Schedule, std::less<>>& schedules() const { return schedules_; }
+  std::uint64_t result_bytes() const;
+
+  // The first record that names a schedule's job by something other than an id; 0 if none does.
+  std::uint64_t invalid_member_sequence() const { return invalid_member_sequence_; }
+  void drop_invalid_members();
 
   // The last availability order number that was assigned; 0 if none was.
   std::uint64_t last_order() const { return last_order_; }
@@ -60,6 +65,7 @@ class EpochState {
 
   bool keep_results_;
   std::uint64_t last_order_ = 0;
+  std::uint64_t invalid_member_sequence_ = 0;
   std::vector<StoredResult> results_;
   std::vector<Bytes> values_;
   std::map<std::string, Schedule, std::less<>> schedules_;

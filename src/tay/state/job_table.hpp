@@ -96,14 +96,17 @@ struct LiveCharge {
   std::uint64_t jobs = 0;
   std::uint64_t bytes = 0;
   std::uint64_t nodes = 0;
+  std::uint64_t definition_bytes = 0;
 
   void add(const Job& job) {
     ++jobs;
+    definition_bytes += job.definition_length;
     bytes += job.charge_bytes();
     nodes += job.charge_nodes();
   }
   void remove(const Job& job) {
     --jobs;
+    definition_bytes -= job.definition_length;
     bytes -= job.charge_bytes();
     nodes -= job.charge_nodes();
   }

@@ -3,38 +3,45 @@
 
 namespace varve::tay {
 
-std::set<ReadyIndex::Entry>* ReadyIndex::set_of(const Job& job) {
-  switch (job.state) {
-    case JobState::available:
-      if (job.queue >= ready_.size()) {
-        ready_.resize(job.queue + std::size_t{1});
-      }
-      return &ready_[job.queue];
-    case JobState::scheduled:
-    case JobState::retryable:
-      return &waiting_;
-    default:
-      return nullptr;
+template <class Change>
+void ReadyIndex::change_sets(const Job& job, Change change) {
+  const auto change_one = [&change](Sets& sets, std::uint32_t key) {
+    if (key >= sets.size()) {
+      sets.resize(key + std::size_t{1});
+    }
+    change(sets[key]);
+  };
+  if (job.state == JobState::available) {
+    change_one(of_queue_, job.queue);
+    if (by_worker_) {
+      change_one(of_worker_, job.worker);
+    }
+  } else if (job.state == JobState::scheduled || job.state == JobState::retryable) {
+    change(waiting_);
   }
 }
 
 void ReadyIndex::add(const Job& job, std::uint32_t index) {
-  if (std::set<Entry>* set = set_of(job)) {
-    set->insert(entry_of(job, index));
-  }
+  change_sets(job, [&](std::set<Entry>& set) { set.insert(entry_of(job, index)); });
 }
 
 void ReadyIndex::remove(const Job& job, std::uint32_t index) {
-  if (std::set<Entry>* set = set_of(job)) {
-    set->erase(entry_of(job, index));
+  change_sets(job, [&](std::set<Entry>& set) { set.erase(entry_of(job, index)); });
+}
+
+std::optional<std::uint32_t> ReadyIndex::first_of(const Sets& sets, std::uint32_t key) {
+  if (key >= sets.size() || sets[key].empty()) {
+    return std::nullopt;
   }
+  return sets[key].begin()->index;
 }
 
 std::optional<std::uint32_t> ReadyIndex::first_ready(std::uint32_t queue) const {
-  if (queue >= ready_.size() || ready_[queue].empty()) {
-    return std::nullopt;
-  }
-  return ready_[queue].begin()->index;
+  return first_of(of_queue_, queue);
+}
+
+std::optional<std::uint32_t> ReadyIndex::first_ready_of_worker(std::uint32_t worker) const {
+  return first_of(of_worker_, worker);
 }
 
 std::optional<std::uint32_t> ReadyIndex::first_waiting() const {

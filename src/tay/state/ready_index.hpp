@@ -16,11 +16,17 @@ namespace varve::tay {
 // again behind that.
 class ReadyIndex {
  public:
+  // With `by_worker`, available jobs are also indexed by their worker key.
+  explicit ReadyIndex(bool by_worker = false) : by_worker_(by_worker) {}
+  bool by_worker() const { return by_worker_; }
+
   void add(const Job& job, std::uint32_t index);
   void remove(const Job& job, std::uint32_t index);
 
   // The first available job of a queue (its number in the table), however late it becomes eligible.
   std::optional<std::uint32_t> first_ready(std::uint32_t queue) const;
+  // The same among the jobs of one worker key, in all queues.
+  std::optional<std::uint32_t> first_ready_of_worker(std::uint32_t worker) const;
   // The scheduled or retryable job that becomes due first.
   std::optional<std::uint32_t> first_waiting() const;
 
@@ -35,9 +41,14 @@ class ReadyIndex {
   static Entry entry_of(const Job& job, std::uint32_t index) {
     return {job.eligible_at, job.available_sequence, job.id, index};
   }
-  std::set<Entry>* set_of(const Job& job);
+  using Sets = std::vector<std::set<Entry>>;  // by the number of a key
+  template <class Change>
+  void change_sets(const Job& job, Change change);
+  static std::optional<std::uint32_t> first_of(const Sets& sets, std::uint32_t key);
 
-  std::vector<std::set<Entry>> ready_;  // by queue
+  bool by_worker_;
+  Sets of_queue_;
+  Sets of_worker_;
   std::set<Entry> waiting_;
 };
 

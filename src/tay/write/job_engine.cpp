@@ -6,8 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "base/text_coding.hpp"
 #include "tay/payload/v2_records.hpp"
-#include "tay/write/epoch_writer.hpp"
+#include "tay/payload/value_json.hpp"
 
 namespace varve::tay {
 
@@ -15,17 +16,11 @@ namespace {
 
 // Waiting bytes after which a long run of events is written before it goes on.
 constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
+// Of a result's JSON text, so that a reply with it fits in a frame.
+constexpr std::size_t k_max_result_bytes = std::size_t{512} << 10;
 
 std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
-}
-
-std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_t wanted,
-                             const char* message) {
-  auto out = fail(ErrorCode::limit, word, message);
-  out.error().expected = Number::decimal(limit);
-  out.error().actual = Number::decimal(wanted);
-  return out;
 }
 
 std::unexpected<Error> illegal(const Event& event, const Job* job) {
@@ -59,25 +54,66 @@ JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& lim
       epoch_(std::move(epoch)),
       writer_(std::move(writer)),
       limits_(limits) {
-  index_ready_jobs();
+  if (writer_.manifest() && writer_.manifest()->source_epoch_id) {
+    first_uses_.emplace();
+  }
+  index_jobs();
 }
 
-void JobEngine::index_ready_jobs() {
-  ready_ = ReadyIndex();
+void JobEngine::index_jobs() {
+  ready_ = ReadyIndex(ready_.by_worker());
+  first_end_ms_ = k_nil;
   for (Index i = 0; i < jobs_->size(); ++i) {
     ready_.add(job(i), i);
+    first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
   }
+}
+
+// A Store v2 numbers the runs of each job alike, and an id is free again once its job has expired.
+// The time of insertion, which then is at least a minute later, distinguishes the two jobs.
+std::uint64_t JobEngine::run_name(const Job& job) const {
+  const bool is_first_use = !first_uses_ || std::ranges::binary_search(*first_uses_, job.id);
+  return job.execution == 0 || is_first_use ? job.execution
+                                            : job.inserted_at * 1000 + job.execution;
+}
+
+// The table of a new epoch is sorted by id.
+void JobEngine::note_expiry() {
+  std::vector<Id> kept;
+  for (Index i = 0; i < jobs_->size(); ++i) {
+    if (!first_uses_ || std::ranges::binary_search(*first_uses_, job(i).id)) {
+      kept.push_back(job(i).id);
+    }
+  }
+  assert(std::ranges::is_sorted(kept));
+  first_uses_ = std::move(kept);
+}
+
+bool JobEngine::is_current_run(Index index, std::uint64_t execution) const {
+  const Job& one = job(index);
+  return one.state == JobState::executing && execution == run_name(one);
 }
 
 JobCopy JobEngine::copy(Index index) const {
   const Job& one = job(index);
-  return {one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
+  JobCopy out{one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
+  out.job.execution = run_name(one);
+  return out;
+}
+
+Id JobEngine::new_id() const {
+  Id id{};
+  while (is_zero(id)) {
+    writer_.options().environment->random(id);
+  }
+  return id;
 }
 
 std::uint64_t JobEngine::now_ms() const { return wall_clock_ms(*writer_.options().environment); }
 
 std::uint64_t JobEngine::elapsed_ms() {
-  const std::uint64_t now = now_ms();
+  const auto now =
+      static_cast<std::uint64_t>(writer_.options().environment->monotonic_ns()) / 1'000'000;
   elapsed_ms_ += now - std::min(now, last_clock_ms_);
   last_clock_ms_ = now;
   return elapsed_ms_;
@@ -111,6 +147,24 @@ Result<std::optional<JobEngine::Index>> JobEngine::find(const Id& id) const {
   return jobs_->index_of(id);
 }
 
+Result<JobEngine::Index> JobEngine::require(const Id& id) const {
+  VARVE_ASSIGN(const auto index, find(id));
+  if (!index) {
+    return bad_call("unknown_job", "the store has no job " + base::to_hex(id));
+  }
+  return *index;
+}
+
+Result<void> JobEngine::require_store_v2(std::string_view what) const {
+  if (writer_.manifest()) {
+    return {};
+  }
+  return fail(ErrorCode::unsupported, "not_offered",
+              "a Store v1 cannot store " + std::string(what) +
+                  "; `varve convert` copies it into a Store v2",
+              writer_.owner().path());
+}
+
 std::uint64_t JobEngine::order_for(const Event& event) const {
   return makes_available(event) ? epoch_.last_order() + 1 : 0;
 }
@@ -142,6 +196,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
              job(*before).state == JobState::discarded) {
     VARVE_TRY(check_retained(job(*before)));
   }
+  VARVE_TRY(claim_space(planned, !before));
   if (before) {
     ready_.remove(job(*before), *before);
   }
@@ -154,6 +209,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
     return illegal(event, before ? &job(index) : nullptr);
   }
   forget_deadline(event.job_id);
+  first_end_ms_ = std::min(first_end_ms_, job(index).terminal_at);
   epoch_.set_last_order(std::max(epoch_.last_order(), place.order));
   auto added = writer_.add(is_v2 ? k_type_mutation : static_cast<std::uint8_t>(event.type),
                            k_event_schema, payload);
@@ -164,26 +220,22 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
 Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payload) {
   assert(writer_.manifest());
   VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  if (!has_valid_members(record.schedule)) {
+    return bad_call("invalid_event",
+                    "a schedule's job ids must be 32 lowercase hex digits, not all zero; the "
+                    "original engine would refuse the store");
+  }
+  VARVE_TRY(claim_space(planned, false));
   // Such a record never changes a waiting or available job, so the ready index stays as it is.
   if (!epoch_.apply(record, planned.sequence, {}, payload, *jobs_)) {
     return bad_call("invalid_transition",
                     "the state or revision of its job or schedule does not allow the record");
   }
-  forget_deadline(record.job_id);
+  if (const Job* const ended = jobs_->find(record.job_id)) {
+    forget_deadline(record.job_id);
+    first_end_ms_ = std::min(first_end_ms_, ended->terminal_at);
+  }
   return writer_.add(static_cast<std::uint8_t>(record.type), k_schema2, payload);
-}
-
-Result<Compaction> JobEngine::compact(std::optional<std::chrono::minutes> retention) {
-  Compaction out;
-  out.bytes_before = writer_.history_bytes();
-  VARVE_ASSIGN(NewEpoch made, writer_.compact(*jobs_, epoch_, retention));
-  out.jobs = made.jobs.size();
-  out.expired_jobs = jobs_->size() - made.jobs.size();
-  out.bytes_after = writer_.history_bytes();
-  jobs_ = std::make_shared<JobTable>(std::move(made.jobs));
-  epoch_ = std::move(made.state);
-  index_ready_jobs();
-  return out;
 }
 
 // Fills in what all events but the first have alike.
@@ -200,53 +252,6 @@ Result<void> JobEngine::emit(Event& event, const Job& job) {
 
 std::uint64_t JobEngine::executing() const {
   return jobs_->states()[static_cast<std::size_t>(JobState::executing)];
-}
-
-// Whether the budgets allow one more live job.
-Result<void> JobEngine::check_retained(const Job& added) const {
-  const Budgets& budgets = writer_.options().budgets;
-  LiveCharge live = jobs_->live();
-  live.add(added);
-  if (live.jobs > budgets.retained_jobs) {
-    return above("retained_jobs", budgets.retained_jobs, live.jobs,
-                 "too many live jobs; let some finish or raise the budget (--retained-jobs)");
-  }
-  if (live.bytes > budgets.retained_bytes) {
-    return above("retained_bytes", budgets.retained_bytes, live.bytes,
-                 "the live jobs are too large; let some finish or raise the budget "
-                 "(--retained-bytes)");
-  }
-  if (live.nodes > budgets.retained_nodes) {
-    return above("retained_nodes", budgets.retained_nodes, live.nodes,
-                 "the live jobs have too many nodes; let some finish or raise the budget "
-                 "(--retained-nodes)");
-  }
-  return {};
-}
-
-// Section 16: what a new job may cost.
-Result<void> JobEngine::check_insertion(const Event& event, std::size_t payload_bytes) const {
-  const Budgets& budgets = writer_.options().budgets;
-  const std::uint32_t most = std::min(limits_.payload_bytes, budgets.payload_bytes);
-  if (payload_bytes > most) {
-    return above("payload_bytes", most, payload_bytes, "the payload is too large");
-  }
-  if (event.definition.args.size() > limits_.args_bytes) {
-    return above("args_bytes", limits_.args_bytes, event.definition.args.size(),
-                 "the arguments are too large");
-  }
-  VARVE_ASSIGN(const RecordPlace place, writer_.plan(payload_bytes));
-  if (place.segment_id > limits_.history_segments) {
-    return above("history_segments", limits_.history_segments, place.segment_id,
-                 "the history would have too many segments");
-  }
-  const std::uint64_t history =
-      writer_.history_bytes() + place.frame_bytes + k_settlement_reserve_bytes * executing();
-  if (history > limits_.history_bytes) {
-    return above("history_bytes", limits_.history_bytes, history,
-                 "the history would exceed its size limit");
-  }
-  return {};
 }
 
 NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
@@ -289,8 +294,8 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
     }
     return Insertion{*existing, true};
   }
-  VARVE_TRY(wanted.refusal);
-  VARVE_TRY(check_insertion(wanted.event, wanted.payload.size()));
+  VARVE_TRY(check_size(wanted));
+  VARVE_TRY(check_history(wanted.payload.size()));
   VARVE_TRY(take(wanted.event, wanted.payload));
   return Insertion{static_cast<Index>(jobs_->size() - 1), false};
 }
@@ -316,34 +321,51 @@ Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view q
   return queue ? ready_.first_ready(*queue) : std::nullopt;
 }
 
+std::optional<JobEngine::Index> JobEngine::first_ready_for(const std::set<std::string>& workers) {
+  if (!ready_.by_worker()) {
+    ready_ = ReadyIndex(true);
+    index_jobs();
+  }
+  const auto rank = [this](Index index) {
+    return std::pair(job(index).eligible_at, job(index).available_sequence);
+  };
+  std::optional<Index> best;
+  for (const std::string& key : workers) {
+    const auto worker = jobs_->text_index(key);
+    const auto first = worker ? ready_.first_ready_of_worker(*worker) : std::nullopt;
+    if (first && (!best || rank(*first) < rank(*best))) {
+      best = first;
+    }
+  }
+  return best;
+}
+
 std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
   const auto queue = jobs_->text_index(queue_key);
-  if (queue && ready_.first_ready(*queue)) {
-    return 0;
-  }
-  std::optional<std::uint64_t> idle;
-  const auto consider = [&idle](std::uint64_t time, std::uint64_t now) {
-    idle = std::min(idle.value_or(k_u64_max), time - std::min(time, now));
+  return queue && ready_.first_ready(*queue) ? 0 : idle_ms();
+}
+
+std::optional<std::uint64_t> JobEngine::idle_ms() {
+  const auto until = [](std::uint64_t time, std::uint64_t now) {
+    return time - std::min(time, now);
   };
+  std::optional<std::uint64_t> idle;
   if (const auto first = ready_.first_waiting()) {
-    consider(job(*first).eligible_at, now_ms());
+    idle = until(job(*first).eligible_at, now_ms());
   }
-  if (!deadlines_.empty()) {
-    consider(deadlines_.begin()->first, elapsed_ms());
-  }
-  return idle;
+  return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
 }
 
 Result<void> JobEngine::expire_overdue() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
     // An executing job never expires, so it is still in the table.
     const Index index = jobs_->index_of(deadlines_.begin()->second).value();
-    VARVE_TRY(finish(index, job(index).execution, Outcome::timeout, {}));
+    VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, {}));
   }
   return {};
 }
 
-Result<void> JobEngine::start(Index index) {
+Result<void> JobEngine::start(Index index, bool timed) {
   Event event;
   event.type = EventType::started;
   event.at = now_ms();
@@ -354,7 +376,7 @@ Result<void> JobEngine::start(Index index) {
   event.attempt = std::max(job(index).next_attempt, 1U);
   event.token = job(index).cycle;
   VARVE_TRY(emit(event, job(index)));
-  if (!enforce_timeouts_) {
+  if (!enforce_timeouts_ && !timed) {
     return {};
   }
   if (const auto definition =
@@ -371,11 +393,11 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
   const Job& now = job(index);
   Event event;
   event.type = EventType::finished;
-  if (now.state != JobState::executing || execution != now.execution) {
+  if (!is_current_run(index, execution)) {
     return illegal(event, &now);
   }
   event.at = now_ms();
-  event.token = execution;
+  event.token = now.execution;
   event.outcome = static_cast<std::uint8_t>(outcome);
   event.diagnostic = diagnostic_of(outcome, failure);
   if (outcome == Outcome::success) {
@@ -394,7 +416,51 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
   return emit(event, now);
 }
 
+Result<void> JobEngine::complete(Index index, std::uint64_t execution, ByteSpan result) {
+  VARVE_TRY(require_store_v2("results"));
+  const Job& now = job(index);
+  if (!is_current_run(index, execution)) {
+    Event event;
+    event.type = EventType::finished;
+    return illegal(event, &now);
+  }
+  EventBudget budget = writer_.options().budgets.event;
+  budget.depth = std::min(budget.depth, limits_.depth + 1);
+  Bytes payload;
+  encode_job_result(now.id, now.revision, now_ms(), result, payload, now.execution);
+  Schema2Record record;
+  if (decode_schema2(Schema2Type::succeeded, payload, budget, record) ||
+      value_json(result).size() > k_max_result_bytes) {
+    return fail(ErrorCode::limit, "result_bytes",
+                "the result is too large: the limits are 512 KiB of JSON, " +
+                    std::to_string(budget.nodes) + " values and a depth of " +
+                    std::to_string(budget.depth - 1));
+  }
+  VARVE_TRY(take(record, payload));
+  return {};
+}
+
+Result<std::string> JobEngine::result_json(Index index) const {
+  switch (const JobState state = job(index).state) {
+    case JobState::completed:
+      if (const ByteSpan value = epoch_.result_value(index); !value.empty()) {
+        return value_json(value);
+      }
+      return bad_call("result_missing", "the job completed without a stored result");
+    case JobState::discarded:
+      return bad_call("task_failed", "the job failed its last attempt");
+    case JobState::cancelled:
+      return bad_call("task_cancelled", "the job was cancelled");
+    default:
+      return bad_call("result_not_ready", "the job is " + std::string(to_text(state)));
+  }
+}
+
 Result<void> JobEngine::cancel(Index index) {
+  if (const JobState state = job(index).state; is_terminal(state)) {
+    return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
+                                              "; a job that has ended cannot be cancelled");
+  }
   Event event;
   event.type = EventType::cancelled;
   event.at = now_ms();
@@ -403,6 +469,11 @@ Result<void> JobEngine::cancel(Index index) {
 }
 
 Result<void> JobEngine::retry(Index index) {
+  if (const JobState state = job(index).state;
+      state != JobState::retryable && state != JobState::discarded) {
+    return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
+                                              "; only a retryable or discarded job can be retried");
+  }
   Event event;
   event.type = EventType::retried;
   event.at = now_ms();
@@ -411,20 +482,17 @@ Result<void> JobEngine::retry(Index index) {
   return emit(event, job(index));
 }
 
-Result<std::uint64_t> JobEngine::settle(bool as_failure) {
+Result<void> JobEngine::settle(bool as_failure) {
   const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
-  std::uint64_t count = 0;
   for (Index i = 0; i < jobs_->size(); ++i) {
     if (job(i).state == JobState::executing) {
-      VARVE_TRY(finish(i, job(i).execution, outcome, Failure::died));
-      ++count;
+      VARVE_TRY(finish(i, run_name(job(i)), outcome, Failure::died));
       if (writer_.waiting_bytes() > k_settle_bytes) {
         VARVE_TRY(writer_.commit());
       }
     }
   }
-  VARVE_TRY(writer_.commit());
-  return count;
+  return writer_.commit();
 }
 
 }  // namespace varve::tay

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "tay/payload/value_json.hpp"
 #include "tay/write/job_store_impl.hpp"
 
 namespace varve::tay {
@@ -25,6 +26,15 @@ Result<void> JobStore::Impl::submit(std::span<JobOperation> operations) {
   return queue.submit(operations);
 }
 
+Result<void> JobStore::Impl::transact(const std::function<void()>& step, bool by_listener) {
+  JobOperation operation;
+  operation.kind = JobOperation::Kind::call;
+  operation.step = &step;
+  operation.by_listener = by_listener;
+  VARVE_TRY(submit({&operation, 1}));
+  return operation.refusal;
+}
+
 Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
   return change([&] {
     const std::uint64_t before = engine.writer().next_sequence();
@@ -35,34 +45,12 @@ Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
     }
     if (has_news || !guard.usable()) {
       changed.notify_all();
+      if (listener && !std::ranges::all_of(batch, &JobOperation::by_listener)) {
+        listener->wake();
+      }
     }
     return done;
   });
-}
-
-// Waiting until the tail is as large as the base bounds the rewritten bytes per appended byte.
-void JobStore::Impl::plan_compaction(std::uint64_t from_bytes) {
-  const std::uint64_t growth = std::max(compact_after_bytes, engine.writer().base_bytes());
-  compact_at_bytes = compact_after_bytes == 0
-                         ? k_no_limit
-                         : from_bytes + std::min(growth, k_no_limit - from_bytes);
-}
-
-Result<Compaction> JobStore::Impl::compact() {
-  auto done = engine.compact(retention);
-  plan_compaction(engine.writer().history_bytes());
-  compaction_error = done ? std::nullopt : std::optional(done.error());
-  if (!done) {
-    changed.notify_all();  // the writer may be poisoned
-  }
-  return done;
-}
-
-// The batch is already committed, so a failure here is not its callers' error.
-void JobStore::Impl::compact_if_due() {
-  if (engine.writer().history_bytes() >= compact_at_bytes && !engine.writer().poison()) {
-    std::ignore = compact();
-  }
 }
 
 bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
@@ -83,7 +71,8 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
     if (!guard.usable()) {
       return true;
     }
-    const std::optional<std::uint64_t> idle = engine.idle_ms(queue_key);
+    const std::optional<std::uint64_t> idle =
+        sooner(engine.idle_ms(queue_key), scheduler.idle_ms());
     if (idle == 0U || engine.writer().poison()) {
       return true;
     }
@@ -96,7 +85,7 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
 Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
   LogWriter& writer = engine.writer();
   for (JobOperation* operation : batch) {
-    operation->refusal = perform(*operation);
+    operation->refusal = engine.with_space([&] { return perform(*operation); });
     if (writer.waiting_bytes() > k_part_bytes) {
       VARVE_TRY(writer.commit());
     }
@@ -106,6 +95,10 @@ Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
 
 Result<void> JobStore::Impl::perform(JobOperation& operation) {
   VARVE_TRY(check_poison());
+  if (operation.kind == JobOperation::Kind::call) {
+    (*operation.step)();
+    return {};
+  }
   VARVE_TRY(engine.expire_overdue());
   switch (operation.kind) {
     case JobOperation::Kind::insert: {
@@ -115,22 +108,21 @@ Result<void> JobStore::Impl::perform(JobOperation& operation) {
       return {};
     }
     case JobOperation::Kind::make_due_available: {
+      tend();
       VARVE_ASSIGN(operation.count, engine.make_due_available());
       return {};
     }
     case JobOperation::Kind::next_ready:
     case JobOperation::Kind::start_next: {
+      scheduler.run_due();
       VARVE_ASSIGN(const auto first, engine.next_ready(operation.queue_key));
       return first ? perform_on(operation, *first) : Result<void>();
     }
     default:
       break;
   }
-  VARVE_ASSIGN(const auto index, engine.find(operation.id));
-  if (!index) {
-    return fail(ErrorCode::invalid_argument, "unknown_job", "there is no job with this id");
-  }
-  return perform_on(operation, *index);
+  VARVE_ASSIGN(const JobEngine::Index index, engine.require(operation.id));
+  return perform_on(operation, index);
 }
 
 Result<void> JobStore::Impl::perform_on(JobOperation& operation, JobEngine::Index index) {
@@ -174,13 +166,7 @@ Result<std::optional<JobInfo>> JobStore::Impl::submit_for_queue(JobOperation::Ki
 JobStore::JobStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 JobStore::~JobStore() { impl_->guard.leak_if_inherited(impl_); }
 
-JobId JobStore::new_id() {
-  JobId id{};
-  while (is_zero(id)) {
-    impl_->engine.writer().options().environment->random(id);
-  }
-  return id;
-}
+JobId JobStore::new_id() { return impl_->engine.new_id(); }
 
 Result<JobStore::Insertion> JobStore::insert(const JobId& id, const JobDefinition& definition) {
   VARVE_ASSIGN(const Bytes bytes, encode_job_definition(definition));
@@ -305,6 +291,29 @@ Result<JobInfo> JobStore::finish(const JobId& id, std::uint64_t execution, Outco
   operation.outcome = outcome;
   operation.failure = failure;
   return impl_->submit_for_job(std::move(operation));
+}
+
+Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
+                                   std::string_view result_json) {
+  Bytes result;
+  if (const auto encoded = encode_json(result_json, false, result); !encoded) {
+    return fail(ErrorCode::invalid_argument, "invalid_result", encoded.error().message);
+  }
+  JobEngine& engine = impl_->engine;
+  const auto step = [&]() -> Result<JobCopy> {
+    VARVE_TRY(engine.expire_overdue());
+    VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
+    VARVE_TRY(engine.complete(index, execution, result));
+    return engine.copy(index);
+  };
+  VARVE_ASSIGN(const JobCopy job, impl_->transact_for(step));
+  return job_info(job);
+}
+
+Result<std::string> JobStore::result(const JobId& id) const {
+  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(const JobEngine::Index index, impl_->engine.require(id));
+  return impl_->engine.result_json(index);
 }
 
 Result<JobInfo> JobStore::cancel(const JobId& id) {

@@ -3,12 +3,16 @@
 #pragma once
 
 #include <condition_variable>
+#include <functional>
+#include <memory>
 #include <mutex>
+#include <thread>
 #include <utility>
 
 #include "io/group_commit.hpp"
 #include "io/writer_guard.hpp"
-#include "tay/write/job_engine.hpp"
+#include "tay/write/job_listener.hpp"
+#include "tay/write/scheduler.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {
@@ -24,6 +28,7 @@ struct JobOperation {
     cancel,
     retry,
     make_due_available,
+    call,
   };
   Kind kind = Kind::insert;
   JobId id{};
@@ -32,6 +37,8 @@ struct JobOperation {
   std::uint64_t execution = 0;
   Outcome outcome = Outcome::success;
   Failure failure = Failure::returned_error;
+  const std::function<void()>* step = nullptr;  // call
+  bool by_listener = false;
 
   Result<void> refusal;
   // Turned into a JobInfo by its own caller, not while all others wait.
@@ -42,6 +49,19 @@ struct JobOperation {
 
 struct JobStore::Impl {
   Impl(JobEngine made, const std::string& path, const JobStoreOptions& options);
+  ~Impl();  // ends the threads
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  // Runs `step` with the mutex held, as part of a batch, and returns after the batch's commit.
+  Result<void> transact(const std::function<void()>& step, bool by_listener = false);
+  // The same for a step that returns a Result.
+  template <class Step>
+  auto transact_for(Step step) -> decltype(step()) {
+    decltype(step()) out = fail(ErrorCode::poisoned, "poisoned", {});
+    VARVE_TRY(transact([&] { out = engine.with_space(step); }));
+    return out;
+  }
 
   // Every change goes through one of these two.
   Result<void> submit(std::span<JobOperation> operations);
@@ -62,7 +82,17 @@ struct JobStore::Impl {
   bool sleep_until_work(std::string_view queue_key, std::chrono::steady_clock::time_point deadline,
                         const std::stop_token& stop);
   Result<void> perform_on(JobOperation& operation, JobEngine::Index index);
-  // These three are called with the mutex held.
+  // Ends the runs that were interrupted, and starts the timer if it is needed.
+  Result<void> begin();
+  void run_timer();
+  // From here to plan_compaction(), the mutex is held.
+  Result<void> start_timer();
+  // Runs the schedules and applies the retention.
+  void tend();
+  // False for `pause_ms` after a compaction.
+  bool has_expired_jobs(std::uint64_t pause_ms) const;
+  bool is_retention_due() const;
+  bool free_disk_space();
   Result<Compaction> compact();
   void compact_if_due();
   // Sets `compact_at_bytes` for a log that has `from_bytes` now.
@@ -82,13 +112,22 @@ struct JobStore::Impl {
   mutable std::mutex mutex;         // of the engine; held while a batch is written
   std::condition_variable changed;  // a job changed, or the writer failed
   JobEngine engine;
+  Scheduler scheduler;
+  bool crash_counts_as_attempt;
   std::uint64_t settled = 0;
   std::string original_path;
   std::optional<std::chrono::minutes> retention;  // replaces the store's
   std::uint64_t compact_after_bytes = 0;          // 0: only on request
   std::uint64_t compact_at_bytes = k_no_limit;    // the size of the log that triggers it
   std::optional<Error> compaction_error;
+  std::optional<std::uint64_t> expiry_ms;  // the retention, if it is applied automatically
+  std::uint64_t compacted_at_ms = 0;       // of the last attempt
   io::GroupCommit<JobOperation> queue;
+  // Guarded by the mutex, too.
+  std::unique_ptr<JobListener> listener;
+  std::condition_variable timer_changed;
+  bool closing = false;
+  std::jthread timer;  // calls tend(); runs only with the system's clock
 };
 
 }  // namespace varve::tay

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Creating and opening a JobStore.
+#include <cerrno>
 #include <utility>
 
 #include "engine/salvage_in_place.hpp"
@@ -37,7 +38,7 @@ LogWriterOptions writer_options(const JobStoreOptions& options) {
 
 RecoveryOptions recovery_options(const JobStoreOptions& options) {
   RecoveryOptions out;
-  out.budgets = options.budgets;
+  out.budgets = without_retained(options.budgets);
   out.threads = options.threads;
   out.keep_definitions = true;
   out.environment = options.environment;
@@ -98,14 +99,34 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
 JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOptions& options)
     : guard(path),
       engine(std::move(made)),
+      scheduler(engine),
+      crash_counts_as_attempt(options.crash_counts_as_attempt),
       retention(options.retention),
       queue([this](std::span<JobOperation* const> batch) { return commit(batch); }) {
   if (const std::optional<Manifest>& manifest = engine.writer().manifest()) {
-    const bool expires = retention.value_or(retention_of(*manifest)) != k_keep_forever;
+    const std::chrono::minutes period = retention.value_or(retention_of(*manifest));
+    const bool expires = period != k_keep_forever;
     compact_after_bytes =
         options.compact_after_bytes.value_or(expires ? k_default_compact_after_bytes : 0);
     plan_compaction(engine.writer().base_bytes());
+    compacted_at_ms = manifest->captured_at;
+    if (expires && compact_after_bytes != 0) {
+      expiry_ms = static_cast<std::uint64_t>(std::chrono::milliseconds(period).count());
+      engine.on_full_disk([this] { return free_disk_space(); });
+    }
   }
+}
+
+Result<void> JobStore::Impl::begin() {
+  const std::lock_guard lock(mutex);
+  if (!engine.writer().writable()) {
+    return {};
+  }
+  settled = engine.jobs().states()[static_cast<std::size_t>(JobState::executing)];
+  if (settled != 0) {
+    VARVE_TRY(engine.with_space([this] { return engine.settle(crash_counts_as_attempt); }));
+  }
+  return expiry_ms || scheduler.idle_ms() ? start_timer() : Result<void>();
 }
 
 Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
@@ -121,9 +142,7 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
   VARVE_ASSIGN(JobEngine engine, start_engine(std::move(candidate), options));
   auto impl = std::make_unique<Impl>(std::move(engine), path, options);
   impl->original_path = std::move(original_path);
-  if (impl->engine.writer().writable()) {
-    VARVE_ASSIGN(impl->settled, impl->engine.settle(options.crash_counts_as_attempt));
-  }
+  VARVE_TRY(impl->begin());
   return std::unique_ptr<JobStore>(new JobStore(std::move(impl)));
 }
 
@@ -139,11 +158,34 @@ Result<std::unique_ptr<JobStore>> JobStore::create(io::FileSystem& files, const 
   if (options.format_version == 1 && options.compact_after_bytes > 0U) {
     return needs_store_v2(path);
   }
-  VARVE_ASSIGN(Ownership owner, initialize(files, path, initial));
+  auto made = initialize(files, path, initial);
+  if (!made && !finish_existing && made.error().system_errno == EEXIST) {
+    made.error().message +=
+        "; open_or_create() opens an existing store, and finishes an interrupted creation";
+  }
+  VARVE_ASSIGN(Ownership owner, std::move(made));
   VARVE_ASSIGN(JobEngine engine,
                start_engine(recover(std::move(owner), recovery_options(options)), options));
-  return std::unique_ptr<JobStore>(
-      new JobStore(std::make_unique<Impl>(std::move(engine), path, options)));
+  auto impl = std::make_unique<Impl>(std::move(engine), path, options);
+  VARVE_TRY(impl->begin());
+  return std::unique_ptr<JobStore>(new JobStore(std::move(impl)));
+}
+
+Result<std::unique_ptr<JobStore>> JobStore::open_or_create(io::FileSystem& files,
+                                                           const std::string& path,
+                                                           const JobStoreOptions& options) {
+  // Creation writes one of these last, and refuses a directory that has records without it.
+  const auto exists = [&] {
+    return files.identity_of(path + '/' + std::string(k_current_name)) ||
+           files.identity_of(path + '/' + std::string(k_store_name));
+  };
+  if (!exists()) {
+    auto made = create(files, path, options, true);
+    if (made || made.error().system_errno != EEXIST || !exists()) {
+      return made;
+    }
+  }
+  return open(files, path, options);
 }
 
 }  // namespace varve::tay

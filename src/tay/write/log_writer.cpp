@@ -178,6 +178,14 @@ Result<void> LogWriter::reserve(std::uint64_t end) {
   return {};
 }
 
+Result<void> LogWriter::claim(const RecordPlace& place, std::uint64_t headroom_bytes) {
+  if (place.segment_id != header_.segment_id) {
+    return {};
+  }
+  const std::uint64_t end = place.offset + place.frame_bytes;
+  return reserve(std::max(end, std::min(end + headroom_bytes, options_.rotation_bytes)));
+}
+
 // One write at the known end, read back, and made durable with `sync`.
 Result<void> LogWriter::write_verified(ByteSpan bytes, bool sync) {
   const std::uint64_t end = size_ + bytes.size();

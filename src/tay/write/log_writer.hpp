@@ -63,6 +63,9 @@ class LogWriter {
   // `sequence_exhausted` or `segment_ids_exhausted`; ErrorCode::invalid_argument with the word of
   // section 7 for a type, schema or size that no record has.
   Result<RecordPlace> add(std::uint8_t type, std::uint8_t schema, ByteSpan payload);
+  // Reserves disk space for a planned record and `headroom_bytes` after it, as far as they lie in
+  // the active segment. A failure does not poison the writer.
+  Result<void> claim(const RecordPlace& place, std::uint64_t headroom_bytes);
   // Writes what waits, rotating where it must. With `sync` the records are durable on success,
   // else they survive the process only.
   Result<void> commit(bool sync);

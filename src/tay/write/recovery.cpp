@@ -158,7 +158,6 @@ std::optional<Refusal> replay_epoch(const RecoveryOptions& options, Candidate& o
   ExamineRequest request;
   request.threads = options.threads;
   request.budgets = options.budgets;
-  request.retained_given = true;
   request.keep_values = options.keep_definitions;
   auto found = examine(*snapshot, request);
   if (!found) {
@@ -174,12 +173,12 @@ std::optional<Refusal> replay_epoch(const RecoveryOptions& options, Candidate& o
 Deadline::Deadline(io::Environment& environment, std::uint64_t limit_ms, const char* word)
     : environment_(environment), word_(word) {
   constexpr std::uint64_t k_longest_ms = std::uint64_t{1} << 50;
-  end_us_ =
-      environment.now_us() + static_cast<std::int64_t>(std::min(limit_ms, k_longest_ms)) * 1000;
+  end_us_ = environment.monotonic_ns() / 1000 +
+            static_cast<std::int64_t>(std::min(limit_ms, k_longest_ms)) * 1000;
 }
 
 std::optional<Refusal> Deadline::check() const {
-  if (environment_.now_us() <= end_us_) {
+  if (environment_.monotonic_ns() / 1000 <= end_us_) {
     return std::nullopt;
   }
   return make_refusal(RefusalKind::resource_limit, "deadline", word_,
@@ -287,7 +286,7 @@ std::expected<Candidate, Refusal> recover(Ownership owner, const RecoveryOptions
                                 same.error().reason, same.error().message);
     return std::unexpected(std::move(lost));
   }
-  out.recovered_at_us = environment.now_us();
+  out.recovered_at_us = environment.monotonic_ns() / 1000;
   return out;
 }
 

@@ -70,6 +70,36 @@ TEST_F(QueueCommands, CompactionKeepsTheStateAndAppliesTheRetention) {
   EXPECT_THAT(tool({"compact", store, "--json"}), HasSubstr(R"("retention":"90m")"));
 }
 
+TEST_F(QueueCommands, WhatTheEngineRefusesIsNeitherWrittenNorClean) {
+  EXPECT_THAT(tool({"init", "--format", "tay", other}), HasSubstr("only Store v2"));
+  EXPECT_THAT(tool({"init", "--format", "tay", "--format-version", "2", "--retention=9d", store}),
+              HasSubstr("engine ignores"));
+  tool({"append", store},
+       R"({"type":"schedule_registered","event":{"at":1,"expected_revision":0,"next_at":2,)"
+       R"("schedule_id":"s","definition":{"args":{},"catch_up":"all","expression":5,)"
+       R"("kind":"every","options":{},"overlap":"skip","task":"t","timezone":null}}})");
+  varve::test::RunOptions delivery;
+  for (const std::string& id : {std::string(32, '0'), std::string(32, 'A'), std::string("7")}) {
+    delivery.input = R"({"type":"schedule_delivered","schema":2,"event":{"at":2,"due_at":2,)"
+                     R"("expected_revision":1,"next_at":7,"schedule_id":"s","active_job_id":")" +
+                     id + "\"}}";
+    EXPECT_THAT(run_tool({"append", store}, delivery).err, HasSubstr("lowercase hex")) << id;
+  }
+  // Earlier releases stored such a record. The store still opens, and compaction repairs it.
+  tool({"append", "--unchecked", store}, delivery.input);
+  const auto expect_reported = [&](const char* code) {
+    const RunResult verified = run_tool({"verify", store});
+    EXPECT_EQ(verified.exit_code, 2);
+    EXPECT_THAT(verified.out, HasSubstr(code));
+    tool({"state", "--schedules", store});
+  };
+  expect_reported("invalid_schedule_member");
+  tool({"compact", store});
+  tool({"verify", store});
+  varve::test::write_file(store + "/ADOPTION", "");
+  expect_reported("leftover_adoption");
+}
+
 TEST_F(QueueCommands, ConversionGivesTheJobsThatAStoreV2WouldHave) {
   fill(store, 1);
   const std::string before = varve::test::tree_snapshot(store);

@@ -119,12 +119,13 @@ TEST_F(Epochs, SchedulesFollowTheirRecords) {
   const auto deliver = [](std::uint64_t expected, std::uint64_t due, std::uint8_t job) {
     return advance(11, expected, due, {{"active_job_id", str(base::to_hex(v2_id(job)))}});
   };
-  const std::string path = plain(
-      {job_snapshot(1, 1), job_snapshot(2, 2)},
-      {schedule_registered("s", 0, 100), advance(8, 3, 100), deliver(4, 200, 1),
-       job_step(started, 1), job_step(finished, 1), deliver(5, 300, 2),
-       second_schema(9, 6, {{"schedule_id", str("s")}}),
-       schedule_state("t", 0, 40, std::vector{str("a"), str("b")}), schedule_state("t", 40, 41)});
+  const std::string path =
+      plain({job_snapshot(1, 1), job_snapshot(2, 2)},
+            {schedule_registered("s", 0, 100), advance(8, 3, 100), deliver(4, 200, 1),
+             job_step(started, 1), job_step(finished, 1), deliver(5, 300, 2),
+             second_schema(9, 6, {{"schedule_id", str("s")}}),
+             schedule_state("t", 0, 40, std::vector<Bytes>{str(std::string(32, 'a'))}),
+             schedule_state("t", 40, 41)});
   EXPECT_EQ(verdict_on(path), "clean");
   const std::string definition =
       R"("definition":{"args":{},"catch_up":"latest","expression":60000,"kind":"every",)"
@@ -134,11 +135,12 @@ TEST_F(Epochs, SchedulesFollowTheirRecords) {
               ::testing::ElementsAre(
                   R"({"schedule_id":"s","revision":9,"registered_at":1000,"next_at":400,)"
                   R"("last_at":300,"cancelled_at":1000,"task":"mail","active_job_id":)" +
-                      job + R"(,"active_job_ids":[)" + job + R"(],"membership_complete":true,)" +
+                      job + R"(,"active_job_ids":[)" + job + R"(],"membership_complete":false,)" +
                       definition,
                   R"({"schedule_id":"t","revision":41,"registered_at":300,"next_at":500,)"
                   R"("last_at":400,"cancelled_at":null,"task":"mail","active_job_id":null,)"
-                  R"("active_job_ids":["a","b"],"membership_complete":true,)" +
+                  R"("active_job_ids":["aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"],)"
+                  R"("membership_complete":true,)" +
                       definition));
 
   ScanRequest by_type;

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `varve job`: add, list, retry and cancel the jobs of a job store.
+// `varve job`: serve, add, list, retry and cancel the jobs of a job store.
 #include <fmt/format.h>
 
 #include <array>
+#include <mutex>
+#include <ranges>
 
 #include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
 #include "model/job_queue_format.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -21,6 +24,7 @@ struct JobUsage {
   bool needs_id;
 };
 constexpr std::array k_job_usages = {
+    JobUsage{"serve", "socket socket-mode crash-counts-as-attempt no-salvage", false},
     JobUsage{"add", "worker args queue id max-attempts timeout-ms at", false},
     JobUsage{"list", "queue state limit", false},
     JobUsage{"retry", "", true},
@@ -36,7 +40,7 @@ Result<void> check_job_usage(const Session& session) {
   const std::string& action = operands.front();
   const auto usage = std::ranges::find(k_job_usages, action, &JobUsage::action);
   if (usage == k_job_usages.end()) {
-    return job_usage_error(fmt::format("'{}' is not add, list, retry or cancel", action));
+    return job_usage_error(fmt::format("'{}' is not serve, add, list, retry or cancel", action));
   }
   if (usage->needs_id != (operands.size() > 2)) {
     return job_usage_error(usage->needs_id ? "ID is missing" : "job " + action + " takes no ID");
@@ -146,12 +150,53 @@ Result<int> list_jobs(Session& session, Target target) {
   return exit_code(summary->verdict);
 }
 
+Result<int> serve_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue) {
+  model::JobService service;
+  service.socket_path = session.arguments().value("socket");
+  service.socket_mode = session.arguments().value("socket-mode") == "660" ? 0660 : 0600;
+  service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
+  service.salvage_torn_tail = !session.has("no-salvage");
+  std::mutex output_mutex;
+  service.log = [&](std::string_view sentence) {
+    std::string lines;
+    for (const auto line : std::views::split(sentence, '\n')) {
+      if (!line.empty()) {
+        lines += lines.empty() ? "varve: " : "  ";
+        lines += terminal::printable(std::string_view(line.begin(), line.end())) + '\n';
+      }
+    }
+    const std::lock_guard lock(output_mutex);
+    session.err().print(lines);
+    session.err().flush();
+  };
+  service.listening = [&](const std::string& socket_path) {
+    const std::lock_guard lock(output_mutex);
+    if (session.json()) {
+      WriteReport report;
+      report.detail.set("socket", socket_path);
+      print_write_report(session, target, report);
+    } else {
+      session.out().print(fmt::format("serving {} on {}\n", terminal::printable(target.path),
+                                      terminal::printable(socket_path)));
+    }
+    session.out().flush();
+  };
+  const SignalGuard signals;
+  service.stop = [] { return SignalGuard::pending() != 0; };
+  VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service,
+                             write_request(session, target)));
+  return k_done;
+}
+
 Result<int> perform_job_action(Session& session, const std::string& path) {
   const std::string& action = session.arguments().operands.front();
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const auto* queue, model::as_job_queue(*target.format));
   if (action == "list") {
     return list_jobs(session, target);
+  }
+  if (action == "serve") {
+    return serve_jobs(session, target, *queue);
   }
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
   VARVE_ASSIGN(const WriteReport done, queue->change_job(session.context().files, target.path,
@@ -179,19 +224,29 @@ const Registration k_job({
     .name = "job",
     .group = Group::write,
     .order = 9,
-    .summary = "add, list, retry or cancel jobs in a tay store",
+    .summary = "serve, add, list, retry or cancel jobs in a tay store",
     .description =
+        "`serve` owns the store until it is interrupted, runs its schedules, and lets producers "
+        "and workers use it through a Unix socket, with the protocol of Tay's SDK tay-client. It "
+        "prints failed runs to stderr. If a crash left an incomplete last record, it replaces the "
+        "store as `salvage --replace` does, which keeps the original.\n\n"
         "`add` inserts a job and prints its id. `retry` makes a retryable or discarded job "
         "available now. `cancel` ends a job that has not ended. Each computes the job's revision "
-        "and returns when the change is durable. A store has one owning process: while another "
-        "one has it open, these three exit with code 75.\n\n"
+        "and returns when the change is durable. While another process owns the store, these "
+        "three go through its socket; they exit with code 75 if it does not listen.\n\n"
         "`list` takes no lock. With --json it prints the lines of `varve state`.",
-    .operands = {{"ACTION", "add, list, retry or cancel"},
+    .operands = {{"ACTION", "serve, add, list, retry or cancel"},
                  {"STORE", "a tay store"},
                  {"ID", "retry, cancel: the job's id", true}},
     .examples = {{"job add jobs --worker mail.send", "insert a job"},
                  {"job list jobs --state discarded", "show the jobs that failed every attempt"}},
-    .options = {{"worker", "KEY", "add: the worker that is to run the job"},
+    .options = {{"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
+                {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0,
+                 false, "600 660"},
+                {"crash-counts-as-attempt", "",
+                 "serve: a run whose worker or server dies uses an attempt"},
+                {"no-salvage", "", "serve: refuse a store with an incomplete last record"},
+                {"worker", "KEY", "add: the worker that is to run the job"},
                 {"args", "JSON", "add: the arguments, a JSON object (default {})"},
                 {"queue", "KEY", "add: the queue (default `default`); list: only this queue"},
                 {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},

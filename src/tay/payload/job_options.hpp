@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Jobs and schedules as Tay's executor protocol and the records of schedules describe them. All
+// errors are ErrorCode::invalid_argument.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "tay/payload/map_fields.hpp"
+#include "varve/json.hpp"
+#include "varve/result.hpp"
+#include "varve/tay_schedule.hpp"
+
+namespace varve::tay {
+
+// Whether the map has this key with a value other than nil.
+inline bool is_given(MapFields& in, std::string_view key) { return in.has(key) && !in.is_nil(key); }
+
+// A number that is not negative, in units of `unit_ms`, rounded to milliseconds.
+std::uint64_t duration_ms(MapFields& in, std::string_view key, std::uint64_t unit_ms);
+
+// The id of 32 hex digits, not all zero.
+std::optional<JobId> job_id_of(std::string_view digits);
+// The id that stands for `name`. Equal names of different kinds give different ids.
+JobId derived_job_id(std::string_view kind, std::string_view name);
+
+struct JobRequest {
+  JobDefinition definition;
+  std::optional<JobId> id;
+  std::optional<std::uint64_t> delay_ms;
+};
+// Reads the members `task`, `args` and `options`. Refuses an unknown option.
+Result<JobRequest> read_job_request(MapFields& in);
+// Those three members. `definition.args_json` is valid JSON.
+Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id);
+
+// From a request `schedule`, which arrived at `now`.
+Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now);
+
+// Between a definition and the map that a record stores. Neither checks the cron expression.
+Result<Bytes> encode_schedule_definition(const ScheduleDefinition& definition);
+// `stored` has passed decode_schema2(). After an error, `out` lacks only the job.
+Result<void> decode_schedule_definition(ByteSpan stored, ScheduleDefinition& out);
+
+}  // namespace varve::tay

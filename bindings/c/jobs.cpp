@@ -90,6 +90,7 @@ Result<tay::JobStoreOptions> native_job_options(const varve_job_store_options* g
   out.budgets.retained_jobs = or_default(options.retained_jobs, out.budgets.retained_jobs);
   out.budgets.retained_bytes = or_default(options.retained_bytes, out.budgets.retained_bytes);
   out.budgets.retained_nodes = or_default(options.retained_nodes, out.budgets.retained_nodes);
+  out.budgets.backlog_bytes = or_default(options.backlog_bytes, out.budgets.backlog_bytes);
   return out;
 }
 
@@ -112,15 +113,34 @@ Result<tay::JobDefinition> native_job_definition(const varve_job_definition* giv
   return out;
 }
 
-varve_code open_job_store(const char* path, const varve_job_store_options* options, bool create,
+Result<tay::ScheduleDefinition> native_schedule(const varve_job_schedule* given) {
+  VARVE_ASSIGN(const varve_job_schedule schedule, c::read_options(given));
+  if (schedule.overlap < 0 || schedule.overlap > static_cast<int>(tay::Overlap::allow)) {
+    return fail(ErrorCode::invalid_argument, "invalid_schedule", "overlap must be 0, 1 or 2");
+  }
+  tay::ScheduleDefinition out;
+  VARVE_ASSIGN(out.job, native_job_definition(schedule.job));
+  out.cron = schedule.cron != nullptr ? schedule.cron : "";
+  out.every_ms = schedule.every_ms;
+  if (schedule.timezone != nullptr) {
+    out.timezone = schedule.timezone;
+  }
+  out.catch_up = schedule.catch_up_all != 0 ? tay::CatchUp::all : tay::CatchUp::latest;
+  out.overlap = static_cast<tay::Overlap>(schedule.overlap);
+  if (schedule.start_at_ms != 0) {
+    out.start_at_ms = schedule.start_at_ms;
+  }
+  return out;
+}
+
+template <class Open>
+varve_code open_job_store(const char* path, const varve_job_store_options* options, Open open,
                           varve_job_store** store, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && store != nullptr, "path and store"));
     *store = nullptr;
     VARVE_ASSIGN(const tay::JobStoreOptions native, native_job_options(options));
-    io::FileSystem& files = io::posix_file_system();
-    VARVE_ASSIGN(auto jobs, create ? tay::JobStore::create(files, path, native)
-                                   : tay::JobStore::open(files, path, native));
+    VARVE_ASSIGN(auto jobs, open(io::posix_file_system(), path, native));
     *store = new varve_job_store{std::move(jobs), std::stop_source()};
     return {};
   });
@@ -132,12 +152,44 @@ extern "C" {
 
 varve_code varve_job_store_create(const char* path, const varve_job_store_options* options,
                                   varve_job_store** store, varve_error** error) {
-  return open_job_store(path, options, true, store, error);
+  const auto create = [](auto&&... given) { return tay::JobStore::create(given...); };
+  return open_job_store(path, options, create, store, error);
 }
 
 varve_code varve_job_store_open(const char* path, const varve_job_store_options* options,
                                 varve_job_store** store, varve_error** error) {
-  return open_job_store(path, options, false, store, error);
+  return open_job_store(path, options, tay::JobStore::open, store, error);
+}
+
+varve_code varve_job_store_open_or_create(const char* path, const varve_job_store_options* options,
+                                          varve_job_store** store, varve_error** error) {
+  return open_job_store(path, options, tay::JobStore::open_or_create, store, error);
+}
+
+varve_code varve_job_store_listen(varve_job_store* store, const char* socket_path, unsigned mode,
+                                  varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr, "store"));
+    tay::ListenOptions options;
+    options.socket_path = socket_path != nullptr ? socket_path : "";
+    options.socket_mode = mode != 0 ? mode : options.socket_mode;
+    VARVE_TRY(store->jobs->listen(options));
+    return {};
+  });
+}
+
+varve_code varve_job_store_schedule(varve_job_store* store, const char* id,
+                                    const varve_job_schedule* schedule, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr && id != nullptr, "store and id"));
+    if (schedule == nullptr) {
+      VARVE_TRY(store->jobs->cancel_schedule(id));
+      return {};
+    }
+    VARVE_ASSIGN(const tay::ScheduleDefinition native, native_schedule(schedule));
+    VARVE_TRY(store->jobs->schedule(id, native));
+    return {};
+  });
 }
 
 void varve_job_store_stop(varve_job_store* store) {
@@ -208,6 +260,25 @@ varve_code varve_job_finish(varve_job_store* store, varve_job_id id, uint64_t ex
       return fail(ErrorCode::invalid_argument, "outcome", "the outcome is not a varve_job_outcome");
     }
     return jobs.finish(native_job_id(id), execution, static_cast<tay::Outcome>(outcome));
+  });
+}
+
+varve_code varve_job_complete(varve_job_store* store, varve_job_id id, uint64_t execution,
+                              const char* result_json, varve_job** job, varve_error** error) {
+  return with_job(store, job, error, [&](tay::JobStore& jobs) -> Result<tay::JobInfo> {
+    VARVE_TRY(c::require(result_json != nullptr, "result_json"));
+    return jobs.complete(native_job_id(id), execution, result_json);
+  });
+}
+
+varve_code varve_job_result(varve_job_store* store, varve_job_id id,
+                            void (*take)(void* user, const char* result_json), void* user,
+                            varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr && take != nullptr, "store and take"));
+    VARVE_ASSIGN(const std::string result, store->jobs->result(native_job_id(id)));
+    take(user, result.c_str());
+    return {};
   });
 }
 

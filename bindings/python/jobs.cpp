@@ -8,6 +8,10 @@
 #include "base/text_coding.hpp"
 #include "io/writer_guard.hpp"
 #include "requests.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/payload/value_json.hpp"
+#include "tay/write/job_client.hpp"
+#include "tay/write/job_protocol.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::python {
@@ -60,7 +64,21 @@ tay::JobStoreOptions job_store_options(const std::map<std::string, std::uint64_t
   out.budgets.retained_jobs = number("retained_jobs", out.budgets.retained_jobs);
   out.budgets.retained_bytes = number("retained_bytes", out.budgets.retained_bytes);
   out.budgets.retained_nodes = number("retained_nodes", out.budgets.retained_nodes);
+  out.budgets.backlog_bytes = number("backlog_bytes", out.budgets.backlog_bytes);
   return out;
+}
+
+// `members`: the JSON text of each.
+std::string ask_job_owner(const std::string& path, const std::string& type,
+                          const std::map<std::string, std::string>& members,
+                          std::uint32_t timeout_ms) {
+  Json fields = Json::object();
+  for (const auto& [name, text] : members) {
+    fields.set(name, Json::raw(text));
+  }
+  return tay::value_json(
+      unwrap(tay::ask_owner(io::posix_file_system(), path, type, std::move(fields),
+                            std::chrono::milliseconds(timeout_ms))));
 }
 
 // Calls run concurrently and without the interpreter's lock. close() wakes and awaits them.
@@ -71,8 +89,10 @@ class SharedJobStore {
       : guard_(path) {
     io::FileSystem& files = io::posix_file_system();
     const tay::JobStoreOptions options = job_store_options(numbers);
-    store_ = unwrap(create ? tay::JobStore::create(files, path, options)
-                           : tay::JobStore::open(files, path, options));
+    store_ = unwrap(numbers.contains("open_or_create")
+                        ? tay::JobStore::open_or_create(files, path, options)
+                    : create ? tay::JobStore::create(files, path, options)
+                             : tay::JobStore::open(files, path, options));
   }
 
   JobFields insert(const std::optional<std::string>& id, const std::string& worker,
@@ -96,6 +116,48 @@ class SharedJobStore {
     const auto lock = use();
     return job_fields(
         unwrap(store_->finish(parse_job_id(id), execution, static_cast<tay::Outcome>(outcome))));
+  }
+
+  JobFields complete(const std::string& id, std::uint64_t execution, const std::string& result) {
+    const auto lock = use();
+    return job_fields(unwrap(store_->complete(parse_job_id(id), execution, result)));
+  }
+
+  std::string result(const std::string& id) {
+    const auto lock = use();
+    return unwrap(store_->result(parse_job_id(id)));
+  }
+
+  // Schedules cross as the JSON of the socket's protocol, so that Python has one form for both.
+  std::string schedule(const std::string& id, const std::string& request) {
+    const auto lock = use();
+    base::Bytes value;
+    unwrap(tay::encode_json(request, false, value));
+    tay::MapFields in(value);
+    const tay::ScheduleDefinition definition = unwrap(tay::read_schedule_request(in, 0));
+    return tay::schedule_json(unwrap(store_->schedule(id, definition))).text();
+  }
+
+  std::string cancel_schedule(const std::string& id) {
+    const auto lock = use();
+    return tay::schedule_json(unwrap(store_->cancel_schedule(id))).text();
+  }
+
+  std::vector<std::string> schedules() {
+    const auto lock = use();
+    std::vector<std::string> out;
+    for (const tay::ScheduleInfo& one : unwrap(store_->schedules())) {
+      out.push_back(tay::schedule_json(one).text());
+    }
+    return out;
+  }
+
+  std::string listen(const std::string& socket_path, std::uint32_t mode) {
+    const auto lock = use();
+    tay::ListenOptions options;
+    options.socket_path = socket_path;
+    options.socket_mode = mode;
+    return unwrap(store_->listen(options));
   }
 
   JobFields cancel(const std::string& id) {
@@ -174,6 +236,7 @@ class SharedJobStore {
 
 void define_jobs(py::module_& module) {
   const py::call_guard<InHandle> without_gil;
+  module.def("ask_job_owner", ask_job_owner, py::call_guard<WithoutGil>());
   py::class_<SharedJobStore>(module, "JobStore")
       .def(py::init([](const std::string& path, bool create,
                        const std::map<std::string, std::uint64_t>& numbers) {
@@ -183,6 +246,12 @@ void define_jobs(py::module_& module) {
       .def("insert", &SharedJobStore::insert, without_gil)
       .def("start_next", &SharedJobStore::start_next, without_gil)
       .def("finish", &SharedJobStore::finish, without_gil)
+      .def("complete", &SharedJobStore::complete, without_gil)
+      .def("result", &SharedJobStore::result, without_gil)
+      .def("schedule", &SharedJobStore::schedule, without_gil)
+      .def("cancel_schedule", &SharedJobStore::cancel_schedule, without_gil)
+      .def("schedules", &SharedJobStore::schedules, without_gil)
+      .def("listen", &SharedJobStore::listen, without_gil)
       .def("cancel", &SharedJobStore::cancel, without_gil)
       .def("retry", &SharedJobStore::retry, without_gil)
       .def("find", &SharedJobStore::find, without_gil)

@@ -57,6 +57,7 @@ typedef struct varve_job_store_options {
   uint64_t retained_jobs; /* budgets of the live jobs; 0: the default */
   uint64_t retained_bytes;
   uint64_t retained_nodes;
+  uint64_t backlog_bytes;
 } varve_job_store_options;
 
 typedef struct varve_job_definition {
@@ -68,6 +69,18 @@ typedef struct varve_job_definition {
   uint32_t timeout_ms;      /* 0: 30000 */
   uint64_t scheduled_at_ms; /* since 1970; 0: now */
 } varve_job_definition;
+
+/* A recurring job; see ScheduleDefinition in varve/tay_schedule.hpp. */
+typedef struct varve_job_schedule {
+  size_t size;
+  const varve_job_definition* job; /* required */
+  const char* cron;                /* either this, */
+  uint64_t every_ms;               /* or this */
+  const char* timezone;            /* NULL: UTC */
+  int catch_up_all;                /* one job per missed due time, instead of one in all */
+  int overlap;                     /* while an earlier job is live: 0 skip, 1 queue, 2 allow */
+  uint64_t start_at_ms;            /* 0: now */
+} varve_job_schedule;
 
 /* A job at one moment. Its strings live as long as it does. Absent numbers are 0; times are
  * milliseconds since 1970. */
@@ -103,6 +116,21 @@ varve_code varve_job_store_create(const char* path, const varve_job_store_option
 varve_code varve_job_store_open(const char* path, const varve_job_store_options* options,
                                 varve_job_store** store, varve_error** error);
 
+/* Opens the store, or creates it if `path` is missing, empty, or left by an interrupted creation.
+ * Since 0.2. */
+varve_code varve_job_store_open_or_create(const char* path, const varve_job_store_options* options,
+                                          varve_job_store** store, varve_error** error);
+
+/* Serves other processes on a Unix socket until the store is closed. `socket_path`: NULL for the
+ * default of Tay's SDK. `mode`: 0600 or 0660; 0 means 0600. Since 0.2. */
+varve_code varve_job_store_listen(varve_job_store* store, const char* socket_path, unsigned mode,
+                                  varve_error** error);
+
+/* Store v2: makes or replaces the schedule `id`; the same one again changes nothing. A NULL
+ * `schedule` cancels it. Since 0.2. */
+varve_code varve_job_store_schedule(varve_job_store* store, const char* id,
+                                    const varve_job_schedule* schedule, varve_error** error);
+
 /* Makes every waiting and future varve_job_start_next() return without a job. Since 0.2. */
 void varve_job_store_stop(varve_job_store* store);
 
@@ -137,6 +165,16 @@ varve_code varve_job_start_next(varve_job_store* store, const char* queue, uint3
 /* Ends the run `execution` with a varve_job_outcome. Since 0.2. */
 varve_code varve_job_finish(varve_job_store* store, varve_job_id id, uint64_t execution,
                             int outcome, varve_job** job, varve_error** error);
+
+/* Store v2: ends the run successfully and stores any JSON value as its result. Since 0.2. */
+varve_code varve_job_complete(varve_job_store* store, varve_job_id id, uint64_t execution,
+                              const char* result_json, varve_job** job, varve_error** error);
+
+/* Calls `take` with the stored result, which is valid until it returns. VARVE_INVALID_ARGUMENT if
+ * there is none; the reason says why. Since 0.2. */
+varve_code varve_job_result(varve_job_store* store, varve_job_id id,
+                            void (*take)(void* user, const char* result_json), void* user,
+                            varve_error** error);
 
 /* Cancels a job that has not ended. Since 0.2. */
 varve_code varve_job_cancel(varve_job_store* store, varve_job_id id, varve_job** job,

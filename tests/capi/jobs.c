@@ -12,6 +12,10 @@ static int count_job(void* user, const varve_job* job) {
   return 0;
 }
 
+static void check_result(void* user, const char* result_json) {
+  *(int*)user += strcmp(result_json, "[1,2]") == 0;
+}
+
 /* Checks the state of a job that a call returned, and frees it. */
 static void check_state(varve_job* job, varve_job_state state) {
   CHECK(job != NULL && job->state == state);
@@ -72,6 +76,26 @@ int main(int argc, char** argv) {
   int listed = 0;
   check_ok(varve_job_list(store, count_job, &listed, &error), &error, "list");
   CHECK(listed == 2);
+  varve_job_store_close(store);
+
+  snprintf(path, sizeof path, "%s/more", argv[1]);
+  check_ok(varve_job_store_open_or_create(path, &options, &store, &error), &error, "new");
+  CHECK(varve_job_store_listen(store, NULL, 0666, NULL) == VARVE_INVALID_ARGUMENT);
+  const varve_job_schedule often = {.size = sizeof often, .job = &mail, .every_ms = 1};
+  check_ok(varve_job_store_schedule(store, "often", &often, &error), &error, "schedule");
+  check_ok(varve_job_start_next(store, NULL, 60000, &job, &error), &error, "scheduled job");
+  if (job == NULL) {
+    return 1;
+  }
+  check_ok(varve_job_store_schedule(store, "often", NULL, &error), &error, "cancel the schedule");
+  check_ok(varve_job_complete(store, job->id, job->execution, "[1, 2]", NULL, &error), &error,
+           "complete");
+  varve_job_store_close(store);
+  check_ok(varve_job_store_open_or_create(path, &options, &store, &error), &error, "again");
+  int results = 0;
+  check_ok(varve_job_result(store, job->id, check_result, &results, &error), &error, "result");
+  CHECK(results == 1);
+  varve_job_free(job);
   varve_job_store_close(store);
   return failures == 0 ? 0 : 1;
 }

@@ -21,7 +21,8 @@ import warnings
 
 from . import _arguments, _varve
 from ._damage import DamageWarning
-from ._jobs import Job, JobStore
+from ._job_client import JobClient
+from ._jobs import Job, JobStore, Schedule
 from ._log import Log, LogReader, Position, Record
 from ._scan import Request, Scan, Source
 from ._varve import Error
@@ -29,7 +30,7 @@ from ._varve import Error
 __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
-__all__ += ["DamageWarning", "Job", "JobStore"]
+__all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "Schedule"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,

@@ -2,11 +2,13 @@
 """A durable job queue in a tay store."""
 from __future__ import annotations
 
+import abc
 import datetime
 import json
 import math
 import os
 import time
+import warnings
 from collections.abc import Mapping
 from typing import Any, Literal, NamedTuple
 
@@ -15,6 +17,8 @@ from . import _varve
 _SIGNAL_SECONDS = 0.1  # between two chances for Python to handle a signal
 _FOREVER_MINUTES = 2**63 - 1
 _OUTCOMES = ("success", "failure", "timeout", "interrupted")
+_NO_RESULT: Any = object()
+_EARLIEST_MS = 10**11  # in 1973; as seconds it is beyond the year 5000
 
 
 class Job(NamedTuple):
@@ -38,6 +42,46 @@ class Job(NamedTuple):
     completed_at: int | None
 
 
+class Schedule(NamedTuple):
+    """A recurring job. Times are milliseconds since 1970."""
+
+    id: str
+    worker: str
+    queue: str
+    args: dict[str, Any]
+    cron: str | None
+    every_ms: int | None
+    timezone: str
+    next_at: int
+    last_at: int | None
+    cancelled: bool
+    problem: str | None  # why it does not run
+
+
+def _schedule(fields: dict[str, Any]) -> Schedule:
+    return Schedule._make(fields["task" if name == "worker" else name] for name in Schedule._fields)
+
+
+def _arguments(args: Mapping[str, Any] | None) -> dict[str, Any]:
+    if args is not None and not hasattr(args, "keys"):
+        raise TypeError(f"args must be a mapping, not {type(args).__name__}; "
+                        'put a list under a key, as in {"items": [1, 2]}')
+    return {} if args is None else dict(args)
+
+
+def _milliseconds(name: str, when: datetime.datetime | int | None) -> int | None:
+    if isinstance(when, datetime.datetime):
+        return round(when.timestamp() * 1000)
+    if isinstance(when, float):
+        raise TypeError(f"{name} must be a datetime or integer milliseconds since 1970, not float")
+    if when is not None and (_EARLIEST_MS // 1000 <= when < _EARLIEST_MS
+                             or _EARLIEST_MS * 1000 <= when < _EARLIEST_MS * 1000_000):
+        unit = "seconds" if when < _EARLIEST_MS else "microseconds"
+        warnings.warn(f"{name}={when} looks like {unit}, but is read as milliseconds since 1970; "
+                      "pass a datetime instead", stacklevel=3)
+    return when
+
+
 def _job(fields: tuple[Any, ...]) -> Job:
     return Job._make((*fields[:4], json.loads(fields[4]), *fields[5:]))
 
@@ -53,11 +97,37 @@ def _minutes(retention: datetime.timedelta | Literal["infinity"]) -> int:
     return minutes
 
 
-class JobStore:
-    """The one owner of a tay store. Threads may share it; other processes can only read the store.
-    A call that changes a job returns when the change is durable.
+class Schedules(abc.ABC):
+    """What JobStore and JobClient have in common for declaring a schedule."""
 
-    `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist.
+    @abc.abstractmethod
+    def _put_schedule(self, schedule_id: str, request: dict[str, Any]) -> Schedule: ...
+
+    def schedule(self, schedule_id: str, worker: str, args: Mapping[str, Any] | None = None, *,
+                 cron: str | None = None, every: datetime.timedelta | None = None,
+                 timezone: str = "UTC", catch_up: Literal["latest", "all"] = "latest",
+                 overlap: Literal["skip", "queue", "allow"] = "skip",
+                 start_at: datetime.datetime | int | None = None, queue: str = "default",
+                 max_attempts: int = 10, timeout_ms: int = 30_000) -> Schedule:
+        """Store v2: makes or replaces a schedule, which inserts a job at each time of the `cron`
+        expression in `timezone`, or once in `every`. Declaring the same schedule again changes
+        nothing. See docs/guide/job-queue.md for `catch_up` and `overlap`."""
+        if every is not None and not isinstance(every, datetime.timedelta):
+            raise TypeError("every must be a timedelta")
+        return self._put_schedule(schedule_id, {
+            "task": worker, "args": _arguments(args), "cron": cron, "timezone": timezone,
+            "every": None if every is None else {"seconds": every.total_seconds()},
+            "catch_up": catch_up, "overlap": overlap,
+            "start_at": _milliseconds("start_at", start_at),
+            "options": {"queue": queue, "retries": max_attempts - 1, "timeout_ms": timeout_ms}})
+
+
+class JobStore(Schedules):
+    """The one owner of a tay store. Threads may share it; other processes use a JobClient
+    after `listen()`. A call that changes a job returns when the change is durable.
+
+    `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist,
+    unless `exist_ok=True`; see `open_or_create`.
     Only a Store v2 removes ended jobs, once they are older than its `retention`. The other options
     are those of the C++ JobStoreOptions; see docs/guide/job-queue.md."""
 
@@ -67,7 +137,8 @@ class JobStore:
                  compact_after_bytes: int | None = None, sync: bool = True,
                  crash_counts_as_attempt: bool = False, enforce_timeouts: bool = False,
                  salvage_torn_tail: bool = False, retained_jobs: int | None = None,
-                 retained_bytes: int | None = None, retained_nodes: int | None = None) -> None:
+                 retained_bytes: int | None = None, retained_nodes: int | None = None,
+                 backlog_bytes: int | None = None, exist_ok: bool = False) -> None:
         options = {
             "format_version": format_version,
             "retention_minutes": None if retention is None else _minutes(retention),
@@ -75,20 +146,33 @@ class JobStore:
             "crash_counts_as_attempt": crash_counts_as_attempt,
             "enforce_timeouts": enforce_timeouts, "salvage_torn_tail": salvage_torn_tail,
             "retained_jobs": retained_jobs, "retained_bytes": retained_bytes,
-            "retained_nodes": retained_nodes}
+            "retained_nodes": retained_nodes, "backlog_bytes": backlog_bytes,
+            "open_or_create": (create and exist_ok) or None}
         given = {name: int(value) for name, value in options.items() if value is not None}
         self._native = _varve.JobStore(os.fsencode(path), create, given)
+
+    @classmethod
+    def open_or_create(cls, path: str | bytes | os.PathLike[str], *, format_version: int = 2,
+                       **options: Any) -> JobStore:
+        """Opens the store, or creates it if `path` is missing, an empty directory, or what an
+        interrupted creation left. `options` are those of the constructor."""
+        return cls(path, create=True, exist_ok=True, format_version=format_version, **options)
+
+    def listen(self, socket_path: str | os.PathLike[str] | None = None, *,
+               mode: int = 0o600) -> str:
+        """Serves JobClient, `varve job` and Tay's SDK on a Unix socket until the store is closed.
+        Returns the socket's path, by default the one that the SDK looks for. Any process that
+        `mode` (0o600 or 0o660) admits can read, change and run every job."""
+        return self._native.listen(os.fsencode(socket_path or ""), mode)
 
     def insert(self, worker: str, args: Mapping[str, Any] | None = None, *, queue: str = "default",
                job_id: str | None = None, max_attempts: int = 10, timeout_ms: int = 30_000,
                scheduled_at: datetime.datetime | int | None = None) -> Job:
         """Inserts a job. Inserting a `job_id` (32 hex digits) again with the same definition writes
         nothing and returns the existing job."""
-        if isinstance(scheduled_at, datetime.datetime):
-            scheduled_at = round(scheduled_at.timestamp() * 1000)
-        text = json.dumps({} if args is None else dict(args), allow_nan=False)
+        text = json.dumps(_arguments(args), allow_nan=False)
         return _job(self._native.insert(job_id, worker, queue, text, max_attempts, timeout_ms,
-                                        scheduled_at))
+                                        _milliseconds("scheduled_at", scheduled_at)))
 
     def start_next(self, queue: str = "default", wait: float | None = 0) -> Job | None:
         """Starts the next job of the queue. Returns None if there is none within `wait` seconds
@@ -110,12 +194,36 @@ class JobStore:
             waited = True
 
     def finish(self, job: Job,
-               outcome: Literal["success", "failure", "timeout", "interrupted"] = "success") -> Job:
+               outcome: Literal["success", "failure", "timeout", "interrupted"] = "success", *,
+               result: Any = _NO_RESULT) -> Job:
         """Ends the run that `start_next` returned. After a failure or timeout the job is retried
-        later, or discarded after its last attempt. An interruption uses up no attempt."""
+        later, or discarded after its last attempt. An interruption uses up no attempt. A Store v2
+        stores the `result` of a success, which may be anything that JSON can represent."""
         if outcome not in _OUTCOMES:
             raise ValueError(f"outcome must be one of {', '.join(_OUTCOMES)}")
-        return _job(self._native.finish(job.id, job.execution or 0, _OUTCOMES.index(outcome)))
+        if result is _NO_RESULT:
+            return _job(self._native.finish(job.id, job.execution or 0, _OUTCOMES.index(outcome)))
+        if outcome != "success":
+            raise ValueError("only a success has a result")
+        text = json.dumps(result, allow_nan=False)
+        return _job(self._native.complete(job.id, job.execution or 0, text))
+
+    def result(self, job_id: str) -> Any:
+        """The stored result of a completed job. If there is none, raises an Error whose reason is
+        `result_not_ready`, `task_failed`, `task_cancelled`, `result_missing` or `unknown_job`."""
+        return json.loads(self._native.result(job_id))
+
+    def _put_schedule(self, schedule_id: str, request: dict[str, Any]) -> Schedule:
+        text = json.dumps(request, allow_nan=False)
+        return _schedule(json.loads(self._native.schedule(schedule_id, text)))
+
+    def cancel_schedule(self, schedule_id: str) -> Schedule:
+        """Ends a schedule. The jobs that it has inserted stay."""
+        return _schedule(json.loads(self._native.cancel_schedule(schedule_id)))
+
+    def schedules(self) -> list[Schedule]:
+        """All schedules, cancelled ones included, sorted by id."""
+        return [_schedule(json.loads(text)) for text in self._native.schedules()]
 
     def cancel(self, job_id: str) -> Job:
         """Cancels a job that has not ended."""

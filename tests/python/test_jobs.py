@@ -3,11 +3,26 @@
 """varve.JobStore. The package must be on PYTHONPATH."""
 import concurrent.futures
 import datetime
+import multiprocessing
+import os
 import pathlib
+import subprocess
+import sys
 import tempfile
+import time
 import unittest
 
 import varve
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "docs"))
+import pages
+
+
+def result_of(jobs, job_id):
+    deadline = time.monotonic() + 60
+    while jobs.find(job_id).state != "completed" and time.monotonic() < deadline:
+        time.sleep(0.01)
+    return jobs.result(job_id)
 
 
 class Jobs(unittest.TestCase):
@@ -71,6 +86,72 @@ class Jobs(unittest.TestCase):
             # On a loaded machine the thread may call only after the store was closed.
             error = waiting.exception()
             self.assertTrue(error.reason == "closed" if error else waiting.result() is None)
+
+    def test_a_client_has_the_methods_and_refusals_of_the_store(self):
+        client = varve.JobClient(self.path, timeout=0.05)
+        with self.assertRaises(varve.Error) as caught:
+            client.insert("mail")
+        self.assertEqual(caught.exception.reason, "no_listener")
+        self.store.listen(self.path.with_name("socket"))
+        for jobs in (self.store, varve.JobClient(self.path, timeout=60)):
+            job = jobs.insert("mail", {"n": [2**63, 1.0]}, queue="q", max_attempts=1)
+            self.assertEqual(job, self.store.find(job.id))
+            self.store.finish(self.store.start_next("q"), "failure")
+            self.assertEqual(jobs.retry(job.id).state, "available")
+            self.store.finish(self.store.start_next("q"), result=None)
+            self.assertIsNone(jobs.result(job.id))
+            self.assertIsNone(jobs.find("1" * 32))
+            self.assertEqual(jobs.counts(), self.store.counts())
+            made = jobs.schedule("s", "mail", cron="0 0 1 1 *", timezone="Asia/Tokyo",
+                                 start_at=datetime.datetime(2099, 6, 1, tzinfo=datetime.UTC))
+            self.assertEqual(made.next_at, 4102444800000 - 9 * 3600_000)
+            self.assertEqual([jobs.cancel_schedule("s")], jobs.schedules())
+            for reason, call, arguments in [("invalid_transition", jobs.cancel, [job.id]),
+                                            ("unknown_job", jobs.result, ["1" * 32]),
+                                            ("invalid_schedule", jobs.schedule, ["s", "mail"])]:
+                with self.assertRaises(varve.Error) as caught:
+                    call(*arguments)
+                self.assertEqual(caught.exception.reason, reason)
+            for args in (["us", "de"], [("a", 1)], [], ""):
+                self.assertRaises(TypeError, jobs.insert, "mail", args)
+            with self.assertWarnsRegex(UserWarning, "seconds") as warned:
+                jobs.insert("mail", scheduled_at=1_800_000_000)
+            self.assertEqual(warned.filename, __file__)
+
+    def test_a_forked_child_uses_a_client_and_leaves_the_socket_alone(self):
+        socket = self.store.listen(self.path.with_name("socket"))
+        client = varve.JobClient(self.path, timeout=60)
+        child = multiprocessing.get_context("fork").Process(
+            target=lambda: (self.store.close(), client.insert("mail")))
+        child.start()
+        self.assertEqual(self.store.start_next(wait=60).worker, "mail")
+        child.join()
+        self.assertEqual(client.counts()["executing"], 1)
+        self.store.close()
+        self.assertFalse(os.path.exists(socket))
+
+    def test_schedules_run_without_any_call(self):
+        self.store.schedule("s", "mail", every=datetime.timedelta(milliseconds=10), overlap="allow")
+        deadline = time.monotonic() + 60
+        while self.store.counts()["available"] < 2:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
+
+    def test_the_handler_and_the_worker_of_the_guide(self):
+        self.store.close()
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.path.parent)
+        guide = "docs/guide/job-queue.md"
+        handler = {}
+        exec(pages.block(guide, "A job queue", "python"), handler)
+        program = pages.block(guide, "The worker", "python")
+        package = {"PYTHONPATH": str(pathlib.Path(varve.__file__).parents[1])}
+        with subprocess.Popen([sys.executable, "-c", program], env=os.environ | package) as worker:
+            try:
+                (job_id,) = handler["application"]({"QUERY_STRING": "Ada"}, lambda *_: None)
+                self.assertEqual(result_of(handler["jobs"], job_id.decode()), "Hello, Ada")
+            finally:
+                worker.kill()
 
 
 if __name__ == "__main__":

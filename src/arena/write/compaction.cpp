@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
@@ -43,7 +44,11 @@ class Compactor {
     if (!name_.empty() && !published_ && !journal_.writer_guard.inherited()) {
       writer_.reset();
       // Nothing names it: if this fails the next compaction removes it.
-      base::best_effort([this] { return remove_log_directory(arena(), name_); });
+      base::best_effort([this] {
+        if (pointer_ && !(remove_log_directory(arena(), name_) && arena().sync())) {
+          pointer_->keep();
+        }
+      });
     }
   }
   Compactor(const Compactor&) = delete;
@@ -152,19 +157,20 @@ class Compactor {
 
   // Step 2.
   Result<void> make_generation() {
-    std::int64_t nanos = journal_.environment.now_ns();
-    for (;; ++nanos) {
-      std::string name =
-          fmt::format("{}{}-{}", k_generation_prefix, journal_.environment.process_id(), nanos);
-      auto made = arena().make_directory(name, 0700);
-      if (made) {
-        name_ = std::move(name);
-        break;
-      }
-      if (made.error().system_errno != EEXIST) {
-        return made;
-      }
-    }
+    VARVE_TRY(mark_later_generations(arena(), report_.old_generation));
+    // Names ascend even if the clock has gone back: see read/later_generations.hpp.
+    auto nanos = std::max(static_cast<std::uint64_t>(journal_.environment.now_ns()),
+                          generation_time_ns(report_.old_generation) + 1);
+    std::string name;
+    do {
+      name =
+          fmt::format("{}{}-{}", k_generation_prefix, journal_.environment.process_id(), nanos++);
+    } while (arena().identity_of(name) || arena().identity_of(staged_pointer_name(name)));
+    VARVE_ASSIGN(auto pointer, stage(arena(), staged_pointer_name(name), name));
+    pointer_.emplace(std::move(pointer));
+    VARVE_TRY(arena().sync());
+    VARVE_TRY(arena().make_directory(name, 0700));
+    name_ = std::move(name);
     report_.new_generation = name_;
     VARVE_ASSIGN(new_, arena().open_directory(name_));
     VARVE_TRY(io::take_after(*new_, *old_));
@@ -175,13 +181,17 @@ class Compactor {
   }
 
   // Makes a small file beside the new log that those may read who may read the old one.
-  Result<void> publish(io::Directory& directory, std::string_view name, std::string_view text) {
-    VARVE_ASSIGN(auto staged,
-                 io::StagedFile::create(
-                     directory, io::staging_name(journal_.environment, fmt::format(".{}.", name))));
+  Result<io::StagedFile> stage(io::Directory& directory, std::string name, std::string_view text) {
+    VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, std::move(name)));
     VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
     VARVE_TRY(
         io::take_after(staged.file(), *old_, segment_name(carried_.segment), io::MadeFor::reading));
+    return staged;
+  }
+
+  Result<void> publish(io::Directory& directory, std::string_view name, std::string_view text) {
+    const std::string staging = io::staging_name(journal_.environment, fmt::format(".{}.", name));
+    VARVE_ASSIGN(auto staged, stage(directory, staging, text));
     return staged.publish(name, io::Replace::yes);
   }
 
@@ -279,7 +289,7 @@ class Compactor {
 
   Result<void> switch_generation() {
     published_ = true;  // until the pointer is known not to name the new generation
-    const auto published = publish(arena(), k_pointer_name, name_);
+    const auto published = pointer_->publish(k_pointer_name, io::Replace::yes);
     if (!published) {
       // If the rename happened it may or may not last: nobody can say which generation is live.
       const auto pointer = read_small_file(arena(), k_pointer_name);
@@ -334,6 +344,7 @@ class Compactor {
   std::unique_ptr<io::Directory> old_;
   std::unique_ptr<io::Directory> new_;
   std::string name_;
+  std::optional<io::StagedFile> pointer_;  // the new CURRENT; marks `name_` as unpublished
   std::unique_ptr<LogWriter> writer_;
   LogPlace carried_;   // of the old log: all before it is in the new one
   LogPlace verified_;  // of the new log

@@ -55,22 +55,6 @@ bool all_zero(base::ByteSpan bytes) {
   return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
 }
 
-// A file that was written again in one piece on closing: one header, and pages of its epoch only.
-Result<bool> is_consolidated(const io::File& file, const World& world) {
-  if (world.slot != 0 || !all_zero(world.slots.bytes[1]) ||
-      world.header.journal_pointer < world.page_count) {
-    return false;
-  }
-  PageReader pages(file, world.page_count);
-  for (std::uint64_t page = k_first_free_page; page < world.page_count; ++page) {
-    VARVE_ASSIGN(const base::ByteSpan bytes, pages.page(page));
-    if (base::u64le(bytes.data() + k_epoch_offset) != world.header.epoch) {
-      return false;
-    }
-  }
-  return true;
-}
-
 Result<void> note_slots(const io::File& file, const World& world, FindingSink& findings) {
   const unsigned other = 1 - world.slot;
   const Slot& slot = world.slots.slot[other];
@@ -78,7 +62,8 @@ Result<void> note_slots(const io::File& file, const World& world, FindingSink& f
   if (slot.valid() || (world.header.epoch == 0 && all_zero(world.slots.bytes[other]))) {
     return {};
   }
-  VARVE_ASSIGN(const bool consolidated, is_consolidated(file, world));
+  VARVE_ASSIGN(const bool consolidated,
+               is_consolidated(file, world.slots, world.header, world.page_count));
   Finding finding = aside(
       consolidated ? Severity::note : Severity::warning, word::other_slot, other * k_page_bytes,
       consolidated ? "slot 1 is blank, as in a file that was consolidated when it was closed"

@@ -133,6 +133,22 @@ Result<void> copy_all_pages(PageReader& pages, io::File& to) {
 
 }  // namespace
 
+Result<bool> is_consolidated(const io::File& file, const Slots& slots, const Header& header,
+                             std::uint64_t page_count) {
+  if (header.journal_pointer < page_count ||
+      std::ranges::any_of(slots.bytes[1], [](std::byte b) { return b != std::byte{0}; })) {
+    return false;
+  }
+  PageReader pages(file, page_count);
+  for (std::uint64_t page = k_first_free_page; page < page_count; ++page) {
+    VARVE_ASSIGN(const base::ByteSpan bytes, pages.page(page));
+    if (base::u64le(bytes.data() + k_epoch_offset) != header.epoch) {
+      return false;
+    }
+  }
+  return true;
+}
+
 Result<bool> may_hide_newer_state(const io::File& file, const World& world,
                                   const Journal& journal) {
   const auto lost = lost_header(world);

@@ -40,4 +40,9 @@ Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& 
                                       const io::File& file, const World& world,
                                       const HiddenState& hidden);
 
+// Whether the file was written again in one piece when it was closed: slot 1 is blank, every page
+// has the epoch of `header` in slot 0, and the journal lies past the end.
+Result<bool> is_consolidated(const io::File& file, const Slots& slots, const Header& header,
+                             std::uint64_t page_count);
+
 }  // namespace varve::kladde

@@ -6,6 +6,7 @@
 
 #include "base/checksum.hpp"
 #include "kladde/read/journal_repair.hpp"
+#include "kladde/read/lost_header.hpp"
 #include "kladde/state/rope.hpp"
 
 namespace varve::kladde {
@@ -332,8 +333,10 @@ Result<void> load_span_world(const io::File& file, const LoadRequest& request,
   const Header& header = slots.slot[world.slot].header;
   world.header = header;
   world.journal_epoch = header.epoch;
-  world.other_slot_corrupt = header.epoch > 0 && !slots.slot[1 - world.slot].valid();
   const std::uint64_t page_count = std::min(identity.size_bytes / k_page_bytes, k_max_pages);
+  VARVE_ASSIGN(const bool consolidated, is_consolidated(file, slots, header, page_count));
+  world.other_slot_corrupt =
+      header.epoch > 0 && !slots.slot[1 - world.slot].valid() && !consolidated;
   return SpanLoad(file, page_count, request, observer, world).run(slots, header);
 }
 

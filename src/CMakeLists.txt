@@ -2,7 +2,7 @@
 # One library. The objects are compiled once and serve the static and the shared form.
 file(GLOB_RECURSE varve_sources CONFIGURE_DEPENDS
      base/*.cpp io/*.cpp model/*.cpp engine/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
-     store/*.cpp query/*.cpp output/*.cpp
+     store/*.cpp query/*.cpp output/*.cpp exports/*.cpp
      "${PROJECT_SOURCE_DIR}/bindings/c/*.cpp")
 # The client of remote stores needs HTTP's message types and nothing else of the server.
 file(GLOB client_sources CONFIGURE_DEPENDS remote/*.cpp http/http.cpp)

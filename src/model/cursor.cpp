@@ -26,7 +26,7 @@ class ExtentSink final : public ResumableSink {
  public:
   Result<bool> consume(Batch) override { return false; }
   void resume() override {}
-  void set_bookmark(std::any) override {}
+  void set_bookmark(std::any, std::uint64_t) override {}
   void set_extent(LogExtent reported) override { extent = std::move(reported); }
   LogExtent extent;
 

@@ -26,7 +26,8 @@ class ResumableSink : public BatchSink {
   // Called before the first row if the rows before the bookmark are left out.
   virtual void resume() = 0;
   // Called with the place after the scan's last row. It counts only if the scan succeeds.
-  virtual void set_bookmark(std::any place) = 0;
+  // `end`: the number after the last record before it, whatever the filter; 0 if that is unknown.
+  virtual void set_bookmark(std::any place, std::uint64_t end) = 0;
   // Called before anything else, also by a scan with a limit of 0. The scan leaves it to the sink
   // to report the holes.
   virtual void set_extent(LogExtent extent) = 0;

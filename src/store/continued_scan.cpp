@@ -59,7 +59,8 @@ class ContinuedScan::Pass final : public model::ResumableSink {
     rows_ = 0;
     resumed_ = false;
     reached_.reset();
-    const Continuity now = model::check_cursor(scan_.cursor_, extent_);
+    const Continuity now =
+        scan_.beyond_filter(model::check_cursor(scan_.cursor_, extent_), extent_);
     continues_ = now.kind == Continuity::Kind::continues;
     next_ = now.next;
   }
@@ -67,7 +68,10 @@ class ContinuedScan::Pass final : public model::ResumableSink {
     rows_ = scan_.bookmark_rows_;
     resumed_ = true;
   }
-  void set_bookmark(std::any place) override { reached_ = std::move(place); }
+  void set_bookmark(std::any place, std::uint64_t end) override {
+    reached_ = std::move(place);
+    end_ = end;
+  }
 
   Result<bool> consume(Batch batch) override {
     stopped_ = true;
@@ -104,9 +108,15 @@ class ContinuedScan::Pass final : public model::ResumableSink {
     scan_.has_read_ = scan_.has_read_ || maker_.has_sequence();
     // A compaction may have dropped the last records of a closed segment.
     for (const model::SegmentBounds& segment : extent_.segments) {
-      if (segment.last <= limit && segment.last > cursor.last && segment.last != UINT64_MAX) {
-        cursor = model::cursor_before(segment.last + 1, extent_);
+      if (segment.last <= limit && segment.last != UINT64_MAX) {
+        end_ = std::max(end_, segment.last + 1);
+        if (checked_ && segment.last > cursor.last) {
+          cursor = model::cursor_before(segment.last + 1, extent_);
+        }
       }
+    }
+    if (end_ != 0 && limit == UINT64_MAX) {
+      scan_.passed_ = model::cursor_before(end_, extent_);
     }
     if (reached_.has_value()) {
       scan_.bookmark_ = std::move(reached_);
@@ -190,6 +200,7 @@ class ContinuedScan::Pass final : public model::ResumableSink {
   bool continues_ = true;
   model::Cursor next_ = scan_.cursor_;  // the cursor of the pass's start, in this extent
   std::any reached_;
+  std::uint64_t end_ = 0;   // the number after the records before it
   std::uint64_t rows_ = 0;  // of the log so far
   std::size_t hole_ = 0;    // the next one of the extent
   bool resumed_ = false;
@@ -214,6 +225,16 @@ Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
     findings.add(std::move(finding));
   }
   return {};
+}
+
+// Records that are missing after the cursor do not count if the filter has already passed them.
+Continuity ContinuedScan::beyond_filter(Continuity answer, const model::LogExtent& extent) const {
+  if (answer.kind != Continuity::Kind::missing || !passed_ || passed_->last <= cursor_.last) {
+    return answer;
+  }
+  Continuity later = model::check_cursor(*passed_, extent);
+  later.next = answer.next;
+  return later;
 }
 
 ScanRequest ContinuedScan::after_cursor(ScanRequest request,
@@ -251,11 +272,12 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   if (cursor_ == model::Cursor()) {
     VARVE_TRY(start(view, request, extent, findings));
   } else {
-    VARVE_ASSIGN(const Continuity answer,
-                 model::check_cursor(cursor_, extent, format_, view, request));
+    VARVE_ASSIGN(Continuity answer, model::check_cursor(cursor_, extent, format_, view, request));
+    answer = beyond_filter(std::move(answer), extent);
     if (answer.kind != Continuity::Kind::continues) {
       VARVE_TRY(on_break_(answer));
       has_read_ = true;
+      passed_.reset();
     }
     cursor_ = answer.next;
   }

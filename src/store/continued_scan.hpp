@@ -38,11 +38,14 @@ class ContinuedScan {
 
   Result<void> start(StoreView& view, const ScanRequest& request, const model::LogExtent& extent,
                      FindingSink& findings);
+  model::Continuity beyond_filter(model::Continuity answer, const model::LogExtent& extent) const;
   ScanRequest after_cursor(ScanRequest request, const model::CursorMaker& maker) const;
 
   const Format& format_;
   model::Cursor cursor_;
   OnBreak on_break_;
+  // Of the last complete run: how far it read, which with a filter can be past the cursor.
+  std::optional<model::Cursor> passed_;
   std::any bookmark_;
   std::uint64_t bookmark_rows_ = 0;           // of the log, before the bookmark
   std::optional<std::uint64_t> open_hole_;    // the start of an accepted hole that has no end yet

@@ -6,9 +6,9 @@
 #include "base/bytes.hpp"
 #include "base/json_writer.hpp"
 #include "cli/interrupt.hpp"
+#include "exports/export_resume.hpp"
 #include "tests/cli/fake_format.hpp"
 #include "tests/cli/fixture_faces.hpp"
-#include "verbs/export/export_resume.hpp"
 
 namespace varve::test {
 namespace {
@@ -245,40 +245,30 @@ TEST(ResumingSink, CutsABatch) {
       return true;
     }
   };
-  const pid_t child = ::fork();
-  ASSERT_GE(child, 0);
-  if (child != 0) {
-    int status = 0;
-    ASSERT_EQ(::waitpid(child, &status, 0), child);
-    EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) == 0);
-    return;
-  }
-  cli::set_up_signals();
-  cli::ExportMark mark;
+  struct Stopper final : exports::ExportObserver {
+    void add(Finding) override {}
+    void warn(const std::string&) override {}
+    bool wants_stop() override { return true; }
+  } stopper;
+  exports::ExportMark mark;
   Collect first;
   ScanRequest request;
-  {
-    const cli::SignalGuard guard;
-    std::raise(SIGINT);
-    cli::ResumingSink sink(first, request,
-                           {.from = cli::ExportMark{}, .keep = [&](const cli::ExportMark& kept) {
-                              mark = kept;
-                              return Result<std::uint64_t>(kept.rows);
-                            }});
-    EXPECT_FALSE(*sink.consume(batch_of(5)));
-    EXPECT_EQ(sink.interrupted(), SIGINT);
-  }
+  const auto keep = [&](const exports::ExportMark& kept) {
+    mark = kept;
+    return Result<std::uint64_t>(kept.rows);
+  };
+  exports::ResumingSink stopped(first, request, {.from = mark, .keep = keep, .observer = &stopper});
+  EXPECT_FALSE(*stopped.consume(batch_of(5)));
+  EXPECT_TRUE(stopped.interrupted());
   EXPECT_EQ(mark.rows, 5U);
   Collect second;
-  const cli::SignalGuard guard;
   ScanRequest again;
-  cli::ResumingSink sink(second, again, {.from = mark, .keep = {}});
+  exports::ResumingSink sink(second, again, {.from = mark, .keep = {}});
   EXPECT_TRUE(*sink.consume(batch_of(14)));
   EXPECT_TRUE(sink.end());
   Collect whole;
   EXPECT_TRUE(*whole.consume(batch_of(14)));
   EXPECT_EQ(first.rows + second.rows, whole.rows);
-  ::_exit(testing::Test::HasFailure() ? 1 : 0);
 }
 
 }  // namespace

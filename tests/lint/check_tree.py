@@ -28,6 +28,7 @@ ALLOWED = {
     "remote": CORE | {"store", "http", "jss"},
     "query": CORE | {"store"},
     "output": CORE | {"store"},
+    "exports": CORE | {"store", "query", "output", "remote"},
     "serve": CORE | {"store", "http", "explorer", "jss"},
     "explorer": CORE | {"store", "http", "remote", "output", "jss"},
 }
@@ -99,7 +100,7 @@ def check_neutrality(path, text):
         for name in FORMATS:
             if re.search(rf"\b{name}\b", code):
                 yield f"names the format {name}"
-    engines = {"store", "query", "output"}
+    engines = {"store", "query", "output", "exports"}
     neutral = parts[0] == "tools" or (parts[0] == "src" and parts[1] in engines)
     if neutral and path.name != "registry.cpp":
         for name in FORMATS:

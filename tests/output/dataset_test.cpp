@@ -20,9 +20,9 @@ using DatasetFiles = std::map<std::string, std::string>;
 
 // Opens /lake and commits two files at a time until it has `commits` commits.
 Result<void> extend_dataset(io::SimulatedFileSystem& files, std::uint64_t commits,
-                            std::uint64_t options = 7, bool rebuild = false) {
+                            std::uint64_t options = 7) {
   io::FixedEnvironment environment;
-  VARVE_ASSIGN(auto dataset, DatasetDirectory::open(files, environment, "/lake", options, rebuild));
+  VARVE_ASSIGN(auto dataset, DatasetDirectory::open(files, environment, "/lake", options));
   while (dataset.state().commits < commits) {
     const std::uint64_t rows = dataset.state().rows;
     VARVE_TRY(dataset.add("day=1/kind=a", std::to_string(options + rows)));
@@ -52,7 +52,7 @@ TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
     const auto restarted = state.restart();
     io::FixedEnvironment environment;
     const std::uint64_t commits =
-        DatasetDirectory::open(*restarted, environment, "/lake", 7, false).value().state().commits;
+        DatasetDirectory::open(*restarted, environment, "/lake", 7).value().state().commits;
     EXPECT_GE(commits, state.marks[0]) << to_text(state.selection);
     EXPECT_EQ(dataset_files(*restarted).size(), 2 + 2 * commits) << to_text(state.selection);
     EXPECT_TRUE(extend_dataset(*restarted, 2));
@@ -63,29 +63,57 @@ TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
   EXPECT_GT(report.states, 20U);
 }
 
-TEST(Dataset, RefusesOtherOptionsUnlessItIsRebuilt) {
+TEST(Dataset, RefusesOtherOptions) {
   io::SimulatedFileSystem files;
-  io::SimulatedFileSystem fresh;
   ASSERT_TRUE(extend_dataset(files, 2));
   const DatasetFiles before = dataset_files(files);
   EXPECT_EQ(extend_dataset(files, 3, 8).error().code, ErrorCode::invalid_argument);
   EXPECT_EQ(dataset_files(files), before);
-  ASSERT_TRUE(extend_dataset(files, 1, 8, true));
-  ASSERT_TRUE(extend_dataset(fresh, 1, 8));
-  EXPECT_EQ(dataset_files(files), dataset_files(fresh));
+}
+
+TEST(Dataset, NeverPassesAGapBeforeItIsRecorded) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  const model::Cursor after{.last = 9, .store = 0, .time_us = -1, .segment_complete = true};
+  {
+    auto dataset = DatasetDirectory::open(files, environment, "/lake", 7).value();
+    ASSERT_TRUE(dataset.record_gap({.first = 4, .last = 9}));
+    ASSERT_TRUE(dataset.commit({.cursor = after}));
+  }
+  int passed = 0;
+  const auto report = io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+    const auto summary = output::read_dataset_summary(*state.restart(), "/lake");
+    if (summary && summary->state.cursor == after) {
+      ++passed;
+      EXPECT_THAT(summary->gaps, testing::ElementsAre(testing::Field(&model::Gap::last, 9U)));
+    }
+    return !testing::Test::HasFailure();
+  });
+  EXPECT_TRUE(report.exhaustive());
+  EXPECT_GT(passed, 0);
+}
+
+TEST(Dataset, IsNotReplacedWhileItHasAForeignFile) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  ASSERT_TRUE(extend_dataset(files, 1));
+  EXPECT_TRUE(DatasetDirectory::lock_to_replace(files, environment, "/lake"));
+  ASSERT_TRUE(files.put("/lake/day=1/notes.txt", base::as_bytes("mine")));
+  EXPECT_EQ(DatasetDirectory::lock_to_replace(files, environment, "/lake").error().system_errno,
+            EEXIST);
 }
 
 TEST(Dataset, LeavesAForeignDirectoryUnchanged) {
   io::SimulatedFileSystem files;
   ASSERT_TRUE(files.put("/lake/day=1/part-00000000.parquet", base::as_bytes("mine")));
-  EXPECT_EQ(extend_dataset(files, 1, 7, true).error().system_errno, EEXIST);
+  EXPECT_EQ(extend_dataset(files, 1).error().system_errno, EEXIST);
   EXPECT_EQ(dataset_files(files), (DatasetFiles{{"day=1/part-00000000.parquet", "mine"}}));
 }
 
 TEST(Dataset, AdmitsOneWriterAtATime) {
   io::SimulatedFileSystem files;
   io::FixedEnvironment environment;
-  const auto first = DatasetDirectory::open(files, environment, "/lake", 7, false);
+  const auto first = DatasetDirectory::open(files, environment, "/lake", 7);
   ASSERT_TRUE(first);
   EXPECT_EQ(extend_dataset(files, 1).error().code, ErrorCode::locked);
 }

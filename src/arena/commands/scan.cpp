@@ -204,7 +204,8 @@ class ForwardScan final : public LogWalkBase {
       const std::uint64_t end = frames.back().offset + frames.back().header.frame_bytes();
       VARVE_ASSIGN(FrameBookmark bookmark,
                    bookmark_at(*context_, {context_->position, end, number_, index_}));
-      follower_->set_bookmark(std::move(bookmark));
+      follower_->set_bookmark(std::move(bookmark),
+                              first_record_number(context_->map.live_name) + number_);
     }
     unfiltered_ += output.unfiltered;
     return delivery_.deliver(std::move(output.batch));

@@ -450,7 +450,8 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   if (follower != nullptr && source.bookmark()) {
     source.bookmark()->last_rows = scan.last_rows();
-    follower->set_bookmark(*std::move(source.bookmark()));
+    follower->set_bookmark(*std::move(source.bookmark()),
+                           scan.last_rows() ? scan.last_rows()->max_seq + 1 : 0);
   }
   return scan.summary();
 }

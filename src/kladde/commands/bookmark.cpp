@@ -54,7 +54,7 @@ void JournalFollower::report_extent(const World& world, const LoadRequest& reque
   sink_->set_extent(std::move(extent));
 }
 
-std::optional<JournalPosition> JournalFollower::resume(const World& world) const {
+std::optional<JournalPosition> JournalFollower::resume(const World& world) {
   if (sink_ == nullptr) {
     return std::nullopt;
   }
@@ -63,6 +63,7 @@ std::optional<JournalPosition> JournalFollower::resume(const World& world) const
     return std::nullopt;
   }
   sink_->resume();
+  skipped_records_ = bookmark_->records;
   return bookmark_->position;
 }
 
@@ -71,8 +72,11 @@ Result<void> JournalFollower::set_bookmark(const World& world, const Journal& jo
     const Place end = journal.stop_place;
     VARVE_ASSIGN(const model::FileMark mark,
                  model::FileMark::at(file_, end.file_offset(), end.file_offset() - end.offset));
+    const std::uint64_t records = skipped_records_ + journal.records;
     sink_->set_bookmark(
-        Bookmark{world.header.epoch, {{end, journal.stop_chain}, journal.transactions}, mark});
+        Bookmark{
+            world.header.epoch, {{end, journal.stop_chain}, journal.transactions}, mark, records},
+        records);
   }
   return {};
 }

@@ -21,7 +21,7 @@ class JournalFollower {
   // Gives the sink the extent. `with_predecessor` reads the journal that the last flush folded.
   void report_extent(const World& world, const LoadRequest& request, bool with_predecessor) const;
   // Returns where the walk of the journal may start.
-  std::optional<JournalPosition> resume(const World& world) const;
+  std::optional<JournalPosition> resume(const World& world);
   Result<void> set_bookmark(const World& world, const Journal& journal) const;
 
  private:
@@ -29,11 +29,13 @@ class JournalFollower {
     std::uint64_t epoch = 0;
     JournalPosition position;
     model::FileMark mark;
+    std::uint64_t records = 0;  // before it
   };
 
   const io::File& file_;
   model::ResumableSink* sink_;
   std::optional<Bookmark> bookmark_;
+  std::uint64_t skipped_records_ = 0;
 };
 
 }  // namespace varve::kladde

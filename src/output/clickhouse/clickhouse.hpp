@@ -52,6 +52,8 @@ class ClickHouseSink final : public BatchSink {
   // Compares the table's columns with those to be sent; call it before the first batch. Fails with
   // ErrorCode::invalid_argument if a type does not fit.
   Result<void> check_table();
+  // Whether the server described every column.
+  bool is_described() const { return types_checked_; }
   Result<bool> consume(Batch batch) override;
   // Sends the rest and waits for the server.
   Result<void> finish();

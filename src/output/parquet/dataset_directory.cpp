@@ -18,13 +18,15 @@ namespace varve::output {
 namespace {
 
 constexpr std::string_view k_marker_prefix = "_varve.";
+constexpr std::string_view k_gap_prefix = "_varve.gap.";
 constexpr std::string_view k_lock_name = "_varve.lock";
 constexpr std::string_view k_part_prefix = "part-";
 constexpr std::string_view k_part_suffix = ".parquet";
 
 std::string marker_name(const DatasetState& state) {
-  return fmt::format("{}{}.{}.{}.{}.{}.{:d}", k_marker_prefix, state.options, state.commits,
-                     state.rows, state.last_seq, state.check, state.has_gaps);
+  return fmt::format("{}{}.{}.{}.{}.{}.{:d}{}", k_marker_prefix, state.options, state.commits,
+                     state.rows, state.last_seq, state.check, state.has_gaps,
+                     state.cursor ? "." + state.cursor->text() : "");
 }
 
 std::optional<DatasetState> parse_marker(std::string_view name) {
@@ -35,9 +37,28 @@ std::optional<DatasetState> parse_marker(std::string_view name) {
     number = base::whole_number<std::uint64_t>(rest.substr(0, end)).value_or(0);
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
-  const DatasetState state{numbers[0], numbers[1], numbers[2],
-                           numbers[3], numbers[4], numbers[5] != 0};
+  const DatasetState state{numbers[0],
+                           numbers[1],
+                           numbers[2],
+                           numbers[3],
+                           numbers[4],
+                           numbers[5] != 0,
+                           model::Cursor::parse(rest)};
   return marker_name(state) == name ? std::optional(state) : std::nullopt;
+}
+
+std::string gap_name(const model::Gap& gap) {
+  const auto bound = [](const auto& value) { return value ? std::to_string(*value) : ""; };
+  return fmt::format("{}{}-{}", k_gap_prefix, bound(gap.first), bound(gap.last));
+}
+
+std::optional<model::Gap> parse_gap_name(std::string_view name) {
+  const std::string_view range = name.substr(std::min(k_gap_prefix.size(), name.size()));
+  const std::size_t dash = range.find('-');
+  model::Gap gap{.first = base::whole_number<std::uint64_t>(range.substr(0, dash)),
+                 .last = base::whole_number<std::uint64_t>(range.substr(dash + 1)),
+                 .cause = "the source no longer had them"};
+  return gap_name(gap) == name ? std::optional(std::move(gap)) : std::nullopt;
 }
 
 std::string part_name(std::uint64_t commit) {
@@ -81,6 +102,24 @@ Result<bool> remove_uncommitted(io::Directory& directory, std::uint64_t commits)
   return removed == entries.size();
 }
 
+// EEXIST for the first entry below `directory` that a dataset does not have.
+Result<void> refuse_foreign_entries(const io::Directory& directory) {
+  VARVE_ASSIGN(const auto entries, directory.list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.identity.type == io::FileType::directory && entry.name.contains('=')) {
+      VARVE_ASSIGN(const auto partition, directory.open_directory(entry.name));
+      VARVE_TRY(refuse_foreign_entries(*partition));
+    } else if (entry.identity.type != io::FileType::regular ||
+               !(is_uncommitted(entry.name, 0) || entry.name.starts_with(k_marker_prefix))) {
+      auto refusal = fail_errno(EEXIST, "create", directory.path() + "/" + entry.name);
+      refusal.error().message =
+          "this is not part of the dataset, and a rebuild would remove it; move it elsewhere";
+      return refusal;
+    }
+  }
+  return {};
+}
+
 // The state of the dataset in `root`; nullopt if the directory is empty.
 Result<std::optional<DatasetState>> find_marker(const io::Directory& root) {
   VARVE_ASSIGN(const auto entries, root.list());
@@ -105,19 +144,52 @@ Result<std::optional<DatasetState>> find_marker(const io::Directory& root) {
 
 }  // namespace
 
+std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const std::string& path) {
+  const auto root = files.open_directory(path);
+  const auto state = root ? find_marker(**root).value_or(std::nullopt) : std::nullopt;
+  if (!state) {
+    return std::nullopt;
+  }
+  DatasetSummary summary{*state, {}};
+  for (const auto& entry : (*root)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (auto gap = parse_gap_name(entry.name)) {
+      summary.gaps.push_back(*std::move(gap));
+    }
+  }
+  std::ranges::sort(summary.gaps, {}, &model::Gap::first);
+  return summary;
+}
+
 Result<DatasetDirectory> DatasetDirectory::open(io::FileSystem& files, io::Environment& environment,
-                                                const std::string& path, std::uint64_t options,
-                                                bool rebuild) {
+                                                const std::string& path, std::uint64_t options) {
   DatasetDirectory dataset(files, environment, path);
-  VARVE_ASSIGN(dataset.root_, files.make_directories(path));
-  VARVE_TRY(find_marker(*dataset.root_));  // before a lock file is left in a foreign directory
-  VARVE_ASSIGN(dataset.lock_, dataset.root_->open_file(k_lock_name, io::OpenMode::create));
-  VARVE_TRY(dataset.lock_->lock(io::LockKind::exclusive));
-  VARVE_TRY(dataset.load(options, rebuild));
+  VARVE_TRY(dataset.lock());
+  VARVE_TRY(dataset.load(options));
   return dataset;
 }
 
-Result<void> DatasetDirectory::load(std::uint64_t options, bool rebuild) {
+Result<DatasetDirectory> DatasetDirectory::lock_to_replace(io::FileSystem& files,
+                                                           io::Environment& environment,
+                                                           const std::string& path) {
+  DatasetDirectory dataset(files, environment, path);
+  VARVE_TRY(dataset.lock());
+  VARVE_TRY(refuse_foreign_entries(*dataset.root_));
+  return dataset;
+}
+
+Result<void> DatasetDirectory::lock() {
+  VARVE_ASSIGN(root_, files_->make_directories(path_));
+  VARVE_TRY(find_marker(*root_));  // before a lock file is left in a foreign directory
+  VARVE_ASSIGN(lock_, root_->open_file(k_lock_name, io::OpenMode::create));
+  VARVE_TRY(lock_->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(const bool in_place, lock_->is_at_path());
+  if (!in_place) {
+    return fail(ErrorCode::locked, "changed", "the dataset was just rebuilt; try again", path_);
+  }
+  return {};
+}
+
+Result<void> DatasetDirectory::load(std::uint64_t options) {
   VARVE_ASSIGN(const auto found, find_marker(*root_));
   const DatasetState empty{.options = options};
   state_ = found.value_or(empty);
@@ -128,7 +200,7 @@ Result<void> DatasetDirectory::load(std::uint64_t options, bool rebuild) {
   }
   // An earlier run may have been killed before its last rename was durable.
   VARVE_TRY(root_->sync());
-  if (state_ != empty && (rebuild || state_.commits == 0)) {
+  if (state_.options != options && state_.commits == 0) {
     VARVE_TRY(move_marker(empty));
   }
   if (state_.options != options) {
@@ -143,14 +215,21 @@ Result<void> DatasetDirectory::load(std::uint64_t options, bool rebuild) {
 
 Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content) {
   VARVE_ASSIGN(const auto directory, files_->make_directories(path_ + "/" + partition));
+  has_files_ = true;
   return io::publish_bytes(*directory, part_name(state_.commits), base::as_bytes(content),
                            io::Replace::no_under_lock, *environment_);
 }
 
 Result<void> DatasetDirectory::commit(DatasetState state) {
   state.options = state_.options;
-  state.commits = state_.commits + 1;
-  return move_marker(state);
+  state.commits = state_.commits + (std::exchange(has_files_, false) ? 1 : 0);
+  return state == state_ ? Result<void>() : move_marker(state);
+}
+
+Result<void> DatasetDirectory::record_gap(const model::Gap& gap) {
+  VARVE_ASSIGN(const auto file, root_->open_file(gap_name(gap), io::OpenMode::create));
+  VARVE_TRY(file->sync());
+  return root_->sync();
 }
 
 Result<void> DatasetDirectory::move_marker(const DatasetState& state) {

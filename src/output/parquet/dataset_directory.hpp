@@ -2,7 +2,8 @@
 // The directory of a Hive-style dataset, which grows by atomic commits:
 //
 //   day=2026-07-02/collection=a.b.c/part-00000003.parquet    a file of commit 3
-//   _varve.OPTIONS.4.ROWS.SEQ.CHECK.FLAGS                    four commits are complete
+//   _varve.OPTIONS.4.ROWS.SEQ.CHECK.FLAGS.CURSOR             four commits are complete
+//   _varve.gap.301-977                                       rows that the source no longer had
 //   _varve.lock
 //
 // 1. Each file of a commit is published durably under the commit's number.
@@ -15,9 +16,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "model/cursor.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::output {
@@ -30,29 +34,45 @@ struct DatasetState {
   std::uint64_t last_seq = 0;
   std::uint64_t check = 0;  // identifies the source; the exporter defines it
   bool has_gaps = false;    // damaged data was skipped
+  // Of a log. Absent for other rows, and in a dataset of the first release.
+  std::optional<model::Cursor> cursor = {};
 
   friend bool operator==(const DatasetState&, const DatasetState&) = default;
 };
 
+struct DatasetSummary {
+  DatasetState state;
+  std::vector<model::Gap> gaps;
+};
+// Nullopt if `path` is not a dataset. Takes no lock.
+std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const std::string& path);
+
 class DatasetDirectory {
  public:
-  // Opens or creates the dataset and locks it. With `rebuild` its rows are removed first. Errors:
-  // EEXIST if the directory has other content and no dataset; locked; invalid_argument if the
-  // dataset was written with other options.
+  // Opens or creates the dataset and locks it. Errors: EEXIST if the directory has other content
+  // and no dataset; locked; invalid_argument if the dataset has rows and was written with other
+  // options.
   static Result<DatasetDirectory> open(io::FileSystem& files, io::Environment& environment,
-                                       const std::string& path, std::uint64_t options,
-                                       bool rebuild);
+                                       const std::string& path, std::uint64_t options);
+  // Only locks the dataset, so that the caller can replace it. EEXIST if the directory has a file
+  // that the dataset did not write.
+  static Result<DatasetDirectory> lock_to_replace(io::FileSystem& files,
+                                                  io::Environment& environment,
+                                                  const std::string& path);
 
   const DatasetState& state() const { return state_; }
   // Adds the file of one partition ("day=.../collection=...") to the next commit.
   Result<void> add(const std::string& partition, std::string_view content);
-  // Completes the commit. `state.options` and `state.commits` are ignored.
+  // Completes the commit, which may have no files. `state.options` and `state.commits` are ignored.
   Result<void> commit(DatasetState state);
+  // Durable. Call it before the commit that passes the gap.
+  Result<void> record_gap(const model::Gap& gap);
 
  private:
   DatasetDirectory(io::FileSystem& files, io::Environment& environment, std::string path)
       : files_(&files), environment_(&environment), path_(std::move(path)) {}
-  Result<void> load(std::uint64_t options, bool rebuild);
+  Result<void> lock();
+  Result<void> load(std::uint64_t options);
   Result<void> move_marker(const DatasetState& state);
 
   io::FileSystem* files_;
@@ -61,6 +81,7 @@ class DatasetDirectory {
   std::unique_ptr<io::Directory> root_;
   std::unique_ptr<io::File> lock_;
   DatasetState state_;
+  bool has_files_ = false;  // in the next commit
 };
 
 }  // namespace varve::output

@@ -50,7 +50,8 @@ Result<void> set_bookmark(const Snapshot& snapshot, std::span<const Segment> wal
   VARVE_ASSIGN(const auto file, open_listed(*snapshot.segments_directory, last->name));
   VARVE_ASSIGN(const model::FileMark mark, model::FileMark::at(*file, end));
   sink->set_bookmark(
-      RecordBookmark{last->id, {end, last->records, last->last_sequence, last->crc}, mark});
+      RecordBookmark{last->id, {end, last->records, last->last_sequence, last->crc}, mark},
+      last->last_sequence + 1);
   return {};
 }
 

@@ -1,61 +1,107 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve export`: the log or the state in a form that other programs read.
-#include <algorithm>
-#include <cctype>
-#include <utility>
+#include "exports/export.hpp"
+
+#include <fmt/format.h>
+
+#include <optional>
 
 #include "cli/exit_codes.hpp"
-#include "verbs/export/export_parquet.hpp"
-#include "verbs/export/export_run.hpp"
+#include "cli/interrupt.hpp"
+#include "terminal/numbers.hpp"
+#include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {
 
 namespace {
 
-// The value of --to, or else the form that the other options imply; empty if there is none.
-std::string requested_form(const Session& session) {
-  if (session.has("to")) {
-    return session.arguments().value("to");
+class ExportPrinter final : public exports::ExportObserver {
+ public:
+  ExportPrinter(Session& session, const std::string& path, std::size_t max_findings)
+      : session_(session),
+        findings_(session, path, max_findings),
+        progress_(session.err(), session.progress_mode(), "export", path) {}
+
+  void add(Finding finding) override { findings_.add(std::move(finding)); }
+  void warn(const std::string& text) override { session_.warn_once(text); }
+  void progress(std::uint64_t rows) override { progress_.update_rows(rows); }
+  void staging(const std::string& path) override { staged_.emplace(path); }
+  bool wants_stop() override { return SignalGuard::pending() != 0; }
+  void finish() {
+    progress_.finish();
+    findings_.finish();
   }
-  if (session.has("partition-by")) {
-    return "parquet";
+
+ private:
+  Session& session_;
+  FindingPrinter findings_;
+  terminal::Progress progress_;
+  std::optional<RemoveWhenInterrupted> staged_;
+};
+
+Result<exports::ExportOptions> export_options(const Session& session) {
+  const Arguments& arguments = session.arguments();
+  const auto given = [&](const char* name) {
+    return session.has(name) ? std::optional(arguments.value(name)) : std::nullopt;
+  };
+  exports::ExportOptions options{.to = arguments.value("to"),
+                                 .output = arguments.value("output"),
+                                 .force = session.has("force"),
+                                 .resume = session.has("resume"),
+                                 .allow_gap = session.has("allow-gap"),
+                                 .columns = given("columns"),
+                                 .payload = given("payload"),
+                                 .int64 = given("int64"),
+                                 .spreadsheet = session.has("spreadsheet"),
+                                 .partition_by = given("partition-by"),
+                                 .url = arguments.value("url"),
+                                 .table = arguments.value("table"),
+                                 .ca_file = arguments.value("ca-file"),
+                                 .create = session.has("create"),
+                                 .key = given("key")};
+  if (session.has("row-group")) {
+    VARVE_ASSIGN(options.row_group, parse_count("row-group", arguments.value("row-group")));
   }
-  constexpr std::pair<std::string_view, const char*> k_endings[] = {
-      {".arrow", "feather"},   {".arrows", "arrow"},  {".csv", "csv"},      {".db", "sqlite"},
-      {".feather", "feather"}, {".jsonl", "jsonl"},   {".ndjson", "jsonl"}, {".parquet", "parquet"},
-      {".sqlite", "sqlite"},   {".sqlite3", "sqlite"}};
-  std::string path = session.arguments().value("output");
-  std::ranges::transform(path, path.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  for (const auto& [ending, form] : k_endings) {
-    if (path.ends_with(ending)) {
-      return form;
-    }
+  if (session.has("batch")) {
+    VARVE_ASSIGN(options.batch, parse_count("batch", arguments.value("batch")));
   }
-  return {};
+  return options;
+}
+
+int conclude_export(Session& session, const exports::ExportOptions& options,
+                    const exports::ExportReport& report) {
+  const std::string rows = terminal::counted(report.rows, "row");
+  if (!report.complete) {
+    session.message("interrupted after " + rows + "; repeat the command with --resume to continue");
+    return 128 + SignalGuard::pending();
+  }
+  if (options.partition_by) {
+    session.message("added " + rows + " to " + options.output);
+  } else if (report.form == "clickhouse") {
+    session.message(fmt::format("sent {} rows to {} (requests: {})", report.rows, options.table,
+                                report.requests));
+  }
+  if (report.earlier_damage) {
+    session.message(
+        options.partition_by
+            ? "an earlier run skipped damaged data, so the dataset may lack rows; repair the store "
+              "and pass --force to rebuild the dataset"
+            : "an earlier run skipped damaged data, so the file may lack rows");
+  }
+  return exit_code(report.verdict);
 }
 
 Result<int> export_store(Session& session, const std::string& path) {
-  const ExportTarget* to = find_export_target(requested_form(session));
-  if (to == nullptr) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "export: pass --to with one of " + export_target_names(", ") +
-                    "; or -o FILE with an ending such as .parquet or .csv");
-  }
-  if (session.has("partition-by") && to->name != "parquet") {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--partition-by applies only to --to parquet");
-  }
-  if (session.has("spreadsheet") && to->name != "csv") {
-    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --to csv");
-  }
-  if (lists_word("arrow feather parquet", to->name) && !session.has("output") &&
-      !session.has("plan") && terminal::is_terminal(session.context().output)) {
+  VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
+  VARVE_ASSIGN(const std::string form, exports::export_form(options));
+  if (lists_word("arrow feather parquet", form) && !session.has("output") && !session.has("plan") &&
+      terminal::is_terminal(session.context().output)) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "binary output is not written to a terminal; use -o FILE or a pipe");
   }
   const Face face = session.arguments().value("face") == "state" ? Face::state : Face::log;
+  VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, face));
   VARVE_ASSIGN(const auto view, open_view(session, target));
@@ -64,14 +110,19 @@ Result<int> export_store(Session& session, const std::string& path) {
     session.print_json(plan);
     return k_done;
   }
-  const ExportJob job{session, target, *view, face, session.out()};
-  return session.has("partition-by") ? export_dataset(job, request) : run_export(job, *to, request);
-}
-
-int run_verb(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = export_store(session, path);
-  return code ? *code : session.report(code.error(), path);
+  options.render = render_options(session, target);
+  std::optional<SignalGuard> guard;
+  if (options.resume && !options.partition_by) {
+    guard.emplace();
+  }
+  ExportPrinter printer(session, target.path, limit);
+  const Context& context = session.context();
+  const auto done =
+      exports::run_export({*target.format, *view, target.path}, request, options, &session.out(),
+                          printer, context.files, context.environment);
+  printer.finish();
+  return done ? conclude_export(session, options, *done)
+              : session.report(done.error().error, path, done.error().exit_code);
 }
 
 const Registration k_export({
@@ -89,7 +140,8 @@ const Registration k_export({
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
         "rows.\n\n"
         "Damage does not stop the export: every intact row is written, each gap is reported on "
-        "stderr, and the exit code is 2.",
+        "stderr, and the exit code is 2. A dataset, a ClickHouse load and --resume stop before a "
+        "missing segment (2), and before rows that were removed since the last run (66).",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples =
         {{"export events.jss --columns seq,did,collection -o events.csv",
@@ -106,8 +158,9 @@ const Registration k_export({
         {{"to", "FORM", "what to write (default: by the ending of FILE)", 0, false,
           "arrow clickhouse csv feather jsonl parquet sqlite"},
          {"output", "FILE", "the new file (default: stdout)", 'o', false, "", false, true},
-         {"force", "", "replace an existing file, or rebuild a dataset"},
+         {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
+         {"allow-gap", "", "dataset, clickhouse, --resume: record missing rows and continue"},
          {"face", "NAME", "the log (default) or the state", 0, false, "log state"},
          {"columns", "A,B...", "all but jsonl: only these columns, in this order"},
          {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
@@ -125,7 +178,7 @@ const Registration k_export({
          {"plan", "", "print what would be read, and why, instead of exporting"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
               k_open_options | k_progress_option,
-    .run = run_verb,
+    .run = run_on_store<export_store>,
 });
 
 }  // namespace

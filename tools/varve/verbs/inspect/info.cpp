@@ -4,6 +4,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "output/parquet/dataset_directory.hpp"
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -93,7 +94,37 @@ std::string info_text(const StoreInfo& info, const Session& session) {
   return out;
 }
 
+// A Parquet dataset is not a store, but nothing else shows what it lacks.
+void print_dataset(Session& session, const std::string& path,
+                   const output::DatasetSummary& dataset) {
+  const output::DatasetState& state = dataset.state;
+  if (session.json()) {
+    session.print_json(Json::object()
+                           .set("schema", "varve.dataset/1")
+                           .set("path", path)
+                           .set("rows", state.rows)
+                           .set("skipped_damage", state.has_gaps)
+                           .set("gaps", model::gaps_json(dataset.gaps)));
+    return;
+  }
+  Table table({Table::Align::left, Table::Align::left});
+  table.add({"path", terminal::printable(path)});
+  table.add({"rows", terminal::grouped(state.rows)});
+  for (const model::Gap& gap : dataset.gaps) {
+    table.add({"gap", gap.text()});
+  }
+  if (state.has_gaps) {
+    table.add({"gap", "an export skipped damaged data"});
+  }
+  session.out().print(session.style().bold("Parquet dataset") + '\n' +
+                      table.text(session.width(), 2));
+}
+
 Result<void> print_info(Session& session, const std::string& path) {
+  if (const auto dataset = output::read_dataset_summary(session.context().files, path)) {
+    print_dataset(session, path, *dataset);
+    return {};
+  }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const StoreInfo info, view->info());

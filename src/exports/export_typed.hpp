@@ -6,9 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "verbs/export/export_target.hpp"
+#include "exports/export_target.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
+
+Result<void> refuse_text_options(const ExportOptions& options, std::string_view to);
 
 // The columns that --columns names, or all but the computed ones. Refuses the options that only say
 // how text is rendered.
@@ -17,4 +19,4 @@ Result<std::vector<std::string>> typed_columns(const ExportJob& job, std::string
 // Where the rows come from, for the metadata of the output: varve.source and so on.
 std::map<std::string, std::string> provenance(const ExportJob& job);
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What `varve export --to NAME` can write. A target adds itself to the table with one line in its
-// own file: `const ExportTargetRegistration k_csv({"csv", "...", make_csv});`
+// The forms that an export can write, each in a file of its own.
 #pragma once
 
 #include <memory>
@@ -8,12 +7,13 @@
 #include <string>
 #include <string_view>
 
-#include "cli/open.hpp"
+#include "exports/export.hpp"
+#include "exports/export_mark.hpp"
+#include "model/cursor.hpp"
 #include "output/byte_sink.hpp"
 #include "varve/scan.hpp"
-#include "verbs/export/export_mark.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 // One export in progress.
 class Exporter {
@@ -41,34 +41,41 @@ class StagedOutput;
 
 // What a target is made from; everything outlives the exporter.
 struct ExportJob {
-  Session& session;
-  const Target& target;
+  const Format& format;
   StoreView& view;
+  const std::string& source;
   Face face;
-  output::ByteSink& out;
+  const ExportOptions& options;
+  ExportObserver& observer;
+  io::FileSystem& files;
+  io::Environment& environment;
+  ExportReport& report;
+  output::ByteSink* out = nullptr;
   StagedOutput* file = nullptr;  // the same, if it is a file, for targets that need one
 };
 
-struct ExportTarget {
-  std::string_view name;  // as in --to
-  Result<std::unique_ptr<Exporter>> (*make)(const ExportJob& job);
-  std::string_view no_resume = {};  // why it cannot be resumed; empty if it can
-};
+using MadeExporter = Result<std::unique_ptr<Exporter>>;
+MadeExporter make_arrow_stream(const ExportJob& job);
+MadeExporter make_csv(const ExportJob& job);
+MadeExporter make_feather(const ExportJob& job);
+MadeExporter make_json_lines(const ExportJob& job);
+MadeExporter make_parquet(const ExportJob& job);
+MadeExporter make_sqlite(const ExportJob& job);
 
-class ExportTargetRegistration {
- public:
-  explicit ExportTargetRegistration(const ExportTarget& target);
-};
+// The two exports that keep their own progress at the destination.
+std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request);
+Result<void> load_clickhouse(const ExportJob& job, ScanRequest request);
 
-// The target of that name, or nullptr.
-const ExportTarget* find_export_target(std::string_view name);
-// The names, sorted, with `separator` between them.
-std::string export_target_names(std::string_view separator);
+std::unexpected<Error> usage_error(std::string message);
+
+// What an export does at missing records: with --allow-gap it warns and adds them to the report,
+// and otherwise it fails.
+Result<void> pass_gap(const ExportJob& job, const model::Continuity& how);
 
 // The indexes of the columns in a list with commas, the value of that option.
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,
                                                const Schema& schema);
 // The indexes of the columns that --columns names, or of all.
-Result<std::vector<std::size_t>> export_columns(const Session& session, const Schema& schema);
+Result<std::vector<std::size_t>> export_columns(const ExportOptions& options, const Schema& schema);
 
-}  // namespace varve::cli
+}  // namespace varve::exports

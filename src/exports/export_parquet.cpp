@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export target `parquet`, written by the DuckDB that this machine has.
-#include "verbs/export/export_parquet.hpp"
+#include "exports/export_parquet.hpp"
 
 #include <fmt/format.h>
 
@@ -13,14 +13,14 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "exports/export_resume.hpp"
+#include "exports/export_staged.hpp"
+#include "exports/export_typed.hpp"
 #include "output/parquet/duckdb_api.hpp"
 #include "output/parquet/parquet.hpp"
 #include "output/parquet/parquet_file.hpp"
-#include "verbs/export/export_resume.hpp"
-#include "verbs/export/export_staged.hpp"
-#include "verbs/export/export_typed.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -64,19 +64,18 @@ class ParquetExport final : public StagedExporter {
     if (job_.face == Face::log && std::ranges::find(columns_, "seq") != columns_.end()) {
       wanted.numbered_by = schema.find("seq");
     }
-    if (int before = 0; job_.target.format->has_seq() && !request.reverse &&
-                        wanted.numbered_by >= 0 &&
+    if (int before = 0; job_.format.has_seq() && !request.reverse && wanted.numbered_by >= 0 &&
                         count_columns(layout_, wanted.numbered_by, before)) {
       seq_column_ = before;
     }
-    file_.emplace(job_.out);
+    file_.emplace(*job_.out);
     if (begun() && !go_on()) {
       return cannot_resume(*job_.file);
     }
     wanted.schema = &schema;
     wanted.layout = layout_;
     wanted.threads = request.threads;
-    VARVE_ASSIGN(wanted.row_group_rows, row_group_rows(job_.session));
+    VARVE_ASSIGN(wanted.row_group_rows, row_group_rows(job_.options));
     VARVE_ASSIGN(writer_, output::ParquetWriter::start(
                               std::move(wanted),
                               [this](const output::RowGroup& group) { return add(group); }));
@@ -101,7 +100,7 @@ class ParquetExport final : public StagedExporter {
     seqs_.add(group.numbers);
     VARVE_ASSIGN(const bool more,
                  file_->add(group.file, seqs_.ascends ? seq_column_ : std::nullopt));
-    if (job_.session.has("resume") && file_->rows() != written_.rows) {
+    if (job_.options.resume && file_->rows() != written_.rows) {
       written_.rows = file_->rows();
       // Row groups end where batches do.
       while (coming_.front().rows < written_.rows) {
@@ -151,7 +150,7 @@ std::string variable(const char* name) {
   return value != nullptr ? value : "";
 }
 
-std::vector<std::string> duckdb_candidates() {
+std::vector<std::string> duckdb_candidates(const std::string& installation) {
   const std::string named = variable("VARVE_DUCKDB");
   if (!named.empty()) {
     return {named};
@@ -159,7 +158,9 @@ std::vector<std::string> duckdb_candidates() {
   std::vector<std::string> paths;
   std::error_code failure;
   const auto program = std::filesystem::read_symlink("/proc/self/exe", failure);
-  if (!failure) {
+  if (!installation.empty()) {
+    paths.push_back(installation + "/lib/varve/libduckdb.so");
+  } else if (!failure) {
     paths.push_back(program.parent_path().parent_path() / "lib/varve/libduckdb.so");
   }
   std::string data = variable("XDG_DATA_HOME");
@@ -173,29 +174,26 @@ std::vector<std::string> duckdb_candidates() {
   return paths;
 }
 
+}  // namespace
+
 Result<std::unique_ptr<Exporter>> make_parquet(const ExportJob& job) {
   VARVE_ASSIGN(auto columns, typed_columns(job, "parquet"));
   VARVE_ASSIGN(auto layout, output::arrow_layout(job.view.schema(job.face), columns));
-  VARVE_TRY(load_parquet_writer());
+  VARVE_TRY(load_parquet_writer(job.options));
   return std::make_unique<ParquetExport>(job, std::move(layout), std::move(columns));
 }
 
-const ExportTargetRegistration k_parquet({"parquet", make_parquet});
-
-}  // namespace
-
-Result<void> load_parquet_writer() { return output::load_duckdb(duckdb_candidates()); }
-
-Result<std::size_t> row_group_rows(const Session& session) {
-  if (!session.has("row-group")) {
-    return output::ParquetRequest().row_group_rows;
-  }
-  VARVE_ASSIGN(const std::uint64_t rows,
-               parse_count("row-group", session.arguments().value("row-group")));
-  if (rows == 0) {
-    return fail(ErrorCode::invalid_argument, "usage", "--row-group must be at least 1");
-  }
-  return rows;
+Result<void> load_parquet_writer(const ExportOptions& options) {
+  static std::mutex loading;
+  const std::scoped_lock lock(loading);
+  return output::load_duckdb(duckdb_candidates(options.installation));
 }
 
-}  // namespace varve::cli
+Result<std::size_t> row_group_rows(const ExportOptions& options) {
+  if (options.row_group == 0) {
+    return usage_error("--row-group must be at least 1");
+  }
+  return options.row_group.value_or(output::ParquetRequest().row_group_rows);
+}
+
+}  // namespace varve::exports

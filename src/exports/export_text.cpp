@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export targets that are text: `jsonl`, the lines of `cat` and `state`, and `csv`.
+#include "exports/export_staged.hpp"
+#include "exports/export_typed.hpp"
 #include "output/text/csv.hpp"
 #include "output/text/json_lines.hpp"
-#include "verbs/export/export_staged.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -12,8 +13,8 @@ class JsonLines final : public StagedExporter {
  public:
   explicit JsonLines(const ExportJob& job)
       : StagedExporter(job.file),
-        renderer_(job.view, job.face, render_options(job.session, job.target)),
-        sink_(renderer_, job.out) {}
+        renderer_(job.view, job.face, job.options.render),
+        sink_(renderer_, *job.out) {}
   Result<void> begin(ScanRequest& request) override {
     request.mapper = &renderer_;
     return {};
@@ -29,12 +30,12 @@ class Csv final : public StagedExporter {
  public:
   Csv(const ExportJob& job, std::vector<std::size_t> columns)
       : StagedExporter(job.file),
-        session_(job.session),
+        observer_(job.observer),
         schema_(job.view.schema(job.face)),
         columns_(columns),
-        renderer_(schema_, std::move(columns), job.session.has("spreadsheet")),
-        out_(job.out),
-        sink_(renderer_, job.out) {}
+        renderer_(schema_, std::move(columns), job.options.spreadsheet),
+        out_(*job.out),
+        sink_(renderer_, *job.out) {}
   Result<void> begin(ScanRequest& request) override {
     for (const std::size_t at : columns_) {
       request.columns.push_back(schema_.fields[at].name);
@@ -48,13 +49,13 @@ class Csv final : public StagedExporter {
   BatchSink& sink() override { return sink_; }
   Result<void> finish() override {
     if (renderer_.wrote_formula()) {
-      session_.warn_once(output::k_formula_warning);
+      observer_.warn(std::string(output::k_formula_warning));
     }
     return StagedExporter::finish();
   }
 
  private:
-  const Session& session_;
+  ExportObserver& observer_;
   const Schema& schema_;
   std::vector<std::size_t> columns_;
   output::CsvRenderer renderer_;
@@ -62,27 +63,19 @@ class Csv final : public StagedExporter {
   output::LineSink sink_;
 };
 
+}  // namespace
+
 Result<std::unique_ptr<Exporter>> make_json_lines(const ExportJob& job) {
-  if (job.session.has("columns")) {
+  if (job.options.columns.has_value()) {
     return fail(ErrorCode::invalid_argument, "usage", "--columns does not apply to --to jsonl");
   }
   return std::make_unique<JsonLines>(job);
 }
 
 Result<std::unique_ptr<Exporter>> make_csv(const ExportJob& job) {
-  for (const char* option : {"payload", "int64"}) {
-    if (job.session.has(option)) {
-      return fail(ErrorCode::invalid_argument, "usage",
-                  std::string("--") + option + " does not apply to --to csv");
-    }
-  }
-  VARVE_ASSIGN(auto columns, export_columns(job.session, job.view.schema(job.face)));
+  VARVE_TRY(refuse_text_options(job.options, "csv"));
+  VARVE_ASSIGN(auto columns, export_columns(job.options, job.view.schema(job.face)));
   return std::make_unique<Csv>(job, std::move(columns));
 }
 
-const ExportTargetRegistration k_json_lines({"jsonl", make_json_lines});
-const ExportTargetRegistration k_csv({"csv", make_csv});
-
-}  // namespace
-
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -4,10 +4,10 @@
 
 #include <string>
 
-#include "verbs/export/export_target.hpp"
-#include "verbs/staged_output.hpp"
+#include "exports/export_target.hpp"
+#include "exports/staged_output.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 inline std::unexpected<Error> cannot_resume(const StagedOutput& file) {
   return fail(ErrorCode::invalid_argument, "resume",
@@ -39,4 +39,4 @@ class StagedExporter : public Exporter {
   bool begun_ = false;
 };
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -7,7 +7,7 @@
 
 #include "varve/result.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 // One server. Name and password, where it asks for them, are those of the environment variables
 // CLICKHOUSE_USER and CLICKHOUSE_PASSWORD, which, unlike an argument, other users do not see.
@@ -34,4 +34,4 @@ class ClickHouseClient {
   std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <string>
 
-namespace varve::cli {
+namespace varve::exports {
 
 struct ExportMark {
   std::uint64_t rows = 0;   // written for good
-  std::string digest = {};  // of all values of these, see RowsDigest
+  std::string digest = {};  // recognises these rows in the source; one line, see ResumingSink
   std::string state = {};   // what else the target needs to go on; any bytes
 };
 
-}  // namespace varve::cli
+}  // namespace varve::exports

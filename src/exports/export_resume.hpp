@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "base/checksum.hpp"
-#include "terminal/progress.hpp"
+#include "exports/export.hpp"
+#include "exports/export_mark.hpp"
 #include "varve/scan.hpp"
-#include "verbs/export/export_mark.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 // The reason of the error that the store's rows are no longer those that an earlier run has
 // written.
@@ -50,7 +50,7 @@ class RowsDigest {
 };
 
 // Stands before an exporter's sink: passes over the rows that an earlier run has written, keeps a
-// mark now and then and when a signal comes, and tells the progress.
+// mark now and then and when the observer wants to stop, and tells the progress.
 class ResumingSink final : public BatchSink {
  public:
   struct Plan {
@@ -59,7 +59,11 @@ class ResumingSink final : public BatchSink {
     std::function<Result<std::uint64_t>(const ExportMark&)> keep;
     // Told before a batch goes on: where the export stands behind it.
     std::function<void(const ExportMark&)> coming = {};
-    terminal::Progress* progress = nullptr;
+    ExportObserver* observer = nullptr;
+    // Follows the digest in each mark, after a space.
+    std::function<std::string()> place = {};
+    // The scan starts after the rows of `from`, so the marks have no digest.
+    bool skipped = false;
   };
   // Takes the request's mapper behind itself: rows that are passed over are not rendered.
   ResumingSink(BatchSink& next, ScanRequest& request, Plan plan);
@@ -68,8 +72,12 @@ class ResumingSink final : public BatchSink {
   // Called behind the last row. Errors: invalid_argument if there were fewer rows than the earlier
   // run has written.
   Result<void> end() const;
-  // The signal that stopped the export, or 0.
-  int interrupted() const { return interrupted_; }
+  // Keeps a mark after the rows so far.
+  Result<void> keep();
+  bool interrupted() const { return interrupted_; }
+  std::uint64_t rows() const { return rows_; }
+  // Of the rows so far.
+  const RowsDigest& digest() const { return digest_; }
   // The rows that another run need not write.
   std::uint64_t kept_rows() const { return kept_rows_; }
 
@@ -95,7 +103,8 @@ class ResumingSink final : public BatchSink {
   std::uint64_t rows_ = 0;
   std::uint64_t kept_rows_ = 0;
   Clock::time_point kept_ = Clock::now();
-  int interrupted_ = 0;
+  ExportMark reached_;  // after the last batch that was written
+  bool interrupted_ = false;
 };
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/export/export_resume.hpp"
+#include "exports/export_resume.hpp"
 
 #include <fmt/format.h>
 
@@ -8,12 +8,11 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "cli/interrupt.hpp"
 #include "model/batch_slice.hpp"
 #include "model/column_types.hpp"
 #include "varve/json.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -120,8 +119,9 @@ std::string export_identity(std::string_view to, const ScanRequest& request,
 ResumingSink::ResumingSink(BatchSink& next, ScanRequest& request, Plan plan)
     : next_(next), plan_(std::move(plan)) {
   gate_.behind = std::exchange(request.mapper, &gate_);
-  gate_.open = !plan_.from || plan_.from->rows == 0;
   kept_rows_ = plan_.from ? plan_.from->rows : 0;
+  rows_ = plan_.skipped ? kept_rows_ : 0;
+  gate_.open = rows_ == kept_rows_;
 }
 
 Result<void> ResumingSink::pass_over(Batch& batch) {
@@ -130,7 +130,7 @@ Result<void> ResumingSink::pass_over(Batch& batch) {
   rows_ += passed;
   digest_.add(batch, passed);
   if (passed == left) {
-    if (digest_.text() != plan_.from->digest) {
+    if (!plan_.from->digest.starts_with(digest_.text())) {
       return changed();
     }
     gate_.open = true;
@@ -144,11 +144,15 @@ Result<bool> ResumingSink::consume(Batch batch) {
     VARVE_TRY(pass_over(batch));
   }
   bool more = true;
+  const auto wants_stop = [this] {
+    return plan_.keep && plan_.observer != nullptr && plan_.observer->wants_stop();
+  };
   if (batch.rows != 0) {
     ExportMark behind{rows_ + batch.rows};
     if (plan_.from) {
       digest_.add(batch, batch.rows);
-      behind.digest = digest_.text();
+      behind.digest = plan_.skipped ? "-" : digest_.text();
+      behind.digest += plan_.place ? " " + plan_.place() : "";
     }
     if (plan_.coming) {
       plan_.coming(behind);
@@ -158,23 +162,28 @@ Result<bool> ResumingSink::consume(Batch batch) {
     }
     VARVE_ASSIGN(more, next_.consume(std::move(batch)));
     rows_ = behind.rows;
-    if (plan_.from && (SignalGuard::pending() != 0 || Clock::now() - kept_ >= k_keep_every)) {
-      VARVE_ASSIGN(kept_rows_, plan_.keep(behind));
-      kept_ = Clock::now();
-    }
+    reached_ = std::move(behind);
   }
-  if (plan_.progress != nullptr) {
-    plan_.progress->update_rows(rows_);
+  interrupted_ = wants_stop();
+  if (interrupted_ || Clock::now() - kept_ >= k_keep_every) {
+    VARVE_TRY(keep());
   }
-  if (plan_.from && SignalGuard::pending() != 0) {
-    interrupted_ = SignalGuard::pending();
-    return false;
+  if (plan_.observer != nullptr) {
+    plan_.observer->progress(rows_);
   }
-  return more;
+  return more && !interrupted_;
+}
+
+Result<void> ResumingSink::keep() {
+  if (plan_.keep && reached_.rows != 0) {
+    VARVE_ASSIGN(kept_rows_, plan_.keep(reached_));
+  }
+  kept_ = Clock::now();
+  return {};
 }
 
 Result<void> ResumingSink::end() const {
-  return plan_.from && rows_ < plan_.from->rows && interrupted_ == 0 ? changed() : Result<void>();
+  return plan_.from && rows_ < plan_.from->rows && !interrupted_ ? changed() : Result<void>();
 }
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -2,11 +2,11 @@
 // The export targets `arrow`, Arrow's IPC stream, and `feather`, its IPC file format.
 #include <utility>
 
+#include "exports/export_staged.hpp"
+#include "exports/export_typed.hpp"
 #include "output/arrow/arrow_ipc.hpp"
-#include "verbs/export/export_staged.hpp"
-#include "verbs/export/export_typed.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -20,7 +20,7 @@ class ArrowExport final : public StagedExporter, private BatchSink {
         job_(job),
         layout_(std::move(layout)),
         columns_(std::move(columns)),
-        writer_(schema_, provenance(job), form, job.out) {
+        writer_(schema_, provenance(job), form, *job.out) {
     output::export_arrow_schema(job.view.schema(job.face), layout_, &schema_);
   }
   ArrowExport(const ArrowExport&) = delete;
@@ -67,8 +67,7 @@ class ArrowExport final : public StagedExporter, private BatchSink {
   output::ArrowIpcWriter writer_;
 };
 
-template <ArrowForm form>
-Result<std::unique_ptr<Exporter>> make_arrow(const ExportJob& job) {
+Result<std::unique_ptr<Exporter>> make_arrow(const ExportJob& job, ArrowForm form) {
   VARVE_ASSIGN(auto columns, typed_columns(job, form == ArrowForm::file ? "feather" : "arrow"));
   const auto text =
       form == ArrowForm::file ? output::ArrowText::plain : output::ArrowText::dictionaries;
@@ -76,9 +75,9 @@ Result<std::unique_ptr<Exporter>> make_arrow(const ExportJob& job) {
   return std::make_unique<ArrowExport>(job, std::move(layout), std::move(columns), form);
 }
 
-const ExportTargetRegistration k_arrow({"arrow", make_arrow<ArrowForm::stream>});
-const ExportTargetRegistration k_feather({"feather", make_arrow<ArrowForm::file>});
-
 }  // namespace
 
-}  // namespace varve::cli
+MadeExporter make_arrow_stream(const ExportJob& job) { return make_arrow(job, ArrowForm::stream); }
+MadeExporter make_feather(const ExportJob& job) { return make_arrow(job, ArrowForm::file); }
+
+}  // namespace varve::exports

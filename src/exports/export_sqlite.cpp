@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export target `sqlite`: a table with indexes in a database of its own.
+#include "exports/export_typed.hpp"
+#include "exports/staged_output.hpp"
 #include "output/sqlite/sqlite_file.hpp"
 #include "query/store_tables.hpp"
-#include "verbs/export/export_typed.hpp"
-#include "verbs/staged_output.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -79,8 +79,7 @@ class SqliteExport final : public Exporter {
     request.path = job_.file->path();
     request.table = job_.face == Face::state ? "state" : "log";
     // What a scan can be narrowed by is what people ask for.
-    const query::TableShape shape =
-        query::face_shape(*job_.target.format, job_.face, *request.schema);
+    const query::TableShape shape = query::face_shape(job_.format, job_.face, *request.schema);
     for (const std::size_t at : columns_) {
       if (shape.columns[at].pushdown != query::Pushdown::nothing) {
         request.indexed.push_back(shape.columns[at].name);
@@ -98,17 +97,15 @@ class SqliteExport final : public Exporter {
   ScanSummary summary_;
 };
 
+}  // namespace
+
 Result<std::unique_ptr<Exporter>> make_sqlite(const ExportJob& job) {
   if (job.file == nullptr) {
     return fail(ErrorCode::invalid_argument, "usage", "--to sqlite needs a file: -o FILE");
   }
   VARVE_TRY(typed_columns(job, "sqlite"));
-  VARVE_ASSIGN(auto columns, export_columns(job.session, job.view.schema(job.face)));
+  VARVE_ASSIGN(auto columns, export_columns(job.options, job.view.schema(job.face)));
   return std::make_unique<SqliteExport>(job, std::move(columns));
 }
 
-const ExportTargetRegistration k_sqlite({"sqlite", make_sqlite});
-
-}  // namespace
-
-}  // namespace varve::cli
+}  // namespace varve::exports

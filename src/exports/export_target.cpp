@@ -1,37 +1,25 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/export/export_target.hpp"
+#include "exports/export_target.hpp"
 
-#include <map>
 #include <numeric>
+#include <utility>
 
-namespace varve::cli {
+namespace varve::exports {
 
-namespace {
-
-// A function's own object: registrations run while the program starts, in no order of files.
-std::map<std::string_view, ExportTarget>& table() {
-  static std::map<std::string_view, ExportTarget> targets;
-  return targets;
+std::unexpected<Error> usage_error(std::string message) {
+  return fail(ErrorCode::invalid_argument, "usage", std::move(message));
 }
 
-}  // namespace
-
-ExportTargetRegistration::ExportTargetRegistration(const ExportTarget& target) {
-  table().emplace(target.name, target);
-}
-
-const ExportTarget* find_export_target(std::string_view name) {
-  const auto at = table().find(name);
-  return at == table().end() ? nullptr : &at->second;
-}
-
-std::string export_target_names(std::string_view separator) {
-  std::string names;
-  for (const auto& [name, target] : table()) {
-    names += names.empty() ? "" : separator;
-    names += name;
+Result<void> pass_gap(const ExportJob& job, const model::Continuity& how) {
+  if (!job.options.allow_gap) {
+    Error error = how.error(job.source);
+    error.message += "; pass --allow-gap to continue without them";
+    return std::unexpected(std::move(error));
   }
-  return names;
+  job.observer.warn(job.source + ": " + how.text());
+  job.report.gaps.push_back(how.gap);
+  job.report.gaps.back().source = job.source;
+  return {};
 }
 
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,
@@ -56,9 +44,10 @@ Result<std::vector<std::size_t>> named_columns(std::string_view option, const st
   return columns;
 }
 
-Result<std::vector<std::size_t>> export_columns(const Session& session, const Schema& schema) {
-  if (session.has("columns")) {
-    return named_columns("columns", session.arguments().value("columns"), schema);
+Result<std::vector<std::size_t>> export_columns(const ExportOptions& options,
+                                                const Schema& schema) {
+  if (options.columns) {
+    return named_columns("columns", *options.columns, schema);
   }
   std::vector<std::size_t> columns(schema.fields.size());
   std::iota(columns.begin(), columns.end(), std::size_t{0});
@@ -66,4 +55,4 @@ Result<std::vector<std::size_t>> export_columns(const Session& session, const Sc
   return columns;
 }
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/output_file.hpp"
+#include "output/output_file.hpp"
 
 #include <cerrno>
 
 #include "base/bytes.hpp"
-#include "cli/exit_codes.hpp"
 #include "io/publish.hpp"
 
-namespace varve::cli {
+namespace varve::output {
 
 namespace {
 
@@ -27,10 +26,6 @@ Error already_there(const std::string& path) {
 }
 
 }  // namespace
-
-int report(Session& session, const OutputError& error) {
-  return session.report(error.error, {}, error.exit_code);
-}
 
 std::expected<void, OutputError> write_output_file(io::FileSystem& files,
                                                    io::Environment& environment,
@@ -85,4 +80,4 @@ std::expected<void, OutputError> check_parent(io::FileSystem& files, const std::
   return {};
 }
 
-}  // namespace varve::cli
+}  // namespace varve::output

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/staged_output.hpp"
+#include "exports/staged_output.hpp"
 
 #include <fmt/format.h>
 
@@ -12,9 +12,8 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
-#include "cli/exit_codes.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -23,19 +22,18 @@ constexpr std::size_t k_most_mark_bytes = std::size_t{256} << 20;
 constexpr std::string_view k_mark_magic = "varve export 1";
 
 // The directory of a new file.
-std::expected<std::unique_ptr<io::Directory>, OutputError> directory_for(io::FileSystem& files,
-                                                                         const std::string& path,
-                                                                         bool force) {
+std::expected<std::unique_ptr<io::Directory>, output::OutputError> directory_for(
+    io::FileSystem& files, const std::string& path, bool force) {
   if (!force) {
-    if (const auto free = check_new_path(files, path); !free) {
+    if (const auto free = output::check_new_path(files, path); !free) {
       return std::unexpected(free.error());
     }
   }
   auto directory = files.open_directory(io::split_path(path).parent);
   if (!directory) {
-    return std::unexpected(OutputError{directory.error(), k_cannot_create});
+    return std::unexpected(output::OutputError{directory.error(), output::k_cannot_create});
   }
-  if (const auto replaceable = check_replaceable(**directory, path); !replaceable) {
+  if (const auto replaceable = output::check_replaceable(**directory, path); !replaceable) {
     return std::unexpected(replaceable.error());
   }
   return std::move(*directory);
@@ -111,7 +109,7 @@ KeptMark parse_mark(std::string_view text) {
 
 }  // namespace
 
-std::expected<std::unique_ptr<StagedOutput>, OutputError> StagedOutput::create(
+std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::create(
     io::FileSystem& files, io::Environment& environment, const std::string& path, bool force) {
   const io::SplitPath split = io::split_path(path);
   auto directory = directory_for(files, path, force);
@@ -122,17 +120,15 @@ std::expected<std::unique_ptr<StagedOutput>, OutputError> StagedOutput::create(
   remove_abandoned_outputs(**directory, prefix);
   auto file = io::StagedFile::create(**directory, io::staging_name(environment, prefix));
   if (!file) {
-    return std::unexpected(OutputError{file.error(), k_cannot_create});
+    return std::unexpected(output::OutputError{file.error(), output::k_cannot_create});
   }
   // Where locks do not work, no other run can take this one either.
   std::ignore = file->file().lock(io::LockKind::exclusive);
-  std::unique_ptr<StagedOutput> out(
+  return std::unique_ptr<StagedOutput>(
       new StagedOutput(environment, std::move(*directory), std::move(*file), split, force));
-  out->when_interrupted_.emplace(out->path_);
-  return out;
 }
 
-std::expected<std::unique_ptr<StagedOutput>, OutputError> StagedOutput::take_up(
+std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::take_up(
     io::FileSystem& files, io::Environment& environment, const std::string& path, bool force) {
   const io::SplitPath split = io::split_path(path);
   auto directory = directory_for(files, path, force);
@@ -142,8 +138,8 @@ std::expected<std::unique_ptr<StagedOutput>, OutputError> StagedOutput::take_up(
   auto file = io::StagedFile::take_up(**directory, "." + split.name + ".partial");
   if (!file) {
     const bool locked = file.error().code == ErrorCode::locked;
-    return std::unexpected(
-        OutputError{file.error(), locked ? exit_code(file.error()) : k_cannot_create});
+    return std::unexpected(output::OutputError{
+        file.error(), locked ? exit_code(file.error()) : output::k_cannot_create});
   }
   file->keep();
   std::unique_ptr<StagedOutput> out(
@@ -221,4 +217,4 @@ Result<void> StagedOutput::publish() {
   return taken_up_ ? remove_mark() : Result<void>();
 }
 
-}  // namespace varve::cli
+}  // namespace varve::exports

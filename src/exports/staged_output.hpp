@@ -1,28 +1,26 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A large file that a verb writes for the user piece by piece: it appears whole or not at all.
+// A large file that is written for the user piece by piece: it appears whole or not at all.
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
 
-#include "cli/interrupt.hpp"
+#include "exports/export_mark.hpp"
 #include "io/publish.hpp"
 #include "output/byte_sink.hpp"
-#include "verbs/export/export_mark.hpp"
-#include "verbs/output_file.hpp"
+#include "output/output_file.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 // Collects writes in a buffer in front of a staging file beside `path`. Destroyed before publish(),
-// or interrupted by a signal, it leaves nothing behind; one that was taken up leaves what it has
+// it leaves nothing behind; one that was taken up leaves what it has
 // under a name of its own (".NAME.partial"), for the next run to take up.
 class StagedOutput final : public output::ByteSink {
  public:
   // Without `force` an existing file at `path` is the error 73.
-  static std::expected<std::unique_ptr<StagedOutput>, OutputError> create(
+  static std::expected<std::unique_ptr<StagedOutput>, output::OutputError> create(
       io::FileSystem& files, io::Environment& environment, const std::string& path, bool force);
-  static std::expected<std::unique_ptr<StagedOutput>, OutputError> take_up(
+  static std::expected<std::unique_ptr<StagedOutput>, output::OutputError> take_up(
       io::FileSystem& files, io::Environment& environment, const std::string& path, bool force);
   // What an earlier run of that identity has kept; the file is cut to it. Without a mark, or of
   // another identity and with force, the file is emptied.
@@ -56,7 +54,6 @@ class StagedOutput final : public output::ByteSink {
   std::unique_ptr<io::Directory> directory_;
   io::StagedFile file_;
   std::string path_;
-  std::optional<RemoveWhenInterrupted> when_interrupted_;
   std::string name_;
   bool force_;
   std::string buffer_;
@@ -64,4 +61,4 @@ class StagedOutput final : public output::ByteSink {
   bool taken_up_ = false;
 };
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "verbs/export/clickhouse_client.hpp"
+#include "exports/clickhouse_client.hpp"
 
 #include <algorithm>
 #include <array>
@@ -11,7 +11,7 @@
 #include "output/clickhouse/clickhouse.hpp"
 #include "remote/remote_view.hpp"
 
-namespace varve::cli {
+namespace varve::exports {
 
 namespace {
 
@@ -148,4 +148,4 @@ Result<std::string> ClickHouseClient::post(const std::string& sql, const std::st
   }
 }
 
-}  // namespace varve::cli
+}  // namespace varve::exports

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What earlier loads of a log left in a ClickHouse table, and whether the log continues there.
+//
+// The cursors and accepted gaps are rows of a second table, TABLE_varve_loads, which --create
+// makes. Without it the highest seq in the table serves as the cursor.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "exports/export_target.hpp"
+#include "output/clickhouse/clickhouse.hpp"
+
+namespace varve::exports {
+
+class LoadHistory {
+ public:
+  // The arguments outlive the object.
+  static Result<LoadHistory> read(const ExportJob& job, const ScanRequest& request,
+                                  const output::ClickHousePost& post, bool create);
+
+  // Fails if rows were removed since the last load, or if this one would replace other records.
+  Result<void> check();
+  // Whether an earlier load came past the gap.
+  bool has_passed(const model::Gap& gap) const;
+  // As pass_gap(), and records the gap on the server.
+  Result<void> pass(const model::Continuity& how);
+  // Records that the table has the rows up to the cursor.
+  Result<void> advance(const model::Cursor& cursor);
+
+ private:
+  LoadHistory(const ExportJob& job, const ScanRequest& request, const output::ClickHousePost& post)
+      : job_(job), request_(request), post_(post) {}
+  Result<void> create_history();
+  Result<void> read_last();
+  Result<void> check_without_cursor();
+  Result<void> refuse_overwrite(const std::string& why);
+  Result<void> insert(const std::string& gap);
+  // Changes whenever the default key starts to name other records.
+  std::string numbering() const;
+
+  const ExportJob& job_;
+  const ScanRequest& request_;
+  const output::ClickHousePost& post_;
+  std::string table_;    // quoted
+  std::string history_;  // likewise
+  std::string load_;     // a hash of the filters, and with --key of the source
+  model::LogExtent extent_;
+  bool exists_ = false;
+  std::uint64_t entry_ = 0;  // the highest of this load
+  std::optional<model::Cursor> cursor_;
+  std::string numbering_;  // at that cursor
+};
+
+}  // namespace varve::exports

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "exports/export.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "exports/export_file.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+struct NamedForm {
+  std::string_view name;
+  MadeExporter (*make)(const ExportJob& job);  // null for one that writes no file
+};
+constexpr NamedForm k_forms[] = {
+    {"arrow", make_arrow_stream}, {"clickhouse", nullptr},    {"csv", make_csv},
+    {"feather", make_feather},    {"jsonl", make_json_lines}, {"parquet", make_parquet},
+    {"sqlite", make_sqlite}};
+
+// The value of --to, or else the form that the other options imply; empty if there is none.
+std::string requested_form(const ExportOptions& options) {
+  if (!options.to.empty()) {
+    return options.to;
+  }
+  if (options.partition_by) {
+    return "parquet";
+  }
+  constexpr std::pair<std::string_view, const char*> k_endings[] = {
+      {".arrow", "feather"},   {".arrows", "arrow"},  {".csv", "csv"},      {".db", "sqlite"},
+      {".feather", "feather"}, {".jsonl", "jsonl"},   {".ndjson", "jsonl"}, {".parquet", "parquet"},
+      {".sqlite", "sqlite"},   {".sqlite3", "sqlite"}};
+  std::string path = options.output;
+  std::ranges::transform(path, path.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  for (const auto& [ending, form] : k_endings) {
+    if (path.ends_with(ending)) {
+      return form;
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> export_form(const ExportOptions& options) {
+  std::string form = requested_form(options);
+  if (std::ranges::count(k_forms, form, &NamedForm::name) == 0) {
+    std::string names;
+    for (const NamedForm& known : k_forms) {
+      names.append(names.empty() ? "" : ", ").append(known.name);
+    }
+    return usage_error("export: pass --to with one of " + names +
+                       "; or -o FILE with an ending such as .parquet or .csv");
+  }
+  if (options.partition_by && form != "parquet") {
+    return usage_error("--partition-by applies only to --to parquet");
+  }
+  if (options.spreadsheet && form != "csv") {
+    return usage_error("--spreadsheet applies only to --to csv");
+  }
+  return form;
+}
+
+std::expected<ExportReport, output::OutputError> run_export(
+    const ExportSource& source, const ScanRequest& request, const ExportOptions& options,
+    output::ByteSink* stream, ExportObserver& observer, io::FileSystem& files,
+    io::Environment& environment) {
+  ExportReport report;
+  VARVE_ASSIGN(report.form, export_form(options));
+  const ExportJob job{source.format, source.view, source.path, request.face, options,
+                      observer,      files,       environment, report,       stream};
+  const auto make = std::ranges::find(k_forms, report.form, &NamedForm::name)->make;
+  if (options.partition_by) {
+    VARVE_TRY(export_dataset(job, request));
+  } else if (make == nullptr) {
+    VARVE_TRY(load_clickhouse(job, request));
+  } else {
+    VARVE_TRY(export_file(job, make, request));
+  }
+  return report;
+}
+
+}  // namespace varve::exports

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Writes the log or the state of a store for other programs: a file, a stream of bytes, a Parquet
+// dataset or a ClickHouse table.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/log_extent.hpp"
+#include "output/byte_sink.hpp"
+#include "output/output_file.hpp"
+#include "varve/store.hpp"
+
+namespace varve::exports {
+
+// The options of `varve export`, which docs/export.md describes. Lists are separated by commas.
+struct ExportOptions {
+  std::string to = {};      // empty: by `partition_by`, or the ending of `output`
+  std::string output = {};  // empty: the stream
+  bool force = false;
+  bool resume = false;
+  bool allow_gap = false;
+  std::optional<std::string> columns = {};
+
+  // JSON Lines. The first two are the user's words for `render`, and absent if none were given.
+  std::optional<std::string> payload = {};
+  std::optional<std::string> int64 = {};
+  RenderOptions render = {};
+  // CSV.
+  bool spreadsheet = false;
+  // Parquet.
+  std::optional<std::uint64_t> row_group = {};
+  std::optional<std::string> partition_by = {};
+  std::string installation = {};  // has lib/varve/libduckdb.so; empty: that of the running program
+  // ClickHouse; `batch` also applies to a dataset.
+  std::string url = {};
+  std::string table = {};
+  std::string ca_file = {};
+  bool create = false;
+  std::optional<std::string> key = {};
+  std::optional<std::uint64_t> batch = {};
+};
+
+// Hears about an export while it runs, on the calling thread.
+class ExportObserver : public FindingSink {
+ public:
+  virtual void warn(const std::string& text) = 0;
+  virtual void progress(std::uint64_t /*rows*/) {}
+  // The file that a process must remove if it ends without unwinding.
+  virtual void staging(const std::string& /*path*/) {}
+  // Asked after each batch of an export with `resume`, which then saves its progress and ends.
+  virtual bool wants_stop() { return false; }
+};
+
+struct ExportReport {
+  std::string form = {};
+  // In the file, or kept for the next run; added to the dataset; sent to the table.
+  std::uint64_t rows = 0;
+  std::uint64_t requests = 0;  // to ClickHouse
+  Verdict verdict = Verdict::clean;
+  bool complete = true;               // false: stopped on request
+  bool earlier_damage = false;        // an earlier run skipped damaged data
+  std::vector<model::Gap> gaps = {};  // passed because of `allow_gap`, and recorded
+};
+
+struct ExportSource {
+  const Format& format;
+  StoreView& view;
+  std::string path;  // for messages and the output's metadata
+};
+
+// The form that the options select. ErrorCode::invalid_argument if there is none, or if an option
+// does not apply to it.
+Result<std::string> export_form(const ExportOptions& options);
+
+// `stream` takes the bytes if the options name no output; it may be null otherwise. A file or a
+// rebuilt dataset appears complete or not at all.
+std::expected<ExportReport, output::OutputError> run_export(
+    const ExportSource& source, const ScanRequest& request, const ExportOptions& options,
+    output::ByteSink* stream, ExportObserver& observer, io::FileSystem& files,
+    io::Environment& environment);
+
+}  // namespace varve::exports

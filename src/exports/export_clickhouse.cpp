@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The export target `clickhouse`: rows into a table, over HTTP.
+#include <algorithm>
+#include <utility>
+
+#include "exports/clickhouse_client.hpp"
+#include "exports/clickhouse_history.hpp"
+#include "exports/export_typed.hpp"
+#include "output/clickhouse/clickhouse.hpp"
+#include "store/continued_scan.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+constexpr std::uint64_t k_rows_per_request = 100'000;
+constexpr unsigned k_attempts = 8;
+
+class CountingSink final : public BatchSink {
+ public:
+  CountingSink(BatchSink& next, ExportObserver& observer) : next_(next), observer_(observer) {}
+  Result<bool> consume(Batch batch) override {
+    observer_.progress(rows_ += batch.rows);
+    return next_.consume(std::move(batch));
+  }
+
+ private:
+  BatchSink& next_;
+  ExportObserver& observer_;
+  std::uint64_t rows_ = 0;
+};
+
+std::vector<std::size_t> indexes(const Schema& schema, const std::vector<std::string>& names) {
+  std::vector<std::size_t> columns;
+  for (const std::string& name : names) {
+    columns.push_back(static_cast<std::size_t>(schema.find(name)));
+  }
+  return columns;
+}
+
+// What tells rows apart: --key, or the log's sequence number, or the place of a record.
+Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
+                                             const std::vector<std::size_t>& columns) {
+  const Schema& schema = job.view.schema(job.face);
+  std::vector<std::size_t> key;
+  if (job.options.key.has_value()) {
+    VARVE_ASSIGN(key, named_columns("key", job.options.key.value_or(""), schema));
+  } else if (job.face == Face::log && job.format.has_seq()) {
+    key.push_back(static_cast<std::size_t>(schema.find("seq")));
+  } else if (job.face == Face::log) {
+    for (std::size_t i = 0; i < schema.fields.size(); ++i) {
+      if (schema.fields[i].name.starts_with("at.")) {
+        key.push_back(i);
+      }
+    }
+  }
+  const bool all_there = std::ranges::all_of(
+      key, [&](std::size_t at) { return std::ranges::find(columns, at) != columns.end(); });
+  if (key.empty() || !all_there) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--key must name the columns that identify a row, and --columns must include them");
+  }
+  return key;
+}
+
+// Every load sends all requested rows, so that it also refills a table. The history only decides
+// whether it may.
+Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
+                             const output::ClickHousePost& post, output::ClickHouseSink& table) {
+  VARVE_ASSIGN(LoadHistory history,
+               LoadHistory::read(job, request, post, job.options.create && table.is_described()));
+  VARVE_TRY(history.check());
+  bool stopped_at_gap = false;
+  store::ContinuedScan scan(job.format, {}, [&](const model::Continuity& how) -> Result<void> {
+    if (history.has_passed(how.gap)) {
+      return {};
+    }
+    stopped_at_gap = !job.options.allow_gap;
+    return history.pass(how);
+  });
+  CountingSink counted(table, job.observer);
+  auto summary = scan.run(job.view, request, counted, job.observer);
+  if (summary || stopped_at_gap) {
+    VARVE_TRY(table.finish());
+    VARVE_TRY(history.advance(scan.cursor()));
+  }
+  return summary;
+}
+
+}  // namespace
+
+Result<void> load_clickhouse(const ExportJob& job, ScanRequest request) {
+  const ExportOptions& options = job.options;
+  if (options.resume) {
+    return usage_error(
+        "--to clickhouse does not support --resume: repeat the load, which merges duplicate rows, "
+        "or skip the loaded rows with --seq");
+  }
+  if (options.url.empty() || options.table.empty() || !options.output.empty()) {
+    return usage_error("--to clickhouse needs --url and --table, and does not take -o");
+  }
+  VARVE_ASSIGN(request.columns, typed_columns(job, "clickhouse"));
+  output::ClickHouseTable table;
+  table.schema = &job.view.schema(job.face);
+  table.name = options.table;
+  table.columns = indexes(*table.schema, request.columns);
+  VARVE_ASSIGN(table.key, key_columns(job, table.columns));
+  VARVE_ASSIGN(const auto client,
+               ClickHouseClient::create(options.url, options.ca_file, k_attempts));
+  const bool by_seq = job.face == Face::log && job.format.has_seq() &&
+                      std::ranges::count(request.columns, "seq") != 0;
+  const output::ClickHousePost post = std::bind_front(&ClickHouseClient::post, client.get());
+  VARVE_ASSIGN(const auto sink,
+               output::ClickHouseSink::create(
+                   table, by_seq ? table.schema->find("seq") : -1,
+                   std::max<std::uint64_t>(options.batch.value_or(k_rows_per_request), 1), post));
+  const output::RowBinaryMapper mapper(*table.schema, table.columns);
+  request.mapper = &mapper;
+  if (options.create) {
+    VARVE_ASSIGN(const std::string sql, output::create_statement(table));
+    VARVE_TRY(post(sql, ""));
+  }
+  VARVE_TRY(sink->check_table());
+  CountingSink counted(*sink, job.observer);
+  VARVE_ASSIGN(const ScanSummary summary, job.face == Face::log && !request.reverse
+                                              ? send_log(job, request, post, *sink)
+                                              : job.view.scan(request, counted, job.observer));
+  VARVE_TRY(sink->finish());
+  job.report.rows = sink->rows();
+  job.report.requests = sink->requests();
+  job.report.verdict = summary.verdict;
+  return {};
+}
+
+}  // namespace varve::exports

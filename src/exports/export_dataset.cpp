@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `export --partition-by`: a Hive-style Parquet dataset that later runs extend.
+//
+// A log continues at the cursor in the dataset's marker. The rows of a state have no order to
+// continue in: they are read from the start, and those that were exported are compared by digest.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "engine/replace_whole.hpp"
+#include "exports/export_parquet.hpp"
+#include "exports/export_resume.hpp"
+#include "exports/export_typed.hpp"
+#include "output/column_traits.hpp"
+#include "output/output_file.hpp"
+#include "output/parquet/dataset_directory.hpp"
+#include "output/parquet/dataset_rows.hpp"
+#include "store/continued_scan.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+constexpr std::size_t k_commit_bytes = std::size_t{256} << 20;
+
+std::unexpected<Error> other_source(const std::string& why) {
+  return fail(ErrorCode::invalid_argument, std::string(k_changed),
+              "the store does not continue the rows of this dataset (" + why +
+                  "); export to a new directory, or pass --force to rebuild the dataset");
+}
+
+// The field that --since and --until filter by.
+std::optional<std::size_t> time_field(const Schema& schema) {
+  const auto found = std::ranges::find(schema.fields, ColumnType::timestamp_us, &Field::type);
+  return found == schema.fields.end()
+             ? std::nullopt
+             : std::optional(static_cast<std::size_t>(found - schema.fields.begin()));
+}
+
+Result<std::vector<output::PartitionKey>> partition_keys(const std::string& list,
+                                                         const Schema& schema) {
+  std::vector<output::PartitionKey> keys;
+  for (std::size_t at = 0; at <= list.size();) {
+    const std::size_t end = std::min(list.find(',', at), list.size());
+    const std::string name = list.substr(at, end - at);
+    at = end + 1;
+    if (std::ranges::find(keys, name, &output::PartitionKey::name) != keys.end()) {
+      return usage_error("--partition-by names " + name + " twice");
+    }
+    if (name == "day") {
+      const auto time = time_field(schema);
+      if (!time) {
+        return usage_error("--partition-by day: these rows have no time; name a column instead");
+      }
+      keys.push_back({name, *time});
+      continue;
+    }
+    VARVE_ASSIGN(const auto fields, named_columns("partition-by", name, schema));
+    const ColumnType type = schema.fields[fields.front()].type;
+    if (type == ColumnType::bytes || type == ColumnType::timestamp_us || name.contains('.')) {
+      return usage_error("--partition-by " + name +
+                         ": expected day, or a text or integer column that is not nested");
+    }
+    keys.push_back({name, fields.front()});
+  }
+  return keys;
+}
+
+Result<output::DatasetLayout> dataset_layout(const ExportJob& job) {
+  const Schema& schema = job.view.schema(job.face);
+  output::DatasetLayout layout;
+  VARVE_ASSIGN(layout.keys, partition_keys(job.options.partition_by.value_or(""), schema));
+  VARVE_ASSIGN(auto names, typed_columns(job, "parquet"));
+  for (const Field& field : schema.fields) {
+    if (field.computed && output::is_json_column(field) && !job.options.columns.has_value()) {
+      names.push_back(field.name);
+    }
+  }
+  for (const std::string& name : names) {
+    // The value of a partition column is in the path only.
+    if (std::ranges::find(layout.keys, name, &output::PartitionKey::name) == layout.keys.end()) {
+      layout.columns.push_back(static_cast<std::size_t>(schema.find(name)));
+    }
+  }
+  if (layout.columns.empty()) {
+    return usage_error("--columns must name a column that --partition-by does not name");
+  }
+  VARVE_ASSIGN(layout.row_group_rows, row_group_rows(job.options));
+  layout.metadata = provenance(job);
+  return layout;
+}
+
+// Everything that must be equal in two runs. The end of a --seq range may move.
+std::uint64_t options_hash(const ExportJob& job, ScanRequest request) {
+  request.predicate.seq_last.reset();
+  request.strict = false;
+  const std::string identity =
+      export_identity(job.format.name(), request, {job.options.partition_by.value_or("")});
+  return base::xxh3_64(base::as_bytes(identity));
+}
+
+// Names the columns that the files and their paths need.
+void request_columns(const output::DatasetLayout& layout, const Schema& schema,
+                     ScanRequest& request) {
+  request.columns.clear();
+  for (std::size_t field = 0; field < schema.fields.size(); ++field) {
+    if (std::ranges::count(layout.columns, field) != 0 ||
+        std::ranges::count(layout.keys, field, &output::PartitionKey::field) != 0) {
+      request.columns.push_back(schema.fields[field].name);
+    }
+  }
+}
+
+// One run over an open dataset.
+class DatasetExport final : public BatchSink, public FindingSink {
+ public:
+  DatasetExport(const ExportJob& job, output::DatasetDirectory& directory,
+                output::DatasetLayout layout)
+      : job_(job),
+        directory_(directory),
+        rows_(job.view.schema(job.face), std::move(layout)),
+        before_(directory.state()),
+        state_(before_) {}
+
+  Result<void> run(ScanRequest request) {
+    // The first release kept a digest also for a log without sequence numbers.
+    const bool by_cursor =
+        job_.face == Face::log && (before_.cursor || before_.rows == 0 || job_.format.has_seq());
+    VARVE_ASSIGN(const ScanSummary summary,
+                 by_cursor ? continue_log(request) : read_again(std::move(request)));
+    if (rows_.shortened_a_name()) {
+      job_.observer.warn(
+          "a partition value is too long for a directory name; it was shortened and ends in '~' "
+          "and a hash");
+    }
+    job_.report.rows = state_.rows - before_.rows;
+    job_.report.earlier_damage = before_.has_gaps;
+    job_.report.verdict = before_.has_gaps ? Verdict::damaged : summary.verdict;
+    return {};
+  }
+
+ private:
+  Result<ScanSummary> continue_log(const ScanRequest& request) {
+    model::Cursor cursor = before_.cursor.value_or(model::Cursor());
+    if (!before_.cursor && before_.rows != 0) {
+      cursor = {.last = before_.last_seq, .time_us = std::bit_cast<std::int64_t>(before_.check)};
+    }
+    store::ContinuedScan scan(job_.format, cursor, std::bind_front(&DatasetExport::on_break, this));
+    note_place_ = [&] { state_.cursor = scan.cursor(); };
+    VARVE_ASSIGN(const ScanSummary summary, scan.run(job_.view, request, *this, *this));
+    const auto reached = state_.cursor ? state_.cursor->last : cursor.last;
+    state_.has_gaps =
+        state_.has_gaps || (met_damage_ && !request.strict && scan.cursor().last > reached);
+    note_place_();
+    VARVE_TRY(commit());
+    return summary;
+  }
+
+  Result<ScanSummary> read_again(ScanRequest request) {
+    ResumingSink sink(
+        *this, request,
+        {.from = ExportMark{before_.rows, fmt::format("{:016x}", before_.check)}, .keep = {}});
+    note_place_ = [&] { state_.check = sink.digest().value(); };
+    auto summary = job_.view.scan(request, sink, *this);
+    if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
+      return other_source("its first rows are not the exported ones");
+    }
+    VARVE_TRY(summary);
+    VARVE_TRY(commit());
+    return summary;
+  }
+
+  Result<void> on_break(const model::Continuity& how) {
+    using enum model::Continuity::Kind;
+    if (how.kind == went_back || how.kind == another_store) {
+      return other_source(how.text());
+    }
+    if (how.kind == restarted) {
+      return job_.options.allow_gap
+                 ? Result<void>()
+                 : other_source(how.text() + "; --allow-gap adds the new log to the dataset");
+    }
+    VARVE_TRY(commit());  // the rows before the gap
+    VARVE_TRY(pass_gap(job_, how));
+    return directory_.record_gap(how.gap);
+  }
+
+  void add(Finding finding) override {
+    met_damage_ =
+        met_damage_ || (finding.severity == Severity::error && finding.verdict != Verdict::torn);
+    job_.observer.add(std::move(finding));
+  }
+
+  Result<bool> consume(Batch batch) override {
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      rows_.add(batch, row);
+    }
+    state_.rows += batch.rows;
+    state_.has_gaps = state_.has_gaps || met_damage_;
+    note_place_();
+    job_.observer.progress(state_.rows - before_.rows);
+    if (rows_.memory_bytes() >= k_commit_bytes ||
+        rows_.rows() >= job_.options.batch.value_or(UINT64_MAX)) {
+      VARVE_TRY(commit());
+    }
+    return true;
+  }
+
+  Result<void> commit() {
+    if (rows_.rows() != 0) {
+      VARVE_TRY(rows_.flush([this](const std::string& partition, std::string_view file) {
+        return directory_.add(partition, file);
+      }));
+    }
+    return directory_.commit(state_);
+  }
+
+  const ExportJob& job_;
+  output::DatasetDirectory& directory_;
+  output::DatasetRows rows_;
+  const output::DatasetState before_;  // of the earlier runs
+  output::DatasetState state_;         // including the buffered rows
+  std::function<void()> note_place_;   // in state_, after the rows so far
+  bool met_damage_ = false;
+};
+
+output::OutputError creation_error(const Error& error) {
+  return {error, error.code == ErrorCode::io ? output::k_cannot_create : exit_code(error)};
+}
+
+// The old dataset may be the only copy of its rows, so it stays until the new one is complete.
+std::expected<void, output::OutputError> rebuild_dataset(
+    const ExportJob& job, const std::function<Result<void>(const std::string&)>& build) {
+  const std::string& path = job.options.output;
+  const auto old = output::DatasetDirectory::lock_to_replace(job.files, job.environment, path);
+  if (!old) {
+    return std::unexpected(creation_error(old.error()));
+  }
+  const auto verify = [&](const std::string&) -> Result<void> {
+    if (job.report.verdict > Verdict::torn && !job.options.allow_gap) {
+      return fail(error_code(job.report.verdict), "incomplete",
+                  "the store could not be read in full, so the dataset was not rebuilt; repair the "
+                  "store, or pass --allow-gap",
+                  path);
+    }
+    return {};
+  };
+  VARVE_ASSIGN(const model::Replaced replaced,
+               model::replace_whole(job.files, job.environment,
+                                    {.target = path,
+                                     .old = model::OldTarget::remove,
+                                     .verb = "export",
+                                     .build = build,
+                                     .verify = verify}));
+  if (!replaced.change.removal) {
+    job.observer.warn("the old dataset was not removed: " + replaced.change.removal.error().text());
+  }
+  return {};
+}
+
+}  // namespace
+
+std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request) {
+  const std::string& path = job.options.output;
+  if (path.empty() || request.limit != UINT64_MAX || request.reverse) {
+    return usage_error("--partition-by needs -o DIRECTORY and does not take --limit or --reverse");
+  }
+  const Schema& schema = job.view.schema(job.face);
+  VARVE_ASSIGN(output::DatasetLayout layout, dataset_layout(job));
+  layout.threads = request.threads;
+  request.columns.clear();
+  for (const std::size_t field : layout.columns) {
+    request.columns.push_back(schema.fields[field].name);
+  }
+  const std::uint64_t options = options_hash(job, request);
+  request_columns(layout, schema, request);
+  VARVE_TRY(load_parquet_writer(job.options));
+  const auto open = [&](const std::string& place) {
+    return output::DatasetDirectory::open(job.files, job.environment, place, options);
+  };
+  if (job.options.force && output::read_dataset_summary(job.files, path)) {
+    return rebuild_dataset(job, [&](const std::string& staged) -> Result<void> {
+      VARVE_ASSIGN(auto directory, open(staged));
+      return DatasetExport(job, directory, layout).run(request);
+    });
+  }
+  auto directory = open(path);
+  if (!directory) {
+    return std::unexpected(creation_error(directory.error()));
+  }
+  VARVE_TRY(DatasetExport(job, *directory, layout).run(request));
+  return {};
+}
+
+}  // namespace varve::exports

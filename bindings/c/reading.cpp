@@ -129,6 +129,18 @@ Result<std::unique_ptr<StoreView>> open_view(const store::Located& at, const Ope
   return store::open_view(*at.format, io::posix_file_system(), at.path, options);
 }
 
+// A handle shows the store as it was opened. Once retention or a compaction has removed files of
+// that state, it moves to the current one, so that the call can be repeated.
+template <class T>
+Result<T> reopen_if_changed(varve_store& store, Result<T> result) {
+  if (!result && result.error().code == ErrorCode::locked) {
+    if (auto view = open_view(store.at, store.options)) {
+      store.view = *std::move(view);
+    }
+  }
+  return result;
+}
+
 }  // namespace
 
 extern "C" {
@@ -185,7 +197,7 @@ varve_code varve_info(varve_store* store, char** json, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(store != nullptr && json != nullptr, "store and json"));
     *json = nullptr;
-    VARVE_ASSIGN(const StoreInfo info, store->view->info());
+    VARVE_ASSIGN(const StoreInfo info, reopen_if_changed(*store, store->view->info()));
     *json = c::copy_text(output::info_json(info).text());
     return {};
   });
@@ -207,7 +219,8 @@ varve_code varve_get(varve_store* store, const char* key, const varve_get_option
     VARVE_ASSIGN(const RenderOptions render,
                  render_options(options.payload, store->options.options));
     c::CallbackFindings findings(finding, user);
-    VARVE_ASSIGN(const GetResult result, store::get(*store->view, key, render, findings));
+    VARVE_ASSIGN(const GetResult result,
+                 reopen_if_changed(*store, store::get(*store->view, key, render, findings)));
     std::unique_ptr<char, decltype(&varve_text_free)> raw(nullptr, varve_text_free);
     if (bytes != nullptr && result.raw) {
       raw.reset(c::copy_text(*result.raw));
@@ -254,7 +267,8 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* given, varve
     VARVE_ASSIGN(const RenderOptions render, render_options(options.payload, request.options));
     CallbackRecords records(*store->view, request.face, render, record, user);
     c::CallbackFindings findings(finding, user);
-    VARVE_ASSIGN(const ScanSummary done, store->view->scan(request, records, findings));
+    VARVE_ASSIGN(const ScanSummary done,
+                 reopen_if_changed(*store, store->view->scan(request, records, findings)));
     if (summary != nullptr) {
       *summary = {records.rows(), static_cast<varve_verdict>(done.verdict)};
     }
@@ -285,7 +299,8 @@ varve_code varve_verify(varve_store* store, const varve_verify_options* given,
     request.quick = options.quick != 0;
     request.threads = options.threads;
     c::CallbackFindings findings(finding, user);
-    VARVE_ASSIGN(const VerifyReport report, store->view->verify(request, findings));
+    VARVE_ASSIGN(const VerifyReport report,
+                 reopen_if_changed(*store, store->view->verify(request, findings)));
     *summary = {static_cast<varve_verdict>(report.verdict),
                 report.counts.bytes,
                 report.counts.records,

@@ -9,6 +9,7 @@
 
 #include "base/time_text.hpp"
 #include "engine/json_line.hpp"
+#include "exporting.hpp"
 #include "jss/commands/partitions.hpp"
 #include "output/arrow/arrow_stream.hpp"
 #include "output/column_traits.hpp"
@@ -81,6 +82,7 @@ class Store {
         store::get(*open(), key, render_of(payload, views_.source().open.options), findings));
   }
 
+  const Format& source_format() const { return *views_.source().format; }
   std::shared_ptr<StoreView> open() const {
     if (closed_) {
       refuse("closed", "the store is closed");
@@ -296,6 +298,18 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
   return py::reinterpret_steal<py::object>(capsule);
 }
 
+py::bytes export_scan(const Store& store, const ScanArguments& arguments,
+                      const exports::ExportOptions& options, SharedFindings& findings) {
+  return unlocked([&] {
+    const auto view = store.open();
+    ScanRequest request = store.request(arguments);
+    request.strict = arguments.strict;
+    expand_structs(view->schema(request.face), request.columns);
+    return export_rows({store.source_format(), *view, store.path()}, std::move(request), options,
+                       findings);
+  });
+}
+
 // Ends a scan without the interpreter's lock: its thread is waited for.
 struct EndUnlocked {
   void operator()(LineScan* scan) const {
@@ -349,6 +363,7 @@ void define_reading(py::module_& module) {
   py::class_<SharedFindings, std::shared_ptr<SharedFindings>>(module, "Findings")
       .def(py::init<>())
       .def("json", [](const SharedFindings& findings) { return py::bytes(findings.json()); });
+  define_export_options(module);
   py::class_<Store>(module, "Store")
       .def(
           py::init<const std::string&, const std::string&, unsigned, std::uint64_t, const Words&>(),
@@ -384,6 +399,7 @@ void define_reading(py::module_& module) {
              }
              return py::make_tuple(py::bytes(document), own);
            })
+      .def("export", &export_scan)
       .def("arrow", &arrow_stream);
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")
       .def(py::init([](const Store& store, const ScanArguments& arguments,

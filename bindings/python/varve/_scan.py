@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import os
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -42,9 +43,18 @@ class Source:
     def native(self) -> _varve.Store:
         if self._native is not None:
             return self._native
-        store = _varve.Store(
-            self.path, self.format, self.threads, self.max_memory_bytes, self.options
-        )
+        try:
+            store = _varve.Store(
+                self.path, self.format, self.threads, self.max_memory_bytes, self.options
+            )
+        except _varve.Error as error:
+            if self.stays_open or error.exit_code != 66:
+                raise
+            gone = _varve.Error(f"{error}: the segment was removed after the scan was split; "
+                                "run the query again")
+            gone.code, gone.exit_code, gone.reason = "locked", 75, "changed-while-reading"
+            gone.path = error.path
+            raise gone from None
         # The path is now absolute, so that a copy may have another working directory.
         self.path, self.format = store.path(), store.format()
         self._native = store if self.stays_open else None
@@ -86,6 +96,10 @@ class Request:
         arguments.words = pairs(self.filters)
         arguments.empty_filters = [name for name, values in self.filters.items() if not values]
         return arguments
+
+
+def _joined(names: str | Sequence[str] | None) -> str | None:
+    return names if names is None or isinstance(names, str) else ",".join(names)
 
 
 def _tightest(choose: Any, *bounds: int | None) -> int | None:
@@ -156,6 +170,46 @@ class Scan:
             count = min(parts, _MAX_STATE_PARTITIONS)
         shares = ({"partition": [f"{index}/{count}"]} for index in range(count))
         return [self._with(filters=request.filters | share) for share in shares]
+
+    def export(
+        self,
+        path: str | os.PathLike[str] = "",
+        *,
+        to: str = "",
+        partition_by: str | Sequence[str] | None = None,
+        key: str | Sequence[str] | None = None,
+        **options: Any,
+    ) -> dict[str, Any]:
+        """Writes the rows as `varve export` does: to a file, a Parquet dataset or ClickHouse.
+
+        The other keywords are that command's options: force, resume, allow_gap, spreadsheet,
+        row_group, batch, url, table, create and ca_file. Returns a dict with `to`, `rows`,
+        `verdict` and `gaps`. Rows that were removed since the last run raise varve.Error, unless
+        `allow_gap` is true."""
+        if self._arguments.empty_filters:
+            raise ValueError("an export cannot have a filter without values")
+        native = _varve.ExportOptions()
+        payload = self._request.payload
+        for name, value in dict(
+            to=to,
+            output=os.fsencode(path),
+            partition_by=_joined(partition_by),
+            key=_joined(key),
+            payload=None if payload == "json" else payload,
+            installation=os.fsencode(os.path.dirname(__file__)),
+            **options,
+        ).items():
+            try:
+                setattr(native, name, os.fsencode(value) if name == "ca_file" else value)
+            except (AttributeError, TypeError):
+                raise TypeError(f"invalid argument {name}={value!r}") from None
+        self._findings = _varve.Findings()
+        report = json.loads(self._source.native.export(self._arguments, native, self._findings))
+        for text in report.pop("warnings"):
+            lost = report["gaps"] or report["verdict"] == "damaged"
+            warnings.warn(text, _damage.DamageWarning if lost else UserWarning, stacklevel=2)
+        _damage.report(self._source.path, self.findings, self._request.strict)
+        return dict(report)
 
     def to_polars(self) -> polars.LazyFrame:
         """A lazy frame that reads only the columns, segments and blocks that its query needs."""

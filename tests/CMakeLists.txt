@@ -31,15 +31,37 @@ if(VARVE_PCH)
   varve_precompile(test_precompiled <gmock/gmock.h> <gtest/gtest.h>)
 endif()
 
+# For ThreadSanitizer: keeps the helpers, and the test files that start threads, set their number or
+# run a server. Of the program's tests, only `append` has threads that the others do not reach.
+option(VARVE_THREADED_TESTS_ONLY "Compile only the tests of threaded code" OFF)
+function(varve_keep_threaded_tests list)
+  set(kept)
+  foreach(source ${${list}})
+    file(STRINGS "${source}" threaded LIMIT_COUNT 1
+         REGEX "std::(j?thread|async)|threads|RowStream|ViewPool|ArchiveServer|Live")
+    if(source MATCHES "/tests/cli/" AND NOT source MATCHES "/append_pipeline_test")
+      set(threaded "")
+    endif()
+    if(NOT threaded STREQUAL "" OR NOT source MATCHES "_test\\.cpp$")
+      list(APPEND kept "${source}")
+    endif()
+  endforeach()
+  set(${list} ${kept} PARENT_SCOPE)
+endfunction()
+
 set(also_in_io sim)
 set(also_in_model engine)
 set(also_in_store output query)
 set(also_in_serve http remote explorer)
-foreach(folder base io model jss tay arena kladde store cli exhaustive damage metamorphic docs serve)
+foreach(folder base io model jss tay arena kladde store cli exhaustive damage metamorphic docs serve
+               process)
   set(patterns ${folder} ${also_in_${folder}})
   list(TRANSFORM patterns APPEND "/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
   list(REMOVE_ITEM sources ${varve_sim_sources})
+  if(VARVE_THREADED_TESTS_ONLY)
+    varve_keep_threaded_tests(sources)
+  endif()
   if(NOT sources OR (folder STREQUAL "serve" AND NOT TARGET varve_serve))
     continue()
   endif()
@@ -196,7 +218,7 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
   add_test(NAME python.package
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_varve.py"
                    $<TARGET_FILE:varve_tool> "${VARVE_WHEEL_DIR}" "${VARVE_SHARED_DIR}")
-  foreach(name scans jobs)
+  foreach(name process scans jobs)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")
     set_tests_properties(python.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${package}")

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/allocated.hpp"
 #include "base/apart.hpp"
 
 namespace varve::base {
@@ -92,7 +93,7 @@ std::byte* Buffer::reserve(std::size_t capacity) {
 }
 
 struct ZstdDecoder::Impl {
-  ZSTD_DCtx* context = ZSTD_createDCtx();
+  ZSTD_DCtx* context = allocated(ZSTD_createDCtx());
   int max_window_log = 27;
   ~Impl() { ZSTD_freeDCtx(context); }
 };
@@ -170,7 +171,7 @@ std::shared_ptr<const ZstdDictionary> ZstdDictionary::load(Bytes bytes, int leve
 }
 
 struct ZstdEncoder::Impl {
-  ZSTD_CCtx* context = ZSTD_createCCtx();
+  ZSTD_CCtx* context = allocated(ZSTD_createCCtx());
   ~Impl() { ZSTD_freeCCtx(context); }
 };
 
@@ -187,7 +188,13 @@ void ZstdEncoder::encode(ByteSpan body, Bytes& out) {
   out.resize(at + ZSTD_compressBound(body.size()));
   const std::size_t n =
       ZSTD_compress2(impl_->context, out.data() + at, out.size() - at, body.data(), body.size());
-  // Compressing memory into a buffer of compressBound bytes cannot fail.
+  // With a buffer of compressBound bytes, only a lack of memory can fail the call.
+  if (ZSTD_isError(n) != 0) {
+    out.resize(at);
+    ZSTD_CCtx_reset(impl_->context, ZSTD_reset_session_only);
+    ZSTD_CCtx_refCDict(impl_->context, nullptr);
+    throw std::bad_alloc();
+  }
   out.resize(at + n);
 }
 
@@ -228,7 +235,7 @@ int lz4_encode_short(const char* input, char* out, int size, int room) {
   struct Free {
     void operator()(LZ4_stream_t* stream) const { LZ4_freeStream(stream); }
   };
-  thread_local const std::unique_ptr<LZ4_stream_t, Free> stream(LZ4_createStream());
+  thread_local const std::unique_ptr<LZ4_stream_t, Free> stream(allocated(LZ4_createStream()));
   LZ4_resetStream_fast(stream.get());
   return LZ4_compress_fast_continue(stream.get(), input, out, size, room, 1);
 }

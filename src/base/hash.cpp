@@ -3,9 +3,11 @@
 #include <openssl/evp.h>
 #include <xxhash.h>
 
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/allocated.hpp"
 #include "base/checksum.hpp"
 
 // These choose the instruction set at run time. Only some builds of libxxhash have them (Debian's
@@ -30,7 +32,7 @@ Hash128 xxh3_128(ByteSpan bytes) {
 }
 
 struct Xxh3Stream::Impl {
-  XXH3_state_t* state = XXH3_createState();
+  XXH3_state_t* state = allocated(XXH3_createState());
   ~Impl() { XXH3_freeState(state); }
 };
 
@@ -46,15 +48,18 @@ void Xxh3Stream::update(ByteSpan bytes) {
 std::uint64_t Xxh3Stream::digest() const { return XXH3_64bits_digest(impl_->state); }
 
 struct Sha256Stream::Impl {
-  EVP_MD_CTX* context = EVP_MD_CTX_new();
+  EVP_MD_CTX* context = allocated(EVP_MD_CTX_new());
   ~Impl() { EVP_MD_CTX_free(context); }
 };
 
 namespace {
 
-// A hash that could not be computed must never look like one: without a working libcrypto, or
-// without memory, the process ends.
+// A hash that could not be computed must never look like one: without a working libcrypto the
+// process ends.
 void must(bool fine) {
+  if (!fine && errno == ENOMEM) {
+    throw std::bad_alloc();
+  }
   if (!fine) {
     std::fputs("varve: libcrypto cannot compute SHA-256 on this system\n", stderr);
     std::abort();
@@ -63,8 +68,11 @@ void must(bool fine) {
 
 // Fetched once: looking an algorithm up by name for each hash costs more than a short hash.
 const EVP_MD* sha256_algorithm() {
-  static EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  must(algorithm != nullptr);
+  static EVP_MD* const algorithm = [] {
+    EVP_MD* const fetched = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    must(fetched != nullptr);
+    return fetched;
+  }();
   return algorithm;
 }
 
@@ -85,8 +93,8 @@ Sha256 Sha256Stream::digest() {
 }
 
 Sha256 sha256(ByteSpan bytes) {
-  thread_local std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(EVP_MD_CTX_new(),
-                                                                               &EVP_MD_CTX_free);
+  thread_local std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(
+      allocated(EVP_MD_CTX_new()), &EVP_MD_CTX_free);
   Sha256 out{};
   auto* to = reinterpret_cast<unsigned char*>(out.data());
   must(EVP_DigestInit_ex2(context.get(), sha256_algorithm(), nullptr) == 1 &&

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/tree_copy.hpp"
@@ -162,7 +163,9 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
   // Not rewind(): a syntax error abandons the document, and rewinding it then crashes.
-  const auto restart = [&] { return parser.iterate(*text).get(document) == simdjson::SUCCESS; };
+  const auto restart = [&] {
+    return base::parsed(parser.iterate(*text).get(document)) == simdjson::SUCCESS;
+  };
   if (!text || !restart() || catalogue_string(document["schema"]) != "varve.backup/1") {
     return std::nullopt;
   }

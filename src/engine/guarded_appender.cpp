@@ -2,6 +2,7 @@
 #include "engine/guarded_appender.hpp"
 
 #include <utility>
+#include <vector>
 
 #include "io/writer_guard.hpp"
 
@@ -12,7 +13,10 @@ namespace {
 class GuardedAppender final : public Appender {
  public:
   GuardedAppender(std::unique_ptr<Appender> inner, const std::string& path)
-      : inner_(std::move(inner)), path_(path), guard_(path) {}
+      : inner_(std::move(inner)),
+        path_(path),
+        guard_(path),
+        opening_(inner_->opening().begin(), inner_->opening().end()) {}
   ~GuardedAppender() override { guard_.leak_if_inherited(inner_); }
   GuardedAppender(const GuardedAppender&) = delete;
   GuardedAppender& operator=(const GuardedAppender&) = delete;
@@ -33,38 +37,46 @@ class GuardedAppender final : public Appender {
     if (guard_.inherited() || closed_) {
       return {};
     }
-    if (!guard_.usable()) {
+    auto closed = inner_ ? guard_.run([&] { return close_inner(); }) : refuse_closed();
+    // After any other error, such as a full disk, the caller may try again.
+    if (closed || closed.error().code == ErrorCode::poisoned) {
       inner_.reset();  // releases the store
-      return guard_.refusal();
     }
-    VARVE_TRY(guard_.run([&] { return inner_->close(); }));
-    closed_ = true;
-    return {};
+    closed_ = closed.has_value();
+    return closed;
   }
 
-  std::uint64_t held() const override { return guard_.usable() ? inner_->held() : 0; }
-  std::span<const WriteReport::Action> opening() const override {
-    return inner_ ? inner_->opening() : std::span<const WriteReport::Action>();
+  std::uint64_t held() const override { return is_open() ? inner_->held() : 0; }
+  std::span<const WriteReport::Action> opening() const override { return opening_; }
+  const char* last_warning() const override { return is_open() ? inner_->last_warning() : nullptr; }
+  std::uint64_t skipped_lines() const override {
+    return is_open() ? inner_->skipped_lines() : skipped_at_close_;
   }
-  const char* last_warning() const override { return inner_ ? inner_->last_warning() : nullptr; }
-  std::uint64_t skipped_lines() const override { return inner_ ? inner_->skipped_lines() : 0; }
-  BulkAppender* bulk_appender() override {
-    return guard_.usable() ? inner_->bulk_appender() : nullptr;
-  }
+  BulkAppender* bulk_appender() override { return is_open() ? inner_->bulk_appender() : nullptr; }
 
  private:
+  bool is_open() const { return inner_ && guard_.usable(); }
+  std::unexpected<Error> refuse_closed() const {
+    return fail(ErrorCode::poisoned, "closed", "the appender is closed", path_);
+  }
+  Result<void> close_inner() {
+    skipped_at_close_ = inner_->skipped_lines();
+    return inner_->close();
+  }
   template <class Step>
   auto while_open(Step step) -> decltype(step()) {
-    if (closed_) {
-      return fail(ErrorCode::poisoned, "closed", "the appender is closed", path_);
+    if (!inner_) {
+      return refuse_closed();
     }
     return guard_.run(std::move(step));
   }
 
-  std::unique_ptr<Appender> inner_;  // null once it was abandoned and closed
+  std::unique_ptr<Appender> inner_;  // null once the store is released
   std::string path_;
   io::WriterGuard guard_;
-  bool closed_ = false;
+  std::vector<WriteReport::Action> opening_;
+  std::uint64_t skipped_at_close_ = 0;
+  bool closed_ = false;  // without an error
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <exception>
 #include <utility>
 
+#include "base/start_thread.hpp"
 #include "explorer/explorer_answer.hpp"
 
 namespace varve::serve {
@@ -24,9 +25,7 @@ std::size_t size_of(const HttpResponse& response) {
 }  // namespace
 
 AnswerCache::AnswerCache(Limits limits) : limits_(limits) {
-  for (unsigned i = 0; i < std::max(1U, limits_.threads); ++i) {
-    threads_.emplace_back([this] { run(); });
-  }
+  threads_.reserve(std::max(1U, limits_.threads));
 }
 
 AnswerCache::~AnswerCache() {
@@ -101,7 +100,12 @@ std::shared_ptr<AnswerCache::Entry> AnswerCache::entry_of(const std::string& key
     entries_.splice(entries_.begin(), entries_, found->second);
     return entries_.front();
   }
-  if (closing_ || queue_.size() >= limits_.waiting) {
+  if (!closing_ && threads_.size() < std::max(1U, limits_.threads)) {
+    if (auto started = base::start_thread([this] { run(); })) {
+      threads_.push_back(*std::move(started));
+    }
+  }
+  if (closing_ || threads_.empty() || queue_.size() >= limits_.waiting) {
     return nullptr;
   }
   auto entry = std::make_shared<Entry>();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "explorer/store_check.hpp"
+#include "base/start_thread.hpp"
 #include "store/backup_directory.hpp"
 
 #include <chrono>
@@ -41,8 +42,12 @@ StoreCheck::StoreCheck(io::FileSystem& files, const Format& format, std::string 
     : files_(files, sign_), target_{&files_, &format, std::move(path), std::move(open)} {
   progress_.running = true;
   progress_.phase = "verify";
-  thread_ = std::jthread(
-      [this, generation = std::move(generation)]() mutable { run(std::move(generation)); });
+  auto started = base::start_thread([this, generation] { run(generation); });
+  if (started) {
+    thread_ = *std::move(started);
+  } else {
+    run(std::move(generation));
+  }
 }
 
 StoreCheck::~StoreCheck() { sign_->raise(); }

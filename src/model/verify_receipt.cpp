@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/checksum.hpp"
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve {
@@ -200,7 +201,7 @@ Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
   simdjson::dom::parser parser;
   object root;
   std::string_view schema;
-  if (parser.parse(padded).get_object().get(root) != simdjson::SUCCESS ||
+  if (base::parsed(parser.parse(padded).get_object().get(root)) != simdjson::SUCCESS ||
       root["schema"].get_string().get(schema) != simdjson::SUCCESS) {
     return no_receipt("not a receipt written by `varve verify --receipt`");
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <exception>
 #include <new>
 #include <utility>
 
@@ -56,6 +57,22 @@ int connect(sqlite3* connection, void* host, int, const char* const*, sqlite3_vt
   *out = new (std::nothrow) Table(connection, given.tables, given.observer, given.kind);
   return *out == nullptr ? SQLITE_NOMEM : SQLITE_OK;
 }
+
+// No exception may cross SQLite's frames.
+template <auto callback>
+struct Shielded;
+template <class... Arguments, int (*callback)(Arguments...)>
+struct Shielded<callback> {
+  static int call(Arguments... arguments) noexcept {
+    try {
+      return callback(arguments...);
+    } catch (const std::bad_alloc&) {
+      return SQLITE_NOMEM;
+    } catch (const std::exception&) {
+      return SQLITE_INTERNAL;
+    }
+  }
+};
 
 int disconnect(sqlite3_vtab* table) {
   delete static_cast<Table*>(table);
@@ -241,15 +258,15 @@ int row_id(sqlite3_vtab_cursor* cursor, sqlite3_int64* out) {
 sqlite3_module table_callbacks() {
   sqlite3_module module{};
   module.iVersion = 1;
-  module.xBestIndex = best_index;
+  module.xBestIndex = Shielded<best_index>::call;
   module.xDisconnect = disconnect;
   module.xDestroy = disconnect;
-  module.xOpen = open_cursor;
+  module.xOpen = Shielded<open_cursor>::call;
   module.xClose = close_cursor;
-  module.xFilter = filter;
-  module.xNext = next;
+  module.xFilter = Shielded<filter>::call;
+  module.xNext = Shielded<next>::call;
   module.xEof = at_end;
-  module.xColumn = column;
+  module.xColumn = Shielded<column>::call;
   module.xRowid = row_id;
   return module;
 }
@@ -266,7 +283,8 @@ int add_table(sqlite3* connection, const std::string& name, StoreTables& tables,
               TableObserver& observer) {
   static const sqlite3_module module = [] {
     sqlite3_module callbacks = table_callbacks();
-    callbacks.xConnect = connect;  // without xCreate: the table is there under the module's name
+    callbacks.xConnect =
+        Shielded<connect>::call;  // without xCreate: the table is there under the module's name
     return callbacks;
   }();
   return sqlite3_create_module_v2(connection, name.c_str(), &module,

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/json_parsed.hpp"
 #include "base/whole_number.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
@@ -19,7 +20,7 @@ using simdjson::dom::element;
 
 Result<element> parse_object(simdjson::dom::parser& parser, std::string_view json) {
   element document;
-  if (parser.parse(json.data(), json.size()).get(document) != simdjson::SUCCESS ||
+  if (base::parsed(parser.parse(json.data(), json.size()).get(document)) != simdjson::SUCCESS ||
       !document.is_object()) {
     return invalid_reply("it is not a JSON object");
   }

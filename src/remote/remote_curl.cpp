@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "remote/no_pipe_signal.hpp"
 
 namespace varve::serve {
@@ -148,6 +149,12 @@ CURLcode CurlHandle::run(const std::function<bool()>& stop) {
     }
     if (const auto now = std::chrono::steady_clock::now(); now - asked >= k_stop_poll) {
       asked = now;
+      try {
+        base::interruption_point();
+      } catch (const base::Interrupted&) {
+        finish();  // or the transfer would call back into the caller's destroyed objects
+        throw;
+      }
       if (stop()) {
         return CURLE_ABORTED_BY_CALLBACK;
       }

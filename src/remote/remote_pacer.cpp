@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_pacer.hpp"
+#include "base/interrupt.hpp"
 
 #include <algorithm>
 #include <thread>
@@ -50,6 +51,7 @@ bool Pacer::wait(const std::function<bool()>& stop) {
     if (report) {
       PauseObserver::notify(left);
     }
+    base::interruption_point();
     if (stop && stop()) {
       return false;
     }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_window.hpp"
+#include "base/interrupt.hpp"
+#include "base/start_thread.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -30,15 +32,22 @@ FetchPool::~FetchPool() {
   ready_.notify_all();
 }
 
-void FetchPool::add(std::function<void()> job) {
+bool FetchPool::add(std::function<void()> job) {
   {
     const std::lock_guard lock(mutex_);
-    jobs_.push_back(std::move(job));
     if (threads_.size() < wanted_threads_) {
-      threads_.emplace_back([this] { run(); });
+      threads_.reserve(wanted_threads_);
+      if (auto started = base::start_thread([this] { run(); })) {
+        threads_.push_back(*std::move(started));
+      }
     }
+    if (threads_.empty()) {
+      return false;
+    }
+    jobs_.push_back(std::move(job));
   }
   ready_.notify_one();
+  return true;
 }
 
 void FetchPool::run() {
@@ -100,8 +109,17 @@ Result<WindowCache::WindowPtr> WindowCache::window_at(std::uint64_t offset,
     lock.lock();
   }
   window->used = ++clock_;
-  read_ahead_of(window);
-  arrived_.wait(lock, [&] { return window->done; });
+  if (!window->thrown) {
+    read_ahead_of(window);
+  }
+  while (!arrived_.wait_for(lock, base::k_interrupt_interval, [&] { return window->done; })) {
+    lock.unlock();
+    base::interruption_point();
+    lock.lock();
+  }
+  if (window->thrown) {
+    std::rethrow_exception(window->thrown);
+  }
   if (window->error) {
     return std::unexpected(*window->error);
   }
@@ -136,25 +154,31 @@ WindowCache::WindowPtr WindowCache::begin_window(std::uint64_t offset, std::uint
     length = std::min(length, next->first - offset);
   }
   window->length = length;
-  windows_[offset] = window;
+  windows_[offset] = window;  // from here on nothing may throw: others may wait for it
   make_room();
   return window;
 }
 
 void WindowCache::fetch(const WindowPtr& window) {
-  Result<std::string> bytes =
-      closed_ ? Result<std::string>(fail(ErrorCode::io, "cancelled", "the file was closed"))
-              : source_->range(name_, generation(), window->offset, window->length, &closed_);
+  Result<std::string> bytes;
+  std::exception_ptr thrown;
+  try {
+    bytes = closed_ ? Result<std::string>(fail(ErrorCode::io, "cancelled", "the file was closed"))
+                    : source_->range(name_, generation(), window->offset, window->length, &closed_);
+  } catch (...) {
+    thrown = std::current_exception();
+  }
   {
     const std::lock_guard lock(mutex_);
+    window->thrown = thrown;
     if (bytes) {
       window->bytes = *std::move(bytes);
     } else {
       window->error = std::move(bytes).error();
-      const auto mine = windows_.find(window->offset);
-      if (mine != windows_.end() && mine->second == window) {
-        windows_.erase(mine);  // whoever asks again makes another attempt
-      }
+    }
+    const auto mine = windows_.find(window->offset);
+    if ((thrown || window->error) && mine != windows_.end() && mine->second == window) {
+      windows_.erase(mine);  // whoever asks again makes another attempt
     }
     window->done = true;
   }
@@ -171,7 +195,13 @@ void WindowCache::read_ahead_of(const WindowPtr& window) {
     WindowPtr next = find(last->end());
     if (next == nullptr) {
       next = begin_window(last->end(), 0);
-      pool_.add([self = shared_from_this(), next] { self->fetch(next); });
+      bool queued = false;
+      base::best_effort(
+          [&] { queued = pool_.add([self = shared_from_this(), next] { self->fetch(next); }); });
+      if (!queued) {
+        windows_.erase(next->offset);  // its reader fetches it
+        return;
+      }
     }
     next->used = ++clock_;  // or it could be evicted before it is read
     last = next;

@@ -8,6 +8,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <map>
 #include <memory>
@@ -30,7 +31,8 @@ class FetchPool {
   FetchPool(const FetchPool&) = delete;
   FetchPool& operator=(const FetchPool&) = delete;
   ~FetchPool();
-  void add(std::function<void()> job);
+  // False if there is no thread to run it. The job must not throw.
+  bool add(std::function<void()> job);
 
  private:
   void run();
@@ -63,6 +65,7 @@ class WindowCache : public std::enable_shared_from_this<WindowCache> {
     bool done = false;
     std::string bytes;
     std::optional<Error> error;
+    std::exception_ptr thrown;
     std::uint64_t used = 0;  // by the clock below
     unsigned in_a_row = 0;   // windows right before it, each read on into the next
 

@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/interrupt.hpp"
+#include "base/start_thread.hpp"
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -39,11 +41,18 @@ std::string generation_text(const jss::Header& header) {
 }
 
 ServedArchive::ServedArchive(io::FileSystem& files, std::string path)
-    : files_(files), path_(std::move(path)), loader_([this] {
-        // What goes wrong is told to the first request that asks.
-        static_cast<void>(list());
-        loading_.store(false, std::memory_order_release);
-      }) {}
+    : files_(files), path_(std::move(path)) {
+  // What goes wrong is told to the first request that asks, which also loads if no thread starts.
+  auto started = base::start_thread([this] {
+    base::best_effort([this] { return list(); });
+    loading_.store(false, std::memory_order_release);
+  });
+  if (started) {
+    loader_ = *std::move(started);
+  } else {
+    loading_ = false;
+  }
+}
 
 // A directory that was moved away or removed would go on to answer: with what it has, or as an
 // archive without segments.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/start_thread.hpp"
 #include "jss/read/tail.hpp"
 
 namespace varve::serve {
@@ -34,7 +35,7 @@ Result<void> StreamTail::start() {
     const std::lock_guard lock(look_mutex_);
     VARVE_TRY(look());
   }
-  thread_ = std::jthread([this](const std::stop_token& stop) {
+  auto started = base::start_thread([this](const std::stop_token& stop) {
     std::mutex idle;
     std::condition_variable_any wake;
     for (;;) {
@@ -49,6 +50,7 @@ Result<void> StreamTail::start() {
       note(look());
     }
   });
+  VARVE_ASSIGN(thread_, std::move(started));
   return {};
 }
 

@@ -13,6 +13,7 @@ namespace varve::store {
 namespace {
 
 ViewSource settled(ViewSource source) {
+  source.files = &source.files->anchored();
   std::error_code failure;
   if (source.live && !serve::is_remote(source.path)) {
     const auto path = std::filesystem::absolute(source.path, failure);
@@ -42,19 +43,23 @@ struct ViewPool::Idle {
   std::vector<std::unique_ptr<StoreView>> views;
 };
 
-ViewPool::ViewPool(ViewSource source)
-    : source_(settled(std::move(source))),
-      watch_(*source_.files, source_.path),
-      idle_(std::make_shared<Idle>()) {}
+ViewPool::ViewPool(ViewSource source) : source_(settled(std::move(source))) {}
 
 Result<std::shared_ptr<StoreView>> ViewPool::take() {
   std::shared_ptr<Idle> idle;
   {
-    const std::scoped_lock lock(mutex_);
-    if (source_.live && watch_.changed()) {
-      idle_ = std::make_shared<Idle>();
+    Current& current = current_.get();
+    const std::scoped_lock lock(current.mutex);
+    if (!current.watch) {
+      current.watch.emplace(*source_.files, source_.path);
     }
-    idle = idle_;
+    if (source_.live && current.watch->changed()) {
+      current.idle.reset();
+    }
+    if (!current.idle) {
+      current.idle = std::make_shared<Idle>();
+    }
+    idle = current.idle;
   }
   auto view = idle->take();
   if (view == nullptr) {
@@ -67,8 +72,9 @@ Result<std::shared_ptr<StoreView>> ViewPool::take() {
 }
 
 void ViewPool::clear() {
-  const std::scoped_lock lock(mutex_);
-  idle_ = std::make_shared<Idle>();
+  Current& current = current_.get();
+  const std::scoped_lock lock(current.mutex);
+  current.idle.reset();
 }
 
 }  // namespace varve::store

@@ -4,9 +4,11 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "io/per_process.hpp"
 #include "store/change_watch.hpp"
 #include "varve/store.hpp"
 
@@ -36,10 +38,14 @@ class ViewPool {
  private:
   struct Idle;
 
+  struct Current {
+    std::mutex mutex;  // guards the others
+    std::optional<ChangeWatch> watch;
+    std::shared_ptr<Idle> idle;  // another one for each state of the store
+  };
+
   const ViewSource source_;
-  std::mutex mutex_;
-  ChangeWatch watch_;
-  std::shared_ptr<Idle> idle_;  // another one for each state of the store
+  io::PerProcess<Current> current_;  // a forked child opens its own views and connections
 };
 
 }  // namespace varve::store

@@ -147,5 +147,39 @@ TEST(Pipeline, WorksWithoutTheThreadsThatTheSystemRefuses) {
   EXPECT_EQ(consumed, 100);
 }
 
+// Workers that were left running would make the destructor of their thread hang or terminate.
+TEST_P(PipelineTest, WhatAStageThrowsReachesTheCallerAfterTheItemsBeforeIt) {
+  enum class Stage : std::uint8_t { produce, work, consume };
+  constexpr int k_faulty = 40;
+  for (const Stage faulty : {Stage::produce, Stage::work, Stage::consume}) {
+    const auto pass = [faulty](Stage stage, int number) {
+      if (stage == faulty && number == k_faulty) {
+        throw std::runtime_error("fault");
+      }
+    };
+    int produced = 0;
+    int consumed = 0;
+    const auto run = [&] {
+      run_ordered_pipeline<Item>(
+          threads(), 16,
+          [&] {
+            pass(Stage::produce, produced);
+            return std::optional(Item{produced++});
+          },
+          [&](Item& item, unsigned) {
+            pass(Stage::work, item.number);
+            item.result = busy(item.number);
+          },
+          [&](const Item& item) {
+            pass(Stage::consume, item.number);
+            EXPECT_EQ(item.number, consumed++);
+            return true;
+          });
+    };
+    EXPECT_THROW(run(), std::runtime_error);
+    EXPECT_TRUE(consumed == k_faulty || faulty == Stage::produce) << consumed;
+  }
+}
+
 }  // namespace
 }  // namespace varve::base

@@ -281,5 +281,36 @@ TEST(ZeroAhead, AFullDiskIsLeftToWhoeverAppends) {
   EXPECT_EQ((*file)->identity()->size_bytes, 2000U);
 }
 
+TEST(GroupCommitException, ReachesOneCallerAndRefusesAllOthers) {
+  for (const int callers : {1, 8}) {
+    int commits = 0;
+    GroupCommit<int> queue([&](std::span<int* const>) -> Result<void> {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));  // lets batches form
+      if (++commits == 5) {
+        throw std::bad_alloc();
+      }
+      return {};
+    });
+    std::atomic<int> thrown = 0;
+    const auto submit_until_refused = [&] {
+      for (int item = 0;;) {
+        try {
+          if (const auto done = queue.submit(item); !done) {
+            EXPECT_EQ(done.error().code, ErrorCode::poisoned);
+            return;
+          }
+        } catch (const std::bad_alloc&) {
+          ++thrown;
+        }
+      }
+    };
+    std::vector<std::jthread> threads(static_cast<std::size_t>(callers));
+    std::ranges::generate(threads, [&] { return std::jthread(submit_until_refused); });
+    threads.clear();
+    EXPECT_EQ(thrown, 1);
+    EXPECT_EQ(commits, 5);
+  }
+}
+
 }  // namespace
 }  // namespace varve::io

@@ -4,6 +4,7 @@
 
 #include <future>
 
+#include "base/interrupt.hpp"
 #include "tests/no_threads.hpp"
 #include "tests/support.hpp"
 
@@ -36,6 +37,21 @@ TEST(RowStream, ABatchArrivesThoughNoOtherFollows) {
   const auto end = stream.next(none);
   ASSERT_TRUE(end);
   EXPECT_FALSE(*end);
+}
+
+TEST(RowStream, AScanThatFindsNoRowsCanBeInterruptedAndStopped) {
+  store::RowStream stream([](BatchSink&, FindingSink&) -> Result<ScanSummary> {
+    for (;;) {
+      base::interruption_point();
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+  });
+  int polls = 0;
+  const base::InterruptScope scope([&] { return ++polls == 2; });
+  FindingList none;
+  EXPECT_THROW(std::ignore = stream.next(none), base::Interrupted);
+  stream.stop();
+  EXPECT_FALSE(stream.next(none).value());
 }
 
 TEST(RowStream, ManyBatchesAndFindingsKeepTheirOrder) {

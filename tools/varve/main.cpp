@@ -26,6 +26,7 @@ void occupy_closed_streams() {
 
 int main(int argc, char** argv) {
   occupy_closed_streams();
+  varve::cli::exit_when_memory_runs_out();
   varve::cli::set_up_signals();
   const varve::cli::Context context{varve::formats(), varve::io::posix_file_system(),
                                     varve::io::system_environment()};

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "arena/codec/layout.hpp"
+#include "base/allocated.hpp"
 
 namespace varve::arena {
 
@@ -22,7 +23,7 @@ const unsigned char* openssl_bytes(base::ByteSpan span) {
 EVP_CIPHER_CTX* begin_cipher(const Key& key, base::ByteSpan nonce, base::ByteSpan associated,
                              bool encrypt) {
   thread_local const std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> context(
-      EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free);
+      base::allocated(EVP_CIPHER_CTX_new()), &EVP_CIPHER_CTX_free);
   int written = 0;
   const bool ready =
       context != nullptr &&
@@ -64,6 +65,9 @@ Result<Key> derive_key(std::string_view passphrase, base::ByteSpan salt) {
   const int status =
       argon2id_hash_raw(k_argon2_passes, k_argon2_memory_kib, k_argon2_lanes, passphrase.data(),
                         passphrase.size(), salt.data(), salt.size(), key.data(), key.size());
+  if (status == ARGON2_MEMORY_ALLOCATION_ERROR) {
+    throw std::bad_alloc();
+  }
   if (status != ARGON2_OK) {
     return fail(ErrorCode::invalid_argument, "decrypt-failed", argon2_error_message(status));
   }

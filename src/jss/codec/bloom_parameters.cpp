@@ -6,6 +6,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "io/per_process.hpp"
 #include "jss/codec/bloom.hpp"
 #include "jss/codec/bloom_partitions.hpp"
 
@@ -96,8 +97,12 @@ BloomParameters compute_bloom_parameters(std::uint64_t items, double rate) {
 }
 
 BloomParameters bloom_parameters(std::uint64_t items) {
-  static std::mutex mutex;
-  static std::unordered_map<std::uint64_t, BloomParameters> remembered;
+  struct Memo {
+    std::mutex mutex;  // guards the map
+    std::unordered_map<std::uint64_t, BloomParameters> remembered;
+  };
+  static const io::PerProcess<Memo> memo;
+  auto& [mutex, remembered] = memo.get();
   {
     const std::lock_guard lock(mutex);
     if (const auto found = remembered.find(items); found != remembered.end()) {

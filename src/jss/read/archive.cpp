@@ -66,7 +66,7 @@ std::optional<Finding> missing_between(const Member& before, const Member& after
 
 Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std::string& path,
                                                std::shared_ptr<ArchiveMemory> memory) {
-  std::unique_ptr<Archive> archive(new Archive(files, path, std::move(memory)));
+  std::unique_ptr<Archive> archive(new Archive(files.anchored(), path, std::move(memory)));
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
   if (identity.type == io::FileType::directory) {
     VARVE_TRY(archive->add_directory());
@@ -79,7 +79,7 @@ Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std:
 
 std::unique_ptr<Archive> Archive::of_log(io::FileSystem& files, std::string path,
                                          LogReader reader) {
-  std::unique_ptr<Archive> archive(new Archive(files, std::move(path), nullptr));
+  std::unique_ptr<Archive> archive(new Archive(files.anchored(), std::move(path), nullptr));
   archive->log_reader_ = std::move(reader);
   return archive;
 }

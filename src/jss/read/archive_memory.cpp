@@ -103,50 +103,53 @@ std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery
 }
 
 std::shared_ptr<const Footer> ArchiveMemory::footer(const Member& member) const {
-  const std::scoped_lock lock(footers_mutex_);
-  const auto found = footers_.find(member.label);
-  return found != footers_.end() && io::same_state(found->second.identity, member.identity)
+  Footers& known = footers_.get();
+  const std::scoped_lock lock(known.mutex);
+  const auto found = known.by_name.find(member.label);
+  return found != known.by_name.end() && io::same_state(found->second.identity, member.identity)
              ? found->second.footer
              : nullptr;
 }
 
 void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Footer> footer) {
-  const std::scoped_lock lock(footers_mutex_);
-  if (const auto old = footers_.find(member.label); old != footers_.end()) {
-    footer_bytes_ -= held_bytes(*old->second.footer);
-    footers_.erase(old);
+  Footers& known = footers_.get();
+  const std::scoped_lock lock(known.mutex);
+  if (const auto old = known.by_name.find(member.label); old != known.by_name.end()) {
+    known.bytes -= held_bytes(*old->second.footer);
+    known.by_name.erase(old);
   }
   const std::uint64_t bytes = held_bytes(*footer);
-  if (bytes <= max_bytes_ - footer_bytes_) {
-    footer_bytes_ += bytes;
-    footers_.emplace(member.label, KeptFooter{member.identity, std::move(footer)});
+  if (bytes <= max_bytes_ - known.bytes) {
+    known.bytes += bytes;
+    known.by_name.emplace(member.label, KeptFooter{member.identity, std::move(footer)});
   }
 }
 
 Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const SegmentWalk& walk,
                                         std::uint64_t max_memory_bytes) {
-  const std::scoped_lock lock(frames_mutex_);
+  Frames& known = frames_.get();
+  const std::scoped_lock lock(known.mutex);
   const SegmentFile& file = *segment.file;
-  if (frames_of_ != file.name() || !frames_identity_.same_object(file.identity())) {
-    forget_frames(0);
-    frames_of_ = file.name();
+  if (known.name != file.name() || !known.identity.same_object(file.identity())) {
+    known.forget(0);
+    known.name = file.name();
   }
-  const bool untouched = io::same_state(frames_identity_, file.identity());
+  const bool untouched = io::same_state(known.identity, file.identity());
   BlockReader reader(max_memory_bytes);
   Block block;
   BlockSummary summary;
   for (std::size_t i = 0; i < walk.frames.size(); ++i) {
     const FrameRef& frame = walk.frames[i];
-    const bool same_place = i < frames_.size() && frames_[i]->frame.offset == frame.offset &&
-                            frames_[i]->frame.frame_bytes == frame.frame_bytes;
+    const bool same_place = i < known.list.size() && known.list[i]->frame.offset == frame.offset &&
+                            known.list[i]->frame.frame_bytes == frame.frame_bytes;
     if (same_place && untouched) {
       continue;
     }
     VARVE_ASSIGN(const std::uint64_t last_bytes, last_bytes_of(file, frame));
-    if (same_place && frames_[i]->last_bytes == last_bytes) {
+    if (same_place && known.list[i]->last_bytes == last_bytes) {
       continue;
     }
-    forget_frames(i);  // the segment was cut there, and written anew
+    known.forget(i);  // the segment was cut there, and written anew
     auto facts = std::make_shared<FrameFacts>();
     facts->frame = frame;
     facts->last_bytes = last_bytes;
@@ -155,30 +158,30 @@ Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const Segmen
       learn(block.columns, summary, *facts);
       facts->body_bytes = block.body.size();
     }
-    keep_frame(std::move(facts));
+    known.keep(std::move(facts), max_bytes_);
   }
-  frames_identity_ = file.identity();
+  known.identity = file.identity();
   // A look that began earlier sees fewer of them.
-  return FrameList(frames_.begin(),
-                   frames_.begin() + static_cast<std::ptrdiff_t>(walk.frames.size()));
+  return FrameList(known.list.begin(),
+                   known.list.begin() + static_cast<std::ptrdiff_t>(walk.frames.size()));
 }
 
-void ArchiveMemory::forget_frames(std::size_t from) {
-  while (frames_.size() > from) {
-    frame_bytes_ -= bytes_of(*frames_.back());
-    frames_.pop_back();
+void ArchiveMemory::Frames::forget(std::size_t from) {
+  while (list.size() > from) {
+    bytes -= bytes_of(*list.back());
+    list.pop_back();
   }
 }
 
-void ArchiveMemory::keep_frame(std::shared_ptr<FrameFacts> facts) {
-  if (frame_bytes_ + bytes_of(*facts) > max_bytes_) {
+void ArchiveMemory::Frames::keep(std::shared_ptr<FrameFacts> facts, std::uint64_t max_bytes) {
+  if (bytes + bytes_of(*facts) > max_bytes) {
     // Its bounds are worth their few bytes still.
     facts->did_bloom = {};
     facts->names = {};
     facts->names_known = false;
   }
-  frame_bytes_ += bytes_of(*facts);
-  frames_.push_back(std::move(facts));
+  bytes += bytes_of(*facts);
+  list.push_back(std::move(facts));
 }
 
 }  // namespace varve::jss

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "io/per_process.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/select.hpp"
 #include "jss/read/walker.hpp"
@@ -57,18 +58,25 @@ class ArchiveMemory {
     std::shared_ptr<const Footer> footer;
   };
 
-  void forget_frames(std::size_t from);
-  void keep_frame(std::shared_ptr<FrameFacts> facts);
+  struct Footers {
+    std::mutex mutex;  // guards the others
+    std::map<std::string, KeptFooter> by_name;
+    std::uint64_t bytes = 0;
+  };
+  struct Frames {
+    void forget(std::size_t from);
+    void keep(std::shared_ptr<FrameFacts> facts, std::uint64_t max_bytes);
+
+    std::mutex mutex;  // guards the others
+    std::string name;  // of the one segment whose frames are known
+    io::FileIdentity identity;
+    FrameList list;
+    std::uint64_t bytes = 0;
+  };
 
   const std::uint64_t max_bytes_;
-  mutable std::mutex footers_mutex_;
-  std::map<std::string, KeptFooter> footers_;  // by name
-  std::uint64_t footer_bytes_ = 0;
-  std::mutex frames_mutex_;
-  std::string frames_of_;  // the name of the one segment whose frames are known
-  io::FileIdentity frames_identity_;
-  FrameList frames_;
-  std::uint64_t frame_bytes_ = 0;
+  io::PerProcess<Footers> footers_;
+  io::PerProcess<Frames> frames_;
 };
 
 }  // namespace varve::jss

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "base/sha256_each.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -248,7 +249,7 @@ std::shared_ptr<BatchMemory> BatchPool::take(unsigned worker) {
   return {memory.release(), [shelf = shelf_](BatchMemory* back) {
             std::unique_ptr<BatchMemory> owned(back);
             const std::lock_guard lock(shelf->mutex);
-            shelf->idle.push_back(std::move(owned));
+            base::best_effort([&] { shelf->idle.push_back(std::move(owned)); });
           }};
 }
 

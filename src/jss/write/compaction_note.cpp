@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "base/json_parsed.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -22,7 +23,7 @@ Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
   simdjson::ondemand::document document;
   std::string_view schema;
   CompactionNote note;
-  if (parser.iterate(text).get(document) != simdjson::SUCCESS ||
+  if (base::parsed(parser.iterate(text).get(document)) != simdjson::SUCCESS ||
       document["schema"].get_string().get(schema) != simdjson::SUCCESS || schema != k_schema ||
       document["watermark"].get_uint64().get(note.watermark) != simdjson::SUCCESS ||
       document["segments_hash"].get_uint64().get(note.segments_hash) != simdjson::SUCCESS) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 
@@ -83,7 +84,7 @@ Result<Roots> roots_in(dom::element header) {
 
 Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
   Line out;
-  if (parser_.parse(json.data(), json.size()).get(line_) != simdjson::SUCCESS ||
+  if (base::parsed(parser_.parse(json.data(), json.size()).get(line_)) != simdjson::SUCCESS ||
       !line_.is_object()) {
     return bad_line("not a JSON object");
   }

@@ -69,7 +69,11 @@ void PageAhead::work() {
       return;
     }
     lock.unlock();
-    fill(slot->window);
+    try {
+      fill(slot->window);
+    } catch (...) {
+      slot->thrown = std::current_exception();
+    }
     lock.lock();
     slot->done = true;
     ready_.notify_one();
@@ -89,6 +93,9 @@ const PageWindow& PageAhead::next() {
     } else {
       ready_.wait(lock, [&] { return wanted.done; });
     }
+  }
+  if (wanted.thrown) {
+    std::rethrow_exception(wanted.thrown);
   }
   return wanted.window;
 }

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -48,6 +49,7 @@ class PageAhead {
   static constexpr std::size_t k_windows = 6;  // 1.5 MiB
   struct Slot {
     PageWindow window;
+    std::exception_ptr thrown;  // on the worker
     bool done = false;
   };
 
@@ -59,7 +61,7 @@ class PageAhead {
   std::uint64_t first_;
   std::uint64_t end_;
   std::atomic<bool> hash_ = false;
-  std::mutex mutex_;
+  std::mutex mutex_;  // guards what follows; a claimed slot belongs to its reader until it is done
   std::condition_variable room_;   // for the worker: a window may be read, or it is over
   std::condition_variable ready_;  // for the caller: a window was read
   std::array<Slot, k_windows> slots_;

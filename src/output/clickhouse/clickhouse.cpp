@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/start_thread.hpp"
 #include "output/varint.hpp"
 
 namespace varve::output {
@@ -94,11 +95,7 @@ Result<std::unique_ptr<ClickHouseSink>> ClickHouseSink::create(const ClickHouseT
   return sink;
 }
 
-ClickHouseSink::~ClickHouseSink() {
-  if (sending_.valid()) {
-    sending_.wait();
-  }
-}
+ClickHouseSink::~ClickHouseSink() = default;
 
 // Servers before 21.11 ignore the types in the header, and newer ones demand the table's own
 // spelling of them. So the types are compared here, and the header repeats the table's.
@@ -174,9 +171,11 @@ Result<void> ClickHouseSink::send() {
   VARVE_TRY(wait());
   rows_ += body_rows_;
   ++requests_;
-  sending_ = std::async(std::launch::async, [this, body = std::exchange(body_, {})]() mutable {
-    return insert(std::move(body));
-  });
+  std::packaged_task<Result<void>()> request(
+      [this, body = std::exchange(body_, {})]() mutable { return insert(std::move(body)); });
+  auto outcome = request.get_future();
+  VARVE_ASSIGN(sender_, base::start_thread(std::move(request)));
+  sending_ = std::move(outcome);
   body_rows_ = 0;
   return {};
 }

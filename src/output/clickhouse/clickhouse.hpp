@@ -7,6 +7,7 @@
 #include <future>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "output/clickhouse/row_binary.hpp"
@@ -80,6 +81,7 @@ class ClickHouseSink final : public BatchSink {
   std::uint64_t rows_ = 0;
   std::uint64_t requests_ = 0;
   std::future<Result<void>> sending_;
+  std::jthread sender_;  // last: it uses the others
 };
 
 }  // namespace varve::output

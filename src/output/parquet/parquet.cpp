@@ -2,6 +2,7 @@
 #include "output/parquet/parquet.hpp"
 
 #include <algorithm>
+#include <exception>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -62,13 +63,15 @@ struct ParquetWriter::Impl {
   std::vector<std::unique_ptr<RowGroupMaker>> makers;  // one a thread
   store::RowQueue queue;
   bool begun = false;
-  Result<void> outcome;  // read when the thread was joined
+  // These two are read when the thread was joined.
+  Result<void> outcome;
+  std::exception_ptr thrown;
   std::jthread thread;
 };
 
 ParquetWriter::Impl::~Impl() {
   if (thread.joinable()) {
-    queue.end(fail(ErrorCode::io, "scan", "the scan did not finish"));
+    queue.end(fail(ErrorCode::io, "scan", "unfinished"));  // short texts need no memory
     thread.join();
   }
 }
@@ -124,7 +127,6 @@ void ParquetWriter::Impl::run() {
         group.batches.clear();
       },
       [&](Group& group) { return deliver(group); });
-  queue.stop();
 }
 
 ParquetWriter::ParquetWriter(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -138,7 +140,14 @@ Result<std::unique_ptr<ParquetWriter>> ParquetWriter::start(ParquetRequest reque
     VARVE_ASSIGN(auto maker, RowGroupMaker::open(*impl->request.schema, impl->request.layout));
     impl->makers.push_back(std::move(maker));
   }
-  VARVE_ASSIGN(impl->thread, base::start_thread([state = impl.get()] { state->run(); }));
+  VARVE_ASSIGN(impl->thread, base::start_thread([state = impl.get()] {
+                 try {
+                   state->run();
+                 } catch (...) {
+                   state->thrown = std::current_exception();
+                 }
+                 state->queue.stop();
+               }));
   return std::unique_ptr<ParquetWriter>(new ParquetWriter(std::move(impl)));
 }
 
@@ -147,6 +156,9 @@ Result<bool> ParquetWriter::consume(Batch batch) { return impl_->queue.consume(s
 Result<void> ParquetWriter::finish() {
   impl_->queue.end(ScanSummary{});
   impl_->thread.join();
+  if (impl_->thrown) {
+    std::rethrow_exception(impl_->thrown);
+  }
   return impl_->outcome;
 }
 

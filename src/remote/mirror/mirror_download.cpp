@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <exception>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/start_thread.hpp"
 #include "jss/codec/layout.hpp"
 #include "remote/mirror/mirror_parts.hpp"
 #include "remote/mirror/mirror_reuse.hpp"
@@ -212,12 +214,28 @@ class Download {
 
   Result<void> fetch_parts() {
     const auto threads = std::clamp<std::size_t>(file_->parts(), 1, options_.parts_at_once);
+    std::vector<std::exception_ptr> thrown(threads);
+    const auto fetch = [&](std::size_t thread) {
+      try {
+        fetch_what_is_left();
+      } catch (...) {
+        thrown[thread] = std::current_exception();
+        failed_ = true;
+      }
+    };
     std::vector<std::jthread> workers;
     for (std::size_t i = 1; i < threads; ++i) {
-      workers.emplace_back([this] { fetch_what_is_left(); });
+      if (auto worker = base::start_thread([&fetch, i] { fetch(i); })) {  // else fewer do the work
+        workers.push_back(*std::move(worker));
+      }
     }
-    fetch_what_is_left();
+    fetch(0);
     workers.clear();
+    for (const std::exception_ptr& exception : thrown) {
+      if (exception) {
+        std::rethrow_exception(exception);
+      }
+    }
     if (error_) {
       return std::unexpected(*error_);
     }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/json_parsed.hpp"
 #include "base/words.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/codec/layout.hpp"
@@ -134,7 +135,7 @@ std::string field_fault(simdjson::dom::object object, std::string_view parent,
 std::string describe_invalid_event(EventType type, ByteSpan payload) {
   simdjson::dom::parser parser;
   simdjson::dom::object event;
-  if (parser.parse(value_json(payload, false)).get(event) != simdjson::SUCCESS) {
+  if (base::parsed(parser.parse(value_json(payload, false)).get(event)) != simdjson::SUCCESS) {
     return "\"event\" must be an object";
   }
   std::string fault = field_fault(event, event_name(static_cast<std::uint8_t>(type)), "event");

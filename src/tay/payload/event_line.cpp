@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/payload/event.hpp"
@@ -131,7 +132,7 @@ Result<void> EventLineParser::check_agreement() {
   Bytes expected;
   element shown;
   if (check_value(payload_, Budgets{}.event) ||
-      parser_.parse(value_json(payload_, true)).get(shown) != simdjson::SUCCESS ||
+      base::parsed(parser_.parse(value_json(payload_, true)).get(shown)) != simdjson::SUCCESS ||
       !JsonEncoder(expected, true).element(shown, true) || expected != event_) {
     return bad_line("\"event\" and \"payload\" disagree; remove one of them");
   }
@@ -144,7 +145,7 @@ Result<EventLine> EventLineParser::parse(std::string_view json) {
   has_payload_ = false;
   simdjson::dom::object members;
   element root;
-  if (const auto error = parser_.parse(json.data(), json.size()).get(root)) {
+  if (const auto error = base::parsed(parser_.parse(json.data(), json.size()).get(root))) {
     return bad_line(std::string("invalid JSON: ") + simdjson::error_message(error));
   }
   if (root.get_object().get(members) != simdjson::SUCCESS) {

@@ -8,6 +8,7 @@
 #include <bit>
 #include <vector>
 
+#include "base/json_parsed.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
@@ -270,7 +271,7 @@ Result<void> encode_json(std::string_view json, bool with_id, base::Bytes& out) 
     return bad_json("the text is too large");
   }
   simdjson::dom::element element;
-  if (const auto error = parser.parse(json.data(), json.size()).get(element)) {
+  if (const auto error = base::parsed(parser.parse(json.data(), json.size()).get(element))) {
     return bad_json(std::string("invalid JSON: ") + simdjson::error_message(error));
   }
   return JsonEncoder(out).element(element, with_id);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <thread>
 #include <utility>
+#include <atomic>
 
 #include "base/bytes.hpp"
 #include "tests/exhaustive/sight.hpp"
@@ -322,9 +323,9 @@ TEST(JssLive, AHeaderReadWhileItWasWrittenIsReadAgain) {
       io::FixedEnvironment still;
       io::SimulatedFileSystem files({.environment = &still});
       ASSERT_TRUE(files.put("/live.jss", base::as_bytes(mixed)));
-      bool read = false;
+      std::atomic<bool> read = false;  // the hook runs on every thread that reads
       files.set_hook([&](const io::Call& call) {
-        if (std::exchange(read, call.kind == io::CallKind::read)) {
+        if (read.exchange(call.kind == io::CallKind::read)) {
           (void)files.put("/live.jss", base::as_bytes(sealed));
         }
       });

@@ -2,6 +2,7 @@
 // A store that a writer changes while it is read: the answer of one moment, or "try again"; never
 // damage that is none, never bytes of two moments.
 #include <set>
+#include <mutex>
 
 #include "kladde/commands/view.hpp"
 #include "tests/exhaustive/sight.hpp"
@@ -45,6 +46,7 @@ class Live {
   }
   void append_before_every_read() {
     files_->set_hook([this](const io::Call& call) {
+      const std::lock_guard one_at_a_time(hook_mutex_);
       if (!writing_ && call.kind == io::CallKind::read) {
         writing_ = true;
         append();
@@ -57,6 +59,7 @@ class Live {
     reads_ = 0;
     times_ = times;
     files_->set_hook([this, first, stride](const io::Call& call) {
+      const std::lock_guard one_at_a_time(hook_mutex_);
       if (writing_ || call.kind != io::CallKind::read) {
         return;
       }
@@ -83,6 +86,7 @@ class Live {
   int round_ = 0;
   std::uint64_t reads_ = 0;  // of the reader, since move_before()
   std::uint64_t times_ = 0;  // that the writer still moves
+  std::recursive_mutex hook_mutex_;  // the thread that reads ahead runs the hooks too
   bool writing_ = false;
 };
 

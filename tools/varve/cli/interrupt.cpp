@@ -9,9 +9,13 @@
 #include <array>
 #include <atomic>
 #include <csignal>
+#include <cstdlib>
+#include <exception>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
+#include "cli/exit_codes.hpp"
 #include "engine/staging_directory.hpp"
 
 namespace varve::cli {
@@ -75,6 +79,23 @@ void on_signal(int number) {
 }
 
 }  // namespace
+
+void exit_when_memory_runs_out() {
+  static const std::terminate_handler previous = std::get_terminate();
+  std::set_terminate([] {
+    try {
+      if (const std::exception_ptr thrown = std::current_exception()) {
+        std::rethrow_exception(thrown);
+      }
+    } catch (const std::bad_alloc&) {
+      std::ignore = ::write(STDERR_FILENO, k_out_of_memory.data(), k_out_of_memory.size());
+      std::_Exit(k_system_error);
+    } catch (...) {
+      previous();
+    }
+    previous();
+  });
+}
 
 void set_up_signals() {
   struct sigaction action{};

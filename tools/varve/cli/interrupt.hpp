@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace varve::cli {
 
@@ -12,6 +13,13 @@ namespace varve::cli {
 // pipe, or a file beyond its limit, is an error of the write call and not a signal. Called once by
 // main().
 void set_up_signals();
+
+inline constexpr std::string_view k_out_of_memory =
+    "varve: out of memory; lower --max-memory or --threads to use less\n";
+
+// A failed allocation that nobody can catch, on a background thread or in a destructor, then ends
+// the process with the message and exit code of any other, instead of an abort.
+void exit_when_memory_runs_out();
 
 // While one exists, the first of these signals is only noted (and interrupts a blocking read); the
 // second ends the process.

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Under `ulimit -v`, a reading command gives its result or says what it lacked.
+#include "tests/process/writers.hpp"
+#include "tests/store/probe_stores.hpp"
+
+namespace varve::test {
+namespace {
+
+class AddressSpaceLimit : public ::testing::TestWithParam<std::string> {};
+
+RunResult run_within(unsigned megabytes, const std::string& command, const fs::path& directory) {
+  RunOptions options;
+  options.directory = directory;
+  const std::string limit = megabytes == 0 ? "unlimited" : std::to_string(megabytes * 1024);
+  return run_command({"timeout", "-s", "KILL", "120", "sh", "-c",
+                      "rm -rf out.*; ulimit -c 0; ulimit -v " + limit + "; exec \"$0\" " + command,
+                      VARVE_TEST_TOOL},
+                     options);
+}
+
+TEST_P(AddressSpaceLimit, EndsInAResultOrAMessage) {
+  if (address_sanitized() || thread_sanitized() || std::string_view(VARVE_TEST_TOOL).empty()) {
+    GTEST_SKIP() << "needs the program, built without the sanitizers' shadow memory";
+  }
+  const ScratchDirectory scratch;
+  const Format& format = *find_format(GetParam());
+  ASSERT_TRUE(format.init(io::posix_file_system(), scratch / "store", {}));
+  const auto appender =
+      format.open_appender(io::posix_file_system(), scratch / "store", {}).value();
+  for (std::uint64_t number = 0; number < scaled(10'000); ++number) {
+    ASSERT_TRUE(appender->append_line(probe_line(format, number)));
+  }
+  ASSERT_TRUE(appender->end_of_input() && appender->sync() && appender->close());
+
+  const std::vector<std::pair<std::string, bool>> commands = {
+      // and whether the output repeats
+      {"cat store", true},
+      {"state store", true},
+      {"diff store store", true},
+      {"sql store 'select count(*) from state'", true},
+      {"explain store", true},
+      {"stats store", true},
+      {"map store", true},
+      {"info store", false},
+      {"verify store", false},
+      {"export store -o out.csv", false},
+      {"export store -o out.arrow", false},
+      {"export store -o out.sqlite", false}};
+  const unsigned stride = small_run() ? 80 : 16;
+  unsigned shift = 0;
+  unsigned results = 0;
+  for (const auto& [words, repeats] : commands) {
+    const std::string command = words + " --threads 4";
+    const RunResult whole = run_within(0, command, scratch.path());
+    ASSERT_EQ(whole.exit_code, 0) << command << ": " << whole.err;
+    for (unsigned megabytes = 40 + shift; megabytes <= 200; megabytes += stride) {
+      const RunResult run = run_within(megabytes, command, scratch.path());
+      SCOPED_TRACE(command + " within " + std::to_string(megabytes) + " MB: " + run.err);
+      if (run.exit_code == 0) {
+        ++results;
+        EXPECT_TRUE(!repeats || run.out == whole.out);
+      } else {
+        // 127 is the loader's. Neither a signal, nor damage (1, 2), nor a bug (70).
+        EXPECT_TRUE(run.exit_code == 3 || run.exit_code == 74 || run.exit_code == 127)
+            << run.exit_code;
+        EXPECT_FALSE(run.err.empty());
+      }
+    }
+    shift = (shift + 5) % stride;
+  }
+  EXPECT_GE(results, commands.size() / 2);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, AddressSpaceLimit, ::testing::ValuesIn(k_format_names),
+                         [](const auto& tested) { return tested.param; });
+
+}  // namespace
+}  // namespace varve::test

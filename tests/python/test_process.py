@@ -1,0 +1,227 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Fork, chdir, Ctrl-C and the interpreter's exit. The package must be on PYTHONPATH."""
+import ctypes
+import errno
+import functools
+import http.server
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import threading
+import time
+import unittest
+
+import varve
+
+EVENT = {"kind": "create", "did": "did:plc:a", "collection": "a.b.c", "rkey": "k", "record": {}}
+
+
+def in_child(body):
+    """The exit status of a forked child that runs `body`."""
+    child = os.fork()
+    if child == 0:
+        status = 1
+        try:
+            signal.alarm(120)
+            body()
+            status = 0
+        finally:
+            os._exit(status)
+    return os.waitpid(child, 0)[1]
+
+
+class ProcessTest(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        self.scratch = pathlib.Path(scratch.name)
+        os.chdir(self.scratch)
+
+
+class Writers(ProcessTest):
+    def writers(self):
+        """For each class: how to open it, and its calls, of which the first adds a record."""
+        varve.JobStore("jobs", create=True).close()
+        varve.create("log", "arena", bare=True)
+        varve.create("events", "jss")
+        return [
+            (lambda: varve.JobStore("jobs"),
+             [lambda w: w.insert("mail"), lambda w: w.start_next(), lambda w: w.counts()]),
+            (lambda: varve.Log("log"), [lambda w: w.append(b"x"), lambda w: w.end()]),
+            (lambda: varve.writer("events"), [lambda w: w.append(EVENT), lambda w: w.sync()]),
+        ]
+
+    def test_a_child_is_refused_and_may_close(self):
+        for open_writer, calls in self.writers():
+            with open_writer() as writer:
+                def child(writer=writer, calls=calls):
+                    for call in calls:
+                        with self.assertRaisesRegex(varve.Error, "open the store again"):
+                            call(writer)
+                    writer.close()
+
+                self.assertEqual(in_child(child), 0)
+                calls[0](writer)
+
+    def test_chdir_has_no_effect(self):
+        os.mkdir("elsewhere")
+        for open_writer, calls in self.writers():
+            os.chdir(self.scratch)
+            with open_writer() as writer:
+                os.chdir("elsewhere")
+                calls[0](writer)
+        for name in ("jobs", "log", "events"):
+            self.assertEqual(len(list(varve.open(self.scratch / name).log())), 1)
+
+    def test_a_child_closes_a_queue_in_which_a_thread_waits(self):
+        with varve.JobStore("jobs", create=True) as queue:
+            waiter = threading.Thread(target=queue.start_next, kwargs={"wait": None})
+            waiter.start()
+            for _ in range(5):
+                self.assertEqual(in_child(queue.close), 0)
+            queue.insert("mail")
+            waiter.join()
+
+
+class Readers(ProcessTest):
+    def test_a_child_reads_a_store_that_another_thread_was_reading(self):
+        varve.create("events", "jss")
+        with varve.writer("events") as writer:
+            for _ in range(100):
+                writer.append(EVENT)
+        store, done = varve.open("events"), threading.Event()
+
+        def read():
+            self.assertEqual(len(list(store.log(did="did:plc:a"))), 100)
+
+        def keep_reading():
+            while not done.is_set():
+                read()
+
+        read()
+        reader = threading.Thread(target=keep_reading)
+        reader.start()
+        statuses = [in_child(read) for _ in range(20)]
+        done.set()
+        reader.join()
+        self.assertEqual(set(statuses), {0})
+
+
+class ArrowStream(ctypes.Structure):
+    _fields_ = (("get_schema", ctypes.c_void_p),
+                ("get_next", ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)))
+
+
+class Interrupts(ProcessTest):
+    """The server sends Ctrl-C when it gets a request and never answers, so only the interrupt can
+    end the call."""
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(signal.signal, signal.SIGINT,
+                        signal.signal(signal.SIGINT, signal.default_int_handler))
+        with varve.JobStore("jobs", create=True, sync=False) as queue:
+            queue.insert("mail")
+        varve.create("events", "jss")
+        with varve.writer("events") as writer:
+            writer.append(EVENT)
+        varve.seal("events")
+        content = pathlib.Path("events/seg_0000000000.jss").read_bytes()
+        self.stalls = stalls = threading.Event()
+        self.gave_up = gave_up = threading.Event()
+        over = threading.Event()
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                if stalls.is_set():
+                    stalls.clear()
+                    os.kill(os.getpid(), signal.SIGINT)
+                    if not over.wait(20):
+                        gave_up.set()
+                    return
+                self.send_response(206)
+                self.send_header("Content-Range", f"bytes 0-{len(content) - 1}/{len(content)}")
+                self.send_header("Content-Length", str(len(content)))
+                self.send_header("ETag", '"1"')
+                self.end_headers()
+                self.wfile.write(content)
+
+            def log_message(self, *arguments):
+                pass
+
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever).start()
+        for step in (server.server_close, server.shutdown, over.set):
+            self.addCleanup(step)
+        self.address = f"http://127.0.0.1:{server.server_port}/seg_0000000000.jss"
+
+    def test_opening_ends(self):
+        self.stalls.set()
+        with self.assertRaises(KeyboardInterrupt):
+            varve.open(self.address)
+        self.assertFalse(self.gave_up.is_set())
+
+    def test_the_exception_of_a_signal_handler_is_raised(self):
+        signal.signal(signal.SIGINT, lambda *_: sys.exit(5))
+        self.stalls.set()
+        with self.assertRaises(SystemExit):
+            varve.open(self.address)
+        self.assertFalse(self.gave_up.is_set())
+
+    def test_an_arrow_stream_fails_and_the_interrupt_follows(self):
+        capsule = varve.open("jobs").log().__arrow_c_stream__()
+        pointer_of = ctypes.pythonapi.PyCapsule_GetPointer
+        pointer_of.restype = ctypes.c_void_p
+        pointer_of.argtypes = (ctypes.py_object, ctypes.c_char_p)
+        stream = pointer_of(capsule, b"arrow_array_stream")
+        get_next = functools.partial(ArrowStream.from_address(stream).get_next, stream,
+                                     ctypes.create_string_buffer(256))
+        # A consumer written in C: no Python code runs between these steps.
+        press = functools.partial(ctypes.CDLL(None)["raise"], signal.SIGINT)
+        steps = [get_next, functools.partial(time.sleep, 0.1), press, get_next]
+        results = []
+        with self.assertRaises(KeyboardInterrupt):
+            results.extend(map(functools.partial.__call__, steps))
+            time.sleep(0)
+        self.assertEqual(results[-1], errno.EINTR)
+
+
+DAEMONS = """
+    import threading, time, varve
+    queue = varve.JobStore("jobs", create=True)
+    varve.create("log", "arena", bare=True)
+    log = varve.Log("log")
+    log.append(b"first")
+    calls = [lambda: queue.start_next("idle", wait=None), lambda: queue.insert("mail"),
+             lambda: log.append(b"x"), lambda: list(varve.LogReader("log").records(wait=None)),
+             lambda: varve.open("log").verify(), lambda: list(varve.open("jobs").state())]
+    def repeat(call):
+        while True:
+            call()
+    for call in 2 * calls:
+        threading.Thread(target=repeat, args=(call,), daemon=True).start()
+    time.sleep(0.2)
+    raise SystemExit(7)
+"""
+
+
+class Exit(ProcessTest):
+    def test_daemon_threads_inside_varve_do_not_change_the_exit(self):
+        for attempt in range(4):
+            directory = self.scratch / str(attempt)
+            directory.mkdir()
+            done = subprocess.run([sys.executable, "-B", "-c", textwrap.dedent(DAEMONS)],
+                                  cwd=directory, capture_output=True, timeout=120, check=False)
+            self.assertEqual(done.returncode, 7, done.stderr)
+            for name in ("jobs", "log"):
+                self.assertEqual(varve.open(directory / name).verify().verdict, "clean")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -8,6 +8,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
+#include "cli/interrupt.hpp"
 #include "cli/parse.hpp"
 #include "cli/read_progress.hpp"
 #include "cli/remote_session.hpp"
@@ -143,7 +144,7 @@ int run(const Context& context, const std::vector<std::string>& arguments) noexc
     return dispatch(context, arguments);
   } catch (const std::bad_alloc&) {
     terminal::OutputStream err(context.error);
-    err.print("varve: out of memory; lower --max-memory or --threads to use less\n");
+    err.print(k_out_of_memory);
     return k_system_error;
   } catch (const std::exception& error) {
     return confess(context, error.what());

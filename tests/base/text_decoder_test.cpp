@@ -58,6 +58,23 @@ TEST(TextDecoder, GivesTheSameTextWhereverTheInputIsSplit) {
   }
 }
 
+TEST(TextDecoder, DoesNotCallIntactDataCorrupt) {
+  test::RunOptions options;
+  options.input = "text\n";
+  const std::string gzip = test::run_command({"gzip"}, options).out;
+  // One raw block; the byte after the magic and the descriptor gives the window.
+  const auto zstd = [](char window) {
+    return std::string("\x28\xb5\x2f\xfd\0", 5) + window + std::string("\x29\0\0text\n", 8);
+  };
+  const std::string skippable("\x5e\x2a\x4d\x18\x01\0\0\0x", 9);
+  for (const std::size_t piece_bytes : {1U, 7U, 4096U}) {
+    EXPECT_EQ(decoded_in_pieces(gzip + std::string(500, '\0'), piece_bytes), "text\n");
+    EXPECT_EQ(decoded_in_pieces(skippable + zstd(0) + skippable, piece_bytes), "text\n");
+    EXPECT_TRUE(decoded_in_pieces(gzip + "junk", piece_bytes).starts_with("other data follows"));
+    EXPECT_TRUE(decoded_in_pieces(zstd('\xa0'), piece_bytes).contains("--long=31"));
+  }
+}
+
 TEST(TextDecoder, DecompressesMoreThanOnePiece) {
   test::RunOptions options;
   options.input = std::string(std::size_t{1} << 20, 'a');

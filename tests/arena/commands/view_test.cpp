@@ -333,7 +333,8 @@ TEST(Payloads, EncryptedStores) {
   options.options["passphrase-file"] = "/wrong";
   const Verified refused = verify(files, "/s", options);
   EXPECT_EQ(refused.report.verdict, Verdict::unknown);
-  EXPECT_EQ(refused.words(Severity::warning), "decrypt-failed@0");
+  EXPECT_EQ(refused.words(Severity::warning), "decrypt-failed decrypt-failed@0");
+  EXPECT_EQ(scan(*open_view(files, "/s", options)).verdict, Verdict::unknown);
 }
 
 TEST(Payloads, PrintedDecodedOnlyIfTheBytesComeBack) {

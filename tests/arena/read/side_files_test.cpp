@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Sidecars, keys, committed_end, and files that a store should not contain.
+#include "engine/salvage_in_place.hpp"
 #include "tests/arena/compaction_support.hpp"
 #include "varve/salvage.hpp"
 
@@ -183,6 +184,41 @@ TEST_F(ArenaKeys, AMissingOrWrongFileIsDamage) {
   EXPECT_EQ(errors_in(files_), "key-missing");
   put(files_, "/store/encryption.salt", zeros(k_salt_bytes));
   EXPECT_EQ(errors_in(files_), "");
+}
+
+TEST_F(ArenaKeys, RecordsIdentifyTheKeyWhenKeyCheckIsDamaged) {
+  put_store(files_, *geometry_of(4));
+  put(files_, "/store/store.json", schema_);
+  {
+    const auto journal = Journal::open(files_, "/store", quiet_options()).value();
+    ASSERT_TRUE(append(*journal, txn(k_one_atom)) && append(*journal, txn(k_one_atom)));
+  }
+  const auto replace = [&] {
+    FindingList findings;
+    return model::salvage_in_place(format(), files_, "/store", {}, findings);
+  };
+  for (const bool missing : {false, true}) {
+    put(files_, "/store/key.check", flipped(text_of_file(files_, "/store/key.check"), 20, 1));
+    ASSERT_TRUE(!missing || files_.erase("/store/key.check"));
+    const auto view = open_view(files_, "/store");
+    EXPECT_EQ(verify(*view).report.verdict, Verdict::damaged);
+    EXPECT_TRUE(joined(scan(*view).lines).contains("secret"));
+    ASSERT_TRUE(replace());
+    EXPECT_EQ(verify(*open_view(files_, "/store")).report.verdict, Verdict::clean);
+  }
+  ASSERT_TRUE(files_.erase("/store/master.key"));
+  EXPECT_TRUE(replace().error().message.contains("--key-file"));
+}
+
+TEST(ArenaCommittedEnd, ProvesTheLossOfTheOnlySegment) {
+  io::SimulatedFileSystem files;
+  put_store(files, *geometry_of(4));
+  std::ignore = files.erase(k_in_arena + "seg_0.bin");
+  for (const std::uint64_t end : {0U, 4736U}) {
+    put(files, k_in_arena + "committed_end", committed_end_bytes({0, end}));
+    EXPECT_EQ(verify(*open_view(files, "/store")).report.verdict,
+              end == 0 ? Verdict::clean : Verdict::damaged);
+  }
 }
 
 TEST_F(ArenaKeys, TheKeyMayBeKeptElsewhere) {

@@ -58,6 +58,23 @@ TEST_F(TypedFile, GetFailsOnADanglingPointerOrRoot) {
   EXPECT_EQ(root.out, "");
 }
 
+TEST_F(TypedFile, VerifyIsNotCleanWhereTheDocumentDoesNotOpen) {
+  // The strings are 1 and 2, the vector 3 and the root 4.
+  const std::pair<const char*, const char*> faults[] = {
+      {R"({"op":"write","id":3,"offset":4,"bytes":{"$bytes":"AQ=="}})", "shared-allocation"},
+      {R"({"op":"write","id":1,"offset":0,"bytes":{"$bytes":"/w=="}})", "value-not-of-its-type"},
+      {R"({"op":"free","id":2})", "dangling-pointer"},
+      {R"({"op":"free","id":4})", "dangling-root"}};
+  for (const auto& [line, code] : faults) {
+    const std::string path = make(code, {{"pot", "cup"}, {}});
+    ASSERT_EQ(append(path, line), 0);
+    EXPECT_FALSE(Document<Shop>::open(io::posix_file_system(), path)) << code;
+    const auto verified = run_tool({"verify", path});
+    EXPECT_EQ(verified.exit_code, 2) << code;
+    EXPECT_THAT(verified.out.substr(verified.out.find('\n')), HasSubstr(std::string(" ") + code));
+  }
+}
+
 TEST_F(TypedFile, DiffShowsThePartsThatDiffer) {
   const auto diff = run_tool({"diff", make("a", {{"pot", "cup"}, {{"a/b", 1}, {"pot", 3}}}),
                               make("b", {{"lid", "pot", "cup"}, {{"pot", 2}}})});

@@ -170,6 +170,20 @@ TEST(KladdeVerify, ALostHeaderIsToldAlsoIfItIsZeros) {
   }
 }
 
+TEST(KladdeVerify, ABlankSlotIsOnlyANoteInAConsolidatedFile) {
+  // Page 2 is unused and of an earlier epoch, which a consolidated file cannot have.
+  for (const PageNumber pages : {2U, 3U}) {
+    base::Bytes bytes(pages * k_page_bytes);
+    encode_slot(std::span(bytes).first<k_page_bytes>(), {.epoch = 4, .journal_pointer = pages},
+                hex("0000"));
+    const auto files = memory(bytes);
+    FindingList findings;
+    must(must(format().open(*files, k_path, {}))->verify({}, findings));
+    EXPECT_EQ(findings.findings().at(0).code, word::other_slot);
+    EXPECT_EQ(findings.findings().at(0).severity, pages == 2 ? Severity::note : Severity::warning);
+  }
+}
+
 TEST(KladdeVerify, SaysWhenTheOtherDialectWouldParse) {
   // In dialect A the Size statements of these allocations are Inline payloads past the content.
   io::SimulatedFileSystem files;

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What `restore`, `salvage --replace` and `compact` refuse or keep, and what refusals say.
+#include <gmock/gmock.h>
+
+#include "tests/small_disk.hpp"
+#include "tests/store/probe_stores.hpp"
+
+namespace varve::test {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class Repair : public ::testing::Test {
+ protected:
+  // Runs shell commands in the scratch directory, where `varve` is the program.
+  RunResult shell(const std::string& script) const {
+    RunOptions options;
+    options.directory = scratch_.path();
+    return run_command(
+        {"bash", "-c", "varve() { '" VARVE_TEST_TOOL "' \"$@\"; }; set -e; " + script}, options);
+  }
+  std::string must(const std::string& script) const {
+    const RunResult run = shell(script);
+    EXPECT_EQ(run.exit_code, 0) << script << '\n' << run.out << run.err;
+    return run.out;
+  }
+  void refuses(const std::string& script, int code, const std::string& says) const {
+    const std::string before = tree_snapshot(scratch_.path());
+    const RunResult run = shell(script);
+    EXPECT_EQ(run.exit_code, code) << script;
+    EXPECT_THAT(run.err, HasSubstr(says)) << script;
+    EXPECT_EQ(tree_snapshot(scratch_.path()), before) << script;
+  }
+  void make(const std::string& format, const std::string& path) const {
+    make_probe_store(*find_format(format), io::posix_file_system(), scratch_ / path);
+  }
+  void add_record(const std::string& format, const std::string& path, std::uint64_t number) const {
+    ASSERT_TRUE(append_probes(*find_format(format), io::posix_file_system(), scratch_ / path,
+                              number, number + 1)
+                    ->close());
+  }
+  void corrupt(const std::string& path, int offset) const {
+    must("printf XXXX | dd of=" + path + " bs=1 conv=notrunc seek=" + std::to_string(offset));
+  }
+
+  ScratchDirectory scratch_;
+};
+
+TEST_F(Repair, RestoreNeverMixesTwoStores) {
+  for (const std::string& format : k_format_names) {
+    SCOPED_TRACE(format);
+    must("rm -rf ./*");
+    make(format, "s");
+    const std::string saved = must("varve backup s -o copy >/dev/null; varve state s");
+    add_record(format, "s", 6);
+    const std::string later = must("mkdir other empty; touch other/file; varve state s");
+    refuses("varve restore copy -o s", 73, "--replace");
+    refuses("varve restore copy -o other --replace", 73, "is not a " + format + " store");
+    refuses("varve restore copy -o copy/inner", 64, "inside");
+    refuses("varve restore s -o new", 3, "backup.json");
+    refuses("varve restore copy -o s --replace --dry-run | grep original >&2", 0,
+            "s.before-restore");
+    {
+      const auto writer =
+          find_format(format)->open_appender(io::posix_file_system(), scratch_ / "s", {}).value();
+      EXPECT_EQ(shell("varve restore copy -o s --replace").exit_code, 75);
+    }
+    EXPECT_EQ(must("varve restore copy/s -o empty >/dev/null; varve state empty"), saved);
+    must("chmod -R g+rX s; varve restore copy -o s --replace; test -z \"$(find s ! -perm -g+r)\"");
+    EXPECT_EQ(must("varve state s"), saved);
+    EXPECT_EQ(must("varve state s.before-restore-*"), later);
+    add_record(format, "copy/s", 6);
+    EXPECT_EQ(shell("varve restore copy -o new").exit_code, 2);
+  }
+}
+
+TEST_F(Repair, AFullDiskIsReportedWithTheBytesToFree) {
+  VARVE_ON_SMALL_DISK(4 << 20);
+  make("jss", "s");
+  must("varve backup s -o copy; cp -a s $VARVE_SMALL_DISK/s; cp -a s $VARVE_SMALL_DISK/bad");
+  corrupt("$VARVE_SMALL_DISK/bad/seg_0000000000.jss", 290);
+  fill_small_disk();
+  for (const char* command :
+       {"restore copy -o $d/s --replace", "salvage $d/bad --replace", "backup $d/s -o $d/copy"}) {
+    const RunResult run = shell(std::string("d=$VARVE_SMALL_DISK; varve ") + command);
+    EXPECT_EQ(run.exit_code, 74) << command;
+    EXPECT_THAT(run.err, ::testing::ContainsRegex("free (at least|up to) [0-9]+ bytes"));
+    EXPECT_EQ(must("ls -A $VARVE_SMALL_DISK"), "bad\nballast\ns\n");
+  }
+}
+
+TEST_F(Repair, APartOfAStoreIsNotReplaced) {
+  make("arena", "a");
+  make("jss", "j");
+  must("varve backup a -o copy; ln -s a link");
+  corrupt("a/vectors_data.bin/seg_0.bin", 30);
+  corrupt("j/seg_0000000000.jss", 290);
+  refuses("varve salvage a/vectors_data.bin --replace", 64, "part of the store a;");
+  refuses("varve salvage link/vectors_data.bin/ --replace", 64, "part of the store");
+  refuses("varve restore copy -o a/vectors_data.bin --replace", 64, "part of the store a;");
+  refuses("cd j; varve salvage seg_0000000000.jss --replace", 64, "part of the store");
+}
+
+TEST_F(Repair, AKeptOriginalIsNoTenant) {
+  make("arena", "data/tenants/61");
+  make("arena", "data/tenants/62");
+  corrupt("data/tenants/61/vectors_data.bin/seg_0.bin", 30);
+  EXPECT_EQ(shell("varve salvage data/tenants/61 --replace").exit_code, 2);
+  EXPECT_EQ(must("ls data/tenants | wc -l; varve verify data >&2; varve cat data | wc -l"),
+            "3\n11\n");
+}
+
+TEST_F(Repair, AFileOfTheOtherDialectIsNotReplaced) {
+  VARVE_REQUIRE_SHARED();
+  copy_tree(shared_path("fixtures/kladde/dialect-b/06-many-epochs.kladde"), scratch_ / "b");
+  refuses("varve salvage b --replace", 64, "clean with --dialect b");
+  refuses("varve salvage b --replace --dialect a", 64, "clean with --dialect b");
+}
+
+TEST_F(Repair, CompactionKeepsWhatARestoreByCopyingLeftBehind) {
+  for (const std::string format : {"tay", "arena"}) {
+    // The later log has a record of its own in its tail, or only in its base.
+    for (const bool in_tail : {true, false}) {
+      SCOPED_TRACE(format + (in_tail ? " tail" : " base"));
+      must("rm -rf s older; varve init s --format " + format +
+           (format == "tay" ? " --format-version 2" : ""));
+      add_record(format, "s", 0);
+      must("varve compact s; cp -a s older");
+      for (const bool compacts : {in_tail, !in_tail}) {
+        if (compacts) {
+          must("varve compact s");
+        } else {
+          add_record(format, "s", 1);
+        }
+      }
+      const std::string later = lines_of(must("cd s; ls -d */[eg]*-*")).at(0);
+      const std::string content = must("cat $(find s/" + later + " -type f | sort) | cksum");
+      must("cp -a older/. s/");
+      add_record(format, "s", 2);  // the restored log is as long as the compacted one was
+      for (const char* options : {" --dry-run", "", ""}) {
+        EXPECT_THAT(must("varve verify s | grep warning"), HasSubstr(later));
+        EXPECT_THAT(must(std::string("varve compact s") + options),
+                    HasSubstr(later + " is not removed"));
+      }
+      EXPECT_EQ(must("cat $(find s/" + later + " -type f | sort) | cksum"), content);
+    }
+  }
+}
+
+TEST_F(Repair, SecretsMayComeFromLinksPipesAndDescriptors) {
+  must(
+      R"(varve init --format arena s; rm s/store.json.crc32
+          printf 0123456789abcdef >s/encryption.salt
+          sed -i -E 's/"encrypted": ?false/"encrypted": true/' s/store.json
+          echo secret >file; ln -s file link; mkfifo fifo)");
+  must("varve cat s --passphrase-file link");
+  must("echo secret | varve diff s s --passphrase-file /dev/stdin");
+  must("echo secret >fifo & varve verify s --passphrase-file fifo");
+  must("varve verify s --passphrase-file /dev/fd/7 7< <(echo secret)");
+  EXPECT_THAT(shell("varve verify s --passphrase-file /dev/zero").err, HasSubstr("regular file"));
+}
+
+TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {
+  make("arena", "my-arena");
+  make("tay", "my-tay");
+  make("jss", "my-jss");
+  corrupt("my-arena/vectors_data.bin/seg_0.bin", 30);
+  corrupt("my-tay/segments/00000000000000000001.tay", 200);
+  corrupt("my-jss/seg_0000000000.jss", 290);
+  for (const std::string store : {"my-arena", "my-tay", "my-jss"}) {
+    const std::string said = shell("varve recover " + store).err;
+    EXPECT_THAT(said, HasSubstr("recover refused: " + store));
+    EXPECT_THAT(said, HasSubstr("`varve salvage " + store + '`'));
+    const auto lines = lines_of(shell("varve state " + store).err);
+    EXPECT_THAT(lines.back(), HasSubstr("--partial"));
+  }
+  for (const std::string verb : {"backup", "salvage", "export", "restore", "convert"}) {
+    refuses("varve " + verb + " my-jss other", 64, "did you mean -o other?");
+  }
+  refuses("varve check my-jss", 64, "`varve verify STORE`");
+  refuses("varve repair my-jss", 64, "neither writes");
+  refuses("varve serve my-jss --port 1", 64, "did you mean --listen?");
+  refuses("varve serve my-jss --listen 9000x", 64, "ADDR:PORT");
+  refuses("varve append absent </dev/null", 66, "`varve init");
+  refuses("varve explain my-jss 256", 64, "FILE@OFFSET");
+  refuses("varve cat my-jss --from 5", 64, "--seq");
+  EXPECT_THAT(shell("varve cat my-jss --seq x").err, Not(HasSubstr("my-jss")));
+}
+
+}  // namespace
+}  // namespace varve::test

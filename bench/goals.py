@@ -90,6 +90,8 @@ CEILINGS = [
     *(("kladde_map", f"a million string pairs, peak memory {work}", 4, "times the data")
       for work in ("writing", "opening")),
     ("cluster", "peak memory of a worker", 512, "MiB"),
+    ("job_server", "time per job, of huey's", 0.5, "times"),
+    ("job_server", "from enqueue to start on an idle queue", 5, "ms"),
     ("record", "peak memory, 20 million events", 128, "MiB"),
     ("record", "peak memory, growth over ten times the run", 1.05, "times"),
     ("commands", "state", 4.5, "times libzstd"),

@@ -2,6 +2,7 @@
 // `job serve`, and `job add`, `job retry` and `job cancel`, which make one change themselves or ask
 // the store's owner to.
 #include <algorithm>
+#include <cerrno>
 #include <limits>
 #include <thread>
 #include <utility>
@@ -135,12 +136,19 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
   const auto deadline = std::chrono::steady_clock::now() + k_lock_wait;
   for (;;) {
     auto direct = change_as_owner(files, path, change, id, definition, options);
-    if (direct || direct.error().reason != "store_busy") {
+    // A user who may not write to the store may still be admitted to its socket.
+    const bool denied =
+        !direct && direct.error().path.ends_with(k_lock_name) &&
+        (direct.error().system_errno == EACCES || direct.error().system_errno == EROFS);
+    if (direct || (!denied && direct.error().reason != "store_busy")) {
       return direct;
     }
     auto asked = change_through_owner(files, path, change, id);
     if (asked || asked.error().reason != "no_listener") {
       return asked;
+    }
+    if (denied) {
+      return direct;
     }
     if (std::chrono::steady_clock::now() >= deadline) {
       direct.error().message +=

@@ -14,6 +14,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "engine/safe_change.hpp"
 #include "engine/tree_walk.hpp"
 #include "tay/state/other_epochs.hpp"
@@ -64,6 +65,7 @@ Result<NewEpoch> LogWriter::compact(const JobTable& jobs, const EpochState& stat
   set_retention(next, retention.value_or(retention_of(*manifest_)));
   NewEpoch made;
   std::optional<io::StagedFile> staged;
+  std::optional<base::Interruptible> never;
   model::SafeChange change;
   change.check = [&]() -> Result<std::vector<model::Removal>> {
     return std::vector<model::Removal>{{epoch_name(manifest_->epoch_id)}};
@@ -71,6 +73,7 @@ Result<NewEpoch> LogWriter::compact(const JobTable& jobs, const EpochState& stat
   change.build = [&]() -> Result<void> {  // write_epoch() verifies what it writes
     VARVE_ASSIGN(made, write_epoch(*epochs, std::move(next), jobs, state, options_,
                                    {owner_.segments(), name_}));
+    never.emplace(false);
     Bytes current;
     encode_current(made.current, current);
     VARVE_ASSIGN(

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "io/group_commit.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/refusal.hpp"
@@ -70,6 +71,7 @@ class EpochBuilder {
     const auto from_memory = [this](std::span<const std::uint32_t> order,
                                     const TakeBaseJob& take) -> Result<void> {
       for (const std::uint32_t index : order) {
+        base::interruption_point();
         const Job& job = jobs_.jobs()[index];
         VARVE_TRY(take(index, job, jobs_.definition(job), state_.result_value(index)));
       }
@@ -255,11 +257,20 @@ Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const Job
   const std::string name = epoch_name(manifest.epoch_id);
   const std::string candidate =
       io::staging_name(environment, k_candidate_prefix, k_stage_suffix, k_id_bytes);
-  auto built =
-      EpochBuilder(std::move(manifest), jobs, state, options, access).build(epochs, candidate);
-  if (!built) {
+  const auto discard = [&] {
     remove_epoch(epochs, candidate);
     remove_epoch(epochs, name);
+  };
+  Result<NewEpoch> built;
+  try {
+    built =
+        EpochBuilder(std::move(manifest), jobs, state, options, access).build(epochs, candidate);
+  } catch (...) {
+    base::best_effort(discard);
+    throw;
+  }
+  if (!built) {
+    discard();
   }
   return built;
 }

@@ -347,7 +347,10 @@ Result<std::uint64_t> JobStore::seal() {
 }
 
 Result<Compaction> JobStore::compact() {
-  return impl_->change([this] { return impl_->compact(); });
+  return impl_->change([this] {
+    const base::Interruptible until_the_epoch_is_built(true);
+    return impl_->compact();
+  });
 }
 
 std::optional<Error> JobStore::compaction_error() const {

@@ -2,6 +2,7 @@
 // A JobStore's results, schedules, retention and budgets.
 #include <gmock/gmock.h>
 
+#include "base/interrupt.hpp"
 #include "tests/small_disk.hpp"
 #include "tests/tay/crash_checks.hpp"
 #include "tests/tay/queue_fixtures.hpp"
@@ -188,6 +189,30 @@ TEST_F(Upkeep, ALateWorkerCannotEndTheRunOfAJobThatReusesItsId) {
     EXPECT_EQ(jobs_after(k_minute_ns / 2), 1U);
     EXPECT_EQ(jobs_after(k_minute_ns / 2), 0U);
   }
+}
+
+TEST(UpkeepOnDisk, ACompactionThatIsInterruptedAtAnyPointLeavesTheStoreUsable) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string path = scratch / "jobs";
+  io::FixedEnvironment environment;
+  const auto store =
+      JobStore::create(io::posix_file_system(), path, queue_options(environment)).value();
+  add_every_state(*store);
+  int interruptions = 0;
+  for (bool done = false; !done;) {
+    try {
+      int left = interruptions;
+      const base::InterruptScope scope([&left] { return left-- <= 0; });
+      done = store->compact().has_value();
+      ASSERT_TRUE(done);
+    } catch (const base::Interrupted&) {
+      ++interruptions;
+    }
+    EXPECT_EQ(std::distance(fs::directory_iterator(path + "/epochs"), {}), 1);
+    ASSERT_FALSE(store->poisoned());
+  }
+  EXPECT_GE(interruptions, 8);
+  EXPECT_TRUE(store->insert(numbered(9), work(9)));
 }
 
 TEST_F(Upkeep, ATimeoutIgnoresTheTimeOfDay) {

@@ -68,8 +68,8 @@ class HttpServer {
   ~HttpServer();
 
   // Registration, before start(). Handlers are called from many threads at a time. A method that a
-  // path is not registered for is answered with 405 and Allow, HEAD included; who registers HEAD
-  // may give the whole answer, of which the body is then left out. "*": any method.
+  // path is not registered for is answered with 405 and Allow. HEAD goes to the handler of GET
+  // unless it has its own, and the body of its answer is left out. "*": any method.
   void add(const std::string& method, const std::string& path, HttpHandler handler);
   // All paths beginning with `prefix` that have no route of their own; the longest prefix wins.
   void add_prefix(const std::string& method, const std::string& prefix, HttpHandler handler);

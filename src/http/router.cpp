@@ -8,6 +8,9 @@ namespace varve::serve {
 
 const HttpHandler* Route::handler(const std::string& method) const {
   auto found = methods.find(method);
+  if (found == methods.end() && method == "HEAD") {
+    found = methods.find("GET");
+  }
   if (found == methods.end()) {
     found = methods.find("*");
   }
@@ -21,6 +24,7 @@ std::string Route::allowed_methods() const {
   std::string out;
   for (const auto& method : methods | std::views::keys) {
     out += (out.empty() ? "" : ", ") + method;
+    out += method == "GET" && !methods.contains("HEAD") ? ", HEAD" : "";
   }
   return out;
 }

@@ -100,9 +100,8 @@ TEST_F(HttpServerTest, OtherMethodsAreToldWhatIsAllowed) {
   start(small_options());
   RawClient one = client();
   one.send("HEAD /hello HTTP/1.1\r\nHost: localhost\r\n\r\n");
-  const RawAnswer head = one.answer(true);
-  EXPECT_EQ(head.status, 405);
-  EXPECT_EQ(head.header("Allow"), "GET");
+  EXPECT_EQ(one.answer(true).status, 200);
+  EXPECT_EQ(client().post("/hello", "x").header("Allow"), "GET, HEAD");
   EXPECT_EQ(client().post("/hello", "x").status, 405);
   EXPECT_EQ(client().get("/echo").header("Allow"), "POST");
 }

@@ -22,7 +22,7 @@ CASES = [
     ("", LIST, 200, '"name":"seg_0000000000.jss"'),
     ("", LIST + "?limit=0", 400, '"error":"InvalidRequest"'),
     ("-X DELETE", LIST, 405, '"error":"MethodNotAllowed"'),
-    ("-I", LIST, 405, "allow: GET"),
+    ("-I", LIST, 200, "content-type: application/json"),
     ("", "getSegment?name=seg_1.jss", 400, '"error":"InvalidRequest"'),
     ("", "getSegment?name=seg_0000000007.jss", 404, '"error":"SegmentNotFound"'),
     ("", "getSegment?name=seg_0000000003.jss", 404, '"error":"SegmentNotFound"'),  # not sealed

@@ -171,7 +171,7 @@ TEST_F(XrpcTest, StatusesOfTheProtocol) {
   EXPECT_EQ(plan(std::string((2 << 20) + 1, ' ')), 413);
   RawClient head(server_->port());
   head.send("HEAD " + k_xrpc + "listSegments HTTP/1.1\r\nHost: localhost\r\n\r\n");
-  EXPECT_EQ(head.answer(true).status, 405);
+  EXPECT_EQ(head.answer(true).status, 200);
 }
 
 TEST_F(XrpcTest, SegmentsHaveValidatorsAndRanges) {

@@ -44,6 +44,11 @@ constexpr FilterSpec k_filters[] = {
 constexpr OptionSpec k_options[] = {
     {"as", "FORM", "print rows in the format of the v1 or v2 public stream", "cat follow", "v1 v2"},
     {"block-rows", "N", "rows per block, 1 to 262144 (default 4096)", "append", {}},
+    {"active-only",
+     "",
+     "leave out the records of accounts that are deactivated, suspended or taken down",
+     "state export sql",
+     {}},
     {"unordered",
      "",
      "produce the state in no particular order, with far less scratch space",

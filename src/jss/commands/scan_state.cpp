@@ -5,11 +5,14 @@
 
 #include <array>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
+#include "jss/payload/marker_body.hpp"
+#include "jss/read/scan_events.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/fold.hpp"
@@ -26,6 +29,8 @@ constexpr int k_most_passes = 10;
 // Up to this limit the sorted fold is the cheaper one, also where no order is asked for.
 constexpr std::uint64_t k_max_sorted_limit = 50'000;
 
+using AccountSet = std::set<std::string, std::less<>>;
+
 // What is kept of a record in addition to its key.
 struct FoldedValue {
   bool payload = false;
@@ -36,9 +41,14 @@ struct FoldedValue {
 // finding if the request is partial.
 class Folder final : public Fold {
  public:
-  Folder(const Archive& archive, const RowQuery& query, FoldedValue value, LiveRecords& records,
-         FindingSink* overlaps_to)
-      : Fold(archive), query_(query), value_(value), records_(records), overlaps_to_(overlaps_to) {}
+  Folder(const Archive& archive, const RowQuery& query, const AccountSet& hidden, FoldedValue value,
+         LiveRecords& records, FindingSink* overlaps_to)
+      : Fold(archive),
+        query_(query),
+        hidden_(hidden),
+        value_(value),
+        records_(records),
+        overlaps_to_(overlaps_to) {}
 
   Result<bool> consume(Batch batch) override {
     if (auto follows = follow(batch); !follows) {
@@ -67,9 +77,10 @@ class Folder final : public Fold {
   void add_value(const std::vector<Column>& c, std::size_t row, std::uint64_t number,
                  FoldFields& fields) {
     // A record that the filters reject still replaces the older ones of its path.
-    if (!query_.takes_all() &&
-        !query_.wants(fields.seq, c[k_log_witnessed_at].value<std::int64_t>(row),
-                      c[k_log_kind].value<std::uint8_t>(row), fields.did, fields.collection)) {
+    if ((!hidden_.empty() && hidden_.contains(fields.did)) ||
+        (!query_.takes_all() &&
+         !query_.wants(fields.seq, c[k_log_witnessed_at].value<std::int64_t>(row),
+                       c[k_log_kind].value<std::uint8_t>(row), fields.did, fields.collection))) {
       fields.role = FoldRole::tombstone;
     } else if (value_.marks != nullptr) {
       base::store_le(number_.data(), number);
@@ -81,6 +92,7 @@ class Folder final : public Fold {
   }
 
   const RowQuery& query_;
+  const AccountSet& hidden_;
   FoldedValue value_;
   LiveRecords& records_;
   FindingSink* overlaps_to_;
@@ -169,6 +181,27 @@ ScanRequest log_request(const ScanRequest& request, unsigned threads) {
   return log;
 }
 
+// The accounts whose last account row says that they are inactive.
+Result<AccountSet> hidden_accounts(StoreView& view, ScanRequest log) {
+  std::erase_if(log.predicate.terms,
+                [](const FilterTerm& term) { return term.name == "collection"; });
+  log.predicate.terms.push_back({"kind", "account"});
+  AccountSet hidden;
+  const auto take = [&](std::span<const Event> rows) -> Result<bool> {
+    for (const Event& row : rows) {
+      if (const MarkerBody body = MarkerBody::read(row.payload); body.is_hidden()) {
+        hidden.emplace(row.did);
+      } else if (body.active) {
+        hidden.erase(std::string(row.did));
+      }
+    }
+    return true;
+  };
+  FindingList ignored(0);  // the fold meets the same findings
+  VARVE_TRY(scan_events(view, std::move(log), ignored, take));
+  return hidden;
+}
+
 }  // namespace
 
 const Schema& state_schema() {
@@ -224,8 +257,12 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   model::ScanDelivery delivery(request, sink, findings, summary);
   const StateBatchMaker maker(request);
   ScanRequest log = log_request(request, settings.threads);
+  AccountSet hidden;
+  if (request.options.contains("active-only")) {
+    VARVE_ASSIGN(hidden, hidden_accounts(*this, log));
+  }
   const auto fold = [&](LiveRecords& records, FoldedValue value, FindingSink& to) -> Result<void> {
-    Folder folder(*archive_, query, value, records, request.partial ? &to : nullptr);
+    Folder folder(*archive_, query, hidden, value, records, request.partial ? &to : nullptr);
     Watch watch(to);
     VARVE_ASSIGN(ScanSummary folded, scan_log(log, folder, watch, false));
     VARVE_TRY(fold_what_came(log, folder, watch, folded));

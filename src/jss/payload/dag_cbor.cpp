@@ -8,6 +8,7 @@
 
 #include "base/escaped_text.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"
+#include "jss/payload/marker_body.hpp"
 
 namespace varve::jss {
 
@@ -139,46 +140,6 @@ struct CheckHandler {
   bool null(bool) { return true; }
 };
 
-// Notes the two members of the outermost map that decide.
-struct AccountHandler : CheckHandler {
-  static constexpr bool k_for_json = false;
-  bool inactive = false;
-  bool deleted = false;
-
-  bool begin(bool, bool is_map) {
-    outermost_map_ = depth_ == 0 ? is_map : outermost_map_;
-    ++depth_;
-    return true;
-  }
-  bool end(bool, bool) {
-    --depth_;
-    return true;
-  }
-  bool key(bool, std::string_view text, bool) {
-    if (depth_ == 1 && outermost_map_) {
-      key_ = text;
-    }
-    return base::is_utf8(text);
-  }
-  bool text(bool, std::string_view text) {
-    if (depth_ == 1 && key_ == "status") {
-      deleted = text == "deleted";
-    }
-    return base::is_utf8(text);
-  }
-  bool boolean(bool, bool value) {
-    if (depth_ == 1 && key_ == "active") {
-      inactive = !value;
-    }
-    return true;
-  }
-
- private:
-  std::string_view key_;
-  std::size_t depth_ = 0;
-  bool outermost_map_ = false;
-};
-
 // Walks with a handler that makes nothing.
 template <class Handler>
 std::optional<Fault> look(base::ByteSpan payload, Handler& handler) {
@@ -217,9 +178,6 @@ std::optional<Fault> check_dag_cbor(base::ByteSpan payload) {
   return look(payload, handler);
 }
 
-bool is_account_deletion(base::ByteSpan payload) {
-  AccountHandler handler;
-  return !look(payload, handler) && handler.inactive && handler.deleted;
-}
+bool is_account_deletion(base::ByteSpan payload) { return MarkerBody::read(payload).is_deleted(); }
 
 }  // namespace varve::jss

@@ -2,6 +2,7 @@
 #include "jss/payload/dag_cbor_encode.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <limits>
 #include <span>
@@ -86,7 +87,7 @@ struct Pair {
 
 class Encoder {
  public:
-  explicit Encoder(base::Bytes& out) : out_(out) {}
+  explicit Encoder(base::Bytes& out, OddValues odd = OddValues::refuse) : out_(out), odd_(odd) {}
 
   // The first breach of the atproto data model that could be encoded all the same, or nullptr.
   const char* breach() const { return breach_; }
@@ -145,7 +146,9 @@ class Encoder {
     const std::string_view digits = token.substr(negative ? 1 : 0);
     if (digits.find_first_of(".eE") != std::string_view::npos) {
       const auto integer = base::integral_digits(token);
-      return integer ? encode_number(*integer) : "a record cannot contain floating-point numbers";
+      const char* wrong =
+          integer ? encode_number(*integer) : "a record cannot contain floating-point numbers";
+      return wrong != nullptr && odd_ != OddValues::refuse ? encode_float(token) : wrong;
     }
     if (digits.empty() || (digits.size() > 1 && digits.front() == '0')) {
       return k_malformed;
@@ -166,6 +169,18 @@ class Encoder {
     const bool below_zero = negative && magnitude != 0;
     put_head(out_, below_zero ? negative_integer : unsigned_integer,
              below_zero ? magnitude - 1 : magnitude);
+    return nullptr;
+  }
+
+  const char* encode_float(std::string_view token) {
+    double value = 0;
+    const auto [end, error] = std::from_chars(token.data(), token.data() + token.size(), value);
+    if (error != std::errc{} || end != token.data() + token.size()) {
+      return "a number does not fit in a 64-bit float";
+    }
+    std::array<std::byte, 9> item{std::byte{0xFB}};
+    base::store_be(item.data() + 1, std::bit_cast<std::uint64_t>(value));
+    out_.insert(out_.end(), item.begin(), item.end());
     return nullptr;
   }
 
@@ -220,10 +235,12 @@ class Encoder {
       pairs_.push_back(pair);
     }
     const std::size_t count = pairs_.size() - first_pair;
-    if (marker && count == 1) {
-      const Pair pair = pairs_.back();
-      pairs_.pop_back();
-      return become_marker(from, pair);
+    if (marker && count == 1 && odd_ != OddValues::store_literally) {
+      const char* wrong = become_marker(from, pairs_.back());
+      if (wrong == nullptr || odd_ == OddValues::refuse) {
+        pairs_.pop_back();
+        return wrong;
+      }
     }
     if (breach_ == nullptr) {
       breach_ = breach_of(std::span(pairs_).subspan(first_pair));
@@ -278,19 +295,20 @@ class Encoder {
     return nullptr;
   }
 
-  // Replaces the one pair, whose value is text, by the link or byte string that it stands for.
+  // Replaces the one pair, whose value is text, by the link or byte string that it stands for. A
+  // failure changes nothing.
   const char* become_marker(std::size_t from, const Pair& pair) {
     const bool link = key_of(pair) == "$link";
     std::size_t at = pair.key + pair.key_bytes;
     const unsigned info = base::u8(out_[at]) & 31;
     at += info < 24 ? 1 : 1 + (std::size_t{1} << (info - 24));
     const std::string content(base::as_text(base::ByteSpan(out_).subspan(at)));
-    out_.resize(from);
     if (!link) {
       const auto bytes = base::from_base64(content);
       if (!bytes) {
         return "$bytes is not valid base64";
       }
+      out_.resize(from);
       put_string(out_, byte_string, *bytes);
       return nullptr;
     }
@@ -299,6 +317,7 @@ class Encoder {
       return "$link is not a valid CID";
     }
     cid->insert(cid->begin(), std::byte{0});
+    out_.resize(from);
     put_head(out_, tag, 42);
     put_string(out_, byte_string, *cid);
     return nullptr;
@@ -329,6 +348,7 @@ class Encoder {
   }
 
   base::Bytes& out_;
+  OddValues odd_;
   const char* breach_ = nullptr;
   std::vector<Pair> pairs_;  // of the maps that are open, innermost last
 };
@@ -339,9 +359,10 @@ const char* encode_dag_cbor(ondemand::value value, base::Bytes& out) {
   return Encoder(out).encode(value, 0);
 }
 
-const char* encode_record(ondemand::value value, base::Bytes& out, const char*& breach) {
+const char* encode_record(ondemand::value value, base::Bytes& out, const char*& breach,
+                          OddValues odd) {
   const std::size_t from = out.size();
-  Encoder encoder(out);
+  Encoder encoder(out, odd);
   if (const char* wrong = encoder.encode(value, 0)) {
     return wrong;
   }

@@ -4,6 +4,7 @@
 
 #include <simdjson.h>
 
+#include <cstdint>
 #include <optional>
 #include <string_view>
 
@@ -20,8 +21,17 @@ const char* encode_dag_cbor(simdjson::ondemand::value value, base::Bytes& out);
 // The same for a text that holds one JSON value. For tests and small inputs: makes its own parser.
 const char* encode_dag_cbor(std::string_view json, base::Bytes& out);
 
+// What becomes of JSON that has a CBOR form but no place in the atproto data model.
+enum class OddValues : std::uint8_t {
+  refuse,
+  // A fraction becomes a 64-bit float, and a "$link" or "$bytes" with invalid text a plain map.
+  store,
+  store_literally,  // also, every "$link" and "$bytes" is a plain map
+};
+
 // Encodes a record. `breach` becomes the rule of the atproto data model that the record breaks
 // although it can be stored, or nullptr.
-const char* encode_record(simdjson::ondemand::value value, base::Bytes& out, const char*& breach);
+const char* encode_record(simdjson::ondemand::value value, base::Bytes& out, const char*& breach,
+                          OddValues odd = OddValues::refuse);
 
 }  // namespace varve::jss

@@ -124,7 +124,7 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   has_payload_ = true;
   payload_.clear();
   const char* wrong =
-      decode != nullptr ? decode(value, payload_) : encode_record(value, payload_, breach_);
+      decode != nullptr ? decode(value, payload_) : encode_record(value, payload_, breach_, odd_);
   event_.payload = payload_;
   return wrong;
 }

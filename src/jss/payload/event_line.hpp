@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "base/bytes.hpp"
+#include "jss/payload/dag_cbor_encode.hpp"
 #include "varve/jss_event.hpp"
 #include "varve/result.hpp"
 
@@ -26,6 +27,8 @@ class EventLineParser {
   // The rule of the atproto data model that the last row's "record" breaks, or nullptr. A payload
   // given as bytes is not checked.
   const char* breach() const { return breach_; }
+
+  void set_odd_values(OddValues odd) { odd_ = odd; }
 
   // The steps of parse(), for a caller that finds the members itself. take() returns what is wrong
   // with the member, or nullptr.
@@ -47,6 +50,7 @@ class EventLineParser {
 
   simdjson::ondemand::parser parser_;
   std::string padded_;
+  OddValues odd_ = OddValues::refuse;
   Event event_;
   const char* breach_ = nullptr;
   bool has_kind_ = false;

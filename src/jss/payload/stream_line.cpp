@@ -49,6 +49,22 @@ bool StreamLineParser::recognizes(std::string_view line) {
 }
 
 Result<std::optional<Event>> StreamLineParser::take() {
+  auto event = take_as(odd_);
+  if (event || !seen_.cid_differs || odd_ != OddValues::store) {
+    return event;
+  }
+  // Only the CID distinguishes a link from a map that is printed like one.
+  const std::string line = padded_.substr(0, padded_.size() - simdjson::SIMDJSON_PADDING);
+  if (recognizes(line)) {
+    if (auto literal = take_as(OddValues::store_literally)) {
+      return literal;
+    }
+  }
+  return event;
+}
+
+Result<std::optional<Event>> StreamLineParser::take_as(OddValues odd) {
+  rows_.set_odd_values(odd);
   seen_ = {};
   notice_ = {};
   rows_.begin();
@@ -241,7 +257,8 @@ Result<Event> StreamLineParser::finish() {
   if (!seen_.cid.empty() && !event.payload.empty()) {
     computed_cid_.clear();
     append_record_cid(computed_cid_, event.payload);
-    if (computed_cid_ != seen_.cid) {
+    seen_.cid_differs = computed_cid_ != seen_.cid;
+    if (seen_.cid_differs) {
       return bad_stream_member("cid", "does not match the record, whose CID is " + computed_cid_);
     }
   }

@@ -31,8 +31,9 @@ class StreamLineParser {
     std::string_view message;
   };
 
-  explicit StreamLineParser(UnknownKeys unknown_keys = UnknownKeys::refuse)
-      : unknown_keys_(unknown_keys) {}
+  explicit StreamLineParser(UnknownKeys unknown_keys = UnknownKeys::refuse,
+                            OddValues odd = OddValues::refuse)
+      : unknown_keys_(unknown_keys), odd_(odd) {}
 
   // Whether the line is an object with a key that only streams have. It must precede take().
   bool recognizes(std::string_view line);
@@ -56,6 +57,7 @@ class StreamLineParser {
     std::string_view kind;    // the public kind, or "info"
     std::string_view marker;  // the key of a marker's object
     bool has_commit_members = false;
+    bool cid_differs = false;
     std::optional<Kind> operation;
     std::string_view cid;
     std::optional<std::string_view> unknown_key;
@@ -63,6 +65,7 @@ class StreamLineParser {
     std::optional<std::int64_t> witnessed_at;
   };
 
+  Result<std::optional<Event>> take_as(OddValues odd);
   Result<void> take_members(Object members, Level level);
   // These return what is wrong with the member, or nullptr.
   const char* take_frame_member(std::string_view key, Value value);
@@ -72,6 +75,7 @@ class StreamLineParser {
   Result<Event> finish();
 
   UnknownKeys unknown_keys_;
+  OddValues odd_;
   simdjson::ondemand::parser json_;
   simdjson::ondemand::document document_;
   std::string padded_;

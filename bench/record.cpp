@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `varve record` compared with `varve append` on the same events, and its peak memory.
+// `varve record` compared with `varve append` on the same events, and its peak memory across a
+// failover.
 //
 // The events are those of VARVE_BENCH_DATA (bench/record.data), repeated with other accounts. For
 // the rate, a loopback server sends frames that were rendered beforehand, so that it takes little
@@ -19,7 +20,7 @@
 #include "jss/codec/block_builder.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/render_streams.hpp"
-#include "remote/record/row_mark.hpp"
+#include "jss/read/scan_events.hpp"
 #include "varve/jss.hpp"
 
 namespace {
@@ -43,7 +44,7 @@ class Feed {
       }
       return true;
     };
-    must(serve::scan_events(**view, {}, findings, keep).has_value(), "reading the sample");
+    must(jss::scan_events(**view, {}, findings, keep).has_value(), "reading the sample");
     columns_ = rows_.columns();
   }
 
@@ -60,13 +61,15 @@ class Feed {
     return event;
   }
 
-  // The events as WebSocket text frames of the v2 stream.
-  std::string frames(std::uint64_t first, std::uint64_t count) {
+  // The events as WebSocket text frames of the v2 stream, from a server whose seqs are `ahead`.
+  std::string frames(std::uint64_t first, std::uint64_t count, std::uint64_t ahead = 0) {
     std::string out;
     for (std::uint64_t seq = first; seq < first + count; ++seq) {
       const std::size_t head = out.size();
       out += "\x81\x7e..";
-      jss::append_stream_v2(out, at(seq));
+      jss::Event event = at(seq);
+      event.seq += ahead;
+      jss::append_stream_v2(out, event);
       const std::size_t size = out.size() - head - 4;
       must(size >= 126 && size < 65536, "framing");
       out[head + 2] = static_cast<char>(size >> 8);
@@ -113,20 +116,37 @@ double run_program(std::vector<std::string> words, const std::string& output = "
 
 using Send = std::function<void(std::string_view)>;
 
-// Records `count` events from a server that runs `script`. Returns the peak memory in MiB.
-double record(const std::string& archive, std::uint64_t count,
-              const std::function<void(const Send&)>& script) {
-  const int listener = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  auto* const generic = reinterpret_cast<sockaddr*>(&address);
-  must(::bind(listener, generic, size) == 0 && ::listen(listener, 1) == 0 &&
-           ::getsockname(listener, generic, &size) == 0,
-       "listen");
-  const std::jthread server([&] {
-    const int client = ::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
+using Script = std::function<void(const Send&)>;
+
+// Runs `script` for one connection. With `fails`, it then goes down.
+class ScriptedServer {
+ public:
+  explicit ScriptedServer(Script script, bool fails = false) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof address;
+    auto* const generic = reinterpret_cast<sockaddr*>(&address);
+    must(::bind(listener_, generic, size) == 0 && ::listen(listener_, 1) == 0 &&
+             ::getsockname(listener_, generic, &size) == 0,
+         "listen");
+    url = "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+    thread_ = std::jthread([this, run = std::move(script), fails] { answer(run, fails); });
+  }
+  ~ScriptedServer() {
+    ::shutdown(listener_, SHUT_RDWR);
+    thread_.join();
+    ::close(listener_);
+  }
+
+  std::string url;
+
+ private:
+  void answer(const Script& script, bool fails) const {
+    const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+    if (client < 0) {
+      return;
+    }
     const Send send = [&](std::string_view bytes) {
       must(::send(client, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes), "send");
     };
@@ -146,13 +166,24 @@ double record(const std::string& archive, std::uint64_t count,
     }
     send(reply + "\r\n");
     script(send);
+    if (fails) {
+      ::shutdown(listener_, SHUT_RDWR);
+      ::shutdown(client, SHUT_WR);
+    }
     while (::recv(client, buffer.data(), buffer.size(), 0) > 0) {
     }
     ::close(client);
-    ::close(listener);
-  });
-  return run_program({"record", "--limit", std::to_string(count),
-                      "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port)), archive});
+  }
+
+  int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  std::jthread thread_;
+};
+
+// Records `count` events from these servers. Returns the peak memory in MiB.
+double record(const std::string& archive, std::uint64_t count, std::vector<std::string> urls) {
+  urls.insert(urls.begin(), {"record", "--limit", std::to_string(count)});
+  urls.push_back(archive);
+  return run_program(std::move(urls));
 }
 
 void compare_rates(bench::Runner& runner, Feed& feed, const std::string& directory) {
@@ -162,8 +193,10 @@ void compare_rates(bench::Runner& runner, Feed& feed, const std::string& directo
   }
   const std::string archive = directory + "/archive";
   const std::string frames = feed.frames(1, k_events);
-  const auto record_all = [&] {
-    record(archive, k_events, [&](const Send& send) { send(frames); });
+  const Script send_all = [&](const Send& send) { send(frames); };
+  const auto record_all = [&] { record(archive, k_events, {ScriptedServer(send_all).url}); };
+  const auto record_with_standby = [&] {
+    record(archive, k_events, {ScriptedServer(send_all).url, ScriptedServer(send_all).url});
   };
   const auto start_over = [&] {
     fs::remove_all(archive);
@@ -175,10 +208,12 @@ void compare_rates(bench::Runner& runner, Feed& feed, const std::string& directo
   run_program({"cat", archive}, rows);
   run_program({"cat", "--as", "v2", archive}, lines);
   const auto append = [&](const std::string& file) { run_program({"append", archive, file}); };
-  runner.compare({name, "events", k_events},
-                 {{"append, rows", bench::k_limit, [&] { append(rows); }, 1, start_over},
-                  {"append, stream lines", bench::k_ours, [&] { append(lines); }, 1, start_over},
-                  {"record", bench::k_ours, record_all, 1, start_over}});
+  runner.compare(
+      {name, "events", k_events},
+      {{"append, rows", bench::k_limit, [&] { append(rows); }, 1, start_over},
+       {"append, stream lines", bench::k_ours, [&] { append(lines); }, 1, start_over},
+       {"record", bench::k_ours, record_all, 1, start_over},
+       {"record, failover configured", bench::k_ours, record_with_standby, 1, start_over}});
 }
 
 void measure_memory(bench::Runner& runner, Feed& feed, const std::string& directory) {
@@ -187,13 +222,19 @@ void measure_memory(bench::Runner& runner, Feed& feed, const std::string& direct
   }
   const auto peak = [&](std::uint64_t count) {
     fs::remove_all(directory + "/archive");
-    const auto send_all = [&](const Send& send) {
-      constexpr std::uint64_t k_batch = 1000;
-      for (std::uint64_t first = 1; first <= count; first += k_batch) {
-        send(feed.frames(first, k_batch));
-      }
+    const auto sender = [&](std::uint64_t first, std::uint64_t last, std::uint64_t ahead) {
+      return [&feed, first, last, ahead](const Send& send) {
+        constexpr std::uint64_t k_batch = 1000;
+        for (std::uint64_t seq = first; seq <= last; seq += k_batch) {
+          send(feed.frames(seq, k_batch, ahead));
+        }
+      };
     };
-    return record(directory + "/archive", count, send_all);
+    // The first server fails halfway. The second has other seqs and replays the last minute.
+    constexpr std::uint64_t k_replayed = 30'000;
+    const ScriptedServer first(sender(1, count / 2, 0), true);
+    const ScriptedServer second(sender(count / 2 - k_replayed + 1, count, 7 * k_events));
+    return record(directory + "/archive", count, {first.url, second.url});
   };
   // The peak is reached when the second segment is sealed.
   const double once = peak(2 * k_events);

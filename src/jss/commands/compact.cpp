@@ -4,6 +4,7 @@
 
 #include "io/read_meter.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/set_aside.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/merge_blocks.hpp"
@@ -74,6 +75,11 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     blocks += segment.blocks_changed;
     before += segment.bytes_before;
     after += segment.bytes_after;
+  }
+  VARVE_ASSIGN(const std::uint64_t rejected, compact_set_aside(files, path, request.dry_run));
+  if (rejected != 0) {
+    report.actions.push_back({place.prefix + std::string(k_set_aside_name), "rewrite", 0, 0});
+    report.detail.set("rejected_events_dropped", rejected);
   }
   if (merged == "all") {
     VARVE_TRY(merge_sealed_segments(files, path, request, report));

@@ -10,6 +10,7 @@
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/walker.hpp"
+#include "jss/write/record_note.hpp"
 
 namespace varve::jss {
 
@@ -363,10 +364,35 @@ class InfoGatherer {
       info_.detail.set("gaps", model::gaps_json(archive_.gaps()));
     }
     fill_totals();
+    add_sources();
     return std::move(info_);
   }
 
  private:
+  // Which rows a recorder got from which server.
+  void add_sources() {
+    if (!archive_.is_directory() || !info_.first_seq || !info_.last_seq) {
+      return;
+    }
+    RecordNote note = read_record_note(*archive_.directory()).value_or(RecordNote());
+    note.fit_to(*info_.last_seq);
+    Json sources = Json::array();
+    for (std::size_t at = 0; at < note.ranges.size(); ++at) {
+      const std::uint64_t first = std::max(note.ranges[at].first_seq, *info_.first_seq);
+      const std::uint64_t last =
+          at + 1 < note.ranges.size() ? note.ranges[at + 1].first_seq - 1 : *info_.last_seq;
+      if (first <= last) {
+        sources.push(Json::object()
+                         .set("first_seq", first)
+                         .set("last_seq", last)
+                         .set("source", note.ranges[at].source));
+      }
+    }
+    if (!sources.as_array()->empty()) {
+      info_.detail.set("sources", std::move(sources));
+    }
+  }
+
   bool headers_must_do(const Member& member) {
     if (!archive_.is_directory() || member.head.state != SegmentState::sealed) {
       return false;

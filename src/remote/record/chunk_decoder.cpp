@@ -49,6 +49,11 @@ void ChunkDecoder::decode(StreamChunk& chunk) {
   std::size_t decoded_bytes = 0;
   for (const SocketMessages::Entry& entry : chunk.messages.entries) {
     std::optional text = std::string_view(chunk.messages.bytes).substr(entry.offset, entry.size);
+    if (entry.cut && !entry.binary) {
+      add_other(chunk, StreamChunk::Other::Kind::rejected,
+                "the message exceeds 32 MiB, so only its start is kept", *text);
+      continue;
+    }
     if (entry.binary && dictionary_ != nullptr) {
       // Bounds the memory of a chunk of highly compressed messages. The next connection resumes.
       text = decoded_bytes <= k_max_stream_message_bytes ? decompress(*text) : std::nullopt;

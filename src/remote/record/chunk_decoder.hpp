@@ -76,7 +76,7 @@ class ChunkDecoder {
   const FrameDictionary* dictionary_;
   ZSTD_DCtx_s* zstd_;
   std::string text_;
-  jss::StreamLineParser parser_{jss::StreamLineParser::UnknownKeys::ignore};
+  jss::StreamLineParser parser_{jss::StreamLineParser::UnknownKeys::ignore, jss::OddValues::store};
 };
 
 }  // namespace varve::serve

@@ -1,81 +1,75 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/record/feed_position.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <ranges>
-#include <set>
+#include <cassert>
 #include <utility>
-
-#include "base/checksum.hpp"
 
 namespace varve::serve {
 
-namespace {
-
-std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
-  std::set<std::string> terms;
-  for (const FilterTerm& term : filters) {
-    terms.insert(term.name + "=" + term.value + "\n");
-  }
-  std::string text;
-  for (const std::string& term : terms) {
-    text += term;
-  }
-  return text.empty() ? text : fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
-}
-
-std::unexpected<Error> source_error(int number, const char* reason, std::string message,
-                                    const std::string& source) {
-  Error error = fail(ErrorCode::io, reason, std::move(message), source).error();
-  error.system_errno = number;
-  return std::unexpected(std::move(error));
-}
-
-}  // namespace
-
-FeedPosition::FeedPosition(RecordedArchive& archive, jss::RowFilter filter, std::string source,
-                           const RecordOptions& options, RecordCounters& counters)
-    : archive_(archive), filter_(std::move(filter)), options_(options), counters_(counters) {
-  note_.source = std::move(source);
-  note_.filters = hash_of_filters(options.filters);
-}
-
-Result<void> FeedPosition::load() {
+Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_ASSIGN(stored_note_, archive_.note());
-  VARVE_ASSIGN(const auto last, archive_.marks({}, 1, true));
-  note_.start = stored_note_.start;
-  if (counters_.last_seq == 0) {
-    note_.start = options_.from.empty() ? note_.start : options_.from;
-    start_time_ = note_.start.time_us;
-    if (note_.start.seq) {
-      seq_ = std::max<std::uint64_t>(*note_.start.seq, 1) - 1;
+  note_ = stored_note_;
+  note_.fit_to(counters_.last_seq);
+  next_row_ = counters_.last_seq + 1;
+  if (!has_rows()) {
+    if (!options_.from.empty()) {
+      note_.from_seq = options_.from.seq;
+      note_.from_time_us = options_.from.time_us;
+      note_.quiet_until_us = 0;
     }
-    return note_.start.empty() ? Result<void>() : save_note();
+    note_.source = first_host;
+    note_.filters = filter_.hash();
+    reset_start();
+    return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
   }
-  note_.numbered = stored_note_.numbered;
-  seq_ = counters_.last_seq.load();
-  if (!last.empty()) {
-    anchor_ = last.front();
-    counters_.last_time_us = anchor_->witnessed_at;
+  const auto offset = static_cast<std::uint64_t>(note_.seq_offset);
+  VARVE_TRY(archive_.scan({}, 1, true, [&](const jss::Event& last) {
+    set_anchor(last);
+    anchor_->seq -= offset;
+    counters_.last_time_us = anchor_->time_us;
+  }));
+  if (note_.exact_from_seq) {
+    seq_ = counters_.last_seq - offset;
+  } else if (anchor_) {
+    has_jumped_ = note_.jumped_at_us.has_value();
+    contiguous_us_ = note_.jumped_at_us.value_or(anchor_->time_us);
   }
-  if (!stored_note_.source.empty() && stored_note_.filters != note_.filters) {
+  if (!note_.source.empty() && note_.filters != filter_.hash()) {
     options_.notify(
         "warning: the filters differ from those of the previous run; they apply only to new "
         "events");
   }
-  return unnumbered() ? load_recent_events() : Result<void>();
+  return {};
 }
 
-Result<void> FeedPosition::load_recent_events() {
+void FeedPosition::reset_start() {
+  anchor_.reset();
   seq_.reset();
-  VARVE_ASSIGN(const auto marks, archive_.marks({}, RecentEvents::k_size, true));
-  for (const RowMark& mark : std::views::reverse(marks)) {
-    recent_.insert(mark);
+  if (note_.from_seq) {
+    seq_ = std::max<std::uint64_t>(*note_.from_seq, 1) - 1;
   }
-  return {};
+}
+
+void FeedPosition::begin_attempt(const std::string& host) {
+  assert(queue_.empty());
+  overlap_.reset();
+  if (!has_rows() && host != host_) {
+    reset_start();  // the progress through filtered events was in another host's seqs
+  }
+  host_ = host;
+}
+
+void FeedPosition::set_anchor(const jss::Event& event) {
+  anchor_ = RowMark::of(event);
+  anchor_kind_ = event.kind;
+  anchor_did_ = event.did;
+  anchor_collection_ = event.collection;
+}
+
+bool FeedPosition::expects_anchor(bool legacy) const {
+  return anchor_ && filter_.rows().wants(anchor_kind_, anchor_did_, anchor_collection_) &&
+         (!legacy || ((jss::k_v1_kinds >> anchor_kind_) & 1) != 0);
 }
 
 Result<void> FeedPosition::save_note() {
@@ -90,160 +84,190 @@ bool FeedPosition::at_limit() const {
   return options_.limit && counters_.recorded + queue_.size() >= *options_.limit;
 }
 
+std::optional<std::int64_t> FeedPosition::time() const {
+  if (overlap_) {
+    return overlap_->plan().cursor_us;
+  }
+  if (!note_.from_time_us) {
+    return std::nullopt;
+  }
+  return std::max(*note_.from_time_us, note_.quiet_until_us - options_.rewind.count());
+}
+
 void FeedPosition::advance_to(std::uint64_t through) {
-  seq_ = std::max(seq_.value_or(0), through);
-  start_time_.reset();
+  std::optional<std::uint64_t>& seq = overlap_ ? overlap_seq_ : seq_;
+  seq = std::max(seq.value_or(0), through);
+}
+
+Result<std::optional<RowMark>> FeedPosition::recorded_near(std::uint64_t seq) {
+  Predicate rows;
+  rows.seq_first = note_.exact_from_seq;
+  std::vector<RowMark> found;
+  if (static_cast<std::int64_t>(seq) + note_.seq_offset > 0) {
+    rows.seq_last = std::max(row_seq(seq), rows.seq_first.value_or(0));
+    VARVE_ASSIGN(found, archive_.marks(rows, 1, true));
+    rows.seq_last.reset();
+  }
+  if (found.empty()) {
+    VARVE_ASSIGN(found, archive_.marks(rows, 1, false));
+  }
+  if (found.empty()) {
+    return std::nullopt;
+  }
+  found.front().seq -= static_cast<std::uint64_t>(note_.seq_offset);
+  return found.front();
+}
+
+std::int64_t FeedPosition::complete_us() const {
+  const std::int64_t last_us = counters_.last_time_us;
+  return std::min({last_us, has_jumped_ ? contiguous_us_.value_or(last_us) : last_us,
+                   archive_.latest_plausible_us()});
+}
+
+Result<void> FeedPosition::begin_overlap(RewindPlan plan) {
+  assert(queue_.empty());
+  overlap_seq_.reset();
+  overlap_ = std::make_unique<Overlap>(archive_, options_, plan, complete_us());
+  return overlap_->load();
 }
 
 Result<void> FeedPosition::start_live(std::int64_t time_us) {
-  start_time_ = time_us;
-  note_.start.time_us = time_us;
+  note_.from_time_us = time_us;
   return save_note();
 }
 
-Result<bool> FeedPosition::begin_stream(const jss::Event& first) {
-  replaying_ = anchor_.has_value();
-  if (note_.numbered) {
-    return true;
-  }
-  note_.numbered = first.seq != 0;
-  VARVE_TRY(unnumbered() ? load_recent_events() : Result<void>());
-  return !unnumbered() || !anchor_;
+Result<void> FeedPosition::set_quiet_until(std::int64_t time_us) {
+  note_.quiet_until_us = time_us;
+  note_.quiet_after_seq = next_row_ - 1;
+  return save_note();
 }
 
-Result<bool> FeedPosition::is_new_by_seq(const jss::Event& event) {
-  if (event.seq == 0) {
-    return refuse("its events have no seq, but the recorded ones had");
-  }
-  if (!seq_ || event.seq > *seq_) {
-    return true;
-  }
-  const std::int64_t latest =
-      newest_ ? newest_->witnessed_at : anchor_.value_or(RowMark()).witnessed_at;
-  if (anchor_ && (event.seq == anchor_->seq || is_much_later(event.witnessed_at, latest))) {
-    VARVE_TRY(commit());
-    VARVE_TRY(check(RowMark::of(event)));
-  }
-  return false;
-}
-
-Result<bool> FeedPosition::is_new_by_content(const jss::Event& event) {
-  const RowMark mark = RowMark::of(event);
-  // Rows before the anchor may have been compacted away, so their time decides.
-  if (replaying_ && mark.display_time < anchor_->display_time) {
-    return false;
-  }
-  if (!recent_.insert(mark)) {
-    replaying_ = replaying_ && !mark.same_event(*anchor_);
-    return false;
-  }
-  if (std::exchange(replaying_, false)) {
-    if (!stored_note_.source.empty() && stored_note_.source != note_.source) {
-      return refuse("it does not repeat the last event, which came from " + stored_note_.source);
-    }
-    // A legacy server raises an old cursor silently, and has no archive that could tell.
-    ++counters_.gaps;
-    options_.notify("warning: the server did not repeat the last event; events may be missing");
-  }
-  return true;
-}
-
-Result<void> FeedPosition::offer(const jss::Event& event) {
+Flow<> FeedPosition::offer(const jss::Event& event) {
   // A server may start a time cursor at the beginning of its active segment (section 19.2).
-  if (start_time_ && options_.from.time_us && event.witnessed_at < *start_time_) {
+  if (!has_rows() && !seq_ && options_.from.time_us && event.witnessed_at < options_.from.time_us) {
     return {};
   }
-  VARVE_ASSIGN(const bool is_new, unnumbered() ? is_new_by_content(event) : is_new_by_seq(event));
-  if (!is_new) {
+  if (event.seq == 0 && !overlap_) {
+    if (has_rows()) {
+      return turn(Cause::seqs_unusable);
+    }
+    VARVE_TRY(begin_overlap({INT64_MIN / 2, false}));
+  }
+  // While the exact cursor is valid again, the overlap lives only for the views in the queue.
+  if (overlap_ && !(overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_)) {
+    overlap_seq_ = event.seq == 0 ? overlap_seq_ : std::max(overlap_seq_.value_or(0), event.seq);
+    if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
+      take_judged(event, true);
+      return {};
+    }
+    return overlap_->offer(
+        event, [this](const jss::Event& one, bool is_new) { take_judged(one, is_new); });
+  }
+  if (seq_ && event.seq <= *seq_) {
+    const std::int64_t latest_us =
+        newest_ ? newest_->witnessed_at : anchor_.value_or(RowMark()).time_us;
+    if (anchor_ && (event.seq == anchor_->seq ? !anchor_->is_repeated_by(RowMark::of(event))
+                                              : is_much_later(event.witnessed_at, latest_us))) {
+      return turn(Cause::seqs_unusable);
+    }
     ++counters_.repeated;
     return {};
   }
   newest_ = event;
-  start_time_.reset();
-  if (unnumbered()) {
-    newest_->seq = 0;
-  } else {
-    seq_ = event.seq;
-  }
-  if (filter_.wants(event.kind, event.did, event.collection)) {
-    queue_.push_back(*newest_);
+  overlap_seq_ = seq_ = event.seq;
+  if (filter_.rows().wants(event.kind, event.did, event.collection)) {
+    enqueue(event);
   }
   return {};
+}
+
+void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
+  if (at_limit()) {
+    return;
+  }
+  if (event.seq == 0) {
+    watch_for_jump(clamped_time(event.witnessed_at), is_new);
+  }
+  if (!is_new) {
+    ++counters_.repeated;
+    return;
+  }
+  if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
+    return;
+  }
+  // The archive's seqs keep rising, and keep their distance to the host's where they can.
+  const auto needed = static_cast<std::int64_t>(next_row_ - event.seq);
+  if (event.seq != 0) {
+    note_.seq_offset = host_ == note_.source ? std::max(note_.seq_offset, needed) : needed;
+    has_jumped_ = false;
+    contiguous_us_.reset();
+  }
+  note_.exact_from_seq.reset();
+  seq_.reset();
+  if (event.seq != 0 && overlap_->is_past()) {
+    note_.exact_from_seq = next_row_;
+    seq_ = event.seq;
+  }
+  newest_ = event;
+  enqueue(event);
+}
+
+// A legacy server lets live events overtake its replay. A jump in time is therefore believed only
+// when a later connection repeats the event after it.
+void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
+  const std::int64_t max_step_us = options_.rewind.count() / 2;
+  const std::int64_t from_us = contiguous_us_.value_or(time_us);
+  if (is_new && time_us > from_us + max_step_us) {
+    has_jumped_ = true;
+    note_.jumped_at_us = note_.jumped_at_us.value_or(from_us);
+    return;
+  }
+  // A step back is followed only where it undoes a jump, so one false time moves nothing.
+  if (time_us >= from_us || (time_us < from_us - max_step_us && time_us >= previous_us_)) {
+    previous_us_ = std::min(from_us, time_us);
+    contiguous_us_ = time_us;
+    const std::int64_t last_us =
+        queue_.empty() ? counters_.last_time_us.load() : queue_.back().witnessed_at;
+    has_jumped_ = has_jumped_ && !is_new && time_us < last_us;
+  }
+}
+
+void FeedPosition::enqueue(const jss::Event& event) {
+  jss::Event& row = queue_.emplace_back(event);
+  row.seq = event.seq == 0 ? next_row_ : row_seq(event.seq);
+  assert(row.seq >= next_row_);
+  if (queue_.size() == 1 && (note_.ranges.empty() || note_.source != host_)) {
+    counters_.switches += note_.ranges.empty() ? 0 : 1;
+    if (note_.ranges.size() >= jss::k_max_source_ranges) {
+      note_.ranges.erase(note_.ranges.begin());
+    }
+    note_.ranges.push_back({row.seq, host_});
+    note_.source = host_;
+  }
+  next_row_ = row.seq + 1;
 }
 
 Result<void> FeedPosition::commit() {
-  if (!newest_) {
-    return {};
+  if (newest_) {
+    set_anchor(*newest_);
+    newest_.reset();
   }
-  anchor_ = RowMark::of(*newest_);
-  newest_.reset();
-  auto done = save_note();
-  done = done ? archive_.append(queue_) : done;
-  queue_.clear();
+  Result<void> done;
+  if (!queue_.empty()) {
+    note_.filters = filter_.hash();
+    done = save_note();  // before the rows that it explains
+    done = done ? archive_.append(queue_) : done;
+    queue_.clear();
+  }
+  if (overlap_ && overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_) {
+    overlap_.reset();
+  }
+  // Saved with the next rows. The delay spares a stream that jumps all the time a write per jump.
+  if (note_.jumped_at_us && !has_jumped_ &&
+      contiguous_us_.value_or(INT64_MAX) > *note_.jumped_at_us + options_.rewind.count()) {
+    note_.jumped_at_us.reset();
+  }
   return done;
-}
-
-Result<void> FeedPosition::backfill(std::span<const jss::Event> events) {
-  if (options_.limit) {
-    events =
-        events.first(std::min<std::uint64_t>(events.size(), *options_.limit - counters_.recorded));
-  }
-  if (events.empty()) {
-    return {};
-  }
-  note_.numbered = true;
-  VARVE_TRY(save_note());
-  VARVE_TRY(archive_.append(events));
-  counters_.backfilled += events.size();
-  anchor_ = RowMark::of(events.back());
-  advance_to(anchor_->seq);
-  return {};
-}
-
-// Only a contradiction counts. A row that one side lacks proves nothing: either side may have been
-// compacted, and a server can lose its last events in a crash.
-Result<void> FeedPosition::check(const RowMark& row) {
-  if (!anchor_) {
-    return {};
-  }
-  if (row.seq > anchor_->seq) {
-    if (is_much_later(anchor_->witnessed_at, row.witnessed_at)) {
-      return refuse(
-          fmt::format("its seq {} is older than the recorded seq {}", row.seq, anchor_->seq));
-    }
-    return {};
-  }
-  RowMark next = *anchor_;
-  if (row.seq < anchor_->seq) {
-    Predicate from;
-    from.seq_first = row.seq;
-    VARVE_ASSIGN(const auto found, archive_.marks(from, 1, false));
-    next = found.empty() ? next : found.front();
-  }
-  if (next.seq == row.seq && !next.same_event(row)) {
-    return refuse(fmt::format("its event with seq {} differs from the recorded one", row.seq));
-  }
-  if (next.seq != row.seq && is_much_later(row.witnessed_at, next.witnessed_at)) {
-    return refuse(fmt::format("its seq {} is newer than the recorded seq {}", row.seq, next.seq));
-  }
-  return {};
-}
-
-Result<void> FeedPosition::gap(const std::string& what) {
-  if (!options_.allow_gap) {
-    return source_error(ENOENT, k_source_gap, what + "; pass --allow-gap to continue without them",
-                        note_.source);
-  }
-  ++counters_.gaps;
-  options_.notify("warning: " + what + "; continuing without them");
-  return {};
-}
-
-std::unexpected<Error> FeedPosition::refuse(const std::string& why) const {
-  return source_error(
-      EEXIST, k_different_source,
-      "this is a different or rebuilt source: " + why + "; record it into a new archive",
-      note_.source);
 }
 
 }  // namespace varve::serve

@@ -1,80 +1,102 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Where the copy stands in its source. Decides which events are new, appends them, and refuses a
-// source that contradicts the rows already recorded.
+// Where the archive stands in a host's feed. Decides which events are new, numbers and appends
+// them, and keeps the note that lets the next run do the same.
 //
-// A numbered source gives each event a seq, which the copy keeps. A legacy server gives none: the
-// copy then numbers its rows itself, resumes by time and recognizes repeats by their content.
+// Usually a row's seq is the host's plus a fixed offset, at first 0, so the last row is an exact
+// cursor. After a rewind, and always for a host without seqs, an Overlap judges by content instead.
 #pragma once
 
+#include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
-#include "jss/read/filter.hpp"
-#include "remote/record/recorded_archive.hpp"
+#include "remote/record/feed_filter.hpp"
+#include "remote/record/overlap.hpp"
 
 namespace varve::serve {
 
-// Errors that no retry can change.
-inline constexpr const char* k_different_source = "different-source";
-inline constexpr const char* k_source_gap = "gap";
-
+// Unless a comment says otherwise, a seq is the host's. Not thread-safe.
 class FeedPosition {
  public:
   // The references outlive the object.
-  FeedPosition(RecordedArchive& archive, jss::RowFilter filter, std::string source,
-               const RecordOptions& options, RecordCounters& counters);
+  FeedPosition(RecordedArchive& archive, const FeedFilter& filter, const RecordOptions& options,
+               RecordCounters& counters)
+      : archive_(archive), filter_(filter), options_(options), counters_(counters) {}
   // Reads the archive's last rows and its note. It must be called first.
-  Result<void> load();
+  Result<void> load(const std::string& first_host);
 
-  // The last event that was recorded or filtered out. A source proves its identity by repeating it.
-  const std::optional<RowMark>& anchor() const { return anchor_; }
-  // The copy is complete through this seq of the source. Absent while only a time is known.
-  std::optional<std::uint64_t> seq() const { return seq_; }
-  // Where an empty archive starts, if that is given as a time.
-  std::optional<std::int64_t> start_time() const { return start_time_; }
-  bool unnumbered() const { return note_.numbered == false; }
+  const jss::RecordNote& note() const { return note_; }
+  bool has_rows() const { return next_row_ > 1; }
   bool at_limit() const;
+  // Ends an overlap. Later events come from this host.
+  void begin_attempt(const std::string& host);
 
+  // The last event that was recorded or filtered out. A host shows its identity by repeating it.
+  const std::optional<RowMark>& anchor() const { return anchor_; }
+  // Whether a stream of this version has the anchor under the current filter.
+  bool expects_anchor(bool legacy) const;
+  // The host's feed is handled through this seq. Absent while only a time is known.
+  std::optional<std::uint64_t> seq() const { return overlap_ ? overlap_seq_ : seq_; }
+  // Where to begin while seq() is absent; nullopt for the live end.
+  std::optional<std::int64_t> time() const;
   void advance_to(std::uint64_t through);
+  // The archive's seq for one of the host.
+  std::uint64_t row_seq(std::uint64_t seq) const {
+    return seq + static_cast<std::uint64_t>(note_.seq_offset);
+  }
+  // Of the rows that have the host's seqs, the last one up to `seq`, or else the first one.
+  Result<std::optional<RowMark>> recorded_near(std::uint64_t seq);
+
+  // The time through which the rows are complete, by the clock of the host that supplied them.
+  std::int64_t complete_us() const;
+  // Whether a stream without seqs has jumped ahead, and no replay has covered the jump yet.
+  bool has_jumped() const { return has_jumped_; }
+  Result<void> begin_overlap(RewindPlan plan);
+  const Overlap* overlap() const { return overlap_.get(); }
+
   // Remembers when an empty archive joined the live stream, so that a reconnection misses nothing.
   Result<void> start_live(std::int64_t time_us);
+  // Remembers that the filter has matched nothing between the last row and this time.
+  Result<void> set_quiet_until(std::int64_t time_us);
 
-  // Prepares for the first event of a connection. False if the source turns out to be unnumbered,
-  // so that the connection had the wrong kind of cursor.
-  Result<bool> begin_stream(const jss::Event& first);
   // Queues the event unless it is a repeat or filtered out. Its views must live until commit().
-  Result<void> offer(const jss::Event& event);
+  // Cause::seqs_unusable if the event contradicts the position; causes of Overlap::offer().
+  Flow<> offer(const jss::Event& event);
   Result<void> commit();
-  // Appends rows of the source's archive, which ascend and are already filtered.
-  Result<void> backfill(std::span<const jss::Event> events);
-
-  // Refuses the source if this row of it cannot be in one archive with the recorded rows.
-  Result<void> check(const RowMark& row);
-  // Events that the source cannot supply: an error, or with RecordOptions::allow_gap a warning.
-  Result<void> gap(const std::string& what);
 
  private:
-  Result<void> load_recent_events();
+  void take_judged(const jss::Event& event, bool is_new);
+  void watch_for_jump(std::int64_t time_us, bool is_new);
+  void enqueue(const jss::Event& event);
+  void set_anchor(const jss::Event& event);
+  void reset_start();
   Result<void> save_note();
-  Result<bool> is_new_by_seq(const jss::Event& event);
-  Result<bool> is_new_by_content(const jss::Event& event);
-  std::unexpected<Error> refuse(const std::string& why) const;
 
   RecordedArchive& archive_;
-  jss::RowFilter filter_;
+  const FeedFilter& filter_;
   const RecordOptions& options_;
   RecordCounters& counters_;
-  RecordNote note_;
-  RecordNote stored_note_;
+  jss::RecordNote note_;
+  jss::RecordNote stored_note_;
+  std::string host_;
+  std::uint64_t next_row_ = 1;  // the lowest seq that the archive can take
+
   std::optional<RowMark> anchor_;
+  std::uint8_t anchor_kind_ = 0;
+  std::string anchor_did_;
+  std::string anchor_collection_;
   std::optional<std::uint64_t> seq_;
-  std::optional<std::int64_t> start_time_;
+  std::unique_ptr<Overlap> overlap_;
+  std::optional<std::uint64_t> overlap_seq_;
+
+  // Of a stream without seqs: the time up to which it was contiguous, and the one before that.
+  std::optional<std::int64_t> contiguous_us_;
+  std::int64_t previous_us_ = 0;
+  bool has_jumped_ = false;
+
   std::vector<jss::Event> queue_;
   std::optional<jss::Event> newest_;  // since the last commit; it becomes the anchor
-  RecentEvents recent_;
-  bool replaying_ = false;  // an unnumbered stream has not yet reached the anchor
 };
 
 }  // namespace varve::serve

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Keeps a local jss archive current from a Jetstream server. record.cpp has the
+// Keeps a local jss archive current from one or more Jetstream servers. record_states.hpp has the
 // algorithm, and docs/record.md the behaviour.
 #pragma once
 
@@ -19,6 +19,8 @@
 
 namespace varve::serve {
 
+class RecordWorld;
+
 // A cursor of at least this value is a time in microseconds, not a seq (section 19.2).
 inline constexpr std::uint64_t k_min_time_cursor = 1'000'000'000'000'000;
 
@@ -36,12 +38,16 @@ struct RecordStart {
 struct Retention {
   std::optional<std::chrono::microseconds> age;
   std::optional<std::uint64_t> bytes;  // of all segments, the active one included
+
+  bool empty() const { return !age && !bytes; }
 };
 
 struct RecordOptions {
   std::vector<FilterTerm> filters;  // "did", "collection" and "kind"
+  std::string did_file;             // more DIDs, one per line; read again when it changes
   RecordStart from;                 // empty: the live end of the stream
-  bool allow_gap = false;           // continue past events that the source cannot supply
+  bool allow_gap = false;           // continue past events that no source can supply
+  bool switch_source = false;       // continue an archive that came from another server
   bool compress = false;
   std::string dictionary_file;  // replaces the server's dictionary
 
@@ -49,16 +55,26 @@ struct RecordOptions {
   std::optional<std::uint64_t> seal_bytes;
   std::optional<std::chrono::microseconds> seal_age;
   Retention keep;
+  std::optional<std::chrono::microseconds> compact_every;
 
   std::chrono::milliseconds silence{30'000};  // after which a connection counts as dead
-  std::optional<std::uint64_t> limit;         // stop after this many rows
+  // How far before the last row a stream is resumed by time, at first.
+  std::chrono::microseconds rewind = std::chrono::minutes(1);
+  // Repeats are recognized among three times this many rows, at about 120 bytes per row.
+  std::uint64_t window_rows = 65'536;
+  std::optional<std::uint64_t> limit;  // stop after this many rows
   // Stop once the live stream has delivered no event for this long.
   std::optional<std::chrono::milliseconds> idle_exit;
   unsigned threads = 2;
 
-  // Both may be null, and are called from any thread. `tick` is called ten times per second.
+  // All may be null, and are called from any thread. `tick` is called ten times per second once
+  // the archive is open. `reload` returns true once for each request to read `did_file` again.
   std::function<void(const std::string& message)> notify;
   std::function<void()> tick;
+  std::function<bool()> reload;
+
+  // Such a run has a caller who waits for it, so it reports faults that a service would wait out.
+  bool ends_by_itself() const { return limit || idle_exit; }
 };
 
 enum class RecordState : std::uint8_t { connecting, backfill, live };
@@ -75,23 +91,34 @@ struct RecordCounters {
   Count rejected = 0;
   Count gaps = 0;
   Count retries = 0;
+  Count switches = 0;  // of the server that supplies the rows
   Count stream_bytes = 0;
   Count segments_sealed = 0;
   Count segments_removed = 0;
+  Count compactions = 0;
+  Count maintenance_failures = 0;              // of retention and compaction
   Count last_seq = 0;                          // of the archive; 0 if it has no rows
   std::atomic<std::int64_t> last_time_us = 0;  // witnessed_at of the last row; 0 if unknown
+
+  // 1 while the condition lasts.
+  Count stalled = 0;
+  Count key_refused = 0;
+  Count disk_full = 0;
+  Count heartbeat = 0;  // rises unless the recorder hangs
 
   // The document varve.record/1.
   Json to_json(const std::string& url, const std::string& path) const;
 };
 
 // Records until `remote.interrupted` returns true or a limit of `options` is reached, and makes all
-// recorded rows durable before it returns. Network faults are retried for ever.
+// recorded rows durable before it returns. `urls` has at least one address. Faults of a source that
+// has worked are retried for ever, and so is a full disk if `options.keep` can free it.
 //
 // Errors: those of jss::Writer; locked if another recorder has the archive; io with reason
-// "different-source" (EEXIST) if the source contradicts the archive, or "gap" (ENOENT) if it cannot
-// supply the next events; damaged if its archive is; a refusal that a retry cannot change.
-Result<void> record(io::FileSystem& files, io::Environment& environment, const std::string& url,
+// "different-source" (EEXIST) if every source contradicts the archive, or "gap" (ENOENT) if none
+// can supply the next events; damaged if their archive is; the refusal of a source that has never
+// worked.
+Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
                     const std::string& path, RemoteOptions remote, RecordOptions options,
                     RecordCounters& counters);
 

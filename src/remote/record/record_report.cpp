@@ -30,9 +30,11 @@ Json RecordCounters::to_json(const std::string& url, const std::string& path) co
       .set("rejected", rejected.load())
       .set("gaps", gaps.load())
       .set("retries", retries.load())
+      .set("switches", switches.load())
       .set("stream_bytes", stream_bytes.load())
       .set("segments_sealed", segments_sealed.load())
       .set("segments_removed", segments_removed.load())
+      .set("compactions", compactions.load())
       .set("last_seq", last_seq == 0 ? Json() : Json(last_seq.load()))
       .set("last_time", last_time_us == 0 ? Json() : Json(last_time_us.load()));
   return out;

@@ -5,17 +5,24 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <thread>
 #include <utility>
 
+#include "base/interrupt.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/set_aside.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/server_directory.hpp"
 #include "jss/write/active_segment.hpp"
+#include "jss/write/compaction_note.hpp"
 #include "jss/write/merge_blocks.hpp"
 #include "jss/write/seq_resumption.hpp"
-#include "remote/record/retention.hpp"
+#include "varve/jss_compact.hpp"
 
 namespace varve::serve {
 
@@ -23,11 +30,15 @@ namespace {
 
 constexpr std::string_view k_recorder_lock_name = "varve-record.lock";
 // Half of the promised second; the rest is for the caller's interval and the sync itself.
-constexpr std::chrono::milliseconds k_sync_delay{500};
+constexpr std::int64_t k_sync_delay_us = 500'000;
 constexpr std::chrono::microseconds k_default_seal_age = std::chrono::hours(1);
 // A quarter of the format's usual size, because the writer holds a segment's DIDs in memory.
 constexpr std::uint64_t k_default_seal_bytes = std::uint64_t{64} << 20;
-constexpr std::chrono::microseconds k_retention_interval = std::chrono::seconds(10);
+constexpr std::int64_t k_retention_interval_us = 10'000'000;
+// About 25 MiB. A pass with more tombstones takes several rounds.
+constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
+// A replay is far shorter than this many odd events.
+constexpr std::size_t k_max_set_aside_keys = 262'144;
 
 // `compact` locks the active segment briefly whenever no writer has it.
 template <class Call>
@@ -51,67 +62,122 @@ Result<void> create_archive_if_missing(io::FileSystem& files, const std::string&
   if (!place && place.error().system_errno != ENOENT) {
     return std::unexpected(place.error());
   }
-  if (!place) {
-    return jss::Writer::create(files, path);
+  if (place) {
+    VARVE_ASSIGN(const auto segments, jss::list_segments(*place->directory));
+    if (!segments.empty()) {
+      return {};
+    }
   }
-  VARVE_ASSIGN(const auto segments, jss::list_segments(*place->directory));
-  return segments.empty() ? jss::Writer::create(files, path) : Result<void>();
+  VARVE_ASSIGN(const auto server_lock, jss::lock_for_new_segments(files, path));
+  return jss::Writer::create(files, path);
 }
 
 }  // namespace
 
-RecordedArchive::RecordedArchive(io::FileSystem& files, io::Environment& environment,
-                                 std::string path, const RecordOptions& options,
+RecordedArchive::RecordedArchive(RecordWorld& world, std::string path, const RecordOptions& options,
                                  RecordCounters& counters)
-    : files_(files),
-      environment_(environment),
+    : world_(world),
       path_(std::move(path)),
       options_(options),
       counters_(counters),
-      seal_age_(options.seal_age.value_or(
-          std::min(k_default_seal_age, options.keep.age.value_or(4 * k_default_seal_age) / 4))) {}
+      seal_age_us_(in_us(options.seal_age.value_or(
+          std::min(k_default_seal_age, options.keep.age.value_or(4 * k_default_seal_age) / 4)))) {}
 
-Result<std::unique_ptr<RecordedArchive>> RecordedArchive::open(io::FileSystem& files,
-                                                               io::Environment& environment,
+Result<std::unique_ptr<RecordedArchive>> RecordedArchive::open(RecordWorld& world,
                                                                const std::string& path,
                                                                const RecordOptions& options,
                                                                RecordCounters& counters) {
-  std::unique_ptr<RecordedArchive> archive(
-      new RecordedArchive(files, environment, path, options, counters));
-  VARVE_TRY(archive->start());
+  std::unique_ptr<RecordedArchive> archive(new RecordedArchive(world, path, options, counters));
+  VARVE_TRY(archive->lock());
+  VARVE_TRY(archive->read_times());
   return archive;
 }
 
-Result<void> RecordedArchive::start() {
-  VARVE_TRY(create_archive_if_missing(files_, path_));
-  VARVE_ASSIGN(place_, jss::open_place_to_write(files_, path_));
-  VARVE_ASSIGN(lock_, open_side_file(k_recorder_lock_name));
-  if (auto locked = lock_->lock(io::LockKind::exclusive); !locked) {
-    return locked.error().code != ErrorCode::locked
-               ? locked
-               : fail(ErrorCode::locked, "locked", "another process is recording into this archive",
-                      path_);
+Result<void> RecordedArchive::lock() {
+  VARVE_TRY(create_archive_if_missing(world_.files, path_));
+  VARVE_ASSIGN(place_, jss::open_place_to_write(world_.files, path_));
+  io::Directory& directory = *place_.directory;
+  auto made = directory.open_file(k_recorder_lock_name, io::OpenMode::create_exclusive);
+  if (made) {
+    VARVE_ASSIGN(const std::string segment, last_segment());
+    VARVE_TRY(io::take_after(**made, directory, segment, io::MadeFor::writing));
+    VARVE_TRY(directory.sync());
+  } else if (made.error().system_errno == EEXIST) {
+    made = directory.open_file(k_recorder_lock_name, io::OpenMode::read_write);
   }
-  VARVE_TRY(open_writer());
-  counters_.last_seq = writer_->next_seq() - 1;
-  for (const WriteReport::Action& action : writer_->opening()) {
-    options_.notify(fmt::format("{}: recovery: {}, {} bytes at offset {} of {}", path_, action.what,
-                                action.length, action.offset, action.file));
+  VARVE_ASSIGN(lock_, std::move(made));
+  auto locked = lock_->lock(io::LockKind::exclusive);
+  if (!locked && locked.error().code == ErrorCode::locked) {
+    return fail(ErrorCode::locked, "locked", "another process is recording into this archive",
+                path_);
   }
-  // The age of a resumed segment is that of its first row, so that restarts cannot defer a seal.
+  return locked;
+}
+
+// Schedules continue from the files' times, so that restarts cannot defer the work.
+Result<void> RecordedArchive::read_times() {
+  const std::int64_t steady_us = world_.steady_us();
   VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
-  VARVE_ASSIGN(const bool active, jss::last_is_active(*place_.directory, segments));
-  if (active) {
-    VARVE_ASSIGN(
-        const auto view,
-        jss::format().open(files_, place_.directory->path() + "/" + segments.back().name, {}));
-    VARVE_ASSIGN(const auto first, scan_marks(*view, {}, 1));
-    if (!first.empty()) {
-      const std::int64_t now_us = environment_.now_us();
-      active_since_us_ = std::clamp(first.front().witnessed_at, now_us - seal_age_.count(), now_us);
-    }
+  std::int64_t written_us = 0;
+  for (const jss::NumberedSegment& segment : segments) {
+    written_us = std::max(written_us, segment.identity.modified_ns / 1000);
+  }
+  clock_ = RetentionClock(written_us, steady_us);
+  const auto compacted = place_.directory->identity_of(jss::k_compaction_note_name);
+  const std::int64_t age_us =
+      compacted ? world_.environment.now_us() - compacted->modified_ns / 1000 : -1;
+  if (options_.compact_every && age_us >= 0) {
+    compaction_due_us_ = steady_us + options_.compact_every->count() - age_us;
   }
   return {};
+}
+
+Result<void> RecordedArchive::resume() {
+  {
+    const std::lock_guard lock(mutex_);
+    writer_.reset();
+    failure_.reset();
+    failed_ = false;
+    unsynced_since_us_.reset();
+    set_aside_keys_.reset();
+    counters_.recorded = counters_.durable.load();
+  }
+  VARVE_TRY(guarded([this]() -> Result<void> {
+    VARVE_TRY(open_writer());
+    counters_.last_seq = writer_->next_seq() - 1;
+    for (const WriteReport::Action& action : writer_->opening()) {
+      options_.notify(fmt::format("{}: recovery: {}, {} bytes at offset {} of {}", path_,
+                                  action.what, action.length, action.offset, action.file));
+    }
+    // The age of a resumed segment is that of its first row.
+    VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
+    VARVE_ASSIGN(const bool active, jss::last_is_active(*place_.directory, segments));
+    if (active && !active_since_us_) {
+      const std::string file = place_.directory->path() + "/" + segments.back().name;
+      VARVE_ASSIGN(const auto view, jss::format().open(world_.files, file, {}));
+      VARVE_ASSIGN(const auto first, scan_marks(*view, {}, 1));
+      if (!first.empty()) {
+        const std::int64_t age_us = world_.environment.now_us() - first.front().time_us;
+        active_since_us_ = world_.steady_us() - std::clamp<std::int64_t>(age_us, 0, seal_age_us_);
+      }
+    }
+    return {};
+  }));
+  VARVE_ASSIGN(const auto last, marks({}, 1, true));
+  if (const std::lock_guard lock(mutex_); !last.empty()) {
+    clock_.saw_row(last.front().time_us, world_.steady_us());
+  }
+  return {};
+}
+
+bool RecordedArchive::free_space() {
+  const std::lock_guard lock(mutex_);
+  return !options_.keep.empty() && remove_expired() != 0;
+}
+
+Error RecordedArchive::explain(Error error) const {
+  constexpr std::uint64_t k_needed_bytes = std::uint64_t{8} << 20;  // a few blocks and a footer
+  return io::explain_full_disk(std::move(error), *place_.directory, k_needed_bytes);
 }
 
 Result<void> RecordedArchive::open_writer() {
@@ -120,8 +186,8 @@ Result<void> RecordedArchive::open_writer() {
   settings.block_bytes = std::uint64_t{4} << 20;
   settings.rotation_bytes = options_.seal_bytes.value_or(
       std::min(k_default_seal_bytes, options_.keep.bytes.value_or(UINT64_MAX) / 4));
-  VARVE_ASSIGN(writer_,
-               retry_while_locked([&] { return jss::Writer::open(files_, path_, settings); }));
+  VARVE_ASSIGN(writer_, retry_while_locked(
+                            [&] { return jss::Writer::open(world_.files, path_, settings); }));
   sealed_by_writer_ = 0;
   return {};
 }
@@ -134,21 +200,9 @@ Result<std::string> RecordedArchive::last_segment() const {
   return std::move(segments.back().name);
 }
 
-Result<std::unique_ptr<io::File>> RecordedArchive::open_side_file(std::string_view name) {
-  auto made = place_.directory->open_file(name, io::OpenMode::create_exclusive);
-  if (!made) {
-    return made.error().system_errno == EEXIST
-               ? place_.directory->open_file(name, io::OpenMode::read_write)
-               : std::move(made);
-  }
-  VARVE_ASSIGN(const std::string segment, last_segment());
-  VARVE_TRY(io::take_after(**made, *place_.directory, segment, io::MadeFor::writing));
-  VARVE_TRY(place_.directory->sync());
-  return made;
-}
-
 template <class Step>
 Result<void> RecordedArchive::guarded(Step step) {
+  const base::Interruptible never(false);
   const std::lock_guard lock(mutex_);
   if (!failure_) {
     if (Result<void> done = step(); !done) {
@@ -164,76 +218,110 @@ Result<void> RecordedArchive::append(std::span<const jss::Event> events) {
     return {};
   }
   return guarded([&]() -> Result<void> {
-    unsynced_since_ = unsynced_since_.value_or(Clock::now());
-    active_since_us_ = active_since_us_.value_or(environment_.now_us());
+    const std::int64_t steady_us = world_.steady_us();
+    unsynced_since_us_ = unsynced_since_us_.value_or(steady_us);
+    active_since_us_ = active_since_us_.value_or(steady_us);
     for (const jss::Event& event : events) {
       VARVE_TRY(writer_->append(event));
     }
     counters_.recorded += events.size();
     counters_.last_seq = writer_->next_seq() - 1;
-    counters_.last_time_us = events.back().witnessed_at;
+    counters_.last_time_us = clamped_time(events.back().witnessed_at);
+    clock_.saw_row(counters_.last_time_us, steady_us);
     return do_due_work();
   });
 }
 
-Result<void> RecordedArchive::reject(std::string_view message) {
-  return guarded([&]() -> Result<void> {
-    std::string line(message);
-    std::ranges::replace(line, '\n', ' ');
-    line += '\n';
-    VARVE_ASSIGN(const auto file, open_side_file(k_rejected_file));
-    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-    // A crash may have left an incomplete last line.
-    std::array last{std::byte{'\n'}};
-    if (identity.size_bytes != 0) {
-      VARVE_TRY(file->read_at(last, identity.size_bytes - 1));
+Result<std::vector<std::size_t>> RecordedArchive::set_aside(
+    std::span<const std::string_view> messages) {
+  std::vector<std::size_t> saved;
+  const auto remember = [this](std::string_view line) {
+    if (set_aside_keys_->size() == k_max_set_aside_keys) {
+      set_aside_keys_->clear();
     }
-    line.insert(0, last[0] == std::byte{'\n'} ? "" : "\n");
-    VARVE_TRY(file->write_at(base::as_bytes(line), identity.size_bytes));
-    VARVE_TRY(file->data_sync());
-    ++counters_.rejected;
-    return {};
+    return set_aside_keys_->insert(jss::set_aside_key(line)).second;
+  };
+  const auto save = [&]() -> Result<void> {
+    if (!set_aside_keys_) {
+      set_aside_keys_.emplace();
+      VARVE_TRY(jss::read_set_aside(*place_.directory, [&](std::string_view line) {
+        remember(line);
+        return Result<void>();
+      }));
+    }
+    std::string lines;
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+      std::string line(messages[at]);
+      std::ranges::replace(line, '\n', ' ');
+      if (remember(line)) {
+        lines.append(line).push_back('\n');
+        saved.push_back(at);
+      }
+    }
+    if (saved.empty()) {
+      return {};
+    }
+    VARVE_ASSIGN(const std::string segment, last_segment());
+    return jss::append_set_aside(*place_.directory, lines, segment);
+  };
+  VARVE_TRY(guarded(save));
+  return saved;
+}
+
+Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
+  return guarded([&]() -> Result<void> {
+    VARVE_TRY(sync());
+    VARVE_ASSIGN(const std::string segment, last_segment());
+    return jss::record_gap(*place_.directory, gap, segment);
   });
 }
 
 Result<void> RecordedArchive::maintain() {
-  return guarded([this] { return do_due_work(); });
+  return guarded([this] { return writer_ ? do_due_work() : Result<void>(); });
 }
 
 Result<void> RecordedArchive::close() {
   return guarded([this]() -> Result<void> {
     VARVE_TRY(sync());
     VARVE_TRY(do_due_work());
-    return writer_->close();
+    return std::exchange(writer_, nullptr)->close();
   });
 }
 
+// A run that is refused at once changes nothing, but one whose sources are down is maintained.
+bool RecordedArchive::may_maintain() const {
+  return counters_.recorded != 0 || counters_.state == RecordState::live || counters_.retries != 0;
+}
+
 Result<void> RecordedArchive::do_due_work() {
-  if (unsynced_since_ && Clock::now() - *unsynced_since_ >= k_sync_delay) {
+  const std::int64_t steady_us = world_.steady_us();
+  if (unsynced_since_us_ && steady_us - *unsynced_since_us_ >= k_sync_delay_us) {
     VARVE_TRY(sync());
   }
   if (const std::size_t sealed = writer_->sealed_segments().size(); sealed != sealed_by_writer_) {
     counters_.segments_sealed += sealed - std::exchange(sealed_by_writer_, sealed);
-    active_since_us_ = environment_.now_us();
-    retention_due_ = {};
+    active_since_us_ = steady_us;
+    retention_due_us_ = 0;
   }
-  // Only a run that has reached its source seals or removes, so a refused one changes nothing.
-  if (counters_.recorded == 0 && counters_.state != RecordState::live) {
+  if (!may_maintain()) {
     return {};
   }
-  if (active_since_us_ && environment_.now_us() - *active_since_us_ >= seal_age_.count()) {
+  if (active_since_us_ && steady_us - *active_since_us_ >= seal_age_us_) {
     VARVE_TRY(seal());
   }
-  if ((options_.keep.age || options_.keep.bytes) && Clock::now() >= retention_due_) {
+  if (!options_.keep.empty() && steady_us >= retention_due_us_) {
     remove_expired();
   }
   return {};
 }
 
 Result<void> RecordedArchive::sync() {
-  VARVE_TRY(writer_->sync());
-  unsynced_since_.reset();
-  counters_.durable = counters_.recorded.load();
+  if (unsynced_since_us_) {
+    VARVE_TRY(writer_->sync());
+    unsynced_since_us_.reset();
+    counters_.durable = counters_.recorded.load();
+    counters_.disk_full = 0;
+  }
   return {};
 }
 
@@ -249,7 +337,7 @@ Result<void> RecordedArchive::seal() {
   request.threads = options_.threads;
   request.options[jss::k_merge_blocks_option] = "active";
   VARVE_ASSIGN(const WriteReport report,
-               retry_while_locked([&] { return jss::seal_store(files_, path_, request); }));
+               retry_while_locked([&] { return jss::seal_store(world_.files, path_, request); }));
   counters_.segments_sealed += report.actions.empty() ? 0 : 1;
   VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
   VARVE_ASSIGN(const bool active, jss::last_is_active(*place_.directory, segments));
@@ -263,44 +351,119 @@ Result<void> RecordedArchive::seal() {
     return fail(ErrorCode::locked, "locked", "another writer changed the archive", path_);
   }
   active_since_us_.reset();
-  retention_due_ = {};
+  retention_due_us_ = 0;
   return {};
 }
 
-// A segment that cannot be removed is no reason to stop recording.
-void RecordedArchive::remove_expired() {
-  retention_due_ = Clock::now() + std::min(k_retention_interval, seal_age_);
-  const auto removed = apply_retention(*place_.directory, options_.keep, environment_.now_us());
-  counters_.segments_removed += removed.value_or(0);
-  const std::string problem = removed ? std::string() : removed.error().text();
-  if (std::exchange(retention_problem_, problem) != problem && !removed) {
-    options_.notify("warning: retention failed: " + problem);
+// Retention or a compaction that fails is no reason to stop recording.
+void RecordedArchive::report_problem(std::string& last, const char* work, const Error* error) {
+  const std::string problem = error == nullptr ? std::string() : error->text();
+  counters_.maintenance_failures += error == nullptr ? 0 : 1;
+  if (std::exchange(last, problem) != problem && error != nullptr) {
+    options_.notify(fmt::format("warning: {} failed: {}", work, problem));
   }
 }
 
-Result<RecordNote> RecordedArchive::note() {
-  const std::lock_guard lock(mutex_);
-  return read_record_note(*place_.directory);
+std::uint64_t RecordedArchive::remove_expired() {
+  const std::int64_t steady_us = world_.steady_us();
+  retention_due_us_ = steady_us + std::min(k_retention_interval_us, seal_age_us_);
+  const std::int64_t local_us = world_.environment.now_us();
+  const std::int64_t now_us = clock_.now_us(local_us, steady_us);
+  const bool is_off = options_.keep.age && counters_.state == RecordState::live &&
+                      std::abs(local_us - now_us) > RetentionClock::k_tolerance_us;
+  if (!std::exchange(clock_is_off_, is_off) && is_off) {
+    options_.notify(fmt::format(
+        "warning: this machine's clock is {} h {} the source and the archive; --keep ignores it",
+        std::abs(local_us - now_us) / in_us(std::chrono::hours(1)),
+        local_us > now_us ? "ahead of" : "behind"));
+  }
+  const auto removed = apply_retention(*place_.directory, options_.keep, now_us);
+  counters_.segments_removed += removed.value_or(0);
+  report_problem(retention_problem_, "retention", removed ? nullptr : &removed.error());
+  return removed.value_or(0);
 }
 
-Result<void> RecordedArchive::set_note(const RecordNote& note) {
+void RecordedArchive::compact_if_due() {
+  const std::int64_t steady_us = world_.steady_us();
+  if (!options_.compact_every || steady_us < compaction_due_us_ || !may_maintain() || failed_) {
+    return;
+  }
+  const Result<void> done = compact();
+  // After a failure the deletions of this period get further chances.
+  constexpr int k_retries_per_period = 8;
+  compaction_due_us_ =
+      steady_us + options_.compact_every->count() / (done ? 1 : k_retries_per_period);
+  counters_.compactions += done ? 1 : 0;
+  report_problem(compaction_problem_, "compaction", done ? nullptr : &done.error());
+}
+
+Result<void> RecordedArchive::compact() {
+  VARVE_TRY(guarded([this]() -> Result<void> {
+    if (!writer_) {
+      return {};
+    }
+    // The torn tails that recovery saved hold records too. Their events were fetched again.
+    VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
+    for (const jss::NumberedSegment& segment : segments) {
+      (void)remove_saved_tails(*place_.directory, segment.name);
+    }
+    return active_since_us_ ? seal() : Result<void>();
+  }));
+  VARVE_TRY(jss::compact(world_.files, path_,
+                         {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
+  VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
+  return {};
+}
+
+Result<jss::RecordNote> RecordedArchive::note() {
+  const std::lock_guard lock(mutex_);
+  return jss::read_record_note(*place_.directory);
+}
+
+Result<void> RecordedArchive::set_note(const jss::RecordNote& note) {
   return guarded([&]() -> Result<void> {
+    VARVE_TRY(sync());
     VARVE_ASSIGN(const std::string segment, last_segment());
-    return write_record_note(*place_.directory, note, segment);
+    return jss::write_record_note(*place_.directory, note, segment);
   });
+}
+
+Result<void> RecordedArchive::scan(const Predicate& predicate, std::uint64_t limit, bool reverse,
+                                   const std::function<void(const jss::Event&)>& visit) {
+  ScanRequest request;
+  request.predicate = predicate;
+  request.limit = limit;
+  request.reverse = reverse;
+  request.threads = 1;
+  VARVE_TRY(guarded([this] { return sync(); }));
+  // The lock keeps retention away. A read that a compaction disturbs is no failure of the archive.
+  const std::lock_guard lock(mutex_);
+  VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));
+  FindingList ignored(0);
+  return jss::scan_events(*view, std::move(request), ignored,
+                          [&](std::span<const jss::Event> events) -> Result<bool> {
+                            std::ranges::for_each(events, std::cref(visit));
+                            return true;
+                          });
 }
 
 Result<std::vector<RowMark>> RecordedArchive::marks(const Predicate& predicate, std::uint64_t limit,
                                                     bool reverse) {
   std::vector<RowMark> found;
-  const auto scan = [&]() -> Result<void> {
-    VARVE_TRY(sync());
-    VARVE_ASSIGN(const auto view, jss::format().open(files_, path_, {}));
-    VARVE_ASSIGN(found, scan_marks(*view, predicate, limit, reverse));
-    return {};
-  };
-  VARVE_TRY(guarded(scan));
+  VARVE_TRY(scan(predicate, limit, reverse,
+                 [&](const jss::Event& event) { found.push_back(RowMark::of(event)); }));
   return found;
+}
+
+void RecordedArchive::saw_server_time(std::int64_t time_us) {
+  const std::lock_guard lock(mutex_);
+  clock_.saw_server_time(time_us, world_.environment.now_us(), world_.steady_us());
+}
+
+std::int64_t RecordedArchive::latest_plausible_us() {
+  const std::lock_guard lock(mutex_);
+  const std::int64_t local_us = world_.environment.now_us();
+  return std::max(local_us, clock_.now_us(local_us, world_.steady_us())) + options_.rewind.count();
 }
 
 }  // namespace varve::serve

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "remote/remote_view.hpp"
+#include "remote/remote_extent.hpp"
 
 namespace varve::serve {
 
@@ -41,13 +41,13 @@ class SourceFindings final : public FindingSink {
 
 }  // namespace
 
-Result<SourceArchive> SourceArchive::open(const RemoteAddress& server,
+Result<SourceArchive> SourceArchive::open(RecordWorld& world, const RemoteAddress& server,
                                           const RemoteOptions& options) {
-  VARVE_ASSIGN(const auto remote, RemoteArchive::connect(server, options));
-  VARVE_ASSIGN(const auto listed, remote->list());
+  VARVE_ASSIGN(const auto listed, world.list_segments(server, options));
   SourceArchive out;
-  out.url_ = server.archive_url();
-  out.options_ = options;
+  out.world_ = &world;
+  out.server_ = &server;
+  out.options_ = &options;
   bool hole = false;
   for (std::size_t at = 0; at < listed.size(); ++at) {
     const RemoteSegment& segment = listed[at];
@@ -67,7 +67,7 @@ Result<SourceArchive> SourceArchive::open(const RemoteAddress& server,
 
 Result<StoreView*> SourceArchive::view() {
   if (!view_) {
-    VARVE_ASSIGN(view_, open_remote(url_, {}, options_));
+    VARVE_ASSIGN(view_, world_->open_archive(*server_, *options_));
   }
   return view_.get();
 }
@@ -77,10 +77,16 @@ std::optional<SourceArchive::Run> SourceArchive::run_after(std::uint64_t seq) co
   return run == runs_.end() ? std::nullopt : std::optional(*run);
 }
 
-bool SourceArchive::has_rows_since(std::int64_t time_us) const {
-  return std::ranges::any_of(segments_, [&](const RemoteSegment& segment) {
-    return segment.bounds.max_witnessed_at >= time_us;
-  });
+std::optional<std::uint64_t> SourceArchive::segment_of(std::uint64_t seq) const {
+  const auto segment = std::ranges::partition_point(
+      segments_, [&](const RemoteSegment& one) { return one.bounds.max_seq < seq; });
+  return segment == segments_.end() ? std::nullopt : std::optional(segment->index);
+}
+
+Result<std::optional<model::Gap>> SourceArchive::removed_after(std::uint64_t seq) const {
+  VARVE_ASSIGN(const auto listed, world_->list_segments(*server_, *options_));
+  const model::Continuity answer = model::check_cursor({.last = seq}, listed_extent(listed));
+  return answer.kind == model::Continuity::Kind::missing ? std::optional(answer.gap) : std::nullopt;
 }
 
 Result<std::optional<std::uint64_t>> SourceArchive::seq_at(std::int64_t time_us) {
@@ -114,18 +120,19 @@ Result<std::optional<RowMark>> SourceArchive::row_near(std::uint64_t seq) {
   return marks.empty() ? std::nullopt : std::optional(marks.front());
 }
 
-Result<void> SourceArchive::read(const Predicate& predicate, const EventVisitor& visit,
+Result<void> SourceArchive::read(const Predicate& predicate, const jss::EventVisitor& visit,
                                  const std::function<void(const Error&)>& skipped) {
   VARVE_ASSIGN(StoreView* const source, view());
   ScanRequest request;
   request.predicate = predicate;
   request.strict = !skipped;
   request.threads = 2;
-  SourceFindings findings(url_, skipped);
-  VARVE_TRY(
-      scan_events(*source, std::move(request), findings, [&](std::span<const jss::Event> events) {
-        return findings.error ? Result<bool>(false) : visit(events);
-      }));
+  const std::string url = server_->archive_url();
+  SourceFindings findings(url, skipped);
+  VARVE_TRY(jss::scan_events(*source, std::move(request), findings,
+                             [&](std::span<const jss::Event> events) {
+                               return findings.error ? Result<bool>(false) : visit(events);
+                             }));
   return findings.error ? Result<void>(std::unexpected(*findings.error)) : Result<void>();
 }
 

@@ -6,6 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "model/cursor.hpp"
+#include "remote/record/record_world.hpp"
 #include "remote/record/row_mark.hpp"
 #include "remote/remote_archive.hpp"
 
@@ -20,14 +22,21 @@ class SourceArchive {
     bool after_hole = false;  // segments are missing between the previous run and this one
   };
 
-  static Result<SourceArchive> open(const RemoteAddress& server, const RemoteOptions& options);
+  // The arguments outlive the object.
+  static Result<SourceArchive> open(RecordWorld& world, const RemoteAddress& server,
+                                    const RemoteOptions& options);
 
   // Whether no sealed segment has ever had rows. first_seq() is 0 then.
   bool empty() const { return segments_.empty(); }
   std::uint64_t first_seq() const { return empty() ? 0 : segments_.front().bounds.min_seq; }
+  std::uint64_t last_seq() const { return empty() ? 0 : runs_.back().last_seq; }
+  std::int64_t first_time_us() const { return segments_.front().bounds.min_witnessed_at; }
+  // The number of the first segment that ends at or after `seq`.
+  std::optional<std::uint64_t> segment_of(std::uint64_t seq) const;
+  // The records after `seq` that have been removed from the archive's start by now, if any.
+  Result<std::optional<model::Gap>> removed_after(std::uint64_t seq) const;
   // The first run that ends after `seq`.
   std::optional<Run> run_after(std::uint64_t seq) const;
-  bool has_rows_since(std::int64_t time_us) const;
 
   // The seq of the first row that was witnessed at or after the time; nullopt if none is sealed.
   Result<std::optional<std::uint64_t>> seq_at(std::int64_t time_us);
@@ -36,14 +45,15 @@ class SourceArchive {
 
   // Visits the matching rows in order. A block that cannot be fetched ends the scan with its error.
   // So does a damaged one, unless `skipped` is set; it is then told of the damage.
-  Result<void> read(const Predicate& predicate, const EventVisitor& visit,
+  Result<void> read(const Predicate& predicate, const jss::EventVisitor& visit,
                     const std::function<void(const Error&)>& skipped = {});
 
  private:
   Result<StoreView*> view();
 
-  std::string url_;
-  RemoteOptions options_;
+  RecordWorld* world_ = nullptr;
+  const RemoteAddress* server_ = nullptr;
+  const RemoteOptions* options_ = nullptr;
   std::vector<RemoteSegment> segments_;  // those with bounds
   std::vector<Run> runs_;
   std::unique_ptr<StoreView> view_;  // opened on first use

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
-#include "remote/remote_scan.hpp"
 
 namespace varve::serve {
 
@@ -14,10 +13,8 @@ namespace {
 constexpr std::size_t k_max_frame_dictionary_bytes = std::size_t{16} << 20;
 constexpr std::chrono::milliseconds k_receive_wait{50};
 
-jss::SnapshotRequest stream_filter(const std::vector<FilterTerm>& terms) {
-  Predicate predicate;
-  predicate.terms = terms;
-  return plan_request_of(predicate).value_or(jss::SnapshotRequest());
+bool is_too_old(const UpgradeFailure& failure) {
+  return failure.status / 100 == 4 && failure.body.contains(k_cursor_too_old);
 }
 
 }  // namespace
@@ -32,19 +29,20 @@ bool is_transient(const Error& error) {
          reason != "certificate";
 }
 
-Subscriber::Subscriber(StreamAddress address, const RemoteOptions& remote,
+Subscriber::Subscriber(RecordWorld& world, StreamAddress address, RemoteOptions remote,
                        const RecordOptions& options)
-    : address_(std::move(address)),
-      remote_(remote),
+    : world_(world),
+      address_(std::move(address)),
+      remote_(std::move(remote)),
       options_(options),
-      filter_(stream_filter(options.filters)),
       wants_dictionary_(options.compress && options.dictionary_file.empty()) {}
 
-Result<void> Subscriber::load_dictionary(io::FileSystem& files) {
+Result<void> Subscriber::load_dictionary() {
   if (options_.dictionary_file.empty()) {
     return {};
   }
-  VARVE_ASSIGN(const auto file, files.open_file(options_.dictionary_file, io::OpenMode::read));
+  VARVE_ASSIGN(const auto file,
+               world_.files.open_file(options_.dictionary_file, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   if (identity.size_bytes <= k_max_frame_dictionary_bytes) {
     base::Bytes bytes(identity.size_bytes);
@@ -75,34 +73,48 @@ Result<void> Subscriber::fetch_dictionary() {
   return {};
 }
 
-Result<std::unique_ptr<WebSocketClient>> Subscriber::connect(std::optional<std::uint64_t> cursor) {
+void Subscriber::stop_compressing() {
+  options_.notify("warning: a message cannot be decompressed; continuing uncompressed");
+  dictionary_.reset();
+  wants_dictionary_ = false;
+}
+
+Flow<std::unique_ptr<MessageStream>> Subscriber::connect(const FeedFilter& filter,
+                                                         std::optional<std::uint64_t> cursor) {
+  jss::SnapshotRequest request = filter.request();
+  if (request.dids.size() >= refused_dids_) {
+    request.dids.clear();
+  }
+  const bool was_legacy = address_.legacy;
   for (;;) {
     const bool fetches = wants_dictionary_;
-    VARVE_TRY(fetches ? fetch_dictionary() : Result<void>());
-    auto socket = WebSocketClient::connect(
+    if (fetches) {
+      VARVE_TRY(fetch_dictionary());
+    }
+    auto stream = world_.connect(
         address_.server,
-        address_.request(filter_, cursor, dictionary_ ? dictionary_->id() : 0, options_.silence),
+        address_.request(request, cursor, dictionary_ ? dictionary_->id() : 0, options_.silence),
         remote_);
-    if (socket) {
+    if (stream) {
       has_connected_ = true;
-      return *std::move(socket);
+      return *std::move(stream);
     }
-    UpgradeFailure& failure = socket.error();
-    if (failure.status / 100 == 4 && failure.body.contains(k_cursor_too_old)) {
-      failure.error.reason = k_cursor_too_old;
-      return std::unexpected(std::move(failure.error));
+    UpgradeFailure& failure = stream.error();
+    if (is_too_old(failure)) {
+      return turn(Cause::too_old, std::move(failure.error));
     }
-    if (!adapt(failure, fetches)) {
-      return std::unexpected(std::move(failure.error));
+    if (!adapt(failure, fetches, request)) {
+      address_.legacy = was_legacy;  // a proxy may have answered for a server that has v2
+      return turn(Cause::lost, std::move(failure.error));
     }
   }
 }
 
-bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh) {
+bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh,
+                       jss::SnapshotRequest& filter) {
   const int status = failure.status;
   if ((status == 404 || status == 405 || status == 501) && !address_.version_given &&
       !address_.legacy && !has_connected_) {
-    options_.notify("the server has no v2 stream; trying /subscribe");
     address_.legacy = true;
     wants_dictionary_ = options_.compress && options_.dictionary_file.empty();
     return true;
@@ -115,16 +127,16 @@ bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh) 
     }
     return true;
   }
-  if ((status == 400 || status == 414 || status == 431) && filter_.dids.size() > 1) {
+  if ((status == 400 || status == 414 || status == 431) && filter.dids.size() > 1) {
     options_.notify("warning: the server refused the list of DIDs; filtering them locally");
-    filter_.dids.clear();
+    refused_dids_ = std::exchange(filter.dids, {}).size();
     return true;
   }
   return false;
 }
 
-Result<void> Subscriber::read(WebSocketClient& socket,
-                              const std::function<Result<bool>(StreamChunk&)>& consume) const {
+Turn Subscriber::read(MessageStream& stream,
+                      const std::function<Flow<>(StreamChunk&)>& consume) const {
   using Item = std::unique_ptr<StreamChunk>;
   const unsigned threads = base::thread_count(options_.threads);
   std::deque<ChunkDecoder> decoders;
@@ -134,7 +146,7 @@ Result<void> Subscriber::read(WebSocketClient& socket,
   std::vector<Item> idle;
   std::size_t waiting = 0;  // messages that were received and not yet consumed
   Result<void> received;
-  Result<bool> consumed = true;
+  Flow<> consumed;
   base::run_ordered_pipeline<Item>(
       threads, 2 * threads,
       [&]() -> std::optional<Item> {
@@ -146,7 +158,7 @@ Result<void> Subscriber::read(WebSocketClient& socket,
         }
         Item chunk = std::move(idle.back());
         idle.pop_back();
-        received = socket.receive(chunk->messages,
+        received = stream.receive(chunk->messages,
                                   waiting == 0 ? k_receive_wait : std::chrono::milliseconds(0));
         waiting += chunk->messages.entries.size();
         return chunk;
@@ -157,26 +169,39 @@ Result<void> Subscriber::read(WebSocketClient& socket,
         consumed = consume(*chunk);
         chunk->clear();
         idle.push_back(std::move(chunk));
-        return consumed.value_or(false);
+        return consumed.has_value();
       });
-  VARVE_ASSIGN(const bool wants_more, std::move(consumed));
-  return wants_more ? received : Result<void>();
+  if (!consumed) {
+    return std::move(consumed).error();
+  }
+  received.error().path = address_.server.archive_url();
+  return std::move(received).error();
 }
 
-std::optional<RowMark> Subscriber::oldest_event() const {
-  const auto socket = WebSocketClient::connect(
-      address_.server, address_.request({}, 1, 0, options_.silence), remote_);
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
-  std::optional<RowMark> mark;
-  if (socket) {
-    (void)read(**socket, [&](StreamChunk& chunk) -> Result<bool> {
-      if (!chunk.rows.empty()) {
-        mark = RowMark::of(jss::event_at(chunk.rows.columns(), 0));
-      }
-      return !mark && std::chrono::steady_clock::now() < deadline;
-    });
+Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64_t> cursor,
+                                                       std::int64_t wait_us) const {
+  const auto stream =
+      world_.connect(address_.server, address_.request({}, cursor, 0, options_.silence), remote_);
+  if (!stream) {
+    if (is_too_old(stream.error())) {
+      return std::nullopt;
+    }
+    return std::unexpected(stream.error().error);
   }
-  return mark && mark->seq != 0 ? mark : std::nullopt;
+  const std::int64_t deadline_us = world_.steady_us() + wait_us;
+  std::optional<RowMark> mark;
+  Turn end = read(**stream, [&](StreamChunk& chunk) -> Flow<> {
+    if (!chunk.rows.empty()) {
+      mark = RowMark::of(jss::event_at(chunk.rows.columns(), 0));
+    } else if (remote_.interrupted()) {
+      return fail(ErrorCode::io, "interrupted", "interrupted");
+    }
+    return mark || world_.steady_us() >= deadline_us ? turn(Cause::ready) : Flow<>();
+  });
+  if (end.cause != Cause::ready) {
+    return std::unexpected(std::move(end.error));
+  }
+  return mark;
 }
 
 }  // namespace varve::serve

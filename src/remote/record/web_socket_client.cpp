@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::serve {
@@ -20,6 +21,7 @@ namespace {
 
 constexpr std::size_t k_socket_read_bytes = std::size_t{256} << 10;
 constexpr std::size_t k_max_upgrade_reply_bytes = std::size_t{64} << 10;
+constexpr std::size_t k_kept_of_cut_message = 4096;  // enough to identify the event
 constexpr std::size_t k_max_control_bytes = 125;
 constexpr std::chrono::milliseconds k_upgrade_poll{100};
 constexpr std::chrono::milliseconds k_refusal_body_wait{2'000};
@@ -208,6 +210,9 @@ std::expected<std::unique_ptr<WebSocketClient>, UpgradeFailure> WebSocketClient:
   }
   std::unique_ptr<WebSocketClient> client(
       new WebSocketClient(*std::move(socket), std::move(answer->body), request.silence));
+  if (const auto date = base::parse_calendar_time(answer->text_of("Date"))) {
+    client->server_time_us = date->microseconds;
+  }
   const wslay_frame_callbacks callbacks{Callbacks::send, Callbacks::receive, Callbacks::mask};
   if (wslay_frame_context_init(&client->frames_, &callbacks, client.get()) != 0) {
     client->open_ = false;
@@ -273,10 +278,9 @@ Result<void> WebSocketClient::take_frames(SocketMessages& out) {
                  : frame.opcode > WSLAY_BINARY_FRAME || (begins && continues != in_message_))) {
       return socket_fault("the server sent an invalid WebSocket frame");
     }
-    if (begins && !control && frame.payload_length > k_max_stream_message_bytes - message_.size()) {
-      return fail(ErrorCode::limit, "limit", "the server sent a message of more than 32 MiB");
-    }
-    const std::string_view piece(reinterpret_cast<const char*>(frame.data), frame.data_length);
+    cut_ = cut_ || (begins && !control &&
+                    frame.payload_length > k_max_stream_message_bytes - message_.size());
+    std::string_view piece(reinterpret_cast<const char*>(frame.data), frame.data_length);
     frame_received_ += piece.size();
     const bool ends = frame_received_ == frame.payload_length;
     frame_received_ = ends ? 0 : frame_received_;
@@ -286,12 +290,17 @@ Result<void> WebSocketClient::take_frames(SocketMessages& out) {
       continue;
     }
     binary_ = continues ? binary_ : frame.opcode == WSLAY_BINARY_FRAME;
+    if (cut_) {
+      message_.resize(std::min(message_.size(), k_kept_of_cut_message));
+      piece = piece.substr(0, k_kept_of_cut_message - message_.size());
+    }
     if (!ends || frame.fin == 0) {
       message_ += piece;
       in_message_ = in_message_ || ends;
       continue;
     }
-    out.entries.push_back({out.bytes.size(), message_.size() + piece.size(), binary_});
+    out.entries.push_back(
+        {out.bytes.size(), message_.size() + piece.size(), binary_, std::exchange(cut_, false)});
     out.bytes.append(message_).append(piece);
     message_.clear();
     in_message_ = false;

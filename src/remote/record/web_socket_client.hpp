@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,7 @@ struct SocketMessages {
     std::size_t offset = 0;
     std::size_t size = 0;
     bool binary = false;
+    bool cut = false;  // only the start of a message above k_max_stream_message_bytes
   };
   std::string bytes;
   std::vector<Entry> entries;
@@ -36,8 +38,18 @@ struct UpgradeFailure {
   std::string body = {};
 };
 
-// Not thread-safe.
-class WebSocketClient {
+// One connection to a stream. Not thread-safe.
+class MessageStream {
+ public:
+  virtual ~MessageStream() = default;
+  // Appends the messages that have arrived, and waits up to `wait` if there are none. After an
+  // error `out` holds the messages that preceded it.
+  virtual Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) = 0;
+
+  std::optional<std::int64_t> server_time_us;  // at connecting, if the server stated it
+};
+
+class WebSocketClient final : public MessageStream {
  public:
   struct Request {
     std::string target;       // path and query, encoded
@@ -51,15 +63,12 @@ class WebSocketClient {
   WebSocketClient(const WebSocketClient&) = delete;
   WebSocketClient& operator=(const WebSocketClient&) = delete;
   // Sends a closing frame if the connection is still open.
-  ~WebSocketClient();
+  ~WebSocketClient() override;
 
-  // Appends the messages that have arrived, up to about 512 KiB, and waits up to `wait` if there
-  // are none. Answers pings and pings a quiet server. After an error `out` holds the messages that
-  // preceded it.
+  // Takes up to about 512 KiB. Answers pings and pings a quiet server.
   //
-  // Errors: io if the connection ended, broke the protocol or was silent for Request::silence;
-  // limit for a message above k_max_stream_message_bytes.
-  Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait);
+  // Errors: io if the connection ended, broke the protocol or was silent for Request::silence.
+  Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) override;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -85,6 +94,7 @@ class WebSocketClient {
   std::string message_;               // the parts of an incomplete message
   bool in_message_ = false;
   bool binary_ = false;
+  bool cut_ = false;
   Clock::time_point heard_at_ = Clock::now();
   Clock::time_point pinged_at_ = heard_at_;
 };

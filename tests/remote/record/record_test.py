@@ -311,18 +311,17 @@ class FromMock(RecordTest):
         mock = self.mock(self.unnumbered[:30], self.unnumbered[20:], paths=["/subscribe"])
         self.record(mock.url, "--limit", 30)
         self.assertEqual(self.record(mock.url, "--limit", 20)["gaps"], 0)
-        self.assertEqual(mock.peers[1].cursor, START_US + 30_000)
+        self.assertEqual(mock.peers[-1].cursor, START_US + 30_000 - 60_000_000)
         self.assertEqual(rows(self.copy), rows(self.source))
 
     def test_refuses_another_legacy_server(self):
         self.record(stream_url(self.mock(self.unnumbered[:30]), "/subscribe"), "--limit", 30)
         self.record(stream_url(self.mock(self.unnumbered[31:]), "/subscribe"), code=73)
 
-    def test_warns_when_a_legacy_stream_skips_events(self):
-        mock = self.mock(self.v1[:10], self.v1[30:])
-        report = self.record(stream_url(mock, "/subscribe"), "--limit", 30)
-        self.assertEqual(report["gaps"], 1)
-        self.assertIn("events may be missing", report["log"])
+    def test_stops_when_a_legacy_stream_skips_events_unless_allowed(self):
+        url = stream_url(self.mock(self.v1[:10], self.v1[30:]), "/subscribe")
+        self.assertIn("seq 11 to 30 are missing", self.record(url, code=66)["log"])
+        self.assertEqual(self.record(url, "--allow-gap", "--limit", 20)["gaps"], 1)
 
     def test_stops_at_an_old_cursor_without_an_archive_unless_allowed(self):
         def later(peer):
@@ -347,9 +346,9 @@ class FromMock(RecordTest):
         self.assertIn('"cid": does not match', report["log"])
         self.assertIn('unknown key "novel"', report["log"])
 
-    def test_stops_when_no_message_is_an_event(self):
-        report = self.record(self.mock(["{}"] * 200).url, code=3)
-        self.assertIn("100 events in a row", report["log"])
+    def test_continues_after_any_number_of_messages_that_are_no_events(self):
+        lines = [f'{{"n":{n % 150}}}' for n in range(200)] + self.v2
+        self.assertEqual(self.record(self.mock(lines).url, "--limit", 50, code=2)["rejected"], 150)
 
     def test_joins_fragments_and_answers_pings(self):
         pongs = []
@@ -430,13 +429,11 @@ class FromMock(RecordTest):
         self.assertEqual(set(tunnel.requests), {f"CONNECT 127.0.0.1:{mock.port} HTTP/1.1"})
         self.assertEqual(rows(self.copy), rows(self.source))
 
-    def test_refuses_an_oversized_message(self):
-        def oversized(peer):
-            peer.accept(self.v2[:1])
-            peer.client.sendall(b"\x81\x7f" + (1 << 40).to_bytes(8, "big") + b"{")
-
-        self.assertIn("32 MiB", self.record(self.mock(oversized).url, code=3)["log"])
-        self.assertEqual(last_seq(self.copy), 1)
+    def test_sets_the_start_of_an_oversized_message_aside(self):
+        lines = [self.v2[0], self.v2[1] + " " * (33 << 20), self.v2[2]]
+        self.assertIn("32 MiB", self.record(self.mock(lines).url, "--limit", 2, code=2)["log"])
+        self.assertEqual((self.copy / "varve-record-rejected.jsonl").stat().st_size, 4097)
+        self.assertEqual(last_seq(self.copy), 3)
 
     def test_filters_locally_when_the_request_is_too_long(self):
         mock = self.mock(lambda peer: peer.refuse(414, "TooLong"), self.v2)

@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "remote/record/record_states.hpp"
 #include "remote/record/retention.hpp"
 #include "tests/jss/crash_support.hpp"
 
@@ -44,7 +45,8 @@ TEST(RecordRetention, StopsAtALockedSegmentAndAtTheNewestOne) {
   EXPECT_EQ(retain(files, {{}, 1}).value(), 1U);
   held.reset();
   EXPECT_EQ(retain(files, {{}, 1}).value(), 2U);
-  EXPECT_THAT(files.paths(k_recorded_path), testing::ElementsAre("seg_0000000003.jss"));
+  EXPECT_THAT(files.paths(k_recorded_path),
+              testing::ElementsAre("seg_0000000003.jss", "varve-retention.json"));
 }
 
 TEST(RecordRetention, DoesNotTrustTheTimeInADamagedHeader) {
@@ -57,6 +59,74 @@ TEST(RecordRetention, DoesNotTrustTheTimeInADamagedHeader) {
   EXPECT_EQ(files.paths(k_recorded_path).size(), 4U);
 }
 
+TEST(RecordRetention, OneFutureTimestampDoesNotStopIt) {
+  for (const std::int64_t lie_us : {std::int64_t{100}, std::int64_t{400'000'000'000'000}}) {
+    io::SimulatedFileSystem files;
+    ASSERT_TRUE(jss::Writer::create(files, k_recorded_path));
+    const auto writer = jss::Writer::open(files, k_recorded_path, {.threads = 1}).value();
+    for (std::uint64_t seq = 1; seq <= 16; ++seq) {
+      const jss::test::Row row = jss::test::crash_row(seq);
+      jss::Event event = row.event();
+      event.witnessed_at += seq == 2 ? lie_us : 0;
+      ASSERT_TRUE(writer->append(event) && (seq % 4 != 0 || writer->seal()));
+    }
+    EXPECT_EQ(retain(files, {std::chrono::microseconds(9), {}}).value(), 0U);
+    EXPECT_EQ(retain(files, {std::chrono::microseconds(7), {}}).value(), 2U);
+  }
+}
+
+TEST(RecordRetention, NoSingleClockMovesThePresent) {
+  constexpr std::int64_t k_year = std::int64_t{365} * 86'400'000'000;
+  constexpr std::int64_t k_now = k_recorded_time;
+  for (const std::int64_t jump : {k_year, -k_year}) {
+    RetentionClock running(k_now, 0);
+    running.saw_row(k_now, 0);
+    EXPECT_EQ(running.now_us(k_now + 5 + jump, 5), k_now + 5) << "the local clock jumps";
+    running.saw_row(k_now + jump, 6);
+    EXPECT_EQ(running.now_us(k_now + 7, 7), k_now + 7) << "a row's time lies";
+    RetentionClock restarted(k_now, 0);
+    restarted.saw_server_time(k_now, k_now + jump, 0);
+    EXPECT_EQ(restarted.now_us(k_now + jump, 0), k_now) << "it starts with a wrong clock";
+  }
+  RetentionClock twice(k_now + k_year, 0);
+  twice.saw_server_time(k_now, k_now + k_year, 0);
+  EXPECT_EQ(twice.now_us(k_now + k_year, 0), k_now) << "the wrong clock has dated the files";
+  RetentionClock quiet(k_now, 0);
+  quiet.saw_row(k_now, 0);
+  EXPECT_EQ(quiet.now_us(k_now + k_year, k_year), k_now + k_year) << "time passes without rows";
+}
+
+TEST(RecordStates, EachCauseHasOneTransitionAndEachStepCanEnd) {
+  for (const Transition& one : k_record_transitions) {
+    const auto same = [&](const Transition& other) {
+      return one.cause == other.cause && (!one.from || !other.from || one.from == other.from);
+    };
+    EXPECT_EQ(std::ranges::count_if(k_record_transitions, same), 1);
+    EXPECT_EQ(next_step(one.to, Cause::finished), RecordStep::stopped);
+    EXPECT_TRUE(one.to != RecordStep::failed || one.cause == Cause::fatal);
+  }
+}
+
+TEST(RecordNotes, ForgetWhatTheySayAboutRowsThatACrashLost) {
+  jss::RecordNote note;
+  note.source = "b";
+  note.ranges = {{1, "a"}, {10, "b"}};
+  note.exact_from_seq = 12;
+  io::SimulatedFileSystem files;
+  make_four_segments(files);
+  const auto directory = files.open_directory(k_recorded_path).value();
+  ASSERT_TRUE(jss::write_record_note(*directory, note, "seg_0000000000.jss"));
+  const auto fitted = [&](std::uint64_t last_seq) {
+    jss::RecordNote read = jss::read_record_note(*directory).value();
+    read.fit_to(last_seq);
+    return read;
+  };
+  EXPECT_EQ(fitted(12), note);
+  EXPECT_EQ(fitted(11).exact_from_seq, std::nullopt);
+  EXPECT_EQ(fitted(11).source, "b");
+  EXPECT_EQ(fitted(9).source, "a");
+}
+
 // A run that writes its note, appends rows 17 and 18, seals by age and removes the old segments.
 void record_and_expire(io::SimulatedFileSystem& files, varve::test::Promises& promises) {
   RecordOptions options;
@@ -66,9 +136,9 @@ void record_and_expire(io::SimulatedFileSystem& files, varve::test::Promises& pr
   options.seal_bytes = 1 << 20;
   options.notify = [](const std::string&) {};
   RecordCounters counters;
-  const auto archive =
-      RecordedArchive::open(files, io::system_environment(), k_recorded_path, options, counters);
-  if (!archive || !(*archive)->set_note({"http://127.0.0.1", "", true, {}})) {
+  RecordWorld world(files, io::system_environment());
+  const auto archive = RecordedArchive::open(world, k_recorded_path, options, counters);
+  if (!archive || !(*archive)->resume() || !(*archive)->set_note({})) {
     return;
   }
   for (std::uint64_t seq = counters.last_seq + 1; seq <= 18; ++seq) {

@@ -258,6 +258,9 @@ class Peer:
             b"sec-websocket-accept: " + base64.b64encode(hashlib.sha1(key.encode()).digest())
             + b"\r\n\r\n" + b"".join(map(frame, lines)))
 
+    def send(self, lines):
+        self.client.sendall(b"".join(map(frame, lines)))
+
     def receive(self):
         """The opcode and payload of the client's next frame, or None at the end."""
         head = self.reader.read(6)
@@ -314,5 +317,5 @@ class RecordTest(unittest.TestCase):
 
     def record(self, url, *options, code=0):
         """Runs `record` to its end, and returns its report with the messages under "log"."""
-        run = varve("record", "--json", url, self.copy, *options, code=code)
+        run = varve("record", "--json", url, *options, self.copy, code=code)
         return json.loads(run.stdout) | {"log": run.stderr}

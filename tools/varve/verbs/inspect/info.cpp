@@ -77,6 +77,13 @@ std::string info_text(const StoreInfo& info, const Session& session) {
       add("gap", scalar_text(*gap.find("text")));
     }
   }
+  if (const Json* const sources = info.detail.find("sources")) {
+    for (const Json& range : *sources->as_array()) {
+      add("source",
+          fmt::format("seq {} to {} from {}", scalar_text(*range.find("first_seq")),
+                      scalar_text(*range.find("last_seq")), scalar_text(*range.find("source"))));
+    }
+  }
 
   const terminal::Style& style = session.style();
   std::string out = style.bold(fmt::format("{} version {}", info.format, info.version)) + '\n' +

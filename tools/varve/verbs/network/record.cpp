@@ -12,10 +12,12 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/output_place.hpp"
+#include "remote/record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/network/listen_address.hpp"
+#include "verbs/network/record_service.hpp"
 #include "verbs/network/record_status.hpp"
 
 namespace varve::cli {
@@ -79,6 +81,8 @@ Result<serve::RecordOptions> record_options(const Session& session) {
     }
   }
   options.allow_gap = session.has("allow-gap");
+  options.switch_source = session.has("switch-source");
+  options.did_file = arguments.value("did-file");
   options.compress = session.has("compress");
   options.dictionary_file = arguments.value("zstd-dictionary");
   VARVE_ASSIGN(options.keep, parse_retention(arguments.values("keep")));
@@ -90,6 +94,13 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   }
   if (session.has("seal-age")) {
     VARVE_ASSIGN(options.seal_age, parse_duration("seal-age", arguments.value("seal-age")));
+  }
+  if (session.has("compact-every")) {
+    VARVE_ASSIGN(options.compact_every,
+                 parse_duration("compact-every", arguments.value("compact-every")));
+  }
+  if (session.has("did-file") && options.did_file.empty()) {
+    return fail(ErrorCode::invalid_argument, "did-file", "--did-file: the path is empty");
   }
   if (session.has("timeout")) {
     VARVE_ASSIGN(const auto time, parse_duration("timeout", arguments.value("timeout")));
@@ -136,8 +147,13 @@ Result<void> check_archive_place(const Session& session, const std::string& path
 
 Result<int> record(Session& session) {
   const Arguments& arguments = session.arguments();
-  const std::string& url = arguments.operands[0];
-  const std::string& path = arguments.operands[1];
+  const std::vector<std::string> urls(arguments.operands.begin(), arguments.operands.end() - 1);
+  const std::string& path = arguments.operands.back();
+  if (path.contains("://")) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "ARCHIVE is missing: the last operand must be a local directory",
+                serve::shown_address(path));
+  }
   VARVE_ASSIGN(serve::RecordOptions options, record_options(session));
   VARVE_ASSIGN(serve::RemoteOptions remote,
                serve::remote_options(
@@ -154,13 +170,23 @@ Result<int> record(Session& session) {
   }
   remote.interrupted = [] { return SignalGuard::pending() != 0; };
   options.notify = [&](const std::string& message) { status.say(message); };
-  options.tick = [&] { status.tick(); };
+  ServiceNotifier service;
+  options.tick = [&] {
+    status.tick();
+    service.tick(counters.heartbeat);
+  };
+  std::optional<ReloadSignal> reload;
+  if (!options.did_file.empty()) {
+    reload.emplace();
+    options.reload = ReloadSignal::take;
+  }
+  serve::RecordWorld world(session.context().files, session.context().environment);
   const Result<void> outcome =
-      serve::record(session.context().files, session.context().environment, url, path,
-                    std::move(remote), std::move(options), counters);
+      serve::record(world, urls, path, std::move(remote), std::move(options), counters);
+  service.stopping();
   status.clear_line();
   if (outcome && session.json()) {
-    session.print_json(counters.to_json(url, path));
+    session.print_json(counters.to_json(urls.front(), path));
   } else if (outcome || counters.recorded != 0) {
     session.message(record_summary(counters, path));
   }
@@ -183,26 +209,35 @@ const Registration k_record({
     .name = "record",
     .group = Group::write,
     .order = 8,
-    .summary = "keep a jss archive current from a Jetstream server",
+    .summary = "keep a jss archive current from Jetstream servers",
     .description =
         "Appends the server's events to ARCHIVE, with the server's seq, until SIGINT or SIGTERM. "
         "It creates the archive if needed and resumes after its last row. Events that are too old "
         "for the stream are fetched from the server's archive. Rows are durable within a second, "
         "and `serve`, `follow`, `sql` and `compact` can use the archive meanwhile.\n\n"
-        "Repeated events are dropped. An invalid event, such as one whose CID does not match, is "
-        "saved in ARCHIVE/varve-record-rejected.jsonl. Lost and silent connections are retried "
-        "with backoff. The run ends with code 73 if the server is a different or rebuilt source, "
-        "and with 66 if it no longer has the next events.",
-    .operands = {{"URL", "a server, http(s)://HOST[:PORT], or its v2 or v1 stream, ws(s)://..."},
+        "With several URLs it changes to another server when one is down, stalled or behind; the "
+        "archive's seq then differs from the server's. Repeated events are dropped. An event that "
+        "cannot be stored, such as one whose CID does not match, is saved in "
+        "ARCHIVE/varve-record-rejected.jsonl. A server that has worked is retried indefinitely. "
+        "The run ends with code 73 if the server is a different or rebuilt source, and with 66 if "
+        "no server has the next events.",
+    .operands = {{"URL", "a server, http(s)://HOST[:PORT], or its v2 or v1 stream, ws(s)://...",
+                  false, true},
                  {"ARCHIVE", "the directory of the archive"}},
     .examples = {{"record http://127.0.0.1:8480 feed", "record from now on"},
                  {"record --from '2h ago' --keep 7d http://127.0.0.1:8480 feed",
                   "backfill, and keep one week"},
+                 {"record --compact-every 6h http://127.0.0.1:8480 http://127.0.0.1:8481 feed",
+                  "fail over between two servers, and apply deletions"},
                  {"record --collection app.bsky.feed.post ws://127.0.0.1:8480/subscribe posts",
                   "only posts, from the v1 stream"}},
     .options =
         {{"from", "SEQ|TIME", "where an empty archive starts (default: now)"},
          {"did", "DID", "only events of this account", 0, true},
+         {"did-file", "FILE",
+          "only events of the accounts in FILE, one per line; read again when it changes or on "
+          "SIGHUP",
+          0, false, "", false, true},
          {"collection", "NSID", "only commits of this collection; NSID.* is a prefix; markers pass",
           0, true},
          {"kind", "KIND", "only events of this kind", 0, true,
@@ -210,15 +245,19 @@ const Registration k_record({
          {"keep", "DURATION|SIZE",
           "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all",
           0, true},
+         {"compact-every", "DURATION", "remove deleted and replaced records this often"},
          {"seal-size", "SIZE", "seal a segment at this size (default 64M, or a quarter of --keep)"},
          {"seal-age", "DURATION",
           "seal a segment at this age (default 1h, or a quarter of --keep)"},
          {"compress", "", "compress the stream with the server's zstd dictionary"},
          {"zstd-dictionary", "FILE", "compress the stream with this dictionary", 0, false, "",
           false, true},
-         {"allow-gap", "", "continue past events that the server cannot supply"},
-         {"timeout", "DURATION", "reconnect after this much silence (default 30s)"},
-         {"metrics", "ADDR:PORT", "serve Prometheus metrics at /metrics on this address"},
+         {"allow-gap", "", "continue past events that no server can supply, and record the gap"},
+         {"switch-source", "", "continue an archive that was recorded from another server"},
+         {"timeout", "DURATION",
+          "reconnect after this much silence, or ten times as long without an event (default 30s)"},
+         {"metrics", "ADDR:PORT",
+          "serve Prometheus metrics at /metrics, and /healthz, on this address"},
          {"limit", "N", "stop after recording N events"},
          {"idle-exit", "DURATION", "stop when the stream has had no event for this long"},
          {"threads", "N", "threads that parse and compress (default 2)"},

@@ -31,6 +31,14 @@ constexpr std::array k_record_metrics{
                  &RecordCounters::rejected},
     RecordMetric{"gaps_total", "Places where events may be missing.", &RecordCounters::gaps},
     RecordMetric{"retries_total", "Failed or lost connections.", &RecordCounters::retries},
+    RecordMetric{"switches_total", "Changes of the server.", &RecordCounters::switches},
+    RecordMetric{"compactions_total", "Completed compactions.", &RecordCounters::compactions},
+    RecordMetric{"maintenance_failures_total", "Failed compactions and passes of --keep.",
+                 &RecordCounters::maintenance_failures},
+    RecordMetric{"stalled", "1 from a stall until the next event.", &RecordCounters::stalled},
+    RecordMetric{"key_refused", "1 from a refusal of the API key until the next event.",
+                 &RecordCounters::key_refused},
+    RecordMetric{"disk_full", "1 while the disk is full.", &RecordCounters::disk_full},
     RecordMetric{"stream_bytes_total", "Bytes of stream messages.", &RecordCounters::stream_bytes},
     RecordMetric{"segments_sealed_total", "Segments sealed.", &RecordCounters::segments_sealed},
     RecordMetric{"segments_removed_total", "Segments removed by --keep.",
@@ -50,14 +58,32 @@ Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
                 [this] { return counters_.state == serve::RecordState::live ? 1.0 : 0.0; }});
   metrics_.add({"varve_record_lag_seconds", "The age of the last recorded event; 0 without one.",
                 [this] { return lag_s().value_or(0); }});
+  metrics_.add({"varve_record_healthy", "1 while /healthz answers 200.",
+                [this] { return problem().empty() ? 1.0 : 0.0; }});
   options.max_connections = 16;
   server_ = std::make_unique<serve::HttpServer>(std::move(options));
   server_->add("GET", "/metrics", [this](const serve::HttpRequest&) {
     return serve::text_answer(metrics_.text(), "text/plain; version=0.0.4; charset=utf-8");
   });
+  server_->add("GET", "/healthz", [this](const serve::HttpRequest&) {
+    const std::string_view fault = problem();
+    return serve::text_answer(std::string(fault.empty() ? "ok" : fault) + '\n',
+                              "text/plain; charset=utf-8", fault.empty() ? 200 : 503);
+  });
   VARVE_TRY(server_->start());
   say("metrics at " + server_->url() + "metrics");
   return {};
+}
+
+std::string_view RecordStatus::problem() const {
+  constexpr std::chrono::seconds k_reconnection_grace{2};
+  const bool is_working = counters_.state != serve::RecordState::connecting ||
+                          Clock::now() - working_at_.load() < k_reconnection_grace;
+  return counters_.disk_full != 0     ? "the disk is full"
+         : counters_.stalled != 0     ? "the stream has stalled"
+         : is_working                 ? ""
+         : counters_.key_refused != 0 ? "the API key is refused"
+                                      : "not connected";
 }
 
 std::optional<double> RecordStatus::lag_s() const {
@@ -81,6 +107,9 @@ void RecordStatus::tick() {
   const std::lock_guard lock(mutex_);
   const ProgressMode mode = session_.progress_mode();
   const Clock::time_point now = Clock::now();
+  if (counters_.state != serve::RecordState::connecting) {
+    working_at_ = now;
+  }
   const double seconds = std::chrono::duration<double>(now - shown_at_).count();
   if (seconds < (mode == ProgressMode::never ? 60 : 0.5) ||
       session_.arguments().value("progress") == "never") {

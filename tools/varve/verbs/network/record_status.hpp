@@ -2,6 +2,7 @@
 // What `record` shows while it runs: messages, rate and lag on stderr, and metrics over HTTP.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -21,7 +22,7 @@ class RecordStatus {
   RecordStatus(Session& session, std::string path, const serve::RecordCounters& counters)
       : session_(session), path_(std::move(path)), counters_(counters) {}
 
-  // Answers /metrics until this object is destroyed.
+  // Answers /metrics and /healthz until this object is destroyed.
   Result<void> serve_metrics(serve::HttpServerOptions options);
   void say(const std::string& message);
   // Shows the status if it is due: twice per second on a terminal or as JSON, and otherwise as one
@@ -31,6 +32,8 @@ class RecordStatus {
 
  private:
   using Clock = std::chrono::steady_clock;
+  // Why the recorder is unhealthy; empty if it is not.
+  std::string_view problem() const;
   // The age of the last recorded event.
   std::optional<double> lag_s() const;
   void erase_line();
@@ -41,6 +44,7 @@ class RecordStatus {
   std::mutex mutex_;
   Clock::time_point started_ = Clock::now();
   Clock::time_point shown_at_ = started_;
+  std::atomic<Clock::time_point> working_at_{};  // when it was last connected
   std::uint64_t shown_rows_ = 0;
   bool line_shown_ = false;
   serve::Metrics metrics_;

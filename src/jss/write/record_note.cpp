@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/write/record_note.hpp"
+
+#include <simdjson.h>
+
+#include <algorithm>
+
+#include "jss/read/note_file.hpp"
+#include "varve/json.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+constexpr std::string_view k_record_note_name = "varve-record.json";
+constexpr std::string_view k_record_note_schema = "varve.record-note/1";
+constexpr std::uint64_t k_max_record_note_bytes = std::uint64_t{4} << 20;
+// Far beyond any real time or offset, and small enough that sums cannot overflow.
+constexpr std::int64_t k_max_note_number = std::int64_t{1} << 60;
+
+template <class T>
+std::optional<T> note_member(simdjson::dom::element note, std::string_view key) {
+  T value{};
+  return note[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
+}
+
+std::optional<std::int64_t> bounded_member(simdjson::dom::element note, std::string_view key) {
+  const auto value = note_member<std::int64_t>(note, key);
+  return value ? std::optional(std::clamp(*value, -k_max_note_number, k_max_note_number)) : value;
+}
+
+template <class T>
+Json note_value(const std::optional<T>& value) {
+  return value ? Json(*value) : Json();
+}
+
+}  // namespace
+
+void RecordNote::fit_to(std::uint64_t last_seq) {
+  const auto dropped =
+      std::erase_if(ranges, [&](const SourceRange& range) { return range.first_seq > last_seq; });
+  if (last_seq == 0) {
+    exact_from_seq = 0;
+    seq_offset = 0;
+    jumped_at_us.reset();
+  } else if (dropped != 0 || exact_from_seq > last_seq) {
+    source = ranges.empty() ? source : ranges.back().source;
+    exact_from_seq.reset();
+  }
+  if (quiet_after_seq > last_seq) {
+    quiet_until_us = 0;
+  }
+}
+
+Result<RecordNote> read_record_note(const io::Directory& directory) {
+  const auto identity = directory.identity_of(k_record_note_name);
+  const std::uint64_t size = identity ? identity->size_bytes : 0;
+  VARVE_ASSIGN(const std::string text, read_note_file(directory, k_record_note_name,
+                                                      std::min(size, k_max_record_note_bytes)));
+  simdjson::dom::parser parser;
+  simdjson::dom::element json;
+  RecordNote note;
+  if (parser.parse(text).get(json) != simdjson::SUCCESS ||
+      note_member<std::string_view>(json, "schema") != k_record_note_schema) {
+    return note;
+  }
+  note.source = note_member<std::string_view>(json, "source").value_or("");
+  note.filters = note_member<std::string_view>(json, "filters").value_or("");
+  note.from_seq = note_member<std::uint64_t>(json, "from_seq");
+  note.from_time_us = bounded_member(json, "from_time_us");
+  note.exact_from_seq = note_member<std::uint64_t>(json, "exact_from_seq");
+  if (!note.exact_from_seq && note_member<bool>(json, "source_seqs").value_or(true)) {
+    note.exact_from_seq = 0;
+  }
+  note.seq_offset = bounded_member(json, "seq_offset").value_or(0);
+  note.quiet_until_us = bounded_member(json, "quiet_until_us").value_or(0);
+  note.quiet_after_seq = note_member<std::uint64_t>(json, "quiet_after_seq").value_or(0);
+  note.jumped_at_us = bounded_member(json, "jumped_at_us");
+  if (const auto ranges = note_member<simdjson::dom::array>(json, "ranges")) {
+    for (const simdjson::dom::element range : *ranges) {
+      note.ranges.push_back(
+          {note_member<std::uint64_t>(range, "first_seq").value_or(0),
+           std::string(note_member<std::string_view>(range, "source").value_or(""))});
+    }
+  } else if (!note.source.empty()) {
+    note.ranges.push_back({1, note.source});  // the note of a recorder that had only one source
+  }
+  return note;
+}
+
+Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
+                               std::string_view segment) {
+  Json ranges = Json::array();
+  for (const SourceRange& range : note.ranges) {
+    ranges.push(Json::object().set("first_seq", range.first_seq).set("source", range.source));
+  }
+  Json json = Json::object();
+  json.set("schema", k_record_note_schema)
+      .set("source", note.source)
+      .set("filters", note.filters)
+      .set("source_seqs", note.exact_from_seq && note.seq_offset == 0)
+      .set("from_seq", note_value(note.from_seq))
+      .set("from_time_us", note_value(note.from_time_us))
+      .set("exact_from_seq", note_value(note.exact_from_seq))
+      .set("seq_offset", note.seq_offset)
+      .set("quiet_until_us", note.quiet_until_us)
+      .set("quiet_after_seq", note.quiet_after_seq)
+      .set("jumped_at_us", note_value(note.jumped_at_us))
+      .set("ranges", std::move(ranges));
+  return write_note_file(directory, k_record_note_name, json.text() + "\n", segment);
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a recorder cannot derive from the rows, stored in "varve-record.json" next to the segments.
+// The position is the archive's last row; the note only says how to read it. A missing or
+// unreadable note counts as an empty one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/file_system.hpp"
+
+namespace varve::jss {
+
+// The rows from `first_seq` up to the next range came from one server.
+struct SourceRange {
+  std::uint64_t first_seq = 0;
+  std::string source;
+  friend bool operator==(const SourceRange&, const SourceRange&) = default;
+};
+
+struct RecordNote {
+  std::string source;   // the base address of the server that supplied the last row
+  std::string filters;  // a hash of them, to notice a change
+  std::vector<SourceRange> ranges;
+
+  // From this row on, a row's seq is the source's plus `seq_offset`. Absent if the source's seqs
+  // cannot serve as a cursor; the recording then resumes by time.
+  std::optional<std::uint64_t> exact_from_seq = 0;
+  std::int64_t seq_offset = 0;
+
+  // Where the archive starts. At most one is set.
+  std::optional<std::uint64_t> from_seq;
+  std::optional<std::int64_t> from_time_us;
+
+  // A filtered feed had no event between row `quiet_after_seq` and this time.
+  std::int64_t quiet_until_us = 0;
+  std::uint64_t quiet_after_seq = 0;
+  // The stream jumped ahead after this time, so later rows do not show that it is complete.
+  std::optional<std::int64_t> jumped_at_us;
+
+  // Drops what the note says about rows after `last_seq`. It is written before its rows, so a
+  // crash or a restore can leave it ahead of them.
+  void fit_to(std::uint64_t last_seq);
+  friend bool operator==(const RecordNote&, const RecordNote&) = default;
+};
+
+// The oldest ranges beyond this number are forgotten.
+inline constexpr std::size_t k_max_source_ranges = 4096;
+
+Result<RecordNote> read_record_note(const io::Directory& directory);
+// Atomic and durable. The note gets the permissions of the file `segment`.
+Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
+                               std::string_view segment);
+
+}  // namespace varve::jss

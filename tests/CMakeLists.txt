@@ -152,7 +152,7 @@ if(TARGET varve_tool)
   add_test(NAME queue.server
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
   set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
-  foreach(name record endurance)
+  foreach(name record endurance unattended)
     add_test(NAME record.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/record/${name}_test.py")
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600

@@ -21,8 +21,9 @@ struct TransactionBody;
 
 struct StoreOptions {
   Dialect dialect = Dialect::a;
-  // A commit first flushes once the journal has so many pages of 4096 bytes (at least 1), or has
-  // created or freed 32 times as many allocations.
+  // A commit first flushes once the journal has so many pages of 4096 bytes (at least 1), or
+  // earlier if its records are very small: after 32 new or freed allocations, or 128 writes, per
+  // page.
   std::uint32_t journal_budget_pages = 1024;
   // Runs of changed bytes up to this length stand in the address table itself, at most 125.
   std::uint32_t inline_bytes = 64;

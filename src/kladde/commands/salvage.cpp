@@ -36,7 +36,7 @@ class Salvage {
       StoreOptions options;
       options.dialect = source_.load.dialect;
       options.journal_budget_pages = k_no_budget_pages;
-      options.max_memory_bytes = request_.max_memory_bytes;
+      options.max_memory_bytes = UINT64_MAX;  // whatever could be read is kept
       VARVE_TRY(Store::create(files_, output_->store_path()));
       VARVE_ASSIGN(store_, Store::open(files_, output_->store_path(), options));
       VARVE_TRY(copy_flushed_state());

@@ -52,6 +52,12 @@ bool PageSet::erase(std::uint64_t page) {
     return false;
   }
   --count_;
+  if (run->first == page && page + 1 < end) {
+    auto node = runs_.extract(run);  // saves an allocation when pages are taken in order
+    ++node.key();
+    runs_.insert(after, std::move(node));
+    return true;
+  }
   if (run->first == page) {
     runs_.erase(run);
   } else {

@@ -88,6 +88,14 @@ class Allocations {
     const auto found = entries_.find(id);
     return found != entries_.end() ? unpack(found->second) : Allocation();
   }
+  // 0 if it does not exist.
+  std::uint32_t size_of(Id id) const {
+    const auto found = entries_.find(id);
+    if (found == entries_.end()) {
+      return 0;
+    }
+    return found->second.size != 0 ? found->second.size : general_[found->second.table].size;
+  }
 
   void put(Id id, Allocation allocation);
   void erase(Id id);

@@ -151,9 +151,18 @@ class IdMap {
     if (firsts_.empty() || id < firsts_.front()) {
       return {0, 0};
     }
-    std::size_t at = std::min((id - firsts_.front()) / k_chunk_entries, firsts_.size() - 1);
-    if (firsts_[at] > id || (at + 1 < firsts_.size() && firsts_[at + 1] <= id)) {
-      at = static_cast<std::size_t>(std::ranges::upper_bound(firsts_, id) - firsts_.begin()) - 1;
+    // Dense ids fill their chunks, so the distance from either end is a good guess.
+    const std::size_t last = firsts_.size() - 1;
+    const auto is_chunk = [&](std::size_t at) {
+      return at < last && firsts_[at] <= id && id < firsts_[at + 1];
+    };
+    std::size_t at = last;
+    if (id < firsts_[last]) {
+      at = (id - firsts_.front()) / k_chunk_entries;
+      at = is_chunk(at) ? at : last - 1 - (firsts_[last] - id - 1) / k_chunk_entries;
+      if (!is_chunk(at)) {
+        at = static_cast<std::size_t>(std::ranges::upper_bound(firsts_, id) - firsts_.begin()) - 1;
+      }
     }
     const Chunk& chunk = chunks_[at];
     const std::size_t guess = id - firsts_[at];

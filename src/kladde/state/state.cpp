@@ -11,7 +11,6 @@ namespace varve::kladde {
 namespace {
 
 constexpr std::size_t k_copies_a_piece = 16;  // bounds the time that hostile copies can take
-constexpr std::size_t k_most_noted = std::size_t{1} << 16;  // 1.5 MiB of changes
 constexpr std::size_t k_worth_sorting = 256;
 // Rebuilding a rope costs about a sixteenth per piece of what one write into it costs.
 constexpr std::size_t k_pieces_per_write = 16;
@@ -34,8 +33,7 @@ std::uint32_t State::size(Id id) const {
   if (const auto found = touched_.find(id); found != touched_.end()) {
     return pool_.length(found->second.rope);
   }
-  const auto found = committed_->find(id);
-  return found != committed_->end() ? found->second.size : 0;
+  return committed_->size_of(id);
 }
 
 std::vector<Id> State::ids() const {
@@ -49,10 +47,7 @@ State::Touched& State::touch(Id id) {
   const auto [entry, fresh] = touched_.try_emplace(id);
   Touched& touched = *entry;
   if (fresh) {
-    const auto found = committed_->find(id);
-    if (found != committed_->end() && found->second.exists) {
-      touched.rope = pool_.leaf({PieceKind::stored, id, found->second.size, 0});
-    }
+    touched.rope = pool_.leaf({PieceKind::stored, id, committed_->size_of(id), 0});
   }
   touched.exists = true;
   return touched;
@@ -317,7 +312,7 @@ std::expected<void, Fault> State::apply(const Record& record, std::span<const Ex
       transfer(record);
       return check_pieces();
   }
-  return noted_.size() < k_most_noted ? std::expected<void, Fault>() : settle();
+  return noted_.size() < max_noted_ ? std::expected<void, Fault>() : settle();
 }
 
 }  // namespace varve::kladde

@@ -49,6 +49,9 @@ class State {
   // The committed state has been moved to `committed`.
   void rebind(const Allocations& committed) { committed_ = &committed; }
   void set_max_pieces(std::size_t max_pieces) { max_pieces_ = max_pieces; }
+  // apply() settles by itself once so many changes are noted.
+  void set_max_noted(std::size_t max_noted) { max_noted_ = max_noted; }
+  std::size_t noted() const { return noted_.size(); }
 
   bool exists(Id id) const;
   std::uint32_t size(Id id) const;  // 0 if it does not exist
@@ -115,6 +118,7 @@ class State {
 
   const Allocations* committed_;
   std::size_t max_pieces_;
+  std::size_t max_noted_ = std::size_t{1} << 16;  // 1.5 MiB of changes
   std::vector<Change> noted_;
   IdMap<Touched> touched_;
   RopePool pool_;
@@ -143,9 +147,8 @@ void for_fragment_runs(const FragmentList* fragments, std::uint32_t from, std::u
 
 template <class F>
 void State::for_committed_runs(Id id, std::uint32_t from, std::uint32_t to, F visit) const {
-  const auto found = committed_->find(id);
-  for_fragment_runs(found != committed_->end() ? &found->second.fragments : nullptr, from, to,
-                    visit);
+  const Allocation allocation = committed_->at(id);
+  for_fragment_runs(&allocation.fragments, from, to, visit);
 }
 
 template <class F>

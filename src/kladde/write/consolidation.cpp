@@ -27,8 +27,6 @@ constexpr std::uint64_t k_least_budget_pages = 32;
 constexpr std::uint64_t k_budget_per_journal_page = 2;
 constexpr std::uint64_t k_budget_part_of_data = 10;
 constexpr std::uint64_t k_full_budget_pages = 1024;  // of one step of a full consolidation
-// In addition, for stretches that the journal overwrote in many places.
-constexpr std::uint64_t k_dense_budget_per_journal_page = 12;
 
 // Packing leaves that much of the pages empty at worst, in percent.
 constexpr std::uint64_t k_data_waste = 5;
@@ -60,10 +58,8 @@ class Chooser {
     VARVE_TRY(sparse_data());
     VARVE_TRY(sparse_tables());
     VARVE_TRY(end_of_file());
-    const std::uint64_t dense_budget =
-        k_dense_budget_per_journal_page * store_.journal.pages().size() * k_page_content;
     for (const CrumbRun& run :
-         full_ ? next_crumbs(store_, left()) : crumbs_beside_news(store_, left(), dense_budget)) {
+         full_ ? next_crumbs(store_, left()) : crumbs_beside_news(store_, left())) {
       VARVE_TRY(join(run));
     }
     for (auto& [id, ranges] : out_.rewrites) {

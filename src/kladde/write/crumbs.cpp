@@ -85,8 +85,7 @@ void CrumbRun::add(const Fragment& fragment) {
   ++count;
 }
 
-std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget,
-                                         std::uint64_t dense_budget) {
+std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget) {
   std::vector<CrumbRun> out;
   std::vector<std::uint32_t> writes;  // where the small ones begin
   const State& state = store.state;
@@ -111,9 +110,8 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
         continue;
       }
       CrumbRun run;
-      if (last - writes[i] < k_page_bytes && dense_budget >= k_page_bytes) {
+      if (last - writes[i] < k_page_bytes) {
         run = page_from(id, fragments, writes[i]);
-        dense_budget -= run.bytes();
       }
       if (run.count == 0 && fragments.count() >= k_many_crumbs && budget >= k_crumb_window) {
         run = run_around(id, fragments, writes[i], done);

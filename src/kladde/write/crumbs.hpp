@@ -24,10 +24,9 @@ struct CrumbRun {
 };
 
 // Runs of many crumbs around what the journal wrote, which is about to add to them. Disjoint;
-// `budget` bytes in all at most. Up to `dense_budget` more are runs of any fragments that the
+// `budget` bytes in all at most. In addition, runs of any fragments that the
 // journal is about to break into many crumbs.
-std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget,
-                                         std::uint64_t dense_budget);
+std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget);
 
 // Runs of a few crumbs or more in the next stretch of all allocations, until there are `budget`
 // bytes of them: each allocation is looked at once, StoreCore::next_crumbs says where to go on.

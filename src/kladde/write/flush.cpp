@@ -204,6 +204,7 @@ void Flush::place(std::uint32_t plan, std::uint32_t content, std::uint32_t& used
 }
 
 Result<void> Flush::make_statements() {
+  statements_.reserve(plans_.size() + pieces_.size());
   for (std::uint32_t p = 0; p < plans_.size(); ++p) {
     const PlannedId& plan = plans_[p];
     const std::size_t first = statements_.size();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cstring>
 
 #include "kladde/codec/layout.hpp"
 
@@ -25,8 +26,14 @@ void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::B
     std::ranges::copy(inserted, at);
     return;
   }
-  bytes.insert(bytes.erase(at, at + static_cast<std::ptrdiff_t>(removed)), inserted.begin(),
-               inserted.end());
+  const std::size_t after = bytes.size() - offset - removed;
+  const std::size_t size = offset + inserted.size() + after;
+  bytes.resize(std::max(size, bytes.size()));
+  if (after > 0) {
+    std::memmove(&bytes[offset + inserted.size()], &bytes[offset + removed], after);
+  }
+  base::copy_bytes(bytes.data() + offset, inserted.data(), inserted.size());
+  bytes.resize(size);
   while (!image.ends.empty() && image.ends.back() >= offset) {
     image.ends.pop_back();
   }
@@ -98,8 +105,11 @@ void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
   edits_.push_back({kind, id, static_cast<std::uint32_t>(offset),
                     static_cast<std::uint32_t>(removed.size()),
                     static_cast<std::uint32_t>(inserted.size()), logged_.size(), charge_bytes_});
-  logged_.insert(logged_.end(), removed.begin(), removed.end());
-  logged_.insert(logged_.end(), inserted.begin(), inserted.end());
+  for (const base::ByteSpan part : {removed, inserted}) {
+    if (!part.empty()) {
+      logged_.insert(logged_.end(), part.begin(), part.end());
+    }
+  }
 }
 
 Result<Id> Heap::create(base::ByteSpan bytes) {

@@ -105,11 +105,7 @@ std::span<std::byte> Images::add(Id id, std::size_t size) {
   return bytes_of(handle);
 }
 
-Image* Images::open(Id id) {
-  const Handle handle = handle_of(id);
-  if (!is_short(handle)) {
-    return image_of(handle);
-  }
+Image* Images::unpack(Id id, Handle handle) {
   const Handle opened = make_image(size_of(handle));
   std::ranges::copy(bytes_of(handle), image_of(opened)->bytes.begin());
   cell(id) = opened;

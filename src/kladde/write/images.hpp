@@ -39,7 +39,10 @@ class Images {
   // Empty if there is no such allocation.
   base::ByteSpan bytes(Id id) const { return bytes_of(handle_of(id)); }
   // Null if there is no such allocation. Valid until the allocation is removed.
-  Image* open(Id id);
+  Image* open(Id id) {
+    const Handle handle = handle_of(id);
+    return is_short(handle) ? unpack(id, handle) : image_of(handle);
+  }
   // Makes references into the allocation stale.
   void invalidate(Image& image) { image.generation = ++generations_; }
   std::vector<Id> ids() const;
@@ -89,6 +92,7 @@ class Images {
     return handle != nullptr ? *handle : 0;
   }
   Handle& cell(Id id);
+  Image* unpack(Id id, Handle handle);
   Handle make_short(std::size_t size);
   Handle make_image(std::size_t size);
   void retire(Handle handle) noexcept;

@@ -119,6 +119,15 @@ void MapIndex::place(std::uint64_t hash, std::uint32_t slot) {
 void MapIndex::insert(std::uint32_t slot) noexcept {
   assert(fits(slot));
   place(hash_in(slot), slot);
+  if (!layout_.key_is_pointer) {
+    // Integer keys often ascend, and then this is the cell of an insertion soon to come.
+    constexpr std::uint64_t k_keys_ahead = 4;
+    std::uint64_t key = 0;
+    std::memcpy(&key, bytes_in(slot) + 1, layout_.key_bytes);
+    key += k_keys_ahead;
+    __builtin_prefetch(
+        &cells_[home(hash_of_key(std::as_bytes(std::span(&key, 1)).first(layout_.key_bytes)))]);
+  }
 }
 
 void MapIndex::erase(std::uint32_t slot) {

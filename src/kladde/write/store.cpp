@@ -22,6 +22,8 @@ constexpr std::uint64_t k_most_gap_pages =
 // So many reusable pages at the end a flush cuts off: a sixteenth of the file, within these.
 constexpr std::uint64_t k_least_trim_pages = 8;
 constexpr std::uint64_t k_most_trim_pages = 64;
+// More than a journal of the default budget notes, so that its ropes are built once.
+constexpr std::size_t k_most_noted = std::size_t{1} << 18;
 
 }  // namespace
 
@@ -163,6 +165,7 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
     VARVE_ASSIGN(lost_header, save_hidden_state(files, path, *file, world, *hidden));
   }
   state.set_max_pieces(SIZE_MAX);  // a commit that would go far beyond it flushes first
+  state.set_max_noted(k_most_noted);
   PageSet live = world.data_pages;
   for (const auto& [first, end] : world.tree.page_set.runs()) {
     live.insert_run(first, end);

@@ -13,6 +13,8 @@ namespace {
 constexpr std::size_t k_most_pieces = std::size_t{1} << 22;
 // A flush needs about 400 bytes and a microsecond for each allocation that it creates or frees.
 constexpr std::uint64_t k_lifetimes_per_budget_page = 32;
+// It needs a third of that for each small write.
+constexpr std::uint64_t k_changes_per_budget_page = 128;
 
 // At most so many pieces come of a transaction on an empty journal; a copy counts as a write. A
 // payload is one piece per journal page.
@@ -50,6 +52,7 @@ Result<void> StoreCore::make_room(const TransactionBody& body) {
   const bool over_budget =
       journal.pages().size() >= options.journal_budget_pages ||
       lifetimes >= k_lifetimes_per_budget_page * options.journal_budget_pages ||
+      state.noted() >= k_changes_per_budget_page * options.journal_budget_pages ||
       state.pool().nodes() > k_most_pieces;
   if (must_flush || over_budget || (near_limit && journal.transactions() > 0)) {
     VARVE_TRY(flush());

@@ -13,11 +13,8 @@ ValueScanner::ValueScanner(const TypeTable& table)
     Shape& shape = shapes_[index];
     shape.owns = reader_.may_point(index);
     shape.is_flat = flatten(index, shape);
-    if (type.kind == TypeKind::packed) {
-      const Type& element = table[table[type.references.front()].references.front()];
-      shape.is_text =
-          element.kind == TypeKind::primitive && element.primitive == Primitive::character;
-    } else if (type.kind == TypeKind::sequence && is_map_slot(table, type.references.front())) {
+    shape.is_text = reader_.is_packed_text(index);
+    if (type.kind == TypeKind::sequence && is_map_slot(table, type.references.front())) {
       shape.slot_bytes = reader_.fixed_size(type.references.front()).value_or(0);
     }
   }

@@ -359,8 +359,13 @@ varve_code varve_log_open(const char* path, varve_log** log, varve_error** error
 varve_code varve_log_open_with_key(const char* path, const char* key_file, varve_log** log,
                                    varve_error** error);
 
+/* As varve_log_open(), but first makes a bare arena if the path is missing or an empty directory.
+ * Since 0.2. */
+varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_error** error);
+
 /* Appends `count` consecutive records of 1 to 52428800 bytes. If `sync` is not 0 they are durable
- * on return. `positions`, unless NULL, receives `count` positions. Since 0.2. */
+ * on return. A batch is not atomic: a crash may keep its first records only. `positions`, unless
+ * NULL, receives `count` positions. Since 0.2. */
 varve_code varve_log_append(varve_log* log, const varve_bytes* records, size_t count, int sync,
                             varve_position* positions, varve_error** error);
 
@@ -374,6 +379,22 @@ varve_code varve_log_end(varve_log* log, varve_position* end, varve_error** erro
  * `first`, unless NULL, receives that of the first. Since 0.2. */
 varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_position* first,
                                  varve_error** error);
+
+/* Records have consecutive numbers, which survive drops and reopening. A number outside the log is
+ * VARVE_INVALID_ARGUMENT with the reason "number-dropped" or "number-ahead". `first` receives the
+ * number of the oldest record, and `end` that of the next one. Since 0.2. */
+varve_code varve_log_numbers(varve_log* log, uint64_t* first, uint64_t* end, varve_error** error);
+
+/* As varve_log_append(); `first` receives the number of the first record. Since 0.2. */
+varve_code varve_log_append_numbered(varve_log* log, const varve_bytes* records, size_t count,
+                                     int sync, uint64_t* first, varve_error** error);
+
+/* As varve_log_drop_before(), by number. Since 0.2. */
+varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_error** error);
+
+/* Removes the records after `number` atomically, by copying the others. The next record gets
+ * `number` + 1. Since 0.2. */
+varve_code varve_log_truncate_after(varve_log* log, uint64_t number, varve_error** error);
 
 /* Syncs and releases the lock. The handle is gone afterwards, also if the call fails. Since 0.2. */
 varve_code varve_log_close(varve_log* log, varve_error** error);
@@ -398,6 +419,16 @@ varve_code varve_log_reader_read(varve_log_reader* reader, varve_position positi
  * none arrives, the payload's data is NULL and `next` is `position`. Since 0.2. */
 varve_code varve_log_reader_next(varve_log_reader* reader, varve_position position,
                                  uint32_t wait_ms, varve_log_record* record, varve_error** error);
+
+/* Returns the number of the oldest record. Since 0.2. */
+varve_code varve_log_reader_first_number(varve_log_reader* reader, uint64_t* first,
+                                         varve_error** error);
+
+/* Reads the record with this number, across drops, waiting up to `wait_ms` if it is the next to be
+ * appended. If it does not arrive, the payload's data is NULL. The reason "truncated" says that the
+ * record before it, which this reader returned last, was replaced. Since 0.2. */
+varve_code varve_log_reader_read_number(varve_log_reader* reader, uint64_t number, uint32_t wait_ms,
+                                        varve_bytes* payload, varve_error** error);
 
 /* Frees the reader. Since 0.2. */
 void varve_log_reader_close(varve_log_reader* reader);

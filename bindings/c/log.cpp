@@ -32,6 +32,21 @@ varve_log_record c_log_record(const arena::Record& record) {
           {record.payload.data(), record.payload.size()}};
 }
 
+Result<std::vector<std::span<const std::byte>>> native_payloads(const varve_bytes* records,
+                                                                std::size_t count) {
+  VARVE_TRY(c::require(records != nullptr || count == 0, "records"));
+  std::vector<std::span<const std::byte>> payloads(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    VARVE_TRY(c::require(records[i].data != nullptr, "a record's data"));
+    payloads[i] = {static_cast<const std::byte*>(records[i].data), records[i].size};
+  }
+  return payloads;
+}
+
+arena::Durability native_durability(int sync) {
+  return sync != 0 ? arena::Durability::synced : arena::Durability::written;
+}
+
 }  // namespace
 
 extern "C" {
@@ -56,15 +71,9 @@ varve_code varve_log_open_with_key(const char* path, const char* key_file, varve
 varve_code varve_log_append(varve_log* log, const varve_bytes* records, size_t count, int sync,
                             varve_position* positions, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
-    VARVE_TRY(c::require(log != nullptr && (records != nullptr || count == 0), "log and records"));
-    std::vector<std::span<const std::byte>> payloads(count);
-    for (std::size_t i = 0; i < count; ++i) {
-      VARVE_TRY(c::require(records[i].data != nullptr, "a record's data"));
-      payloads[i] = {static_cast<const std::byte*>(records[i].data), records[i].size};
-    }
-    VARVE_ASSIGN(const auto appended,
-                 log->journal->append_all(
-                     payloads, sync != 0 ? arena::Durability::synced : arena::Durability::written));
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    VARVE_ASSIGN(const auto payloads, native_payloads(records, count));
+    VARVE_ASSIGN(const auto appended, log->journal->append_all(payloads, native_durability(sync)));
     if (positions != nullptr) {
       std::ranges::transform(appended, positions, c_position);
     }
@@ -96,6 +105,51 @@ varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_
       *first = c_position(moved);
     }
     return {};
+  });
+}
+
+varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
+    *log = nullptr;
+    VARVE_ASSIGN(auto journal, arena::Journal::open_or_create(io::posix_file_system(), path));
+    *log = new varve_log{std::move(journal)};
+    return {};
+  });
+}
+
+varve_code varve_log_numbers(varve_log* log, uint64_t* first, uint64_t* end, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(
+        c::require(log != nullptr && first != nullptr && end != nullptr, "log, first and end"));
+    VARVE_ASSIGN(const arena::RecordNumbers numbers, log->journal->numbers());
+    *first = numbers.first;
+    *end = numbers.end;
+    return {};
+  });
+}
+
+varve_code varve_log_append_numbered(varve_log* log, const varve_bytes* records, size_t count,
+                                     int sync, uint64_t* first, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr && first != nullptr, "log and first"));
+    VARVE_ASSIGN(const auto payloads, native_payloads(records, count));
+    VARVE_ASSIGN(*first, log->journal->append_numbered(payloads, native_durability(sync)));
+    return {};
+  });
+}
+
+varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    return log->journal->drop_before_number(number);
+  });
+}
+
+varve_code varve_log_truncate_after(varve_log* log, uint64_t number, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    return log->journal->truncate_after(number);
   });
 }
 
@@ -147,6 +201,27 @@ varve_code varve_log_reader_next(varve_log_reader* reader, varve_position positi
     VARVE_ASSIGN(const auto found, reader->reader->next(native_position(position),
                                                         std::chrono::milliseconds(wait_ms)));
     *record = found ? c_log_record(*found) : varve_log_record{position, position, {nullptr, 0}};
+    return {};
+  });
+}
+
+varve_code varve_log_reader_first_number(varve_log_reader* reader, uint64_t* first,
+                                         varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && first != nullptr, "reader and first"));
+    VARVE_ASSIGN(*first, reader->reader->first_number());
+    return {};
+  });
+}
+
+varve_code varve_log_reader_read_number(varve_log_reader* reader, uint64_t number, uint32_t wait_ms,
+                                        varve_bytes* payload, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && payload != nullptr, "reader and payload"));
+    VARVE_ASSIGN(const auto found,
+                 reader->reader->read_number(number, std::chrono::milliseconds(wait_ms)));
+    *payload =
+        found ? varve_bytes{found->payload.data(), found->payload.size()} : varve_bytes{nullptr, 0};
     return {};
   });
 }

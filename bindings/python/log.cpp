@@ -15,15 +15,22 @@ using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
 
 PositionPair pair_of(arena::Position position) { return {position.generation, position.offset}; }
 
-std::vector<PositionPair> append_records(arena::Journal& journal,
-                                         const std::vector<std::string>& records, bool sync) {
+std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
   std::vector<base::ByteSpan> payloads;
   payloads.reserve(records.size());
   for (const std::string& record : records) {
     payloads.push_back(base::as_bytes(record));
   }
-  const auto positions = unwrap(
-      journal.append_all(payloads, sync ? arena::Durability::synced : arena::Durability::written));
+  return payloads;
+}
+
+arena::Durability durability_of(bool sync) {
+  return sync ? arena::Durability::synced : arena::Durability::written;
+}
+
+std::vector<PositionPair> append_records(arena::Journal& journal,
+                                         const std::vector<std::string>& records, bool sync) {
+  const auto positions = unwrap(journal.append_all(payloads_of(records), durability_of(sync)));
   std::vector<PositionPair> out(positions.size());
   std::ranges::transform(positions, out.begin(), pair_of);
   return out;
@@ -60,6 +67,29 @@ class SharedLogReader {
     return py::make_tuple(pair_of(found->position), pair_of(found->next), py::bytes(payload));
   }
 
+  std::uint64_t first_number() {
+    const std::scoped_lock lock(mutex_);
+    return unwrap(reader().first_number());
+  }
+
+  // (position, payload), or None.
+  py::object numbered(std::uint64_t number, std::uint32_t wait_ms) {
+    std::optional<arena::NumberedRecord> found;
+    std::string payload;
+    {
+      const InHandle away;
+      const std::scoped_lock lock(mutex_);
+      found = unwrap(reader().read_number(number, std::chrono::milliseconds(wait_ms)));
+      if (found) {
+        payload = base::as_text(found->payload);
+      }
+    }
+    if (!found) {
+      return py::none();
+    }
+    return py::make_tuple(pair_of(found->position), py::bytes(payload));
+  }
+
   void close() {
     const std::scoped_lock lock(mutex_);
     reader_.reset();
@@ -82,11 +112,12 @@ class SharedLogReader {
 void define_log(py::module_& module) {
   const py::call_guard<InHandle> without_gil;
   py::class_<arena::Journal>(module, "Log")
-      .def(py::init([](const std::string& path, const std::string& key_file) {
+      .def(py::init([](const std::string& path, const std::string& key_file, bool create) {
         const InHandle away;
         arena::JournalOptions options;
         options.key_file = key_file;
-        return unwrap(arena::Journal::open(io::posix_file_system(), path, options));
+        const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
+        return unwrap(open(io::posix_file_system(), path, options));
       }))
       .def("append_all", &append_records, without_gil)
       .def(
@@ -107,11 +138,38 @@ void define_log(py::module_& module) {
             return pair_of(unwrap(journal.drop_before({at.first, at.second})));
           },
           without_gil)
+      .def(
+          "append_numbered",
+          [](arena::Journal& journal, const std::vector<std::string>& records, bool sync) {
+            return unwrap(journal.append_numbered(payloads_of(records), durability_of(sync)));
+          },
+          without_gil)
+      .def(
+          "numbers",
+          [](arena::Journal& journal) {
+            const arena::RecordNumbers numbers = unwrap(journal.numbers());
+            return std::pair(numbers.first, numbers.end);
+          },
+          without_gil)
+      .def(
+          "drop_before_number",
+          [](arena::Journal& journal, std::uint64_t number) {
+            unwrap(journal.drop_before_number(number));
+          },
+          without_gil)
+      .def(
+          "truncate_after",
+          [](arena::Journal& journal, std::uint64_t number) {
+            unwrap(journal.truncate_after(number));
+          },
+          without_gil)
       .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
   py::class_<SharedLogReader>(module, "LogReader")
       .def(py::init<const std::string&, const std::string&>(), without_gil)
       .def("first", &SharedLogReader::first, without_gil)
       .def("record", &SharedLogReader::record)
+      .def("first_number", &SharedLogReader::first_number, without_gil)
+      .def("numbered", &SharedLogReader::numbered)
       .def("close", &SharedLogReader::close, without_gil);
 }
 

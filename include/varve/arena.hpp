@@ -57,6 +57,10 @@ struct JournalOptions {
   // The master key of an encrypted store, if it is not the store's own master.key. With a master
   // key, transactions are encrypted as they are appended.
   std::string key_file = {};
+  // Disk space that a bare arena sets aside, so that records can be dropped on a full disk: a drop
+  // needs space for the records that it keeps. Unset: a quarter of the log, from 256 KiB to 64 MiB.
+  // With a reserve, an append that finds the disk full normally fails without poisoning. 0: none.
+  std::optional<std::uint64_t> reserve_bytes = {};
 };
 
 // What opening found at the end of the log, and wrote back (section 7).
@@ -80,6 +84,16 @@ struct Position {
   // Accepts text(), and "<generation name>@<offset>".
   static std::optional<Position> parse(std::string_view text);
   friend bool operator==(const Position&, const Position&) = default;
+};
+
+// The records of a log have consecutive numbers, from 0 in a new one. A number survives reopening
+// and drops. A compaction, or a salvage that loses records, gives all records new and higher
+// numbers. A number is used again only after truncate_after(), or if a power failure took its
+// record before that was durable.
+struct RecordNumbers {
+  std::uint64_t first = 0;
+  std::uint64_t end = 0;  // that the next record gets
+  friend bool operator==(const RecordNumbers&, const RecordNumbers&) = default;
 };
 
 enum class Durability : std::uint8_t { written, synced };
@@ -155,17 +169,25 @@ class Journal {
   // bad-pointer...
   static Result<std::unique_ptr<Journal>> open(io::FileSystem& files, const std::string& path,
                                                const JournalOptions& options = {});
+  // As open(), but first makes a bare arena if the path is missing or an empty directory.
+  static Result<std::unique_ptr<Journal>> open_or_create(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const JournalOptions& options = {});
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
   // Appends one payload of 1..52'428'800 bytes (else invalid_argument, payload-size) as a frame.
   Result<Appended> append(std::span<const std::byte> payload);
-  // Appends several with one write and, if `durable`, one sync. They follow each other.
+  // Appends several with one write and, if `durable`, one sync. They follow each other. A batch is
+  // not atomic: a reader may see its first records only, and so may the next open after a crash.
   Result<void> append_all(std::span<const std::span<const std::byte>> payloads, bool durable);
   // The same, returning the position of each record.
   Result<std::vector<Position>> append_all(std::span<const std::span<const std::byte>> payloads,
                                            Durability durability);
+  // The same, returning the number of the first record.
+  [[nodiscard]] Result<std::uint64_t> append_numbered(
+      std::span<const std::span<const std::byte>> payloads, Durability durability);
   // Writes what waits in memory (JournalOptions::buffer_bytes), without making it durable.
   Result<void> flush();
   // Makes all that was appended durable.
@@ -175,6 +197,8 @@ class Journal {
   Result<void> close();
 
   JournalEnd end() const;
+  // In a log of several segments, the first call that needs numbers reads all frame headers.
+  [[nodiscard]] Result<RecordNumbers> numbers();
   const OpeningReport& opening() const;
   bool poisoned() const;
 
@@ -190,6 +214,14 @@ class Journal {
   // has no gaps, so the remaining records are copied into a new generation: the cost is their size,
   // and their positions change. Returns the new position of what was at `position`.
   Result<Position> drop_before(Position position);
+  // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
+  // (number-ahead) if `number` is greater than numbers().end.
+  [[nodiscard]] Result<void> drop_before_number(std::uint64_t number);
+  // Removes all records after `number`, atomically and durably; the next record gets number + 1, as
+  // a consensus log needs. Copies the records that it keeps, as a drop does, and also removes what
+  // other threads append meanwhile. `number` must be that of a record, or just before the first
+  // (else ErrorCode::invalid_argument: number-ahead, number-dropped).
+  [[nodiscard]] Result<void> truncate_after(std::uint64_t number);
 
   class Impl;
 

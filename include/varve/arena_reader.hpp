@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Reading an arena journal by position: the read side of a write-ahead log.
+// Reading an arena journal by position or by number: the read side of a write-ahead log.
 #pragma once
 
 #include <chrono>
@@ -16,6 +16,12 @@ struct Record {
   Position position;
   Position next;                       // where to continue
   std::span<const std::byte> payload;  // verified; valid until the reader's next call
+};
+
+struct NumberedRecord {
+  std::uint64_t number = 0;  // see RecordNumbers
+  Position position;
+  std::span<const std::byte> payload;  // as in Record
 };
 
 struct ReaderOptions {
@@ -42,6 +48,17 @@ class LogReader {
   // The record at `position`, or the following one if that is the end of a segment. At the end of
   // the log, or at a torn last record, polls for up to `wait` and then returns nullopt.
   Result<std::optional<Record>> next(Position position, std::chrono::milliseconds wait = {});
+
+  // The number of the oldest record, or of the next one if the log is empty.
+  [[nodiscard]] Result<std::uint64_t> first_number();
+  // The record with this number, across drops. If it is the next to be appended, polls for up to
+  // `wait` and then returns nullopt. Ascending numbers cost as much as next(); others are found by
+  // counting frame headers from the nearest place that this reader knows.
+  //
+  // ErrorCode::invalid_argument: `number-dropped` before the first record, `number-ahead` past the
+  // end, and `truncated` if the record before it, which this reader returned last, was replaced.
+  [[nodiscard]] Result<std::optional<NumberedRecord>> read_number(
+      std::uint64_t number, std::chrono::milliseconds wait = {});
 
  private:
   class Impl;

@@ -56,6 +56,34 @@ static void use_a_key_file(const char* directory) {
   check_ok(varve_log_close(log, &error), &error, "close");
 }
 
+static void use_numbers(const char* directory) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/numbered", directory);
+  varve_error* error = NULL;
+  varve_log* log = NULL;
+  varve_log_reader* reader = NULL;
+  check_ok(varve_log_open_or_create(path, &log, &error), &error, "open or create");
+  check_ok(varve_log_reader_open(path, &reader, &error), &error, "open reader");
+  const varve_bytes records[] = {{"one", 3}, {"two", 3}, {"three", 5}};
+  uint64_t first = 9;
+  uint64_t end = 9;
+  varve_bytes payload = {NULL, 0};
+  check_ok(varve_log_append_numbered(log, records, 3, 0, &first, &error), &error, "append");
+  CHECK(first == 0);
+  check_ok(varve_log_drop_before_number(log, 1, &error), &error, "drop");
+  check_ok(varve_log_truncate_after(log, 1, &error), &error, "truncate");
+  check_ok(varve_log_numbers(log, &first, &end, &error), &error, "numbers");
+  CHECK(first == 1 && end == 2);
+  check_ok(varve_log_reader_first_number(reader, &end, &error), &error, "first number");
+  check_ok(varve_log_reader_read_number(reader, end, 0, &payload, &error), &error, "read");
+  CHECK(payload.size == 3 && memcmp(payload.data, "two", 3) == 0);
+  check_ok(varve_log_reader_read_number(reader, 2, 1, &payload, &error), &error, "read the end");
+  CHECK(payload.data == NULL);
+  CHECK(varve_log_reader_read_number(reader, 0, 0, &payload, NULL) == VARVE_INVALID_ARGUMENT);
+  varve_log_reader_close(reader);
+  check_ok(varve_log_close(log, &error), &error, "close");
+}
+
 int main(int argc, char** argv) {
   if (argc != 2) {
     return 64;
@@ -99,5 +127,6 @@ int main(int argc, char** argv) {
   varve_log_reader_close(reader);
   check_ok(varve_log_close(log, &error), &error, "close");
   use_a_key_file(argv[1]);
+  use_numbers(argv[1]);
   return failures == 0 ? 0 : 1;
 }

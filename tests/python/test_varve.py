@@ -207,6 +207,19 @@ class Reading(Scratch):
         with varve.open(self.filled("kladde")) as store:
             self.assertEqual(store.get_bytes(3), b"hello")
 
+    def test_a_value_keeps_infinities_and_nan(self):
+        header = {"root_allocation": 1, "schema_table": 2, "consolidator_state": 0,
+                  "root_fingerprint": "2b4c342f5433ebe591a1da77e013d1b7"}
+        for name, top_bytes in (("inf", "f07f"), ("-inf", "f0ff"), ("nan", "f87f")):
+            path = self.scratch / f"{name}.kladde"
+            varve.create(path, "kladde")
+            with varve.writer(path) as writer:  # a root of the type f64
+                writer.append({"op": "write", "id": 1, "offset": 6, "hex": top_bytes})
+                writer.append({"op": "write", "id": 2, "offset": 0, "hex": "0109"})
+                writer.append({"header": header})
+            with varve.open(path) as store:
+                self.assertEqual(repr(store.value()), name)
+
     def test_typed_value(self):
         sample = pathlib.Path(SHARED) / "samples/kladde/derived-old-notes.kladde"
         if not sample.exists():
@@ -352,6 +365,24 @@ class WriteAheadLog(unittest.TestCase):
             with self.assertRaises(varve.Error) as caught:
                 reader.read(first)
             self.assertEqual(caught.exception.reason, "stale-position")
+
+    def test_numbers_survive_drops_and_a_truncation_reuses_them(self):
+        path = f"{self.path}-new"
+        with varve.Log.open_or_create(path) as log:
+            self.assertEqual(log.append_numbered([b"a", b"b", b"c", b"d"]), range(4))
+        with varve.Log.open_or_create(path) as log, varve.LogReader(path) as reader:
+            records = reader.numbered_records()
+            self.assertEqual(next(records).payload, b"a")
+            log.drop_before_number(1)
+            self.assertEqual([(one.number, one.payload) for one in records],
+                             [(1, b"b"), (2, b"c"), (3, b"d")])
+            log.truncate_after(1)
+            self.assertEqual((log.numbers(), reader.first_number()), (range(1, 2), 1))
+            for number, reason in ((4, "truncated"), (3, "number-ahead"), (0, "number-dropped")):
+                with self.assertRaises(varve.Error) as caught:
+                    reader.read_number(number)
+                self.assertEqual(caught.exception.reason, reason)
+            self.assertIsNone(reader.read_number(2, wait=0.01))
 
     def test_a_key_file_is_passed_on(self):
         store = f"{self.path}-plain"

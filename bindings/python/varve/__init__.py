@@ -23,14 +23,14 @@ from . import _arguments, _varve
 from ._damage import DamageWarning
 from ._job_client import JobClient
 from ._jobs import Job, JobStore, Schedule
-from ._log import Log, LogReader, Position, Record
+from ._log import Log, LogReader, NumberedRecord, Position, Record
 from ._scan import Request, Scan, Source
 from ._varve import Error
 
 __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
-__all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "Schedule"]
+__all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
@@ -67,6 +67,12 @@ class VerifyReport:
 
     def __repr__(self):
         return f"<varve.VerifyReport {self.verdict}, {len(self.findings)} findings>"
+
+
+def _restore_float(members: dict[str, typing.Any]) -> typing.Any:
+    """JSON has no number for an infinity or a NaN, so they arrive as {"$float": name}."""
+    is_float = len(members) == 1 and members.get("$float") in ("inf", "-inf", "nan")
+    return float(members["$float"]) if is_float else members
 
 
 class Store:
@@ -152,7 +158,8 @@ class Store:
     def value(self, path: str = "/") -> typing.Any:
         """The root value of a typed kladde file as dicts, lists, strings and numbers, or the part
         that `path` selects, such as "/lines/0". Raises varve.Error if a part cannot be read."""
-        document = self.get(path if path.startswith("/") else "/" + path, payload="none")
+        text = self._get(path if path.startswith("/") else "/" + path, "none")[0]
+        document = json.loads(text, object_hook=_restore_float)
         for finding in self.findings:
             if finding["severity"] == "error":
                 error = Error(f"{self.path}: {finding['message']}")

@@ -2,17 +2,19 @@
 """An arena as a write-ahead log of raw bytes."""
 from __future__ import annotations
 
+import functools
 import math
 import os
 import time
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from . import _varve
 
 if TYPE_CHECKING:
     _Path = str | bytes | os.PathLike[str]
 
+_Found = TypeVar("_Found")
 _POLL_SECONDS = 0.1  # between two chances for Python to handle a signal
 
 
@@ -36,6 +38,28 @@ class Record(NamedTuple):
     payload: bytes
 
 
+class NumberedRecord(NamedTuple):
+    """A verified payload, its number, which survives drops, and its position, which does not."""
+
+    number: int
+    position: Position
+    payload: bytes
+
+
+def _copies(payloads: Iterable[bytes]) -> list[bytes]:
+    return [bytes(memoryview(payload)) for payload in payloads]
+
+
+def _wait_for(read: Callable[[int], _Found | None], wait: float | None) -> _Found | None:
+    """Calls read(milliseconds) until it finds something or `wait` seconds have passed."""
+    deadline = time.monotonic() + (math.inf if wait is None else wait)
+    while True:
+        left = max(deadline - time.monotonic(), 0)
+        found = read(math.ceil(min(left, _POLL_SECONDS) * 1000))
+        if found is not None or left == 0:
+            return found
+
+
 def _record(found: tuple[tuple[int, int], tuple[int, int], bytes]) -> Record:
     return Record(Position(*found[0]), Position(*found[1]), found[2])
 
@@ -46,16 +70,33 @@ class Log:
     if that is not the store's own master.key."""
 
     def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
-        self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""))
+        self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False)
+
+    @classmethod
+    def open_or_create(cls, path: _Path) -> Log:
+        """Opens a log, and first creates it if `path` is missing or an empty directory."""
+        log = cls.__new__(cls)
+        log._native = _varve.Log(os.fsencode(path), b"", True)
+        return log
 
     def append(self, payload: bytes, sync: bool = True) -> Position:
         """Appends one record of 1 to 52,428,800 bytes; with `sync` it is durable on return."""
         return self.append_all([payload], sync)[0]
 
     def append_all(self, payloads: Iterable[bytes], sync: bool = True) -> list[Position]:
-        """Appends consecutive records with one write and at most one sync."""
-        copies = [bytes(memoryview(payload)) for payload in payloads]
-        return [Position(*pair) for pair in self._native.append_all(copies, sync)]
+        """Appends consecutive records with one write and at most one sync. A batch is not atomic:
+        a crash may keep its first records only."""
+        return [Position(*pair) for pair in self._native.append_all(_copies(payloads), sync)]
+
+    def append_numbered(self, payloads: Iterable[bytes], sync: bool = True) -> range:
+        """As `append_all`, but returns the numbers of the records."""
+        copies = _copies(payloads)
+        first = self._native.append_numbered(copies, sync)
+        return range(first, first + len(copies))
+
+    def numbers(self) -> range:
+        """The numbers of the log's records; `stop` is that of the next one."""
+        return range(*self._native.numbers())
 
     def sync(self) -> None:
         """Makes all appended records durable."""
@@ -70,6 +111,15 @@ class Log:
         returns that of the first."""
         return Position(*self._native.drop_before(position))
 
+    def drop_before_number(self, number: int) -> None:
+        """Drops the earlier records atomically. The others are copied and keep their numbers."""
+        self._native.drop_before_number(number)
+
+    def truncate_after(self, number: int) -> None:
+        """Removes the later records atomically, by copying the others. The next record gets
+        `number + 1`."""
+        self._native.truncate_after(number)
+
     def close(self) -> None:
         """Syncs and releases the lock."""
         self._native.close()
@@ -82,7 +132,7 @@ class Log:
 
 
 class LogReader:
-    """Reads an arena by position, without a lock, concurrently with a writer in any process."""
+    """Reads an arena by position or number, without a lock, while any process writes."""
 
     def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
         self._native = _varve.LogReader(os.fsencode(path), os.fsencode(key_file or ""))
@@ -99,17 +149,32 @@ class LogReader:
         """Yields the records from `start` on, and stops once none has arrived for `wait` seconds.
         With `wait=None` it never stops."""
         position = self.first() if start is None else start
-        patience = math.inf if wait is None else wait
-        deadline = time.monotonic() + patience
-        while True:
-            left = max(deadline - time.monotonic(), 0)
-            found = self._native.record(position, math.ceil(min(left, _POLL_SECONDS) * 1000))
-            if found is not None:
-                record = _record(found)
-                yield record
-                position, deadline = record.next, time.monotonic() + patience
-            elif left == 0:
-                return
+        while found := _wait_for(functools.partial(self._next, position), wait):
+            yield found
+            position = found.next
+
+    def _next(self, position: Position, wait_ms: int) -> Record | None:
+        found = self._native.record(position, wait_ms)
+        return None if found is None else _record(found)
+
+    def first_number(self) -> int:
+        """The number of the oldest record, or of the next one if the log is empty."""
+        return self._native.first_number()
+
+    def read_number(self, number: int, wait: float | None = 0) -> NumberedRecord | None:
+        """The record with this number, or None if it is the next to be appended and does not
+        arrive within `wait` seconds. Raises varve.Error with the reason "number-dropped",
+        "number-ahead", or "truncated" if the record that was read before it has been replaced."""
+        found = _wait_for(functools.partial(self._native.numbered, number), wait)
+        return None if found is None else NumberedRecord(number, Position(*found[0]), found[1])
+
+    def numbered_records(self, start: int | None = None,
+                         wait: float | None = 0) -> Iterator[NumberedRecord]:
+        """As `records`, from a number on. It continues across drops."""
+        number = self.first_number() if start is None else start
+        while record := self.read_number(number, wait):
+            yield record
+            number += 1
 
     def close(self) -> None:
         """Closes the reader's files."""

@@ -4,6 +4,7 @@
 //
 //   vectors_data.bin             0
 //   gen-n<first>-<pid>-<nanos>   <first>
+//   gen-c<end>-<pid>-<nanos>     <nanos>; a compaction of the records before number <end>
 //   gen-<pid>-<nanos>            <nanos>
 //
 // The last form is what a writer that knows no numbers leaves. No log takes a record per
@@ -24,7 +25,7 @@ inline constexpr std::string_view k_numbered_prefix = "gen-n";
 // Numbers fit a signed 64-bit integer, with space to count on.
 inline constexpr std::uint64_t k_max_first_number = (std::uint64_t{1} << 63) - (1ULL << 48);
 
-// `generation` is StoreMap::live_name. A name in none of the three forms gives 0.
+// `generation` is StoreMap::live_name. A name in none of these forms gives 0.
 inline std::uint64_t first_record_number(std::string_view generation) {
   std::string_view digits = generation.substr(generation.rfind('-') + 1);
   if (generation.starts_with(k_numbered_prefix)) {
@@ -55,6 +56,14 @@ inline std::string renumbered_generation_name(std::string_view old_generation,
       std::max(now_ns, first_record_number(old_generation) + k_max_generation_records);
   return std::string(k_generation_prefix) + std::to_string(process_id) + '-' +
          std::to_string(first);
+}
+
+// The same for a compaction of the records before `end_number`.
+inline std::string compacted_generation_name(std::string_view old_generation,
+                                             std::uint64_t end_number, std::uint64_t process_id,
+                                             std::uint64_t now_ns) {
+  return renumbered_generation_name(old_generation, process_id, now_ns)
+      .insert(k_generation_prefix.size(), 'c' + std::to_string(end_number) + '-');
 }
 
 }  // namespace varve::arena

@@ -7,12 +7,38 @@
 #include <array>
 #include <thread>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/payload/payload.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/position.hpp"
+#include "arena/read/record_index.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::arena {
+
+namespace {
+
+// Repeats `find` until it returns a record or an error, or `wait` has passed.
+template <class Find>
+auto poll_for(std::chrono::milliseconds wait, Find find) -> decltype(find()) {
+  using std::chrono::microseconds;
+  constexpr microseconds k_max_pause{10'000};
+  std::optional<std::chrono::steady_clock::time_point> began;
+  for (microseconds pause{100};; pause = std::min(pause * 2, k_max_pause)) {
+    auto record = find();
+    if (!record || *record) {
+      return record;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    began = began.value_or(now);
+    if (std::chrono::duration_cast<std::chrono::milliseconds>(now - *began) >= wait) {
+      return record;
+    }
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+}  // namespace
 
 class LogReader::Impl {
  public:
@@ -29,6 +55,7 @@ class LogReader::Impl {
     if (generation_id(map.live_name) != generation_) {
       generation_ = generation_id(map.live_name);
       open_ = {};
+      index_ = {};
       checked_end_.reset();
       checked_boundary_.reset();
     }
@@ -37,6 +64,7 @@ class LogReader::Impl {
   }
 
   Position first() const { return {generation_, 0}; }
+  std::uint64_t first_number() const { return first_record_number(map_.live_name); }
   const std::string& path() const { return path_; }
 
   // The record at the position; with `cross_segments` also the first one after a segment's end.
@@ -61,7 +89,96 @@ class LogReader::Impl {
     return record;
   }
 
+  Result<std::optional<NumberedRecord>> find_number(std::uint64_t number) {
+    constexpr int k_attempts = 100;  // each failure means that the writer completed a drop
+    if (cursor_ && cursor_->number != number) {
+      cursor_.reset();
+    }
+    for (int attempt = 1;; ++attempt) {
+      auto found = try_number(number, attempt > 1);
+      const bool replaced =
+          !found && (is_missing(found.error()) || found.error().reason == "stale-position" ||
+                     found.error().reason == "changing");
+      if (!replaced || attempt == k_attempts) {
+        return found;
+      }
+    }
+  }
+
  private:
+  // Where the record with this number is or will be.
+  struct NumberCursor {
+    std::uint64_t number = 0;
+    Position position;
+    std::optional<std::uint32_t> crc_before;  // of the record before it, if this reader returned it
+  };
+
+  Result<std::optional<NumberedRecord>> try_number(std::uint64_t number, bool search) {
+    if (search || !cursor_ || cursor_->position.generation != generation_) {
+      VARVE_TRY(move_cursor(number));
+    }
+    VARVE_ASSIGN(const auto record, find(cursor_->position, true));
+    if (!record) {
+      return std::nullopt;
+    }
+    const NumberCursor next{number + 1, record->next, last_crc_};
+    if (record->position.offset % map_.geometry.segment_bytes == 0) {
+      // Counting checks that the segment before has lost no record.
+      VARVE_TRY(count_to(number));
+    }
+    cursor_ = next;
+    return NumberedRecord{number, record->position, record->payload};
+  }
+
+  Result<void> move_cursor(std::uint64_t number) {
+    VARVE_TRY(remap());
+    const auto crc_before = cursor_ ? cursor_->crc_before : std::nullopt;
+    if (crc_before && number > first_number()) {
+      const auto before = position_of(number - 1);
+      if (!before && before.error().reason != "number-ahead") {
+        return std::unexpected(before.error());
+      }
+      VARVE_ASSIGN(const auto record, before ? find(*before, true) : std::optional<Record>());
+      if (!record || last_crc_ != crc_before) {
+        return fail(ErrorCode::invalid_argument, "truncated",
+                    "the log was truncated: record " + std::to_string(number - 1) +
+                        " is no longer the one that was read; continue from an earlier number",
+                    path_);
+      }
+    }
+    VARVE_ASSIGN(const Position position, position_of(number));
+    cursor_ = {number, position, crc_before};
+    return {};
+  }
+
+  Result<RecordMark> count_to(std::uint64_t number) {
+    if (map_.segments.empty()) {
+      return RecordMark{};
+    }
+    return index_.seek({*map_.live, map_.geometry, map_.segments.back().number},
+                       RecordIndex::at_ordinal(number - first_number()));
+  }
+
+  // Of a record, or of the end of the log.
+  Result<Position> position_of(std::uint64_t number) {
+    const std::uint64_t first = first_number();
+    if (number < first) {
+      return number_dropped(number, first, path_);
+    }
+    VARVE_ASSIGN(RecordMark mark, count_to(number));
+    Position position{generation_,
+                      map_.geometry.global_offset(mark.place.segment, mark.place.offset)};
+    // Where the count stopped short, find() distinguishes the end, damage, and a recent append.
+    for (; first + mark.ordinal < number; ++mark.ordinal) {
+      VARVE_ASSIGN(const auto record, find(position, true));
+      if (!record) {
+        return number_ahead(number, first + mark.ordinal, path_);
+      }
+      position = record->next;
+    }
+    return position;
+  }
+
   struct OpenSegment {
     std::uint64_t number = 0;
     std::unique_ptr<io::File> file;
@@ -72,7 +189,8 @@ class LogReader::Impl {
     return error;
   }
 
-  static Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload) {
+  Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload) {
+    last_crc_ = header.crc32;
     return {position, {position.generation, position.offset + header.frame_bytes()}, payload};
   }
 
@@ -202,6 +320,9 @@ class LogReader::Impl {
   std::size_t read_bytes_ = k_min_read_bytes;  // a guess at the next frame's size
   std::optional<LogPlace> checked_end_;
   std::optional<LogPlace> checked_boundary_;
+  RecordIndex index_;
+  std::optional<NumberCursor> cursor_;
+  std::uint32_t last_crc_ = 0;  // of the record that find() returned last
   base::Buffer data_;
   base::Buffer room_;
   base::Bytes plain_;
@@ -231,21 +352,17 @@ Result<Record> LogReader::read(Position position) {
 }
 
 Result<std::optional<Record>> LogReader::next(Position position, std::chrono::milliseconds wait) {
-  using std::chrono::microseconds;
-  constexpr microseconds k_max_pause{10'000};
-  std::optional<std::chrono::steady_clock::time_point> began;
-  for (microseconds pause{100};; pause = std::min(pause * 2, k_max_pause)) {
-    auto record = impl_->find(position, true);
-    if (!record || *record) {
-      return record;
-    }
-    const auto now = std::chrono::steady_clock::now();
-    began = began.value_or(now);
-    if (std::chrono::duration_cast<std::chrono::milliseconds>(now - *began) >= wait) {
-      return record;
-    }
-    std::this_thread::sleep_for(pause);
-  }
+  return poll_for(wait, [&] { return impl_->find(position, true); });
+}
+
+Result<std::uint64_t> LogReader::first_number() {
+  VARVE_TRY(impl_->remap());
+  return impl_->first_number();
+}
+
+Result<std::optional<NumberedRecord>> LogReader::read_number(std::uint64_t number,
+                                                             std::chrono::milliseconds wait) {
+  return poll_for(wait, [&] { return impl_->find_number(number); });
 }
 
 }  // namespace varve::arena

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
-#include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
@@ -37,9 +37,8 @@ class NoState final : public LiveStateSource {
 
 class Compactor {
  public:
-  Compactor(Journal::Impl& journal, LiveStateSource& source,
-            const std::optional<Position>& keep_from)
-      : journal_(journal), source_(source), keep_from_(keep_from) {}
+  Compactor(Journal::Impl& journal, LiveStateSource& source, const std::optional<Trim>& trim)
+      : journal_(journal), source_(source), trim_(trim) {}
   ~Compactor() {
     if (!name_.empty() && !published_ && !journal_.writer_guard.inherited()) {
       writer_.reset();
@@ -57,8 +56,8 @@ class Compactor {
   Result<CompactionReport> run() {
     VARVE_TRY(look_behind_ends());
     VARVE_TRY(freeze());
-    if (keep_from_) {
-      VARVE_TRY(rewind_to(*keep_from_));
+    if (trim_) {
+      carried_ = trim_->from;
     }
     VARVE_TRY(make_generation());
     VARVE_TRY(write_state());
@@ -78,10 +77,11 @@ class Compactor {
   }
   std::string in_store(const std::string& name) const { return journal_.map.arena_prefix + name; }
 
-  // The old segments will be removed, with what stands behind their ends.
+  // The old segments will be removed, with what stands behind their ends. Segments that the caller
+  // drops entirely are not read.
   Result<void> look_behind_ends() {
     if (journal_.generation == journal_.map.live_name) {  // else this journal wrote them all
-      VARVE_ASSIGN(remains_, find_earlier_remains(journal_.map));
+      VARVE_ASSIGN(remains_, find_earlier_remains(journal_.map, trim_ ? trim_->from.segment : 0));
     }
     return refuse_hidden_frames(journal_.map, journal_.opening.frames_behind_end, remains_,
                                 journal_.consent());
@@ -124,35 +124,22 @@ class Compactor {
     const std::lock_guard guard(journal_.tail_mutex);
     VARVE_TRY(journal_.write_waiting());
     report_.old_generation = journal_.generation;
-    VARVE_ASSIGN(old_, report_.old_generation == k_arena_directory
-                           ? journal_.files.open_directory(arena().path())
-                           : arena().open_directory(report_.old_generation));
+    VARVE_ASSIGN(old_, journal_.open_generation());
+    if (journal_.count_records()) {  // a log that cannot be counted may still be compacted
+      end_number_ = journal_.first_number + *journal_.records;
+    }
     carried_ = journal_.writer->end();
     VARVE_TRY(check_old_directory());
     report_.bytes_before = global(carried_);
     return source_.freeze(journal_.end_locked());
   }
 
-  // Carries over from `position` instead of from the frozen end.
-  Result<void> rewind_to(Position position) {
-    VARVE_ASSIGN(const LogPlace place,
-                 place_of(position, report_.old_generation, geometry(), journal_.path));
-    if (position.offset == global(carried_)) {
-      return {};
-    }
-    if (place > carried_) {
-      return no_record_at(position, journal_.path);
-    }
-    VARVE_ASSIGN(auto file, old_->open_file(segment_name(place.segment), io::OpenMode::read));
-    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-    const SegmentImage image(std::move(file), place.segment, identity.size_bytes,
-                             geometry().segment_bytes);
-    VARVE_ASSIGN(const auto frames, frames_before(image, place.offset));
-    if (!frames) {
-      return no_record_at(position, journal_.path);
-    }
-    carried_ = place;
-    return {};
+  std::string new_name(std::uint64_t nanos) const {
+    const std::uint64_t process = journal_.environment.process_id();
+    const std::string& old = report_.old_generation;
+    return trim_         ? numbered_generation_name(trim_->first_number, process, nanos)
+           : end_number_ ? compacted_generation_name(old, *end_number_, process, nanos)
+                         : renumbered_generation_name(old, process, nanos);
   }
 
   // Step 2.
@@ -163,8 +150,8 @@ class Compactor {
                           generation_time_ns(report_.old_generation) + 1);
     std::string name;
     do {
-      name =
-          fmt::format("{}{}-{}", k_generation_prefix, journal_.environment.process_id(), nanos++);
+      name = new_name(nanos);
+      nanos = generation_time_ns(name) + 1;
     } while (arena().identity_of(name) || arena().identity_of(staged_pointer_name(name)));
     VARVE_ASSIGN(auto pointer, stage(arena(), staged_pointer_name(name), name));
     pointer_.emplace(std::move(pointer));
@@ -195,28 +182,36 @@ class Compactor {
     return staged.publish(name, io::Replace::yes);
   }
 
+  Result<void> add_frame(base::ByteSpan frame) {
+    VARVE_ASSIGN(const LogPlace place, writer_->add(frame));
+    index_.note({records_++, place});
+    return {};
+  }
+
+  // How far to carry over; the caller holds tail_mutex.
+  LogPlace end_to_carry() const { return trim_ && trim_->to ? *trim_->to : journal_.writer->end(); }
+
   // Steps 2 and 3, and the check of what was written.
   Result<void> write_state() {
     class Sink final : public PayloadSink {
      public:
-      Sink(LogWriter& writer, std::uint64_t& frames) : writer_(writer), frames_(frames) {}
+      explicit Sink(Compactor& compactor) : compactor_(compactor) {}
       Result<void> add(std::span<const std::byte> payload) override {
         if (payload.empty() || payload.size() > k_max_payload_bytes) {
           return fail(ErrorCode::limit, "payload-size", "a payload must have 1 to 52428800 bytes");
         }
         frame_.clear();
         append_frame(payload, 0, frame_);
-        VARVE_TRY(writer_.add(frame_));
-        ++frames_;
+        VARVE_TRY(compactor_.add_frame(frame_));
+        ++compactor_.report_.frames_of_state;
         return {};
       }
 
      private:
-      LogWriter& writer_;
-      std::uint64_t& frames_;
+      Compactor& compactor_;
       base::Bytes frame_;
     };
-    Sink sink(*writer_, report_.frames_of_state);
+    Sink sink(*this);
     VARVE_TRY(source_.write(sink));
     VARVE_TRY(writer_->sync());
     VARVE_TRY(each_frame(*new_, geometry(), verified_, writer_->end(),
@@ -238,7 +233,7 @@ class Compactor {
       } else {
         append_stored_frame(frame.header, frame.data, bytes);
       }
-      VARVE_TRY(writer_->add(bytes));
+      VARVE_TRY(add_frame(bytes));
       ++frames;
       return {};
     };
@@ -264,7 +259,7 @@ class Compactor {
       {
         const std::lock_guard guard(journal_.tail_mutex);
         VARVE_TRY(journal_.write_waiting());
-        to = journal_.writer->end();
+        to = end_to_carry();
       }
       if (global(to) - global(carried_) <= k_last_batch_bytes) {
         break;
@@ -279,7 +274,7 @@ class Compactor {
   Result<void> take_over() {
     const std::lock_guard guard(journal_.tail_mutex);
     VARVE_TRY(journal_.write_waiting());
-    VARVE_ASSIGN(report_.frames_held_back, carry_to(journal_.writer->end()));
+    VARVE_ASSIGN(report_.frames_held_back, carry_to(end_to_carry()));
     VARVE_TRY(verify_new());
     VARVE_TRY(check_old_directory());
     VARVE_TRY(new_->sync());
@@ -301,6 +296,9 @@ class Compactor {
     writer_->set_zero_ahead(journal_.zero_ahead_bytes());
     journal_.writer = std::move(writer_);
     journal_.set_generation(name_);
+    journal_.records = records_;
+    journal_.index = std::move(index_);
+    journal_.space_bytes = 0;
     report_.written.actions.push_back(
         {in_store(name_), "write generation", 0, report_.bytes_after});
     report_.written.actions.push_back(
@@ -338,7 +336,8 @@ class Compactor {
 
   Journal::Impl& journal_;
   LiveStateSource& source_;
-  std::optional<Position> keep_from_;
+  std::optional<Trim> trim_;
+  std::optional<std::uint64_t> end_number_;  // of the old log when it was frozen
   CompactionReport report_;
   std::vector<EarlierRemains> remains_;
   std::unique_ptr<io::Directory> old_;
@@ -346,6 +345,8 @@ class Compactor {
   std::string name_;
   std::optional<io::StagedFile> pointer_;  // the new CURRENT; marks `name_` as unpublished
   std::unique_ptr<LogWriter> writer_;
+  RecordIndex index_;  // of the new log, as is the count
+  std::uint64_t records_ = 0;
   LogPlace carried_;   // of the old log: all before it is in the new one
   LogPlace verified_;  // of the new log
   bool published_ = false;
@@ -353,24 +354,28 @@ class Compactor {
 
 }  // namespace
 
-Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source,
-                                                const std::optional<Position>& keep_from) {
+Result<std::unique_lock<std::mutex>> Journal::Impl::begin_compaction() {
   VARVE_TRY(writer_guard.check());
-  const std::unique_lock one_at_a_time(compaction_mutex, std::try_to_lock);
+  std::unique_lock one_at_a_time(compaction_mutex, std::try_to_lock);
   if (!one_at_a_time.owns_lock()) {
     return fail(ErrorCode::locked, "locked", "another compaction is already running", path);
   }
-  return Compactor(*this, source, keep_from).run();
+  return one_at_a_time;
+}
+
+Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source) {
+  VARVE_ASSIGN(const auto one_at_a_time, begin_compaction());
+  return Compactor(*this, source, std::nullopt).run();
+}
+
+Result<std::string> Journal::Impl::copy_records(const Trim& trim) {
+  NoState source;
+  VARVE_ASSIGN(CompactionReport report, Compactor(*this, source, trim).run());
+  return std::move(report.new_generation);
 }
 
 Result<CompactionReport> Journal::compact(LiveStateSource& source) {
   return impl_->compact(source);
-}
-
-Result<Position> Journal::drop_before(Position position) {
-  NoState source;
-  VARVE_ASSIGN(const CompactionReport report, impl_->compact(source, position));
-  return Position{generation_id(report.new_generation), 0};
 }
 
 }  // namespace varve::arena

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::arena {
 
@@ -82,7 +84,11 @@ Result<void> Journal::Impl::read_map() {
 
 Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
   std::vector<WriteReport::Action> actions = write_back_actions(map, plan, consent());
-  auto applied = apply_write_back(map, plan, consent(), environment);
+  constexpr std::uint64_t k_aside_overhead_bytes = 16 << 10;  // a directory and partial blocks
+  const std::uint64_t saved_bytes = plan.torn.value_or(plan.behind.value_or(Range{})).length();
+  auto applied = io::with_reserve(*map.store, saved_bytes + k_aside_overhead_bytes, [&] {
+    return apply_write_back(map, plan, consent(), environment);
+  });
   if (!applied) {
     if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent ||
         !(plan.torn || plan.behind)) {
@@ -138,6 +144,9 @@ Result<void> Journal::Impl::open() {
     }
   }
   set_generation(map.live_name);
+  if (map.segments.size() == 1) {
+    records = plan.tail.frames;
+  }
   payloads = PayloadContext::of(map.schema, map.key);
   return {};
 }
@@ -145,6 +154,7 @@ Result<void> Journal::Impl::open() {
 void Journal::Impl::set_generation(std::string name) {
   generation = std::move(name);
   generation_hash = generation_id(generation);
+  first_number = first_record_number(generation);
 }
 
 Result<void> Journal::Impl::refuse_if_dead() const {
@@ -215,6 +225,10 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
       VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
       item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
       durable = durable || item->durable;
+      if (records) {
+        item->number = first_number + *records;
+        index.note({(*records)++, place});
+      }
     }
     if (durable) {
       return writer->sync();
@@ -225,12 +239,15 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
 
 Result<void> Journal::Impl::submit(std::span<Item> items) {
   VARVE_TRY(writer_guard.check());
+  std::uint64_t frame_bytes = 0;
   for (const Item& item : items) {
+    frame_bytes += item.frame.size();
     if (item.frame.size() > map.geometry.segment_bytes) {
       return fail(ErrorCode::invalid_argument, "payload-size",
                   "the frame is larger than a segment");
     }
   }
+  VARVE_TRY(make_space(frame_bytes));
   return queue.submit(items);
 }
 
@@ -243,6 +260,7 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
   if (!item.durable && options.buffer_bytes != 0) {
     // A frame that waits in memory needs no company: the queue would take longer than the copying.
     Item* const alone = &item;
+    VARVE_TRY(make_space(frame.size()));
     VARVE_TRY(commit({&alone, 1}));
   } else {
     VARVE_TRY(submit(std::span(&item, 1)));
@@ -251,16 +269,17 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
 }
 
 Result<std::vector<Position>> Journal::Impl::append_all(
-    std::span<const base::ByteSpan> payload_list, bool durable) {
+    std::span<const base::ByteSpan> payload_list, bool durable, std::uint64_t* first_appended) {
   std::vector<base::Bytes> frames(payload_list.size());
   for (std::size_t i = 0; i < payload_list.size(); ++i) {
     VARVE_TRY(make_frame(payload_list[i], frames[i]));
   }
-  return append_frames(frames, durable);
+  return append_frames(frames, durable, first_appended);
 }
 
 Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base::Bytes> frames,
-                                                           bool durable) {
+                                                           bool durable,
+                                                           std::uint64_t* first_appended) {
   std::vector<Item> items;
   items.reserve(frames.size());
   for (const base::Bytes& frame : frames) {
@@ -269,6 +288,9 @@ Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base:
   std::vector<Position> positions(items.size());  // before the commit, since it may throw
   VARVE_TRY(submit(items));
   std::ranges::transform(items, positions.begin(), &Item::position);
+  if (first_appended != nullptr) {
+    *first_appended = items.front().number;
+  }
   return positions;
 }
 

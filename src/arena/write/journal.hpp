@@ -3,6 +3,7 @@
 // of it.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "arena/payload/payload.hpp"
+#include "arena/read/record_index.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/write/log_writer.hpp"
 #include "arena/write/store_lock.hpp"
@@ -34,6 +36,13 @@ Result<void> may_begin(const StoreMap& map);
 // The update of committed_end that opening makes if the log ends at `end`, if any.
 std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end);
 
+// The records that a drop or a truncation keeps.
+struct Trim {
+  std::uint64_t first_number = 0;
+  LogPlace from;
+  std::optional<LogPlace> to;  // unset: up to the end, with what is appended meanwhile
+};
+
 class Journal::Impl {
  public:
   // What one caller brings to the queue.
@@ -42,6 +51,7 @@ class Journal::Impl {
     bool durable = false;
     Position position;
     std::uint32_t seq = 0;
+    std::uint64_t number = 0;  // if the records are counted
   };
 
   Impl(io::FileSystem& file_system, std::string store_path, const JournalOptions& journal_options,
@@ -59,20 +69,28 @@ class Journal::Impl {
   // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
   Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
   Result<Appended> append(base::ByteSpan payload);
-  Result<std::vector<Position>> append_all(std::span<const base::ByteSpan> payloads, bool durable);
+  // `first_appended`, unless null, gets the number of the first record; see `counted`.
+  Result<std::vector<Position>> append_all(std::span<const base::ByteSpan> payloads, bool durable,
+                                           std::uint64_t* first_appended = nullptr);
   // The same for frames from make_frame().
-  Result<std::vector<Position>> append_frames(std::span<const base::Bytes> frames, bool durable);
+  Result<std::vector<Position>> append_frames(std::span<const base::Bytes> frames, bool durable,
+                                              std::uint64_t* first_appended = nullptr);
   Result<void> flush();
   Result<void> sync();
   Result<void> close();
-  // With `keep_from` the records from there on are carried over, instead of those appended
-  // meanwhile.
-  Result<CompactionReport> compact(LiveStateSource& source,
-                                   const std::optional<Position>& keep_from = std::nullopt);
+  Result<CompactionReport> compact(LiveStateSource& source);
+  // Takes compaction_mutex, or fails if a compaction, drop or truncation is running.
+  Result<std::unique_lock<std::mutex>> begin_compaction();
+  // Replaces the log by these of its records, and returns the new generation's name. The caller
+  // holds compaction_mutex.
+  Result<std::string> copy_records(const Trim& trim);
+  std::unexpected<Error> uncountable(const RecordMark& at) const;
 
   // The caller holds tail_mutex.
   JournalEnd end_locked() const;
   void set_generation(std::string name);
+  Result<std::unique_ptr<io::Directory>> open_generation() const;
+  Result<void> count_records();  // sets `records`
   Result<void> refuse_if_dead() const;
   Result<void> write_waiting();
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
@@ -99,14 +117,23 @@ class Journal::Impl {
   std::unique_ptr<LogWriter> writer;
   std::string generation;  // the name of the live directory
   std::uint64_t generation_hash = 0;
+  std::uint64_t first_number = 0;
+  std::optional<std::uint64_t> records;  // in the generation; once set, it stays set
+  RecordIndex index;
   bool dead = false;  // closed, or a failed publication left it open what is live
 
   io::GroupCommit<Item> queue;
   std::mutex compaction_mutex;
+  std::mutex reserve_mutex;                   // the reserve file; only tried under tail_mutex
+  std::atomic<bool> counted = false;          // `records` is known to be set
+  std::atomic<std::int64_t> space_bytes = 0;  // that appends may take before make_space() checks
 
  private:
   Result<void> commit(std::span<Item* const> batch);
   Result<void> submit(std::span<Item> items);
+  // Reserves disk space before frames enter the queue, where a failure would poison the journal.
+  Result<void> make_space(std::uint64_t frame_bytes);
+  void grow_reserve(std::uint64_t log_bytes);
   Result<void> read_map();
   Result<void> write_back(const WriteBackPlan& plan);
 };

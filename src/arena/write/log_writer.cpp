@@ -147,6 +147,12 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
   });
 }
 
+Result<void> LogWriter::reserve(std::uint64_t frame_bytes) {
+  const std::uint64_t length =
+      std::min(pending_.size() + frame_bytes + k_header_bytes, geometry_.segment_bytes - base_);
+  return poisoned_ || length == 0 ? Result<void>() : file_->reserve(base_, length);
+}
+
 Result<void> LogWriter::write() {
   return guarded([&] { return write_pending(); });
 }

@@ -34,6 +34,9 @@ class LogWriter {
   // Takes a frame, as append_frame() makes it, under the next seq. Gives where it will stand. It is
   // in the file after write(), at the latest.
   Result<LogPlace> add(base::ByteSpan frame);
+  // Reserves disk space for so many more bytes of frames, as far as they fit the last segment. A
+  // failure poisons nothing.
+  Result<void> reserve(std::uint64_t frame_bytes);
   // Writes what was taken and a marker behind it, in one call.
   Result<void> write();
   // Makes durable what was written.

@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The journal as a write-ahead log: record numbers, dropping and truncating, and the disk space
+// that these need. A drop and a truncation copy the records that they keep into a new generation,
+// whose name states the first number (codec/generation_name.hpp).
+#include <algorithm>
+
+#include "arena/codec/generation_name.hpp"
+#include "arena/read/log_frames.hpp"
+#include "arena/read/position.hpp"
+#include "arena/write/journal.hpp"
+#include "io/create_or_undo.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/publish.hpp"
+#include "io/sync_ancestors.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+// A smaller log frees too little to be worth a reserve.
+constexpr std::uint64_t k_min_reserved_log_bytes = std::uint64_t{64} << 10;
+constexpr std::uint64_t k_min_reserve_bytes = std::uint64_t{256} << 10;
+constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
+constexpr std::uint64_t k_space_step_bytes = std::uint64_t{512} << 10;
+// Of a generation beside its records: a directory, a manifest, CURRENT, and partial blocks.
+constexpr std::uint64_t k_generation_overhead_bytes = std::uint64_t{32} << 10;
+
+// The live generation at one moment, for searching it while appends continue.
+class FrozenLog {
+ public:
+  static Result<FrozenLog> of(Journal::Impl& journal) {
+    VARVE_ASSIGN(const auto held, journal.writer_guard.lock(journal.tail_mutex));
+    VARVE_TRY(journal.write_waiting());
+    VARVE_TRY(journal.count_records());
+    VARVE_ASSIGN(auto directory, journal.open_generation());
+    return FrozenLog(journal, std::move(directory));
+  }
+
+  std::uint64_t first_number() const { return first_record_number(generation_); }
+  std::uint64_t end_number() const { return first_number() + end_.ordinal; }
+
+  // `number` must be in [first_number(), end_number()].
+  Result<LogPlace> place_of_number(std::uint64_t number) {
+    if (number == end_number()) {
+      return end_.place;
+    }
+    const std::uint64_t ordinal = number - first_number();
+    VARVE_ASSIGN(const RecordMark mark, index_.seek(run(), RecordIndex::at_ordinal(ordinal)));
+    if (mark.ordinal != ordinal) {
+      return journal_.uncountable(mark);
+    }
+    return mark.place;
+  }
+
+  Result<Trim> keep_from(Position position) {
+    VARVE_ASSIGN(const LogPlace place,
+                 place_of(position, generation_, journal_.map.geometry, journal_.path));
+    if (position.offset == offset_of(end_.place)) {
+      return Trim{end_number(), end_.place, std::nullopt};
+    }
+    if (place > end_.place) {
+      return no_record_at(position, journal_.path);
+    }
+    const RecordMark target = RecordIndex::at_place(place);
+    if (position.offset - offset_of(index_.nearest(target).place) >
+        offset_of(end_.place) - position.offset) {
+      if (const auto kept = records_from(place)) {
+        return Trim{end_number() - *kept, place, std::nullopt};
+      }
+    }
+    VARVE_ASSIGN(const RecordMark mark, index_.seek(run(), target));
+    if (mark.place < place) {
+      return journal_.uncountable(mark);
+    }
+    if (mark.place != place) {
+      return no_record_at(position, journal_.path);
+    }
+    return Trim{first_number() + mark.ordinal, place, std::nullopt};
+  }
+
+  std::uint64_t bytes_of(const Trim& trim) const {
+    return offset_of(trim.to.value_or(end_.place)) - offset_of(trim.from);
+  }
+
+ private:
+  FrozenLog(const Journal::Impl& journal, std::unique_ptr<io::Directory> directory)
+      : journal_(journal),
+        directory_(std::move(directory)),
+        generation_(journal.generation),
+        index_(journal.index),
+        end_{*journal.records, journal.writer->end()},
+        next_seq_(journal.writer->next_seq()) {}
+
+  SegmentRun run() const { return {*directory_, journal_.map.geometry, end_.place.segment}; }
+  std::uint64_t offset_of(LogPlace place) const {
+    return journal_.map.geometry.global_offset(place.segment, place.offset);
+  }
+
+  // Counts the records from `place` on without reading earlier ones. They must be valid and their
+  // seqs must lead to the writer's, which bytes inside a payload cannot do by accident.
+  std::optional<std::uint64_t> records_from(LogPlace place) const {
+    std::uint64_t count = 0;
+    std::uint32_t first_seq = 0;
+    const auto read = each_frame(
+        *directory_, journal_.map.geometry, place, end_.place, [&](const StoredFrame& frame) {
+          first_seq = count++ == 0 ? frame.header.seq : first_seq;
+          return count > 1 || frame.place == place ? Result<void>()
+                                                   : no_record_at({}, journal_.path);
+        });
+    const bool leads_to_end = read && count > 0 && count <= end_.ordinal &&
+                              static_cast<std::uint32_t>(first_seq + count) == next_seq_;
+    return leads_to_end ? std::optional(count) : std::nullopt;
+  }
+
+  const Journal::Impl& journal_;
+  std::unique_ptr<io::Directory> directory_;
+  std::string generation_;
+  RecordIndex index_;
+  RecordMark end_;
+  std::uint32_t next_seq_;
+};
+
+// `choose` returns what to keep of the log, or nullopt to leave it as it is. Returns the name of
+// the new generation.
+template <class Choose>
+Result<std::string> trim_log(Journal::Impl& journal, Choose choose) {
+  VARVE_ASSIGN(const auto one_at_a_time, journal.begin_compaction());
+  VARVE_ASSIGN(FrozenLog log, FrozenLog::of(journal));
+  VARVE_ASSIGN(const std::optional<Trim> trim, choose(log));
+  std::string generation;
+  if (trim) {
+    // Appends must not take the reserve back while the copy needs its space.
+    const std::lock_guard reserve(journal.reserve_mutex);
+    VARVE_TRY(io::with_reserve(*journal.map.store,
+                               log.bytes_of(*trim) + k_generation_overhead_bytes,
+                               [&]() -> Result<void> {
+                                 VARVE_ASSIGN(generation, journal.copy_records(*trim));
+                                 return {};
+                               }));
+  }
+  return generation;
+}
+
+// Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
+// lock keeps a second creator away.
+Result<void> create_if_absent(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const auto directory, files.make_directories(path));
+  const auto is_staged = [](const io::DirectoryEntry& entry) {
+    return entry.name.starts_with("." + std::string(k_manifest_name) + ".");
+  };
+  const auto is_data = [&](const io::DirectoryEntry& entry) {
+    return entry.name != k_lock_name && !is_staged(entry) && !io::is_lost_and_found(entry);
+  };
+  VARVE_ASSIGN(auto entries, directory->list());
+  if (std::ranges::any_of(entries, is_data)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto lock, directory->open_file(k_lock_name, io::OpenMode::create));
+  VARVE_TRY(lock->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(entries, directory->list());
+  if (std::ranges::any_of(entries, is_data)) {
+    return {};
+  }
+  for (const io::DirectoryEntry& entry : entries) {
+    if (is_staged(entry)) {
+      VARVE_TRY(directory->remove_file(entry.name));
+    }
+  }
+  VARVE_TRY(io::sync_ancestors(files, path));
+  const Geometry geometry = *geometry_of(CreateOptions().version);
+  const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
+  VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
+                              io::Replace::no_under_lock, io::system_environment()));
+  VARVE_TRY(create_segment_file(*directory, 0, geometry));
+  return {};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<io::Directory>> Journal::Impl::open_generation() const {
+  return generation == k_arena_directory ? files.open_directory(map.arena->path())
+                                         : map.arena->open_directory(generation);
+}
+
+std::unexpected<Error> Journal::Impl::uncountable(const RecordMark& at) const {
+  auto error = fail(ErrorCode::damaged, "corrupt-frame",
+                    "a frame of " + segment_name(at.place.segment) +
+                        " is corrupt, so later records have no numbers; run `varve salvage`",
+                    path);
+  error.error().offset = at.place.offset;
+  return error;
+}
+
+Result<void> Journal::Impl::count_records() {
+  VARVE_TRY(refuse_if_dead());
+  if (records) {
+    return {};
+  }
+  VARVE_TRY(write_waiting());
+  VARVE_ASSIGN(const auto directory, open_generation());
+  const LogPlace end = writer->end();
+  VARVE_ASSIGN(const RecordMark mark,
+               index.seek({*directory, map.geometry, end.segment}, RecordIndex::at_place(end)));
+  if (mark.place != end) {
+    return uncountable(mark);
+  }
+  records = mark.ordinal;
+  return {};
+}
+
+void Journal::Impl::grow_reserve(std::uint64_t log_bytes) {
+  const std::unique_lock held(reserve_mutex, std::try_to_lock);
+  if (!held.owns_lock()) {
+    return;
+  }
+  const std::uint64_t wanted = options.reserve_bytes.value_or(
+      std::clamp(log_bytes / 4, k_min_reserve_bytes, k_max_reserve_bytes));
+  // On a nearly full disk, a smaller reserve is better than none.
+  std::uint64_t bytes = wanted;
+  while (!io::hold_reserve(*map.store, bytes) && bytes > k_generation_overhead_bytes) {
+    bytes = bytes / 4 * 3;
+  }
+}
+
+Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
+  const auto wanted = static_cast<std::int64_t>(frame_bytes);
+  if (!map.store_is_arena || options.reserve_bytes == 0 ||
+      space_bytes.fetch_sub(wanted, std::memory_order_relaxed) >= wanted) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto held, writer_guard.lock(tail_mutex));
+  VARVE_TRY(refuse_if_dead());
+  const std::uint64_t after = end_locked().global_offset + frame_bytes;
+  if (after < k_min_reserved_log_bytes && !options.reserve_bytes) {
+    space_bytes = static_cast<std::int64_t>(k_min_reserved_log_bytes - after);
+    return {};
+  }
+  grow_reserve(after);
+  if (writer->reserve(frame_bytes + k_space_step_bytes)) {
+    space_bytes = static_cast<std::int64_t>(k_space_step_bytes);
+    return {};
+  }
+  space_bytes = 0;
+  auto reserved = writer->reserve(frame_bytes);
+  if (reserved || !io::is_out_of_space(reserved.error())) {
+    return {};  // the write reports any other fault
+  }
+  reserved.error().message += "; nothing was appended: drop old records or free disk space";
+  return reserved;
+}
+
+Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const JournalOptions& options) {
+  VARVE_TRY(create_if_absent(files, path));
+  return open(files, path, options);
+}
+
+Result<RecordNumbers> Journal::numbers() {
+  VARVE_ASSIGN(const auto held, impl_->writer_guard.lock(impl_->tail_mutex));
+  VARVE_TRY(impl_->count_records());
+  impl_->counted = true;
+  return RecordNumbers{impl_->first_number, impl_->first_number + *impl_->records};
+}
+
+Result<std::uint64_t> Journal::append_numbered(std::span<const std::span<const std::byte>> payloads,
+                                               Durability durability) {
+  if (payloads.empty() || !impl_->counted) {
+    VARVE_ASSIGN(const RecordNumbers now, numbers());
+    if (payloads.empty()) {
+      return now.end;
+    }
+  }
+  std::uint64_t first = 0;
+  VARVE_TRY(impl_->append_all(payloads, durability == Durability::synced, &first));
+  return first;
+}
+
+Result<Position> Journal::drop_before(Position position) {
+  VARVE_ASSIGN(const std::string generation,
+               trim_log(*impl_, [&](FrozenLog& log) { return log.keep_from(position); }));
+  return Position{generation_id(generation), 0};
+}
+
+Result<void> Journal::drop_before_number(std::uint64_t number) {
+  VARVE_TRY(trim_log(*impl_, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    if (number > log.end_number()) {
+      return number_ahead(number, log.end_number(), impl_->path);
+    }
+    if (number <= log.first_number()) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(const LogPlace from, log.place_of_number(number));
+    return Trim{number, from, std::nullopt};
+  }));
+  return {};
+}
+
+Result<void> Journal::truncate_after(std::uint64_t number) {
+  VARVE_TRY(trim_log(*impl_, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    if (number >= log.end_number()) {
+      return number_ahead(number, log.end_number(), impl_->path);
+    }
+    if (number + 1 < log.first_number()) {
+      return number_dropped(number, log.first_number(), impl_->path);
+    }
+    if (number + 1 == log.end_number()) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(const LogPlace to, log.place_of_number(number + 1));
+    return Trim{log.first_number(), {}, to};
+  }));
+  return {};
+}
+
+}  // namespace varve::arena

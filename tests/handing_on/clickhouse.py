@@ -137,6 +137,43 @@ def check_types(varve, server, store):
            "a load into columns of other types")
 
 
+def check_continuity(varve, server, scratch):
+    """A load names the rows that retention removed, and never replaces an earlier epoch."""
+    def run(*words, text=""):
+        subprocess.run([varve, *map(str, words)], input=text, text=True, check=True,
+                       capture_output=True)
+
+    def loaded(store, table, *options):
+        return load(varve, server, store, "--table", table, *options).returncode
+
+    feed, queue = scratch / "feed", scratch / "queue"
+    feed.mkdir()
+    run("init", "--format", "jss", feed)
+    for _ in range(4):
+        run("append", feed, text='{"kind":"sync","did":"did:plc:a"}\n' * 3)
+        run("seal", feed)
+    for table in ("behind", "bare", "current"):
+        expect(loaded(feed, table, "--create", "--seq", "..6" if table == "current" else "..2"), 0,
+               "the first load")
+    server.ask("DROP TABLE bare_varve_loads")
+    for segment in sorted(feed.glob("seg_*"))[:2]:
+        segment.unlink()
+    expect(loaded(feed, "current"), 0, "a load after loaded rows were removed")
+    for table in ("behind", "bare"):
+        codes = [loaded(feed, table), loaded(feed, table, "--allow-gap"), loaded(feed, table)]
+        expect(codes, [66, 0, 0], "loads after other rows were removed")
+        gaps = server.ask(f"SELECT gap FROM {table}_varve_loads WHERE gap != ''")
+        expect(gaps.partition(":")[0], "records 3 to 6 are missing", "the recorded gap")
+
+    run("init", "--format", "tay", "--format-version", "2", queue)
+    run("job", "add", queue, "--worker", "old")
+    expect([loaded(queue, "jobs", "--create") for _ in range(2)], [0, 0], "loads of one epoch")
+    run("compact", queue)
+    expect(loaded(queue, "jobs"), 64, "a load of the next epoch")
+    server.ask("DROP TABLE jobs")
+    expect([loaded(queue, "jobs", "--create") for _ in range(2)], [0, 0], "loads of a new table")
+
+
 def check_cluster(varve, servers, store, wanted):
     """The cluster of docs/clickhouse.md. This old server lacks CRC32, so the sharding key is
     checked by clickhouse_current.py."""
@@ -176,6 +213,7 @@ def main():
         check_killed(varve, servers[0], store, wanted)
         check_damaged(varve, servers[0], store)
         check_types(varve, servers[0], store)
+        check_continuity(varve, servers[0], scratch)
         check_cluster(varve, servers, store, wanted)
     finally:
         for server in servers:

@@ -96,6 +96,24 @@ class Damage(ArchiveTest):
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", list, scan)
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", scan.partitions)
 
+    def test_a_partition_that_retention_removed_asks_for_another_run(self):
+        path = self.copy()
+        first = varve.open(path).log().partitions()[0]
+        (path / "seg_0000000000.jss").unlink()
+        with self.assertRaises(varve.Error) as raised:
+            list(first)
+        self.assertEqual(raised.exception.exit_code, 75)
+
+    def test_a_scan_is_exported(self):
+        file = self.scratch / "rows.csv"
+        scan = STORE.log(columns=["seq"], limit=2)
+        self.assertEqual(scan.export(file)["rows"], 2)
+        self.assertEqual(file.read_bytes(), b"seq\r\n1\r\n2\r\n")
+        self.assertRaisesRegex(varve.Error, "already exists", scan.export, file)
+        self.assertRaises(TypeError, scan.export, file, overwrite=True)
+        damaged = varve.open(self.damaged()).log()
+        self.assertWarns(varve.DamageWarning, damaged.export, file, force=True)
+
     def test_an_overlapping_segment_is_reported_by_partitions(self):
         path = self.copy()
         shutil.copy(path / "seg_0000000000.jss", path / "seg_0000000002.jss")

@@ -86,6 +86,33 @@ class Dataset(ArchiveTest):
         self.export(ARCHIVE, "--force")
         self.assertEqual(len(self.column()), EVENTS)
 
+    def test_removed_rows_stop_a_run_until_the_gap_is_allowed(self):
+        store = self.copy()
+        varve.open(store).log(seq=(None, 10)).export(self.lake, partition_by=["day", "collection"])
+        (store / "seg_0000000000.jss").unlink()
+        first = next(iter(varve.open(store).log()))["seq"]
+        missing = f"records 11 to {first - 1} are missing"
+        self.assertIn(missing, self.export(store, code=66))
+        self.export(store, "--allow-gap")
+        self.assertNotIn("missing", self.export(store))
+        self.assertIn(missing, subprocess.check_output(["varve", "info", self.lake], text=True))
+        self.assertEqual(self.column(), [*range(1, 11), *range(first, EVENTS + 1)])
+
+    def test_a_run_waits_before_a_missing_segment(self):
+        store = self.copy()
+        away = (store / "seg_0000000001.jss").rename(self.scratch / "away")
+        self.export(store, code=2)
+        away.rename(store / "seg_0000000001.jss")
+        self.export(store)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+
+    def test_a_failed_rebuild_keeps_the_dataset(self):
+        self.export(ARCHIVE)
+        self.export(ARCHIVE, "--force", "--did", "not.a.did", code=64)
+        self.export(self.damaged(), "--force", code=2)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+        self.assertEqual(sorted(p.name for p in self.scratch.iterdir()), ["damaged", "lake"])
+
     def test_a_strict_run_leaves_no_gap(self):
         self.export(self.damaged(), "--strict", code=2)
         self.export(ARCHIVE)

@@ -20,7 +20,9 @@ constexpr std::array k_table{
     ExitCode{3, "unknown: unsupported version, dialect or encryption, or a limit was reached"},
     ExitCode{4, "`diff` found differences"},
     ExitCode{64, "usage error"},
-    ExitCode{66, "the path does not exist or is not a store of a known format"},
+    ExitCode{66,
+             "the path does not exist or is not a store of a known format; or the log does not "
+             "continue where a reader stopped"},
     ExitCode{70, "a bug in Varve"},
     ExitCode{
         73,

@@ -452,6 +452,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         VARVE_TRY(walk_log(map, walk, handler));
         if (store) {
           VARVE_TRY(store->finish());
+          if (checkpoint.empty()) {
+            VARVE_TRY(name_salvaged_log(files, map, report, output->store_path()));
+          }
           VARVE_TRY(renew_key_check(files, map, output->store_path()));
         }
         report.detail.set("generation", map.live_name)

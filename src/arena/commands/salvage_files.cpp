@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "base/bytes.hpp"
 #include "io/publish.hpp"
@@ -106,10 +107,37 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
     case EntryRole::unknown:
       break;
   }
-  // The new log has no generations, and nothing but its own files in its directory.
+  // The new log has none of the old generations, and nothing but its own files in its directory.
   const std::string top = entry.path.substr(0, entry.path.find('/'));
   return Treatment{top == k_arena_directory || is_name_of_log(top) ? Treatment::aside
                                                                    : Treatment::foreign};
+}
+
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
+                               const SalvageReport& report, const std::string& path) {
+  const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
+  // In place of a process id, the count distinguishes two salvages of one generation.
+  const std::string name =
+      moved ? renumbered_generation_name(map.live_name, report.kept.records, 0) : map.live_sub;
+  if (name.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(auto arena, files.open_directory(path));
+  if (map.schema) {
+    VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
+  }
+  VARVE_ASSIGN(const auto entries, arena->list());
+  VARVE_TRY(arena->make_directory(name, 0700));
+  VARVE_ASSIGN(const auto generation, arena->open_directory(name));
+  VARVE_TRY(write_salvaged_manifest(map, *generation));
+  for (const io::DirectoryEntry& entry : entries) {
+    if (segment_number(entry.name)) {
+      VARVE_TRY(arena->rename(entry.name, *generation, entry.name));
+    }
+  }
+  VARVE_TRY(generation->sync());
+  return io::publish_bytes(*arena, k_pointer_name, base::as_bytes(name), io::Replace::no,
+                           io::system_environment());
 }
 
 }  // namespace varve::arena

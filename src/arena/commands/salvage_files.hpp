@@ -6,6 +6,7 @@
 
 #include "arena/read/store_map.hpp"
 #include "engine/tree_walk.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::arena {
 
@@ -22,5 +23,10 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 
 // Gives the new store at `store` a key.check, if the source's is damaged.
 Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const std::string& store);
+
+// Moves the segments of the new store at `path` into a generation. Positions and record numbers
+// follow from its name, so it is the source's only if every record kept its place.
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
+                               const SalvageReport& report, const std::string& path);
 
 }  // namespace varve::arena

@@ -264,6 +264,7 @@ class GrowingDataset final : public LifeReader, private exports::ExportObserver 
     const std::uint64_t before = rows();
     auto done = run(false);
     if (!done && done.error().error.reason == "duckdb_missing") {
+      std::puts("skipped: a dataset needs DuckDB's library");
       return true;
     }
     std::vector<model::Continuity> breaks;
@@ -294,7 +295,10 @@ class GrowingDataset final : public LifeReader, private exports::ExportObserver 
         {"arena", "seq"}, {"jss", "kind"}, {"kladde", "op"}, {"tay", "schema"}};
     return exports::run_export(
         {store_.format, *view, store_.path}, request_,
-        {.output = path_, .allow_gap = allow_gap, .partition_by = keys.at(store_.format.name())},
+        {.output = path_,
+         .allow_gap = allow_gap,
+         .partition_by = keys.at(store_.format.name()),
+         .installation = fs::path(VARVE_TEST_TOOL).parent_path().parent_path()},
         nullptr, *this, store_.files, io::system_environment());
   }
   std::uint64_t rows() const {

@@ -2,10 +2,13 @@
 #include "remote/remote_exchange.hpp"
 
 #include <algorithm>
+#include <array>
+#include <ctime>
 #include <new>
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "remote/aws_signature.hpp"
 
 namespace varve::serve {
 
@@ -19,13 +22,13 @@ constexpr std::size_t k_max_refusal_bytes = std::size_t{64} << 10;
 // A body that arrives slower than this on average, after the read timeout, is abandoned: a server
 // that sends a byte now and then must not hold a reader forever.
 constexpr std::uint64_t k_min_bytes_per_second = 1024;
-// SHA-256 of an empty body.
-constexpr const char* k_empty_payload_hash =
-    "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-std::string_view without_blanks(std::string_view text) {
-  const std::size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
-  return text.substr(first, text.find_last_not_of(" \t\r\n") + 1 - first);
+// Whether a Content-Encoding compresses. Others only label the plain bytes: some S3 servers repeat
+// the "aws-chunked" of an upload.
+bool is_compression(std::string encoding) {
+  std::ranges::transform(encoding, encoding.begin(), ascii_lower);
+  return std::ranges::any_of(std::array{"gzip", "deflate", "br", "zstd", "compress"},
+                             [&](const char* name) { return encoding.contains(name); });
 }
 
 // Scheme and authority in lower case.
@@ -39,10 +42,14 @@ std::string origin_of(const std::string& url) {
 class Reception {
  public:
   Reception(const RemoteOptions& options, const RemoteRequest& request,
-            const BodyReceiver* receiver)
-      : options_(options), request_(request), receiver_(receiver) {}
+            const BodyReceiver* receiver, bool decodes)
+      : options_(options), request_(request), receiver_(receiver), decodes_(decodes) {}
+
+  // After run(): the transfer was ended before its body, which needs the opposite of `decodes`.
+  bool decodes_wrongly() const { return decodes_wrongly_; }
 
   std::expected<RemoteAnswer, RemoteFailure> run(CurlHandle& curl) {
+    curl.set(CURLOPT_HTTP_CONTENT_DECODING, decodes_ ? 1L : 0L);
     curl.set(CURLOPT_HEADERFUNCTION, &callback<&Reception::take_line>);
     curl.set(CURLOPT_HEADERDATA, this);
     curl.set(CURLOPT_WRITEFUNCTION, &callback<&Reception::take>);
@@ -126,6 +133,16 @@ class Reception {
 
   bool begin() {
     begun_ = true;
+    if (const std::string encoding = answer_.text_of("Content-Encoding");
+        wanted() && !encoding.empty() && encoding != "identity") {
+      decodes_wrongly_ = decodes_ != is_compression(encoding);
+      if (decodes_wrongly_) {
+        return refuse("the server changes the encoding of its replies", true);
+      }
+      if (!decodes_) {
+        answer_.headers.erase("Content-Encoding");
+      }
+    }
     // Some S3 servers, rclone 1.73 among them, send a range with status 200. Taken for the entire
     // file, it would look truncated.
     if (answer_.status == 200 && request_.headers.contains("Range") &&
@@ -172,6 +189,8 @@ class Reception {
   const RemoteOptions& options_;
   const RemoteRequest& request_;
   const BodyReceiver* receiver_;
+  bool decodes_;
+  bool decodes_wrongly_ = false;
   RemoteAnswer answer_;
   std::optional<RemoteFailure> failure_;  // of this end
   std::string* last_value_ = nullptr;
@@ -202,18 +221,39 @@ void set_request(CurlHandle& curl, const RemoteRequest& request) {
   }
 }
 
-void set_credentials(CurlHandle& curl, const RemoteOptions& options) {
+void set_credentials(CurlHandle& curl, const RemoteOptions& options, const std::string& method,
+                     const std::string& url) {
   if (!options.api_key.empty()) {
     curl.add_header("Authorization", "Bearer " + options.api_key);
   }
-  for (const auto& [name, value] : options.secret_headers) {
+  const HeaderMap headers = options.signer
+                                ? sign_s3_request(*options.signer, method, url,
+                                                  options.secret_headers, std::time(nullptr))
+                                : options.secret_headers;
+  for (const auto& [name, value] : headers) {
     curl.add_header(name, value);
   }
-  if (options.signer) {
-    curl.set(CURLOPT_AWS_SIGV4, ("aws:amz:" + options.signer->region + ":s3").c_str());
-    curl.set(CURLOPT_USERNAME, options.signer->key_id.c_str());
-    curl.set(CURLOPT_PASSWORD, options.signer->secret.c_str());
-    curl.add_header("x-amz-content-sha256", k_empty_payload_hash);
+}
+
+// libcurl fails on an encoding that it does not know, and must be told before the transfer whether
+// to decode. A bucket is expected to send labels, and any other server compressions.
+std::expected<RemoteAnswer, RemoteFailure> transfer(CurlHandle& curl, const std::string& url,
+                                                    bool with_credentials,
+                                                    const RemoteOptions& options,
+                                                    const RemoteRequest& request,
+                                                    const BodyReceiver* receiver) {
+  const bool usual = options.bucket == nullptr;
+  for (bool decodes = usual;; decodes = !decodes) {
+    curl.prepare(url, options);
+    set_request(curl, request);
+    if (with_credentials) {
+      set_credentials(curl, options, request.method, url);
+    }
+    Reception reception(options, request, receiver, decodes);
+    auto answer = reception.run(curl);
+    if (!reception.decodes_wrongly() || decodes != usual || request.method == "POST") {
+      return answer;
+    }
   }
 }
 
@@ -243,12 +283,7 @@ std::expected<RemoteAnswer, RemoteFailure> run_exchange(CurlHandle& curl, const 
   std::string url = origin + request.target;
   bool elsewhere = false;
   for (unsigned redirects = 0; redirects <= k_max_redirects; ++redirects) {
-    curl.prepare(url, options);
-    set_request(curl, request);
-    if (!elsewhere) {
-      set_credentials(curl, options);
-    }
-    auto answer = Reception(options, request, receiver).run(curl);
+    auto answer = transfer(curl, url, !elsewhere, options, request, receiver);
     if (!answer) {
       return answer;
     }

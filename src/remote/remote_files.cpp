@@ -156,6 +156,11 @@ std::optional<Error> RemoteFileSystem::take_failure(const std::string& store) {
   return std::nullopt;
 }
 
+bool RemoteFileSystem::is_below_file(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  return first_file_ && name.starts_with(*first_file_ + "/");
+}
+
 bool RemoteFileSystem::may_be_cut() {
   const std::lock_guard lock(mutex_);
   return only_file_ != nullptr && only_file_->ends_by_close;
@@ -163,6 +168,9 @@ bool RemoteFileSystem::may_be_cut() {
 
 Result<io::FileIdentity> RemoteFileSystem::identity_of(const std::string& path) {
   VARVE_ASSIGN(const std::string name, name_of(path));
+  if (is_below_file(name)) {
+    return fail_errno(ENOENT, "open", path);
+  }
   auto directory = source_->is_directory(name);
   if (directory && *directory) {
     return remote_directory_identity(name);
@@ -171,8 +179,13 @@ Result<io::FileIdentity> RemoteFileSystem::identity_of(const std::string& path) 
   if (!directory && (directory.error().system_errno != EACCES || !source_->may_be_file(name))) {
     return std::unexpected(noted(std::move(directory)).error());
   }
-  VARVE_ASSIGN(const auto file, open_member(name, io::OpenMode::read));
-  return file->identity();
+  const auto file = open_member(name, io::OpenMode::read);
+  if (!file) {
+    // Without the right to list, an absent key is refused too; the listing's error says so.
+    return std::unexpected(!directory && file.error().system_errno == EACCES ? directory.error()
+                                                                             : file.error());
+  }
+  return (*file)->identity();
 }
 
 Result<std::unique_ptr<io::Directory>> RemoteFileSystem::open_directory(const std::string& path) {
@@ -270,10 +283,13 @@ Result<std::unique_ptr<io::File>> RemoteFileSystem::open_member(const std::strin
   if (mode != io::OpenMode::read) {
     return read_only(path);
   }
-  if (!source_->may_be_file(name)) {
+  if (!source_->may_be_file(name) || is_below_file(name)) {
     return fail_errno(ENOENT, "open", std::move(path));
   }
   VARVE_ASSIGN(const auto start, noted(first_look(name)));
+  if (const std::lock_guard lock(mutex_); !first_file_) {
+    first_file_ = name;
+  }
   return std::make_unique<RemoteFile>(*this, std::move(path), source_->identify(name, *start),
                                       std::make_shared<WindowCache>(source_, pool_, name, start));
 }

@@ -61,6 +61,7 @@ class RemoteFileSystem final : public io::FileSystem {
   };
 
   Result<std::string> name_of(const std::string& path) const;
+  bool is_below_file(const std::string& name);
   void note(const Error& error);
   Result<std::shared_ptr<const RangeAnswer>> first_look(const std::string& name);
   void look_at_all(const std::string& directory, const std::vector<io::DirectoryEntry>& entries);
@@ -71,6 +72,8 @@ class RemoteFileSystem final : public io::FileSystem {
   std::mutex mutex_;
   std::map<std::string, Look> looks_;             // prefetched; each is used once
   std::shared_ptr<const RangeAnswer> only_file_;  // of a source that is one file without ranges
+  // Nothing lies below a file, but a bucket that may not be listed answers 403 for such keys.
+  std::optional<std::string> first_file_;
   std::vector<Error> failures_;
   FetchPool pool_;  // last: its threads end before what they use
 };

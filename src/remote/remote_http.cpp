@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/whole_number.hpp"
+#include "remote/bucket_route.hpp"
 #include "remote/remote_exchange.hpp"
 
 namespace varve::serve {
@@ -129,7 +130,47 @@ class Resumption {
   bool mismatch_ = false;
 };
 
+// Follows the bucket to its region, at most once per request.
+std::expected<RemoteAnswer, RemoteFailure> bucket_exchange(CurlHandle& curl,
+                                                           const RemoteOptions& anonymous,
+                                                           const RemoteRequest& request,
+                                                           const BodyReceiver* receiver) {
+  BucketRoute& route = *anonymous.bucket;
+  for (bool followed = false;; followed = true) {
+    RemoteOptions options = anonymous;
+    if (auto ready = route.sign(options); !ready) {
+      return std::unexpected(RemoteFailure{std::move(ready).error()});
+    }
+    const std::string origin = route.endpoint().origin;
+    auto answer = run_exchange(curl, origin, options, request, receiver);
+    if (!answer || answer->status < 300) {
+      return answer;
+    }
+    if (!followed && route.follow_region(*answer)) {
+      continue;
+    }
+    if ((answer->status == 400 || answer->status == 403) && options.signer &&
+        route.may_be_anonymous()) {
+      auto second = run_exchange(curl, origin, anonymous, request, receiver);
+      if (!second || (second->status != 400 && second->status != 401 && second->status != 403)) {
+        return second;
+      }
+    }
+    redact_credentials(answer->body, options);
+    return answer;
+  }
+}
+
 }  // namespace
+
+bool is_visible_ascii(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c > 0x20 && c < 0x7F; });
+}
+
+std::string_view without_blanks(std::string_view text) {
+  const std::size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
+  return text.substr(first, text.find_last_not_of(" \t\r\n") + 1 - first);
+}
 
 const std::string* RemoteAnswer::header(std::string_view name) const {
   const auto found = headers.find(name);
@@ -215,7 +256,9 @@ std::expected<RemoteAnswer, RemoteFailure> HttpClient::exchange(const RemoteRequ
     impl_->options.pacer->wait(stop);
   }
   auto answer = stopped ? std::unexpected(*std::move(stopped))
-                        : run_exchange(**handle, impl_->origin, impl_->options, request, receiver);
+                : impl_->options.bucket != nullptr
+                    ? bucket_exchange(**handle, impl_->options, request, receiver)
+                    : run_exchange(**handle, impl_->origin, impl_->options, request, receiver);
   impl_->give_back(*std::move(handle));
   return answer;
 }

@@ -50,11 +50,15 @@ struct AwsSigner {
   std::string secret;
 };
 
+class BucketRoute;
+
 struct RemoteOptions {
   // These three go only to the client's own origin and are never printed.
   std::string api_key;  // sent as a bearer token
   HeaderMap secret_headers;
   std::optional<AwsSigner> signer;
+  // For a bucket: supplies the origin, the signer and the token of each request.
+  std::shared_ptr<BucketRoute> bucket;
   // PEM certificates, one of which must have signed that of an https server; empty: the system's.
   std::string ca_file;
   std::chrono::milliseconds connect_timeout{10'000};
@@ -119,6 +123,9 @@ struct BodyReceiver {
   std::function<Result<void>(std::string_view piece)> take;
 };
 
+// Masks the keys and secret headers of `options` in a text from the server.
+void redact_credentials(std::string& text, const RemoteOptions& options);
+
 // The failure that a reply with an error status stands for. Reports a rate limit to the pacer of
 // `options`, if there is one.
 RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& options);
@@ -169,6 +176,12 @@ class RetryPauses {
 
 // Percent-encodes everything but letters, digits and "-._~".
 std::string encode_in_query(std::string_view text);
+
+// True if the text is printable ASCII without spaces, as a header value or a target can carry it.
+bool is_visible_ascii(std::string_view text);
+
+// The text without white space at its ends.
+std::string_view without_blanks(std::string_view text);
 
 // "bytes 0-99/1000"; nullopt for anything else, also for an unknown size.
 struct ContentRange {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "remote/bucket_route.hpp"
 #include "remote/remote_xml.hpp"
 
 namespace varve::serve {
@@ -23,14 +24,6 @@ constexpr std::size_t k_max_objects = std::size_t{1} << 20;
 constexpr std::size_t k_max_listing_pages = std::size_t{1} << 16;
 // Opening a store lists its directory several times in a row.
 constexpr std::chrono::seconds k_listing_lifetime{2};
-
-bool is_visible_ascii(std::string_view text) {
-  return std::ranges::all_of(text, [](char c) { return c > 0x20 && c < 0x7F; });
-}
-
-bool is_plain_name(const std::string& text) {
-  return !text.empty() && encode_in_query(text) == text && !text.starts_with('.');
-}
 
 // Gives files identities that change whenever the server is seen to have another version.
 class ObjectSource : public RemoteSource {
@@ -160,7 +153,6 @@ class Bucket final : public ObjectSource {
 
   Result<ObjectPage> page(const std::string& prefix, const std::string& token) {
     RemoteRequest request;
-    // In sorted order, which libcurl 7 needs for the signature.
     request.target = (base_path_.empty() ? "/" : base_path_) + "?" +
                      (token.empty() ? "" : "continuation-token=" + encode_in_query(token) + "&") +
                      "delimiter=%2F&list-type=2&prefix=" + encode_in_query(prefix);
@@ -208,6 +200,10 @@ class Bucket final : public ObjectSource {
         found = invalid_reply("the listing does not end");
       }
       if (!found) {
+        if (found.error().system_errno == EACCES &&
+            found.error().message.ends_with("AccessDenied")) {
+          found.error().message += "; the key must be allowed to list this prefix (s3:ListBucket)";
+        }
         return std::unexpected(at(std::move(found).error(), directory, 0));
       }
       add_entries(*found, prefix, *listing);
@@ -248,54 +244,14 @@ Result<std::shared_ptr<RemoteSource>> connect_bucket(const std::string& url,
 }  // namespace
 
 Result<BucketAccess> bucket_access(const std::string& bucket, RemoteOptions options,
-                                   const std::function<std::string(const char*)>& variable) {
-  const auto refuse = [](const char* why) {
-    return fail(ErrorCode::invalid_argument, "usage", why);
-  };
-  const auto either = [&](const char* first, const char* second) {
-    const std::string value = variable(first);
-    return value.empty() ? variable(second) : value;
-  };
-  if (!is_plain_name(bucket)) {
-    return refuse("the bucket name is invalid; use s3://BUCKET/PREFIX");
-  }
-  AwsSigner signer{either("AWS_REGION", "AWS_DEFAULT_REGION"), variable("AWS_ACCESS_KEY_ID"),
-                   variable("AWS_SECRET_ACCESS_KEY")};
-  signer.region = signer.region.empty() ? "us-east-1" : signer.region;
-  const std::string token = variable("AWS_SESSION_TOKEN");
-  if (!is_plain_name(signer.region)) {
-    return refuse("AWS_REGION is not the name of a region");
-  }
-  if (signer.key_id.empty() != signer.secret.empty()) {
-    return refuse("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
-  }
-  if (!is_visible_ascii(signer.key_id + token)) {
-    return refuse("AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must be printable ASCII without spaces");
-  }
-  std::string url = either("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-  // The wildcard certificates of AWS cover one label of a host name.
-  const bool in_host = url.empty() && bucket.find_first_of("._~") == bucket.npos &&
-                       std::ranges::all_of(bucket, [](char c) { return c == ascii_lower(c); });
-  if (url.empty()) {
-    url = "https://" + (in_host ? bucket + "." : "") + "s3." + signer.region + ".amazonaws.com" +
-          (signer.region.starts_with("cn-") ? ".cn" : "");
-  }
-  auto endpoint = RemoteAddress::parse(url);
-  if (!endpoint) {
-    return refuse("AWS_ENDPOINT_URL must be http(s)://HOST[:PORT][/PATH]");
-  }
-  endpoint->base_path += in_host ? "" : "/" + bucket;
+                                   const VariableLookup& variable) {
+  VARVE_ASSIGN(AwsSettings settings, read_aws_settings(variable));
   options.api_key.clear();
   if (options.ca_file.empty()) {
-    options.ca_file = variable("AWS_CA_BUNDLE");
+    options.ca_file = settings.ca_file;
   }
-  if (!signer.key_id.empty()) {
-    options.signer = std::move(signer);
-    if (!token.empty()) {
-      options.secret_headers.emplace("x-amz-security-token", token);
-    }
-  }
-  return BucketAccess{*std::move(endpoint), std::move(options)};
+  VARVE_ASSIGN(options.bucket, BucketRoute::create(bucket, std::move(settings)));
+  return BucketAccess{options.bucket->endpoint(), options};
 }
 
 Result<ObjectPage> parse_object_page(std::string_view xml) {

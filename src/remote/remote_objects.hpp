@@ -4,12 +4,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "remote/aws_settings.hpp"
 #include "remote/remote_source.hpp"
 
 namespace varve::serve {
@@ -20,10 +20,10 @@ struct BucketAccess {
   RemoteOptions options;
 };
 
-// Applies the standard AWS variables, which `variable` looks up (empty: unset). Without a key,
-// requests are anonymous. Errors: invalid_argument for a bad bucket name or variable.
+// Applies the standard AWS variables and profiles. Without a key, requests are anonymous. Errors:
+// invalid_argument for a bad bucket name, variable or profile.
 Result<BucketAccess> bucket_access(const std::string& bucket, RemoteOptions options,
-                                   const std::function<std::string(const char*)>& variable);
+                                   const VariableLookup& variable);
 
 // One page of ListObjectsV2.
 struct ObjectPage {

@@ -59,10 +59,16 @@ std::string explanation(const RemoteAnswer& answer, const RemoteOptions& options
   } else if (!answer.redirected && !answer.body.starts_with('<')) {
     text = answer.body.substr(0, answer.body.find('\n'));
   }
-  if (const std::string* const region = answer.header("x-amz-bucket-region");
-      region != nullptr && (answer.status == 301 || answer.status == 400)) {
-    text += "; set AWS_REGION=" + *region;
-  }
+  redact_credentials(text, options);
+  text.resize(std::min(text.size(), k_max_quoted_bytes));
+  std::ranges::replace_if(
+      text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }, ' ');
+  return text;
+}
+
+}  // namespace
+
+void redact_credentials(std::string& text, const RemoteOptions& options) {
   redact(text, options.api_key);
   for (const auto& [name, value] : options.secret_headers) {
     redact(text, value);
@@ -71,13 +77,7 @@ std::string explanation(const RemoteAnswer& answer, const RemoteOptions& options
     redact(text, options.signer->key_id);
     redact(text, options.signer->secret);
   }
-  text.resize(std::min(text.size(), k_max_quoted_bytes));
-  std::ranges::replace_if(
-      text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }, ' ');
-  return text;
 }
-
-}  // namespace
 
 RemoteFailure refusal_of(const RemoteAnswer& answer, const RemoteOptions& options) {
   const int status = answer.status;

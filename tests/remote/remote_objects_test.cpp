@@ -4,6 +4,8 @@
 
 #include <gmock/gmock.h>
 
+#include "remote/aws_signature.hpp"
+#include "remote/bucket_route.hpp"
 #include "store/view_pool.hpp"
 #include "tests/remote/remote_support.hpp"
 
@@ -165,7 +167,11 @@ Result<BucketAccess> access_with(const std::string& bucket,
                                  std::map<std::string, std::string> variables) {
   RemoteOptions options;
   options.api_key = "of-an-archive";
-  return bucket_access(bucket, options, [&](const char* name) { return variables[name]; });
+  VARVE_ASSIGN(BucketAccess access,
+               bucket_access(bucket, options, [&](const char* name) { return variables[name]; }));
+  const std::shared_ptr<BucketRoute> route = access.options.bucket;
+  VARVE_TRY(route->sign(access.options));
+  return access;
 }
 
 TEST(RemoteBucket, TheVariablesChooseEndpointAndSignature) {
@@ -196,6 +202,30 @@ TEST(RemoteBucket, BadNamesAndVariablesAreRefused) {
   EXPECT_FALSE(access_with("logs", {{"AWS_REGION", "x/y"}}));
   EXPECT_FALSE(access_with("logs", {{"AWS_SESSION_TOKEN", "two\nlines"}}));
   EXPECT_FALSE(access_with("logs", {{"AWS_ENDPOINT_URL", "own:9000"}}));
+}
+
+// The listing example of the S3 API reference, "Signature Calculations for the Authorization
+// Header".
+TEST(RemoteBucket, SignsThePublishedExample) {
+  const AwsSigner signer{"us-east-1", "AKIAIOSFODNN7EXAMPLE",
+                         "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
+  const HeaderMap headers = sign_s3_request(
+      signer, "GET", "https://examplebucket.s3.amazonaws.com/?prefix=J&max-keys=2", {}, 1369353600);
+  EXPECT_EQ(headers.find("Authorization")->second,
+            "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request, "
+            "SignedHeaders=host;x-amz-content-sha256;x-amz-date, "
+            "Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+}
+
+TEST(RemoteBucket, TheHostFollowsOnlyAPlainRegion) {
+  const auto route = access_with("logs", {})->options.bucket;
+  RemoteAnswer moved;
+  moved.status = 301;
+  moved.headers = {{"x-amz-bucket-region", "x.example.org/"}};
+  EXPECT_FALSE(route->follow_region(moved));
+  moved.headers = {{"x-amz-bucket-region", "eu-north-1"}};
+  EXPECT_TRUE(route->follow_region(moved));
+  EXPECT_EQ(route->endpoint().origin, "https://logs.s3.eu-north-1.amazonaws.com");
 }
 
 TEST(RemoteBucket, ParsesAListing) {

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "remote/aws_settings.hpp"
+
+#include <fmt/format.h>
+#include <simdjson.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <map>
+#include <utility>
+
+#include "base/time_text.hpp"
+#include "io/text_file.hpp"
+#include "remote/remote_http.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+constexpr std::size_t k_max_aws_file_bytes = std::size_t{4} << 20;
+constexpr std::size_t k_max_process_output_bytes = std::size_t{64} << 10;
+
+using AwsProfile = std::map<std::string, std::string>;
+
+std::unexpected<Error> bad_aws_setting(std::string why) {
+  return fail(ErrorCode::invalid_argument, "usage", std::move(why));
+}
+
+// Empty if the file cannot be read, as for AWS's tools.
+std::string aws_file_text(const std::string& path) {
+  return io::read_text_file(io::posix_file_system(), path, k_max_aws_file_bytes).value_or("");
+}
+
+// Adds the keys of the section with the heading `prefix` `name`; false if there is none. A
+// configuration file may omit the prefix for the default profile.
+bool read_section(std::string_view text, std::string_view prefix, const std::string& name,
+                  AwsProfile& profile) {
+  bool found = false;
+  bool inside = false;
+  bool nested = false;  // indented lines after `key =` belong to that key
+  while (!text.empty()) {
+    const std::string_view raw = text.substr(0, text.find('\n'));
+    text.remove_prefix(std::min(raw.size() + 1, text.size()));
+    const std::string_view line = without_blanks(raw);
+    const std::size_t equals = line.find('=');
+    if (line.starts_with('[')) {
+      const std::string_view heading = without_blanks(line.substr(1, line.find(']') - 1));
+      inside =
+          (heading.starts_with(prefix) && without_blanks(heading.substr(prefix.size())) == name) ||
+          (name == "default" && heading == name);
+      found = found || inside;
+      nested = false;
+    } else if (inside && equals != line.npos && line[0] != '#' && line[0] != ';' &&
+               !(nested && raw[0] != line[0])) {
+      std::string key(without_blanks(line.substr(0, equals)));
+      std::ranges::transform(key, key.begin(), ascii_lower);
+      nested = (profile[key] = without_blanks(line.substr(equals + 1))).empty();
+    }
+  }
+  return found;
+}
+
+Result<AwsProfile> read_profile(const VariableLookup& variable, const std::string& named) {
+  const std::string home = variable("HOME");
+  const auto text_of = [&](const char* name, const char* usual) {
+    std::string path = variable(name);
+    path = path.empty() ? usual : path;
+    if (path.starts_with("~/")) {
+      return home.empty() ? std::string() : aws_file_text(home + path.substr(1));
+    }
+    return aws_file_text(path);
+  };
+  const std::string name = named.empty() ? "default" : named;
+  AwsProfile profile;
+  const bool configured =
+      read_section(text_of("AWS_CONFIG_FILE", "~/.aws/config"), "profile ", name, profile);
+  const bool has_keys =
+      read_section(text_of("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), "", name, profile);
+  if (!configured && !has_keys && name != "default") {
+    return bad_aws_setting(fmt::format(
+        "AWS_PROFILE names '{}', which is in neither ~/.aws/config nor ~/.aws/credentials", name));
+  }
+  return profile;
+}
+
+Result<void> check_credentials(const AwsCredentials& credentials) {
+  if (credentials.key_id.empty() != credentials.secret.empty()) {
+    return bad_aws_setting("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
+  }
+  if (!is_visible_ascii(credentials.key_id + credentials.token)) {
+    return bad_aws_setting(
+        "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must be printable ASCII without spaces");
+  }
+  return {};
+}
+
+std::unexpected<Error> process_failure(const char* why) {
+  auto failure = fail(ErrorCode::io, "credential-process",
+                      fmt::format("the credential_process of the AWS profile {}; run it by hand to "
+                                  "see what is wrong",
+                                  why));
+  failure.error().system_errno = EACCES;
+  return failure;
+}
+
+}  // namespace
+
+bool is_region_name(std::string_view text) {
+  return !text.empty() && encode_in_query(text) == text && !text.contains('.');
+}
+
+Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
+  const auto first_of = [](std::initializer_list<std::string> values) {
+    const auto* const given = std::ranges::find_if_not(values, &std::string::empty);
+    return given == values.end() ? std::string() : *given;
+  };
+  AwsSettings out;
+  out.credentials = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
+                     variable("AWS_SESSION_TOKEN"), std::nullopt};
+  VARVE_TRY(check_credentials(out.credentials));
+  const bool has_key = !out.credentials.key_id.empty();
+  const std::string named = first_of({variable("AWS_PROFILE"), variable("AWS_DEFAULT_PROFILE")});
+  auto found = read_profile(variable, named);
+  if (!found && !has_key) {
+    return std::unexpected(std::move(found).error());
+  }
+  AwsProfile profile = std::move(found).value_or(AwsProfile());
+  out.region = first_of(
+      {variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), profile["region"], "us-east-1"});
+  if (!is_region_name(out.region)) {
+    return bad_aws_setting("AWS_REGION is not the name of a region");
+  }
+  out.endpoint_url = first_of(
+      {variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL"), profile["endpoint_url"]});
+  out.ca_file = first_of({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]});
+  if (has_key) {
+    return out;
+  }
+  out.unasked = named.empty();
+  out.credentials = {profile["aws_access_key_id"], profile["aws_secret_access_key"],
+                     profile["aws_session_token"], std::nullopt};
+  const bool has_own_key = !out.credentials.key_id.empty();
+  out.credential_process = has_own_key ? "" : profile["credential_process"];
+  Result<void> usable = check_credentials(out.credentials);
+  if (profile.contains("role_arn") ||
+      (!has_own_key && out.credential_process.empty() &&
+       (profile.contains("sso_session") || profile.contains("sso_start_url")))) {
+    usable = bad_aws_setting(
+        fmt::format("the AWS profile '{0}' assumes a role or needs a sign-in; use a profile with "
+                    "`credential_process = aws configure export-credentials --profile {0}`",
+                    named));
+  }
+  if (!usable && out.unasked) {
+    out.credentials = {};
+    out.credential_process.clear();
+    return out;
+  }
+  VARVE_TRY(usable);
+  return out;
+}
+
+Result<AwsCredentials> run_credential_process(const std::string& command) {
+  std::string text(k_max_process_output_bytes, '\0');
+  std::FILE* const output = ::popen(command.c_str(), "re");
+  if (output == nullptr) {
+    return process_failure("could not be started");
+  }
+  text.resize(std::fread(text.data(), 1, text.size(), output));
+  // A host program that ignores SIGCHLD leaves no status; the output decides then.
+  if (const int status = ::pclose(output); status != 0 && (status != -1 || errno != ECHILD)) {
+    return process_failure("failed");
+  }
+  simdjson::dom::parser parser;
+  simdjson::dom::object reply;
+  std::int64_t version = 0;
+  if (parser.parse(text).get(reply) != simdjson::SUCCESS ||
+      reply["Version"].get(version) != simdjson::SUCCESS || version != 1) {
+    return process_failure("did not print a JSON object with \"Version\": 1");
+  }
+  const auto member = [&](const char* name) {
+    std::string_view value;
+    return std::string(reply[name].get(value) == simdjson::SUCCESS ? value : "");
+  };
+  AwsCredentials out{member("AccessKeyId"), member("SecretAccessKey"), member("SessionToken"),
+                     std::nullopt};
+  if (const auto expires = base::parse_calendar_time(member("Expiration"))) {
+    out.expires_us = expires->microseconds;
+  }
+  if (out.key_id.empty() || !check_credentials(out)) {
+    return process_failure("did not print a valid AccessKeyId and SecretAccessKey");
+  }
+  return out;
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "remote/bucket_route.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "remote/remote_xml.hpp"
+#include "varve/file_system.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// Credentials are renewed this long before they expire, or halfway if they last less than twice
+// as long.
+constexpr std::int64_t k_renewal_margin_us = std::int64_t{300} * 1'000'000;
+
+}  // namespace
+
+BucketRoute::BucketRoute(std::string bucket, AwsSettings settings)
+    : bucket_(std::move(bucket)), unasked_(settings.unasked), settings_(std::move(settings)) {}
+
+Result<std::shared_ptr<BucketRoute>> BucketRoute::create(std::string bucket, AwsSettings settings) {
+  if (bucket.empty() || encode_in_query(bucket) != bucket || bucket.starts_with('.')) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "the bucket name is invalid; use s3://BUCKET/PREFIX");
+  }
+  std::shared_ptr<BucketRoute> route(new BucketRoute(std::move(bucket), std::move(settings)));
+  VARVE_ASSIGN(route->endpoint_, route->address_in(route->settings_.region));
+  return route;
+}
+
+Result<RemoteAddress> BucketRoute::address_in(const std::string& region) const {
+  std::string url = settings_.endpoint_url;
+  // The wildcard certificates of AWS cover one label of a host name.
+  const bool in_host = url.empty() && bucket_.find_first_of("._~") == bucket_.npos &&
+                       std::ranges::all_of(bucket_, [](char c) { return c == ascii_lower(c); });
+  if (url.empty()) {
+    url = "https://" + (in_host ? bucket_ + "." : "") + "s3." + region + ".amazonaws.com" +
+          (region.starts_with("cn-") ? ".cn" : "");
+  }
+  auto address = RemoteAddress::parse(url);
+  if (!address) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "AWS_ENDPOINT_URL must be http(s)://HOST[:PORT][/PATH]");
+  }
+  address->base_path += in_host ? "" : "/" + bucket_;
+  return address;
+}
+
+RemoteAddress BucketRoute::endpoint() const {
+  const std::scoped_lock lock(mutex_);
+  return endpoint_;
+}
+
+Result<void> BucketRoute::sign(RemoteOptions& options) {
+  const std::scoped_lock lock(mutex_);
+  AwsCredentials& credentials = settings_.credentials;
+  const std::int64_t now = io::system_environment().now_us();
+  if (!settings_.credential_process.empty() && now >= renew_at_us_) {
+    auto renewed = run_credential_process(settings_.credential_process);
+    if (!renewed && !unasked_) {
+      return std::unexpected(std::move(renewed).error());
+    }
+    credentials = std::move(renewed).value_or(AwsCredentials());
+    const std::int64_t end =
+        credentials.expires_us.value_or(std::numeric_limits<std::int64_t>::max());
+    renew_at_us_ = end - std::min(k_renewal_margin_us, (end - now) / 2);
+  }
+  if (!credentials.key_id.empty()) {
+    options.signer = AwsSigner{settings_.region, credentials.key_id, credentials.secret};
+    if (!credentials.token.empty()) {
+      options.secret_headers.emplace("x-amz-security-token", credentials.token);
+    }
+  }
+  return {};
+}
+
+bool BucketRoute::follow_region(const RemoteAnswer& answer) {
+  // After a redirect of its own, which drops the signature, the bucket answers 403.
+  if (answer.status != 301 && answer.status != 307 && answer.status != 400 &&
+      !(answer.status == 403 && answer.redirected)) {
+    return false;
+  }
+  std::string region = answer.text_of("x-amz-bucket-region");
+  region = region.empty() ? xml_text(answer.body, "Region").value_or("") : region;
+  if (!is_region_name(region)) {
+    return false;
+  }
+  const std::scoped_lock lock(mutex_);
+  auto address = address_in(region);
+  if (address) {
+    endpoint_ = *std::move(address);
+    settings_.region = std::move(region);
+  }
+  return address.has_value();
+}
+
+}  // namespace varve::serve

@@ -44,6 +44,8 @@ struct Field {
   ColumnRole role = ColumnRole::value;
   // A computed column that exports and SQL's `select *` leave out unless it is named.
   bool on_request = false;
+  // A text column whose values are JSON arrays of strings. Arrow, Parquet and DuckDB get lists.
+  bool text_list = false;
 };
 
 struct Schema {

@@ -10,6 +10,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/backup.hpp"
+#include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/server_directory.hpp"
@@ -86,6 +87,14 @@ constexpr OptionSpec k_options[] = {
      "maximum tombstones that a pass keeps in memory (default 4194304)",
      "compact",
      {}},
+    {"lexicon", "FILE", "a lexicon, which adds a table for its record type", "export sql", {}},
+    // For the bindings; `export` has a --table of its own.
+    {model::k_table_option,
+     "NAME",
+     "show this typed table instead of the log and the state",
+     "",
+     {}},
+    {"with-deletes", "", "a typed table's log includes the rows that end its records", "", {}},
     {"next-seq", "N", "the lowest seq that the next row may be assigned", "append", {}},
 };
 
@@ -155,6 +164,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .may_be_one_file = true,
         .entries = k_entries,
         .sql = {k_queries, k_prefix_filters, k_state_key},
+        .typed_tables = {list_tables, open_table},
         .log = {.fingerprint_columns = k_fingerprint, .sparse = true},
         .make_census = make_census,
         .make_remembering = remembering_format,

@@ -13,6 +13,7 @@
 #include "model/entries.hpp"
 #include "model/log_extent.hpp"
 #include "model/sql_names.hpp"
+#include "model/typed_tables.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -53,6 +54,7 @@ struct FormatDescriptor {
   // Reading.
 
   SqlNames sql = {};
+  TypedTables typed_tables = {};
   // How a cursor recognises its record. Each scan adds the facts of its store (LogExtent).
   LogRules log = {};
   // Null if the state has no independent parts that `diff` could count instead of folding.

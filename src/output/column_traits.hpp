@@ -15,7 +15,7 @@ namespace varve::output {
 // True if each value of the column is a JSON document.
 inline bool is_json_column(const Field& field) {
   return field.type == ColumnType::text &&
-         (field.name == "record" || field.name.ends_with("_json"));
+         (field.text_list || field.name == "record" || field.name.ends_with("_json"));
 }
 
 // True for a time that the format stores as 0 when it is not set. Typed exports write null.

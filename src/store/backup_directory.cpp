@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/catalogue_check.hpp"
+#include "engine/forwarding_view.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 
@@ -31,14 +32,17 @@ std::optional<BackupPlace> backup_around(io::FileSystem& files, const std::strin
   return std::nullopt;
 }
 
-class BackupView final : public StoreView {
+class BackupView final : public model::ForwardingView {
  public:
-  BackupView(std::unique_ptr<StoreView> inner, io::FileSystem& files, BackupPlace place,
+  BackupView(std::unique_ptr<StoreView> store, io::FileSystem& files, BackupPlace place,
              model::ExplainDifferences rule)
-      : inner_(std::move(inner)), files_(files), place_(std::move(place)), rule_(rule) {}
+      : ForwardingView(std::move(store)),
+        files_(files.anchored()),
+        place_(std::move(place)),
+        rule_(rule) {}
 
   Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override {
-    VARVE_ASSIGN(VerifyReport report, inner_->verify(request, findings));
+    VARVE_ASSIGN(VerifyReport report, inner().verify(request, findings));
     VARVE_ASSIGN(auto found, model::check_catalogue(files_, place_.store_path, place_.catalogue,
                                                     request.quick, rule_));
     for (Finding& finding : found) {
@@ -56,32 +60,7 @@ class BackupView final : public StoreView {
     return report;
   }
 
-  Result<StoreInfo> info() override { return inner_->info(); }
-  const Schema& schema(Face face) const override { return inner_->schema(face); }
-  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
-                           FindingSink& findings) override {
-    return inner_->scan(request, sink, findings);
-  }
-  void render(Face face, const Batch& batch, const RenderOptions& options,
-              std::string& out) const override {
-    inner_->render(face, batch, options, out);
-  }
-  Result<Json> plan(const ScanRequest& request) override { return inner_->plan(request); }
-  Result<GetResult> get(const std::string& key, const RenderOptions& options,
-                        FindingSink& findings) override {
-    return inner_->get(key, options, findings);
-  }
-  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
-                              FindingSink& findings) override {
-    return inner_->explain(request, sink, findings);
-  }
-  Result<StatsReport> stats(FindingSink& findings) override { return inner_->stats(findings); }
-  Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
-    return inner_->snapshot_plan(request, body);
-  }
-
  private:
-  std::unique_ptr<StoreView> inner_;
   io::FileSystem& files_;
   BackupPlace place_;
   model::ExplainDifferences rule_;
@@ -96,6 +75,13 @@ std::optional<std::string> store_in_backup(io::FileSystem& files, const std::str
 
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options) {
+  if (const auto open_table = format.descriptor().typed_tables.open;
+      open_table != nullptr && options.options.contains(model::k_table_option)) {
+    OpenOptions whole = options;
+    whole.options.erase(model::k_table_option);
+    VARVE_ASSIGN(auto store, open_view(format, files, path, whole));
+    return open_table(std::move(store), options);
+  }
   VARVE_ASSIGN(auto view, format.open(files, path, options));
   auto place = backup_around(files, path);
   if (!place) {

@@ -8,6 +8,7 @@
 
 #include "output/arrow/arrow_layout.hpp"
 #include "output/column_traits.hpp"
+#include "output/text_list.hpp"
 
 namespace varve::output {
 
@@ -132,6 +133,28 @@ Result<void> export_dictionary(const Field& field, const Column& column, const B
   return export_bytes(field, entries, values.size(), &holder.dictionary, texts);
 }
 
+Result<void> export_text_list(const Field& field, const Column& column, std::size_t rows,
+                              ArrowArray* out, ArrayHolder& holder) {
+  ArrayHolder& items = begin(out->children[0], 0, nullptr, 0);
+  items.offsets.push_back(0);
+  holder.offsets.push_back(0);
+  TextListReader reader;
+  for (std::size_t row = 0; row < rows; ++row) {
+    for (const std::string_view element : reader.elements(column.bytes(row))) {
+      items.data += element;
+      items.offsets.push_back(static_cast<std::int32_t>(items.data.size()));
+    }
+    if (items.data.size() > k_largest) {
+      return too_long(field);
+    }
+    holder.offsets.push_back(static_cast<std::int32_t>(items.offsets.size() - 1));
+  }
+  out->children[0]->length = holder.offsets.back();
+  set_buffers(out->children[0], items, {nullptr, items.offsets.data(), items.data.data()});
+  set_buffers(out, holder, {column.validity, holder.offsets.data()});
+  return {};
+}
+
 // One bit per row, set where the value is neither null nor zero.
 template <class T>
 const std::uint8_t* nonzero_bits(const Column& column, std::size_t rows, ArrayHolder& holder) {
@@ -146,7 +169,9 @@ const std::uint8_t* nonzero_bits(const Column& column, std::size_t rows, ArrayHo
 
 Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowText text,
                          ArrowArray* out) {
-  ArrayHolder& holder = begin(out, batch.rows, batch.owner, node.children.size());
+  const bool is_list =
+      node.field >= 0 && batch.schema->fields[static_cast<std::size_t>(node.field)].text_list;
+  ArrayHolder& holder = begin(out, batch.rows, batch.owner, is_list ? 1 : node.children.size());
   if (node.field < 0) {
     set_buffers(out, holder, {nullptr});
     for (std::size_t i = 0; i < node.children.size(); ++i) {
@@ -162,6 +187,9 @@ Result<void> export_node(const Batch& batch, const ArrowNode& node, ArrowText te
   if (column.layout == Column::Layout::absent) {
     return fail(ErrorCode::invalid_argument, "column",
                 "the scan does not fill column '" + field.name + "'");
+  }
+  if (is_list) {
+    return export_text_list(field, column, batch.rows, out, holder);
   }
   if (field.repeated_text && text == ArrowText::dictionaries) {
     return export_dictionary(field, column, batch, out, holder);

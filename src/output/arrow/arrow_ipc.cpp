@@ -34,6 +34,7 @@ constexpr std::uint8_t k_type_binary = 4;
 constexpr std::uint8_t k_type_utf8 = 5;
 constexpr std::uint8_t k_type_bool = 6;
 constexpr std::uint8_t k_type_timestamp = 10;
+constexpr std::uint8_t k_type_list = 12;
 constexpr std::uint8_t k_type_struct = 13;
 constexpr std::int16_t k_microsecond = 2;
 
@@ -124,7 +125,7 @@ std::pair<std::uint8_t, AnyOffset> make_type(Builder& builder, std::string_view 
     case 'z':
       return {k_type_binary, empty};
     default:
-      return {k_type_struct, empty};
+      return {format == "+l" ? k_type_list : k_type_struct, empty};
   }
 }
 
@@ -224,6 +225,9 @@ struct ArrowIpcWriter::Body {
     add_buffer(nodes.back().null_count == 0 ? nullptr : validity, (rows + 7) / 8);
     const char format = schema.format[0];
     if (format == '+') {
+      if (schema.format[1] == 'l') {
+        add_buffer(array.buffers[1], (rows + 1) * sizeof(std::int32_t));
+      }
       for (std::int64_t i = 0; i < schema.n_children; ++i) {
         add_array(*schema.children[i], *array.children[i]);
       }

@@ -84,6 +84,11 @@ void export_schema_node(const Schema& schema, const ArrowNode& node, ArrowText t
     return;
   }
   const Field& field = schema.fields[static_cast<std::size_t>(node.field)];
+  if (field.text_list) {
+    fill(out, node.name, "+l", field.nullable, 1);
+    fill(out->children[0], "item", format_of(field.type), true, 0);
+    return;
+  }
   const bool coded = field.repeated_text && text == ArrowText::dictionaries;
   fill(out, node.name, coded ? "i" : format_of(field.type), field.nullable || zero_is_null(field),
        0);

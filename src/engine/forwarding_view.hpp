@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A view that passes every call to another one: the base of views that change a few calls.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+class ForwardingView : public StoreView {
+ public:
+  explicit ForwardingView(std::unique_ptr<StoreView> inner) : inner_(std::move(inner)) {}
+
+  Result<StoreInfo> info() override { return inner_->info(); }
+  Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override {
+    return inner_->verify(request, findings);
+  }
+  const Schema& schema(Face face) const override { return inner_->schema(face); }
+  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                           FindingSink& findings) override {
+    return inner_->scan(request, sink, findings);
+  }
+  void render(Face face, const Batch& batch, const RenderOptions& options,
+              std::string& out) const override {
+    inner_->render(face, batch, options, out);
+  }
+  Result<Json> plan(const ScanRequest& request) override { return inner_->plan(request); }
+  Result<GetResult> get(const std::string& key, const RenderOptions& options,
+                        FindingSink& findings) override {
+    return inner_->get(key, options, findings);
+  }
+  Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
+                              FindingSink& findings) override {
+    return inner_->explain(request, sink, findings);
+  }
+  Result<StatsReport> stats(FindingSink& findings) override { return inner_->stats(findings); }
+  Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
+    return inner_->snapshot_plan(request, body);
+  }
+
+ protected:
+  StoreView& inner() const { return *inner_; }
+
+ private:
+  std::unique_ptr<StoreView> inner_;
+};
+
+}  // namespace varve::model

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The format's model::TypedTables: posts, likes and the others, and those of the option `lexicon`.
+#pragma once
+
+#include "model/typed_tables.hpp"
+
+namespace varve::jss {
+
+Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options);
+Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
+                                              const OpenOptions& options);
+
+}  // namespace varve::jss

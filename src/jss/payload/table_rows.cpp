@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/payload/table_rows.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <unordered_set>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "base/time_text.hpp"
+#include "jss/codec/layout.hpp"
+#include "jss/payload/cbor_item.hpp"
+#include "jss/payload/dag_cbor.hpp"
+#include "jss/payload/log_schema.hpp"
+#include "jss/state/tombstones.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+enum TableColumn : std::size_t {
+  k_table_uri,
+  k_table_did,
+  k_table_seq,
+  k_table_witnessed_at,
+  k_table_first_field,
+};
+
+// Calls visit(CborItem) for everything that the path leads to.
+template <class Visit>
+void follow_path(CborItem item, std::span<const std::string> path, const Visit& visit) {
+  for (; item && !path.empty(); path = path.subspan(1)) {
+    if (path.front() == k_each_element) {
+      item.for_each_element(
+          [&](CborItem element) { follow_path(element, path.subspan(1), visit); });
+      return;
+    }
+    item = item.member(path.front());
+  }
+  if (item) {
+    visit(item);
+  }
+}
+
+// The parser also takes forms that people type, which are not valid in a record.
+std::optional<std::int64_t> record_time(CborItem item) {
+  constexpr std::size_t k_date_bytes = std::string_view("2026-07-04").size();
+  const std::string_view text = item.text().value_or("");
+  if (text.size() <= k_date_bytes || text[4] != '-' || text[k_date_bytes] != 'T') {
+    return std::nullopt;
+  }
+  const auto time = base::parse_calendar_time(text);
+  return time ? std::optional(time->microseconds) : std::nullopt;
+}
+
+// Writes one column's values.
+class FieldWriter {
+ public:
+  FieldWriter(const FieldColumn& field, std::size_t column, BatchBuilder& builder)
+      : field_(field), column_(column), builder_(builder) {}
+
+  void add(CborItem record) {
+    bool added = false;
+    text_.clear();
+    for (const FieldColumn::Path& path : field_.paths) {
+      follow_path(record, path, [&](CborItem item) { added = added || take(item); });
+    }
+    if (!seen_.empty()) {
+      seen_ = std::unordered_set<std::string_view>();  // clear() would keep a large table
+      add_text(text_ += ']');
+    } else if (!added) {
+      builder_.add_null(column_);
+    }
+  }
+
+ private:
+  // True once the column has its value.
+  bool take(CborItem item) {
+    switch (field_.type) {
+      case FieldColumn::Type::text:
+        return add_text(item.text());
+      case FieldColumn::Type::integer:
+        return add_integer(item.integer());
+      case FieldColumn::Type::boolean:
+        return add_integer(item.boolean());
+      case FieldColumn::Type::time:
+        return add_integer(record_time(item));
+      case FieldColumn::Type::text_list:
+        return take_list(item);
+      case FieldColumn::Type::text_set:
+        if (const auto text = item.text(); text && seen_.insert(*text).second) {
+          append_element(*text);
+        }
+        return false;
+      case FieldColumn::Type::json:
+        return !item.is_null() && !append_dag_cbor_json(text_, item.encoded()) && add_text(text_);
+    }
+    return false;
+  }
+
+  bool take_list(CborItem item) {
+    bool all_text = !item.encoded().empty();
+    const bool is_array = item.for_each_element([&](CborItem element) {
+      const auto text = element.text();
+      all_text = all_text && text;
+      append_element(text.value_or(""));
+    });
+    return is_array && all_text && add_text(text_ += text_.empty() ? "[]" : "]");
+  }
+
+  void append_element(std::string_view text) {
+    text_ += text_.empty() ? '[' : ',';
+    base::append_json_text(text_, text);
+  }
+  bool add_text(std::optional<std::string_view> text) {
+    if (text) {
+      builder_.add_bytes(column_, *text);
+    }
+    return text.has_value();
+  }
+  bool add_integer(std::optional<std::int64_t> value) {
+    if (value) {
+      builder_.add_i64(column_, *value);
+    }
+    return value.has_value();
+  }
+
+  const FieldColumn& field_;
+  std::size_t column_;
+  BatchBuilder& builder_;
+  std::string text_;
+  std::unordered_set<std::string_view> seen_;
+};
+
+ColumnType column_type_of(FieldColumn::Type type) {
+  switch (type) {
+    case FieldColumn::Type::integer:
+      return ColumnType::int64;
+    case FieldColumn::Type::boolean:
+      return ColumnType::boolean;
+    case FieldColumn::Type::time:
+      return ColumnType::timestamp_us;
+    default:
+      return ColumnType::text;
+  }
+}
+
+}  // namespace
+
+Schema table_schema(const TableSpec& table, Face face) {
+  Schema schema{{
+      {.name = "uri"},
+      {.name = "did", .repeated_text = true},
+      {.name = "seq", .type = ColumnType::uint64, .role = ColumnRole::sequence},
+      {.name = "witnessed_at", .type = ColumnType::timestamp_us},
+  }};
+  for (const FieldColumn& column : table.columns) {
+    schema.fields.push_back({.name = column.name,
+                             .type = column_type_of(column.type),
+                             .nullable = true,
+                             .text_list = column.type == FieldColumn::Type::text_list ||
+                                          column.type == FieldColumn::Type::text_set});
+  }
+  if (face == Face::log) {
+    schema.fields.push_back({.name = "kind", .repeated_text = true});
+  }
+  return schema;
+}
+
+TableRowMaker::TableRowMaker(const TableSpec& table, const Schema& schema,
+                             const std::vector<std::string>& columns)
+    : table_(table), schema_(schema), wanted_(model::project(schema, columns)) {}
+
+std::vector<std::string> TableRowMaker::log_columns() const {
+  std::vector<std::string> names{"seq", "witnessed_at", "kind", "collection"};
+  if (wanted_[k_table_uri] || wanted_[k_table_did]) {
+    names.emplace_back("did");
+  }
+  if (wanted_[k_table_uri]) {
+    names.emplace_back("rkey");
+  }
+  const auto fields = wanted_.begin() + k_table_first_field;
+  if (std::count(fields, fields + std::ssize(table_.columns), true) != 0) {
+    names.emplace_back("payload");
+  }
+  return names;
+}
+
+bool TableRowMaker::is_version(const Batch& log, std::size_t row) const {
+  return is_materialization(log.columns[k_log_kind].value<std::uint8_t>(row)) &&
+         log.columns[k_log_collection].bytes(row) == table_.collection;
+}
+
+bool TableRowMaker::changes_table(const Batch& log, std::size_t row) const {
+  const auto kind = log.columns[k_log_kind].value<std::uint8_t>(row);
+  if (is_commit(kind)) {
+    return log.columns[k_log_collection].bytes(row) == table_.collection;
+  }
+  return ends_account(kind, base::as_bytes(log.columns[k_log_payload].bytes(row)));
+}
+
+Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows) const {
+  // Only the wanted columns are built, since a builder fills all others with nulls.
+  struct Memory {
+    Schema schema;
+    Batch batch;
+  };
+  const auto memory = std::make_shared<Memory>();
+  std::vector<std::size_t> built;
+  for (std::size_t column = 0; column < wanted_.size(); ++column) {
+    if (wanted_[column]) {
+      built.push_back(column);
+      memory->schema.fields.push_back(schema_.fields[column]);
+    }
+  }
+  BatchBuilder builder(memory->schema);
+  std::vector<FieldWriter> fields;
+  for (std::size_t i = 0; i < built.size(); ++i) {
+    if (built[i] >= k_table_first_field && built[i] - k_table_first_field < table_.columns.size()) {
+      fields.emplace_back(table_.columns[built[i] - k_table_first_field], i, builder);
+    }
+  }
+  const bool has_kind = schema_.fields.size() > k_table_first_field + table_.columns.size();
+  const std::vector<Column>& from = log.columns;
+  std::string uri;
+  for (const std::uint32_t row : rows) {
+    std::size_t next = 0;
+    if (wanted_[k_table_uri]) {
+      uri.assign("at://").append(from[k_log_did].bytes(row)).append("/");
+      uri.append(table_.collection).append("/").append(from[k_log_rkey].bytes(row));
+      builder.add_bytes(next++, uri);
+    }
+    if (wanted_[k_table_did]) {
+      builder.add_bytes(next++, from[k_log_did].bytes(row));
+    }
+    if (wanted_[k_table_seq]) {
+      builder.add_u64(next++, from[k_log_seq].value<std::uint64_t>(row));
+    }
+    if (wanted_[k_table_witnessed_at]) {
+      builder.add_i64(next, from[k_log_witnessed_at].value<std::int64_t>(row));
+    }
+    for (FieldWriter& field : fields) {
+      field.add(CborItem(base::as_bytes(from[k_log_payload].bytes(row))));
+    }
+    if (has_kind && wanted_.back()) {
+      builder.add_bytes(built.size() - 1, from[k_log_kind].bytes(row));
+    }
+    builder.end_row();
+  }
+  memory->batch = builder.finish();
+  Batch out{&schema_, rows.size(), std::vector<Column>(wanted_.size()), memory, {}};
+  for (std::size_t i = 0; i < built.size(); ++i) {
+    out.columns[built[i]] = memory->batch.columns[i];
+  }
+  return out;
+}
+
+}  // namespace varve::jss

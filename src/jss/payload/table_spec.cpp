@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/payload/table_spec.hpp"
+
+#include <utility>
+
+namespace varve::jss {
+
+TableSpec plain_table(std::string name, std::string collection) {
+  return {std::move(name),
+          std::move(collection),
+          {{"created_at", FieldColumn::Type::time, {{"createdAt"}}}}};
+}
+
+const std::vector<TableSpec>& builtin_tables() {
+  static const std::vector<TableSpec> tables = [] {
+    using enum FieldColumn::Type;
+    using Path = FieldColumn::Path;
+    const auto table = [](const char* name, const char* collection,
+                          std::initializer_list<FieldColumn> own) {
+      TableSpec spec = plain_table(name, collection);
+      spec.columns.insert(spec.columns.end(), own);
+      return spec;
+    };
+    const std::string each(k_each_element);
+    const FieldColumn subject_uri{"subject_uri", text, {Path{"subject", "uri"}}};
+    const FieldColumn subject_did{"subject_did", text, {Path{"subject"}}};
+    return std::vector{
+        table("posts", "app.bsky.feed.post",
+              {{"text", text, {Path{"text"}}},
+               {"langs", text_list, {Path{"langs"}}},
+               {"tags",
+                text_set,
+                {Path{"facets", each, "features", each, "tag"}, Path{"tags", each}}},
+               {"links",
+                text_set,
+                {Path{"facets", each, "features", each, "uri"}, Path{"embed", "external", "uri"},
+                 Path{"embed", "media", "external", "uri"}}},
+               {"reply_root_uri", text, {Path{"reply", "root", "uri"}}},
+               {"reply_parent_uri", text, {Path{"reply", "parent", "uri"}}},
+               {"quoted_uri",
+                text,
+                {Path{"embed", "record", "uri"}, Path{"embed", "record", "record", "uri"}}}}),
+        table("likes", "app.bsky.feed.like", {subject_uri}),
+        table("reposts", "app.bsky.feed.repost", {subject_uri}),
+        table("follows", "app.bsky.graph.follow", {subject_did}),
+        table("blocks", "app.bsky.graph.block", {subject_did}),
+        table("profiles", "app.bsky.actor.profile",
+              {{"display_name", text, {Path{"displayName"}}},
+               {"description", text, {Path{"description"}}}}),
+    };
+  }();
+  return tables;
+}
+
+}  // namespace varve::jss

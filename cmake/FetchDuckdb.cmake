@@ -3,9 +3,9 @@
 #   cmake -D DIRECTORY=... -P FetchDuckdb.cmake
 # Does nothing if the pinned version is already there. Fails with a message if it is unavailable.
 cmake_minimum_required(VERSION 3.25)
-set(version 1.5.6-r.1)
-set(x86_64 x64 21772b64913a904a8cd19e30c1d5671811d7fdface4b7dd53cd0300d743f43e16cf386f4e7c41ef78721ac208870d2651bc6375072145387817824315b998dd5)
-set(aarch64 arm64 de39d46838a5d41ac5ffabc067055a227275c6805a5861c1e0f0e2527cc958a0a8f1af132f1f63eff80fc8f97f5064417edad822e4e28516527c5e2658c82d58)
+set(version 2.0.0-r.1)
+set(x86_64 x64 d157576509429c3ea85b0240064a778a164606273fe8eadae0f41e907bfd8f06b815ed8e55c826d211ad9facb23468544550f366594c213105f7ccdda3abacb1)
+set(aarch64 arm64 57ea0e59563caaaeede5487e8fc1dffa2c1be292f1d86b3102ca35a0604feee6dfdfc40dd451a83dc949f01c99a1bf9970b7520e0c254bb4146cc07da670a2d8)
 
 set(stamp "${DIRECTORY}/duckdb-${version}")
 if(EXISTS "${stamp}" AND EXISTS "${DIRECTORY}/libduckdb.so")

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The loadable extension: table functions varve_log('PATH'), varve_state, varve_units,
-// varve_segments and varve_findings, each with the named parameters of k_parameters.
+// The loadable extension: the table functions varve_table('PATH', 'NAME'), varve_log('PATH'),
+// varve_state, varve_units, varve_segments and varve_findings, all with the same named parameters.
 #include <algorithm>
-#include <exception>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "base/time_text.hpp"
-#include "output/parquet/duckdb_rows.hpp"
-#include "query/store_tables.hpp"
+#include "query/duckdb_table.hpp"
+#include "query/named_tables.hpp"
 #include "store/open.hpp"
 
 namespace varve {
@@ -22,7 +20,6 @@ using output::DuckdbHandle;
 using output::DuckdbIndex;
 using query::StoreTables;
 using query::TableKind;
-using query::TableStream;
 
 constexpr const char* k_seq_first = "seq_first";      // inclusive
 constexpr const char* k_seq_last = "seq_last";        // inclusive
@@ -30,66 +27,8 @@ constexpr const char* k_since = "since_us";           // inclusive, microseconds
 constexpr const char* k_until = "until_us";           // exclusive
 constexpr const char* k_filters = "filters";          // ['did=...', 'collection=...']
 constexpr const char* k_skip_damage = "skip_damage";  // else damage ends the query
-
-Result<std::unique_ptr<StoreTables>> open_tables(const std::string& path, bool skip_damage) {
-  VARVE_ASSIGN(const store::Located located,
-               store::locate(formats(), io::posix_file_system(), path));
-  query::StoreSource source;
-  source.format = located.format;
-  source.files = &io::posix_file_system();
-  source.path = located.path;
-  source.request.partial = skip_damage;
-  return StoreTables::open(std::move(source));
-}
-
-// What one use of a function in a statement was bound to.
-struct Bound {
-  std::string path;
-  TableKind kind = TableKind::log;
-  std::vector<std::size_t> columns;  // those of the table that can be selected
-  Predicate predicate;
-  bool skip_damage = false;
-
-  // The tables that binding opened for the first scan, new ones for the others, which may run at
-  // the same time.
-  Result<std::unique_ptr<StoreTables>> take_tables() {
-    const std::scoped_lock lock(mutex);
-    return ready != nullptr ? std::move(ready) : open_tables(path, skip_damage);
-  }
-  std::mutex mutex;
-  std::unique_ptr<StoreTables> ready;
-};
-
-// One scan in progress.
-struct Scan {
-  std::unique_ptr<StoreTables> tables;  // before the stream, which refers to them
-  std::unique_ptr<TableStream> stream;
-  const Schema* schema = nullptr;
-  std::vector<std::size_t> outputs;  // of the schema; its size and more: a column nobody looks at
-  bool skip_damage = false;
-  std::optional<Batch> batch;
-  std::size_t next_row = 0;
-};
-
-// Damage ends the query, unless it is to be skipped: nobody reads the host's stderr. A torn tail is
-// what every store has while it is written.
-class FirstDamage final : public FindingSink {
- public:
-  void add(Finding finding) override {
-    if (!first_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
-      first_ = std::move(finding);
-    }
-  }
-  const std::optional<Finding>& first() const { return first_; }
-
- private:
-  std::optional<Finding> first_;
-};
-
-template <class T>
-void destroy(void* pointer) {
-  std::unique_ptr<T>(static_cast<T*>(pointer)).reset();
-}
+constexpr const char* k_lexicon = "lexicon";          // a file that defines further tables
+constexpr const char* k_json = "json";                // false: JSON columns are VARCHAR
 
 // A value of a parameter, given back when it goes.
 class Value {
@@ -102,10 +41,11 @@ class Value {
       duckdb().destroy_value(&handle_);
     }
   }
-  bool given() const { return handle_ != nullptr; }
+  // NULL, as an optional value of a prepared statement is, counts as not given.
+  bool given() const { return handle_ != nullptr && !duckdb().is_null_value(handle_); }
   std::int64_t integer() const { return duckdb().get_int64(handle_); }
   std::string text() const {
-    char* chars = duckdb().get_varchar(handle_);
+    char* chars = given() ? duckdb().get_varchar(handle_) : nullptr;
     std::string out = chars != nullptr ? chars : "";
     duckdb().free(chars);
     return out;
@@ -160,7 +100,7 @@ Result<std::optional<std::int64_t>> time_parameter(DuckdbHandle info, const char
   return time->microseconds;
 }
 
-Result<void> read_parameters(DuckdbHandle info, const Format& format, Bound& bound) {
+Result<void> read_parameters(DuckdbHandle info, const Format& format, query::DuckdbTable& bound) {
   const auto seq = [&](const char* name) -> std::optional<std::uint64_t> {
     const auto value = integer(info, name);
     return value ? std::optional(static_cast<std::uint64_t>(std::max<std::int64_t>(*value, 0)))
@@ -172,8 +112,10 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, Bound& bou
   VARVE_ASSIGN(bound.predicate.until_us, time_parameter(info, "until", k_until));
   const Value filters(duckdb().bind_get_named_parameter(info, k_filters));
   for (DuckdbIndex i = 0; filters.given() && i < filters.list_size(); ++i) {
-    VARVE_ASSIGN(FilterTerm term, filter_term(format, Value(filters.child(i)).text()));
-    bound.predicate.terms.push_back(std::move(term));
+    if (const Value filter(filters.child(i)); filter.given()) {
+      VARVE_ASSIGN(FilterTerm term, filter_term(format, filter.text()));
+      bound.predicate.terms.push_back(std::move(term));
+    }
   }
   if ((bound.predicate.seq_first || bound.predicate.seq_last) && !format.has_seq()) {
     return refuse(std::string(format.name()) + " records have no sequence numbers");
@@ -187,111 +129,46 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, Bound& bou
   return {};
 }
 
-Result<std::unique_ptr<Bound>> bind_table(DuckdbHandle info, TableKind kind) {
-  auto bound = std::make_unique<Bound>();
-  bound->path = Value(duckdb().bind_get_parameter(info, 0)).text();
-  bound->kind = kind;
-  bound->skip_damage = integer(info, k_skip_damage).value_or(0) != 0;
-  VARVE_ASSIGN(bound->ready, open_tables(bound->path, bound->skip_damage));
-  VARVE_TRY(read_parameters(info, *bound->ready->source().format, *bound));
-  const query::TableShape& shape = bound->ready->shape(kind);
-  for (std::size_t i = 0; i < shape.schema->fields.size(); ++i) {
-    output::add_duckdb_column(info, shape.schema->fields[i], /*json_type=*/true);
-    bound->columns.push_back(i);
-  }
-  return bound;
-}
-
-// What is told when a callback fails, in words.
-template <class Work>
-std::optional<std::string> failure_of(Work&& work) {
-  try {
-    const Result<void> done = work();
-    return done ? std::nullopt : std::optional(done.error().text());
-  } catch (const std::exception& e) {
-    return e.what();
-  }
-}
-
-void on_bind(DuckdbHandle info) {
-  const auto* kind = static_cast<const TableKind*>(duckdb().bind_get_extra_info(info));
-  const auto failure = failure_of([&]() -> Result<void> {
-    VARVE_ASSIGN(auto bound, bind_table(info, *kind));
-    duckdb().bind_set_bind_data(info, bound.release(), destroy<Bound>);
+// Damage ends the query, unless it is to be skipped: nobody reads the host's stderr. A torn tail is
+// what every store has while it is written.
+Result<void> refuse_damage(const Finding& finding) {
+  if (finding.severity != Severity::error || finding.verdict == Verdict::torn) {
     return {};
-  });
-  if (failure) {
-    duckdb().bind_set_error(info, failure->c_str());
   }
+  Error error = to_error(finding);
+  error.message += " (skip_damage := true reads the intact rows)";
+  return std::unexpected(std::move(error));
 }
 
-Result<std::unique_ptr<Scan>> start_scan(DuckdbHandle info, Bound& bound) {
-  auto scan = std::make_unique<Scan>();
-  VARVE_ASSIGN(scan->tables, bound.take_tables());
-  const query::TableShape& shape = scan->tables->shape(bound.kind);
-  scan->schema = shape.schema;
-  scan->skip_damage = bound.skip_damage;
-  query::TableRequest request;
-  request.columns.resize(shape.columns.size());
-  request.predicate = bound.predicate;
-  for (DuckdbIndex i = 0; i < duckdb().init_get_column_count(info); ++i) {
-    const DuckdbIndex at = duckdb().init_get_column_index(info, i);
-    scan->outputs.push_back(static_cast<std::size_t>(at));
-    if (at < bound.columns.size()) {
-      request.columns[static_cast<std::size_t>(at)] = true;
-    }
+// `name` is empty for the function that takes it as its second parameter.
+Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
+  const std::string path = Value(duckdb().bind_get_parameter(info, 0)).text();
+  name = name.empty() ? Value(duckdb().bind_get_parameter(info, 1)).text() : name;
+  if (path.empty()) {
+    return refuse("the path of the store must not be NULL or empty");
   }
-  VARVE_ASSIGN(auto view, scan->tables->view());
-  VARVE_ASSIGN(scan->stream, scan->tables->start(std::move(view), bound.kind, request));
-  return scan;
-}
-
-void on_init(DuckdbHandle info) {
-  auto* bound = static_cast<Bound*>(duckdb().init_get_bind_data(info));
-  const auto failure = failure_of([&]() -> Result<void> {
-    VARVE_ASSIGN(auto scan, start_scan(info, *bound));
-    duckdb().init_set_init_data(info, scan.release(), destroy<Scan>);
-    return {};
-  });
-  if (failure) {
-    duckdb().init_set_error(info, failure->c_str());
+  VARVE_ASSIGN(const store::Located located,
+               store::locate(formats(), io::posix_file_system(), path));
+  query::StoreSource source;
+  source.format = located.format;
+  source.files = &io::posix_file_system();
+  source.path = located.path;
+  const bool skip_damage = integer(info, k_skip_damage).value_or(0) != 0;
+  source.request.partial = skip_damage;
+  if (const Value lexicon(duckdb().bind_get_named_parameter(info, k_lexicon)); lexicon.given()) {
+    source.open.options[k_lexicon] = lexicon.text();
   }
-}
-
-Result<void> fill(Scan& scan, DuckdbHandle chunk) {
-  while (!scan.batch || scan.next_row == scan.batch->rows) {
-    FirstDamage damage;
-    VARVE_ASSIGN(scan.batch, scan.stream->next(damage));
-    scan.next_row = 0;
-    if (damage.first() && !scan.skip_damage) {
-      Error error = to_error(*damage.first());
-      error.message += " (skip_damage := true reads the intact rows)";
-      return std::unexpected(std::move(error));
-    }
-    if (!scan.batch) {
-      duckdb().data_chunk_set_size(chunk, 0);
-      return {};
-    }
-  }
-  const std::size_t rows = std::min(scan.batch->rows - scan.next_row, output::k_duckdb_chunk_rows);
-  for (std::size_t i = 0; i < scan.outputs.size(); ++i) {
-    const std::size_t at = scan.outputs[i];
-    if (at < scan.schema->fields.size()) {
-      output::fill_duckdb_vector(scan.schema->fields[at], scan.batch->columns[at], scan.next_row,
-                                 rows, duckdb().data_chunk_get_vector(chunk, i));
-    }
-  }
-  scan.next_row += rows;
-  duckdb().data_chunk_set_size(chunk, rows);
-  return {};
-}
-
-void on_fill(DuckdbHandle info, DuckdbHandle chunk) {
-  auto* scan = static_cast<Scan*>(duckdb().function_get_init_data(info));
-  if (const auto failure = failure_of([&] { return fill(*scan, chunk); })) {
-    duckdb().data_chunk_set_size(chunk, 0);
-    duckdb().function_set_error(info, failure->c_str());
-  }
+  VARVE_ASSIGN(const query::NamedTable named, query::find_table(source, name));
+  query::DuckdbTable table;
+  table.open = [from = named.source] { return StoreTables::open(from); };
+  table.kind = named.kind;
+  table.json_type = integer(info, k_json).value_or(1) != 0;
+  table.found = [skip_damage](const Finding& finding) {
+    return skip_damage ? Result<void>() : refuse_damage(finding);
+  };
+  VARVE_ASSIGN(table.opened, table.open());
+  VARVE_TRY(read_parameters(info, *source.format, table));
+  return table;
 }
 
 void add_parameter(DuckdbHandle function, const char* name, std::uint32_t type) {
@@ -300,31 +177,31 @@ void add_parameter(DuckdbHandle function, const char* name, std::uint32_t type) 
   duckdb().destroy_logical_type(&handle);
 }
 
-bool register_table(DuckdbHandle connection, const TableKind& kind) {
-  DuckdbHandle text = duckdb().create_logical_type(output::k_duckdb_text);
-  DuckdbHandle texts = duckdb().create_list_type(text);
-  DuckdbHandle function = duckdb().create_table_function();
-  const std::string name = "varve_" + std::string(query::to_text(kind));
-  duckdb().table_function_set_name(function, name.c_str());
-  duckdb().table_function_add_parameter(function, text);
-  for (const char* parameter : {k_seq_first, k_seq_last, k_since, k_until}) {
-    add_parameter(function, parameter, output::k_duckdb_int64);
-  }
-  for (const char* parameter : {"since", "until"}) {
-    add_parameter(function, parameter, output::k_duckdb_text);
-  }
-  add_parameter(function, k_skip_damage, output::k_duckdb_boolean);
-  duckdb().table_function_add_named_parameter(function, k_filters, texts);
-  duckdb().table_function_set_extra_info(function, const_cast<TableKind*>(&kind), nullptr);
-  duckdb().table_function_set_bind(function, on_bind);
-  duckdb().table_function_set_init(function, on_init);
-  duckdb().table_function_set_function(function, on_fill);
-  duckdb().table_function_supports_projection_pushdown(function, true);
-  const bool done = duckdb().register_table_function(connection, function) == 0;
-  duckdb().destroy_table_function(&function);
-  duckdb().destroy_logical_type(&texts);
-  duckdb().destroy_logical_type(&text);
-  return done;
+// `table`: as for bind_table().
+bool register_table(DuckdbHandle connection, const std::string& table) {
+  const auto declare = [&](DuckdbHandle function) {
+    DuckdbHandle text = duckdb().create_logical_type(output::k_duckdb_text);
+    DuckdbHandle texts = duckdb().create_list_type(text);
+    duckdb().table_function_add_parameter(function, text);
+    if (table.empty()) {
+      duckdb().table_function_add_parameter(function, text);
+    }
+    for (const char* parameter : {k_seq_first, k_seq_last, k_since, k_until}) {
+      add_parameter(function, parameter, output::k_duckdb_int64);
+    }
+    for (const char* parameter : {"since", "until", k_lexicon}) {
+      add_parameter(function, parameter, output::k_duckdb_text);
+    }
+    for (const char* parameter : {k_skip_damage, k_json}) {
+      add_parameter(function, parameter, output::k_duckdb_boolean);
+    }
+    duckdb().table_function_add_named_parameter(function, k_filters, texts);
+    duckdb().destroy_logical_type(&texts);
+    duckdb().destroy_logical_type(&text);
+  };
+  return query::add_duckdb_table(
+      connection, "varve_" + (table.empty() ? "table" : table),
+      [table](DuckdbHandle info) { return bind_table(info, table); }, declare);
 }
 
 // duckdb_extension_access
@@ -350,9 +227,10 @@ bool load(DuckdbHandle info, const ExtensionAccess& access) {
     access.set_error(info, "varve: cannot connect to the database");
     return false;
   }
-  const bool done = std::ranges::all_of(query::k_table_kinds, [&](const TableKind& kind) {
-    return register_table(connection, kind);
-  });
+  const bool done = register_table(connection, "") &&
+                    std::ranges::all_of(query::k_table_kinds, [&](TableKind kind) {
+                      return register_table(connection, std::string(query::to_text(kind)));
+                    });
   duckdb().disconnect(&connection);
   if (!done) {
     access.set_error(info, "varve: the database rejected the table functions");

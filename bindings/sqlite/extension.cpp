@@ -10,6 +10,7 @@ SQLITE_EXTENSION_INIT1
 #include <utility>
 #include <vector>
 
+#include "query/named_tables.hpp"
 #include "query/table_cursor.hpp"
 #include "query/time_function.hpp"
 #include "store/open.hpp"
@@ -21,7 +22,7 @@ namespace {
 // What stands in the brackets of `using varve(...)`.
 struct Arguments {
   std::string path;
-  TableKind table = TableKind::log;
+  std::string table = "log";
   bool skip_damage = false;
 };
 
@@ -50,18 +51,11 @@ std::unexpected<Error> refuse(std::string message) {
 Result<Arguments> read_arguments(int count, const char* const* texts) {
   Arguments out;
   if (count < 4 || count > 6) {
-    return refuse(
-        "usage: using varve('PATH' [, 'log'|'state'|'units'|'segments'|'findings' [, 'skip "
-        "damage']])");
+    return refuse("usage: using varve('PATH' [, 'TABLE' [, 'skip damage']])");
   }
   out.path = unquoted(texts[3]);
   if (count > 4) {
-    const std::string name = unquoted(texts[4]);
-    const auto table = table_of_name(name);
-    if (!table) {
-      return refuse("unknown table '" + name + "'; use log, state, units, segments or findings");
-    }
-    out.table = *table;
+    out.table = unquoted(texts[4]);
   }
   if (count > 5) {
     if (unquoted(texts[5]) != "skip damage") {
@@ -104,12 +98,13 @@ struct Owned {
 };
 class OpenedTable final : private Owned, public Table {
  public:
-  OpenedTable(sqlite3* connection, std::unique_ptr<StoreTables> opened, const Arguments& arguments)
+  OpenedTable(sqlite3* connection, std::unique_ptr<StoreTables> opened, TableKind kind,
+              const Arguments& arguments)
       : Owned{std::move(opened), Observer(arguments.skip_damage)},
-        Table(connection, *Owned::tables, Owned::observer, arguments.table) {}
+        Table(connection, *Owned::tables, Owned::observer, kind) {}
 };
 
-Result<std::unique_ptr<StoreTables>> open_tables(const Arguments& arguments) {
+Result<NamedTable> locate_table(const Arguments& arguments) {
   VARVE_ASSIGN(const store::Located located,
                store::locate(formats(), io::posix_file_system(), arguments.path));
   StoreSource source;
@@ -118,7 +113,7 @@ Result<std::unique_ptr<StoreTables>> open_tables(const Arguments& arguments) {
   source.path = located.path;
   source.live = true;  // a connection may last for days
   source.request.partial = arguments.skip_damage;
-  return StoreTables::open(std::move(source));
+  return find_table(source, arguments.table);
 }
 
 int connect(sqlite3* connection, void*, int count, const char* const* texts, sqlite3_vtab** out,
@@ -134,15 +129,19 @@ int connect(sqlite3* connection, void*, int count, const char* const* texts, sql
     if (!arguments) {
       return refused(arguments.error());
     }
-    auto tables = open_tables(*arguments);
+    const auto table = locate_table(*arguments);
+    if (!table) {
+      return refused(table.error());
+    }
+    auto tables = StoreTables::open(table->source);
     if (!tables) {
       return refused(tables.error());
     }
-    const int rc = declare_table(connection, (*tables)->shape(arguments->table), error);
+    const int rc = declare_table(connection, (*tables)->shape(table->kind), error);
     if (rc != SQLITE_OK) {
       return rc;
     }
-    *out = new OpenedTable(connection, *std::move(tables), *arguments);
+    *out = new OpenedTable(connection, *std::move(tables), table->kind, *arguments);
     return SQLITE_OK;
   } catch (const std::exception& e) {
     *error = sqlite3_mprintf("varve: %s", e.what());

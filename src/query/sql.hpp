@@ -36,6 +36,11 @@ class SqlSink {
 Result<Verdict> run_sql(StoreTables& tables, std::string_view statement, FindingSink& findings,
                         SqlSink& sink);
 
+// The same on DuckDB, in its dialect; output::load_duckdb must have succeeded. Lists and structs
+// arrive as JSON text, and times as text in UTC.
+Result<Verdict> run_duckdb_sql(const StoreSource& source, std::string_view statement,
+                               FindingSink& findings, SqlSink& sink);
+
 // What the statement would scan, as JSON (schema varve.sql-plan/1): the tables, the columns, what
 // is pushed down, and the format's plan. Nothing is scanned; a scan inside a loop over the rows of
 // another is only named by SQLite's own plan.

@@ -2,6 +2,7 @@
 #include "query/sql_connection.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -42,6 +43,19 @@ int authorize(void*, int action, const char* first, const char* second, const ch
     default:
       return SQLITE_OK;
   }
+}
+
+std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
+  std::vector<std::string_view> names;
+  std::ranges::transform(k_table_kinds, std::back_inserter(names),
+                         [](TableKind kind) { return to_text(kind); });
+  for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
+    if (!view.sql.empty()) {
+      names.push_back(view.name);
+    }
+  }
+  std::ranges::transform(named, std::back_inserter(names), &NamedTable::name);
+  return fmt::format("{}", fmt::join(names, ", "));
 }
 
 }  // namespace
@@ -85,12 +99,12 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
     return out->error(rc);
   }
   for (const model::NamedQuery& view : tables.source().format->descriptor().sql.queries) {
-    if (view.sql.empty()) {
-      VARVE_TRY(out->add_option_table(tables.source(), std::string(view.name)));
-      continue;
+    if (!view.sql.empty()) {
+      VARVE_TRY(out->execute(fmt::format("create temp view \"{}\" as {}", view.name, view.sql)));
     }
-    VARVE_TRY(out->execute(fmt::format("create temp view \"{}\" as {}", view.name, view.sql)));
   }
+  VARVE_ASSIGN(out->unopened_, named_tables(tables.source()));
+  out->table_names_ = table_names(tables.source(), out->unopened_);
   // A text in double quotes that names nothing is a mistake, not a text.
   sqlite3_db_config(out->connection_, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
   sqlite3_db_config(out->connection_, SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);
@@ -102,13 +116,21 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
 
 SqlConnection::~SqlConnection() { sqlite3_close_v2(connection_); }
 
-Result<void> SqlConnection::add_option_table(StoreSource source, const std::string& name) {
-  source.open.options[name] = "1";
-  source.request.predicate = {};  // the command line's filters are for the other tables
-  VARVE_ASSIGN(auto tables, StoreTables::open(std::move(source)));
-  StoreTables& kept = *option_tables_.emplace_back(std::move(tables));
-  const int rc = add_table(connection_, name, kept, TableKind::state, observer_);
-  return rc == SQLITE_OK ? Result<void>() : error(rc);
+Result<void> SqlConnection::add_named_tables(std::string_view statement) {
+  for (auto table = unopened_.begin(); table != unopened_.end();) {
+    if (!may_name(statement, table->name)) {
+      ++table;
+      continue;
+    }
+    VARVE_ASSIGN(auto tables, StoreTables::open(table->source));
+    StoreTables& kept = *opened_.emplace_back(std::move(tables));
+    if (const int rc = add_table(connection_, table->name, kept, table->kind, observer_);
+        rc != SQLITE_OK) {
+      return error(rc);
+    }
+    table = unopened_.erase(table);
+  }
+  return {};
 }
 
 Result<void> SqlConnection::execute(const std::string& text) {
@@ -129,6 +151,9 @@ std::unexpected<Error> SqlConnection::error(int code) const {
     case SQLITE_CANTOPEN:
       return fail(ErrorCode::io, "sqlite", text);
     default:
+      if (text.starts_with("no such table: ")) {
+        return refuse(text + "; the tables are " + table_names_);
+      }
       return refuse(text.starts_with("sql: ") ? text.substr(5) : text);
   }
 }
@@ -142,6 +167,7 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   if (text.find('\0') != std::string_view::npos) {
     return refuse("the statement contains a NUL byte");
   }
+  VARVE_TRY(add_named_tables(text));
   observer_.set_names_collation(sqlite3_strlike("%collate%", std::string(text).c_str(), 0) == 0);
   const int rc =
       sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);

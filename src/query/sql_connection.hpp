@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "query/named_tables.hpp"
 #include "query/sqlite_module.hpp"
 
 namespace varve::query {
@@ -77,12 +78,14 @@ class SqlConnection {
  private:
   explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
   Result<void> execute(const std::string& text);
-  // Adds a table `name`: the state of the store when it is opened with the option `name`.
-  Result<void> add_option_table(StoreSource source, const std::string& name);
+  // Opens and adds the named tables that the statement may use.
+  Result<void> add_named_tables(std::string_view statement);
   std::unexpected<Error> error(int code) const;
 
   SqlObserver& observer_;
-  std::vector<std::unique_ptr<StoreTables>> option_tables_;
+  std::vector<NamedTable> unopened_;
+  std::vector<std::unique_ptr<StoreTables>> opened_;
+  std::string table_names_;
   std::string time_warning_;
   sqlite3* connection_ = nullptr;
 };

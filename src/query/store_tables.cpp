@@ -57,7 +57,10 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
   if (face == Face::log && key.empty() && format.has_seq()) {
     key.push_back(static_cast<std::size_t>(schema.find("seq")));
   }
-  if (face == Face::state) {
+  const auto numbered = std::ranges::find(schema.fields, ColumnRole::sequence, &Field::role);
+  if (face == Face::state && numbered != schema.fields.end()) {
+    key.push_back(static_cast<std::size_t>(numbered - schema.fields.begin()));
+  } else if (face == Face::state) {
     for (const std::string_view name : format.descriptor().sql.state_key) {
       // An option may replace the state's columns, and with them its key.
       if (const int column = schema.find(name); column >= 0) {
@@ -129,15 +132,6 @@ std::string_view to_text(TableKind kind) {
       return "findings";
   }
   return "";
-}
-
-std::optional<TableKind> table_of_name(std::string_view name) {
-  for (const TableKind kind : k_table_kinds) {
-    if (name == to_text(kind)) {
-      return kind;
-    }
-  }
-  return std::nullopt;
 }
 
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {

@@ -21,7 +21,6 @@ enum class TableKind : std::uint8_t { log, state, units, segments, findings };
 inline constexpr TableKind k_table_kinds[] = {TableKind::log, TableKind::state, TableKind::units,
                                               TableKind::segments, TableKind::findings};
 std::string_view to_text(TableKind kind);
-std::optional<TableKind> table_of_name(std::string_view name);
 
 // What a condition on a column can be turned into.
 enum class Pushdown : std::uint8_t { nothing, seq, time, filter };

@@ -26,7 +26,7 @@ ALLOWED = {
     "store": CORE | FORMATS | {"remote"},
     "http": CORE,
     "remote": CORE | {"store", "http", "jss"},
-    "query": CORE | {"store"},
+    "query": CORE | {"store", "output"},
     "output": CORE | {"store"},
     "exports": CORE | {"store", "query", "output", "remote"},
     "serve": CORE | {"store", "http", "explorer", "jss"},

@@ -8,10 +8,13 @@ namespace varve::output {
 namespace {
 
 std::unexpected<Error> missing(const std::string& why) {
-  return fail(ErrorCode::unsupported, "duckdb_missing",
-              "Parquet output needs DuckDB's library, which was not found (" + why +
-                  "); set VARVE_DUCKDB to the path of libduckdb.so 1.5, or install npm and rebuild "
-                  "Varve or run scripts/with-duckdb");
+  return fail(
+      ErrorCode::unsupported, "duckdb_missing",
+      "Parquet output and `sql --engine duckdb` need DuckDB's library, which was not found (" +
+          why +
+          "); set VARVE_DUCKDB to the path of libduckdb.so 1.5 or later, or install npm and "
+          "rebuild "
+          "Varve or run scripts/with-duckdb");
 }
 
 // False if the library lacks the function.
@@ -33,7 +36,7 @@ const DuckdbApi& duckdb() { return instance(); }
 void set_duckdb(const DuckdbApi& api) { instance() = api; }
 
 Result<void> load_duckdb(const std::vector<std::string>& candidates) {
-  if (duckdb().query != nullptr) {
+  if (duckdb().execute_prepared_streaming != nullptr) {
     return {};
   }
   void* library = nullptr;
@@ -55,6 +58,7 @@ Result<void> load_duckdb(const std::vector<std::string>& candidates) {
     return missing("its library is too old and lacks duckdb_" #name); \
   }
   VARVE_DUCKDB_FUNCTIONS(VARVE_DUCKDB_FIND)
+  VARVE_DUCKDB_FIND(0, int, execute_prepared_streaming, )
 #undef VARVE_DUCKDB_FIND
   set_duckdb(api);
   return {};

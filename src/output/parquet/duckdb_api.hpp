@@ -35,9 +35,31 @@ enum DuckdbType : std::uint32_t {
   k_duckdb_uint16 = 7,
   k_duckdb_uint32 = 8,
   k_duckdb_uint64 = 9,
+  k_duckdb_float = 10,
+  k_duckdb_double = 11,
+  k_duckdb_int128 = 16,
   k_duckdb_text = 17,
   k_duckdb_bytes = 18,
+  k_duckdb_decimal = 19,
+  k_duckdb_list = 24,
+  k_duckdb_struct = 25,
+  k_duckdb_map = 26,
   k_duckdb_timestamp_utc = 31,
+  k_duckdb_uint128 = 32,
+  k_duckdb_array = 33,
+};
+
+// duckdb_string_t: the text itself if it fits, else a prefix and a pointer to all of it.
+struct alignas(void*) DuckdbText {
+  static constexpr std::size_t k_prefix_bytes = 4;
+  std::uint32_t length;
+  char rest[12];
+};
+
+// duckdb_list_entry
+struct DuckdbListEntry {
+  std::uint64_t offset;
+  std::uint64_t length;
 };
 
 // X(place in the table that extensions are given, result, name behind "duckdb_", arguments...).
@@ -48,26 +70,37 @@ enum DuckdbType : std::uint32_t {
   X(3, int, connect, DuckdbHandle database, DuckdbHandle* out)                                 \
   X(6, void, disconnect, DuckdbHandle* connection)                                             \
   X(7, const char*, library_version, )                                                         \
-  X(13, int, query, DuckdbHandle connection, const char* sql, DuckdbResult* out)               \
   X(14, void, destroy_result, DuckdbResult* result)                                            \
+  X(15, const char*, column_name, DuckdbResult* result, DuckdbIndex column)                    \
+  X(16, std::uint32_t, column_type, DuckdbResult* result, DuckdbIndex column)                  \
+  X(19, DuckdbIndex, column_count, DuckdbResult* result)                                       \
   X(21, const char*, result_error, DuckdbResult* result)                                       \
   X(25, void, free, void* pointer)                                                             \
+  X(46, int, prepare, DuckdbHandle connection, const char* sql, DuckdbHandle* out)             \
+  X(47, void, destroy_prepare, DuckdbHandle* statement)                                        \
+  X(48, const char*, prepare_error, DuckdbHandle statement)                                    \
   X(92, void, destroy_value, DuckdbHandle* value)                                              \
   X(125, std::int64_t, get_int64, DuckdbHandle value)                                          \
   X(142, char*, get_varchar, DuckdbHandle value)                                               \
+  X(149, bool, is_null_value, DuckdbHandle value)                                              \
   X(151, DuckdbIndex, get_list_size, DuckdbHandle value)                                       \
   X(152, DuckdbHandle, get_list_child, DuckdbHandle value, DuckdbIndex index)                  \
   X(156, DuckdbHandle, create_logical_type, std::uint32_t type)                                \
   X(158, void, logical_type_set_alias, DuckdbHandle type, const char* alias)                   \
   X(159, DuckdbHandle, create_list_type, DuckdbHandle type)                                    \
   X(184, void, destroy_logical_type, DuckdbHandle* type)                                       \
+  X(187, void, destroy_data_chunk, DuckdbHandle* chunk)                                        \
   X(190, DuckdbHandle, data_chunk_get_vector, DuckdbHandle chunk, DuckdbIndex column)          \
+  X(191, DuckdbIndex, data_chunk_get_size, DuckdbHandle chunk)                                 \
   X(192, void, data_chunk_set_size, DuckdbHandle chunk, DuckdbIndex rows)                      \
   X(194, void*, vector_get_data, DuckdbHandle vector)                                          \
   X(195, std::uint64_t*, vector_get_validity, DuckdbHandle vector)                             \
   X(196, void, vector_ensure_validity_writable, DuckdbHandle vector)                           \
   X(198, void, vector_assign_string_element_len, DuckdbHandle vector, DuckdbIndex row,         \
     const char* data, DuckdbIndex size)                                                        \
+  X(199, DuckdbHandle, list_vector_get_child, DuckdbHandle vector)                             \
+  X(201, int, list_vector_set_size, DuckdbHandle vector, DuckdbIndex size)                     \
+  X(202, int, list_vector_reserve, DuckdbHandle vector, DuckdbIndex size)                      \
   X(242, DuckdbHandle, create_table_function, )                                                \
   X(243, void, destroy_table_function, DuckdbHandle* function)                                 \
   X(244, void, table_function_set_name, DuckdbHandle function, const char* name)               \
@@ -94,12 +127,15 @@ enum DuckdbType : std::uint32_t {
   X(268, void, init_set_error, DuckdbHandle info, const char* error)                           \
   X(269, void*, function_get_extra_info, DuckdbHandle info)                                    \
   X(271, void*, function_get_init_data, DuckdbHandle info)                                     \
-  X(273, void, function_set_error, DuckdbHandle info, const char* error)
+  X(273, void, function_set_error, DuckdbHandle info, const char* error)                       \
+  X(306, DuckdbHandle, fetch_chunk, DuckdbResult result)
 
 struct DuckdbApi {
 #define VARVE_DUCKDB_MEMBER(place, result, name, ...) result (*name)(__VA_ARGS__) = nullptr;
   VARVE_DUCKDB_FUNCTIONS(VARVE_DUCKDB_MEMBER)
 #undef VARVE_DUCKDB_MEMBER
+  // Not in the stable table, so an extension lacks it.
+  int (*execute_prepared_streaming)(DuckdbHandle statement, DuckdbResult* out) = nullptr;
 };
 
 // Loads the first of these libraries that is there, once a process, and never unloads it. Errors:

@@ -2,10 +2,13 @@
 #include "output/parquet/duckdb_rows.hpp"
 
 #include <cstring>
+#include <new>
+#include <utility>
 
 #include "base/bytes.hpp"
 #include "model/column_types.hpp"
 #include "output/column_traits.hpp"
+#include "output/text_list.hpp"
 
 namespace varve::output {
 
@@ -23,6 +26,27 @@ void fill_bytes(const Field& field, const Column& column, std::size_t first, std
       value = as_valid_utf8(value, replacement);
     }
     duckdb().vector_assign_string_element_len(vector, i, value.data(), value.size());
+  }
+}
+
+void fill_text_lists(const Column& column, std::size_t first, std::size_t rows,
+                     DuckdbHandle vector) {
+  TextListReader reader;
+  std::uint64_t items = 0;
+  for (std::size_t i = 0; i < rows; ++i) {
+    const auto& elements = reader.elements(column.bytes(first + i));
+    static_cast<DuckdbListEntry*>(duckdb().vector_get_data(vector))[i] = {items, elements.size()};
+    if (elements.empty()) {
+      continue;
+    }
+    if (duckdb().list_vector_reserve(vector, items + elements.size()) != 0 ||
+        duckdb().list_vector_set_size(vector, items + elements.size()) != 0) {
+      throw std::bad_alloc();
+    }
+    DuckdbHandle child = duckdb().list_vector_get_child(vector);
+    for (const std::string_view element : elements) {
+      duckdb().vector_assign_string_element_len(child, items++, element.data(), element.size());
+    }
   }
 }
 
@@ -54,7 +78,10 @@ DuckdbType duckdb_type(ColumnType type) {
 
 void add_duckdb_column(DuckdbHandle bind_info, const Field& field, bool json_type) {
   DuckdbHandle type = duckdb().create_logical_type(duckdb_type(field.type));
-  if (json_type && is_json_column(field)) {
+  if (field.text_list) {
+    DuckdbHandle element = std::exchange(type, duckdb().create_list_type(type));
+    duckdb().destroy_logical_type(&element);
+  } else if (json_type && is_json_column(field)) {
     duckdb().logical_type_set_alias(type, "JSON");
   }
   duckdb().bind_add_result_column(bind_info, field.name.c_str(), type);
@@ -75,6 +102,10 @@ void fill_duckdb_vector(const Field& field, const Column& column, std::size_t fi
     }
   }
   if (column.layout == Column::Layout::absent) {
+    return;
+  }
+  if (field.text_list) {
+    fill_text_lists(column, first, rows, vector);
     return;
   }
   if (field.type == ColumnType::text || field.type == ColumnType::bytes) {

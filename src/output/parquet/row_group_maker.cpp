@@ -56,12 +56,6 @@ RowGroupMaker::RowGroupMaker(const Schema& schema, const ArrowNode& layout) : sc
 }
 
 RowGroupMaker::~RowGroupMaker() {
-  if (connection_ != nullptr) {
-    duckdb().disconnect(&connection_);
-  }
-  if (database_ != nullptr) {
-    duckdb().close(&database_);
-  }
   if (memory_ >= 0) {
     ::close(memory_);
   }
@@ -81,44 +75,19 @@ Result<std::unique_ptr<RowGroupMaker>> RowGroupMaker::open(const Schema& schema,
   return maker;
 }
 
-// A database in memory that reads and writes nothing but the one file: no extension is fetched, and
-// nothing is spilled to the working directory.
 Result<void> RowGroupMaker::set_up() {
-  char* why = nullptr;
-  if (duckdb().open_ext(nullptr, &database_, nullptr, &why) != 0 ||
-      duckdb().connect(database_, &connection_) != 0) {
-    const std::string error = why != nullptr ? why : "no connection";
-    duckdb().free(why);
-    return fail(ErrorCode::io, "duckdb", "DuckDB failed to start: " + error);
-  }
   // One thread, and with it the order of the rows; others have databases of their own.
-  for (const char* setting :
-       {"SET autoinstall_known_extensions = false", "SET autoload_known_extensions = false",
-        "SET temp_directory = ''", "SET threads = 1"}) {
-    VARVE_TRY(run(setting));
-  }
+  VARVE_ASSIGN(database_, DuckdbDatabase::open(1));
   DuckdbHandle function = duckdb().create_table_function();
   duckdb().table_function_set_name(function, "varve_rows");
   duckdb().table_function_set_extra_info(function, this, nullptr);
   duckdb().table_function_set_bind(function, bind_rows);
   duckdb().table_function_set_init(function, [](DuckdbHandle) {});
   duckdb().table_function_set_function(function, fill_rows);
-  const bool failed = duckdb().register_table_function(connection_, function) != 0;
+  const bool failed = duckdb().register_table_function(database_->connection(), function) != 0;
   duckdb().destroy_table_function(&function);
   if (failed) {
     return fail(ErrorCode::io, "duckdb", "DuckDB rejected the table function");
-  }
-  return {};
-}
-
-Result<void> RowGroupMaker::run(const std::string& sql) {
-  DuckdbResult result{};
-  const bool failed = duckdb().query(connection_, sql.c_str(), &result) != 0;
-  const char* said = failed ? duckdb().result_error(&result) : nullptr;
-  const std::string error = said != nullptr ? said : "unknown error";
-  duckdb().destroy_result(&result);
-  if (failed) {
-    return fail(ErrorCode::io, "duckdb", "DuckDB: " + error);
   }
   return {};
 }
@@ -155,7 +124,7 @@ Result<std::string> RowGroupMaker::make(const std::vector<Batch>& batches) {
   batches_ = &batches;
   batch_ = 0;
   row_ = 0;
-  VARVE_TRY(run(copy_));
+  VARVE_TRY(database_->run(copy_));
   return content();
 }
 

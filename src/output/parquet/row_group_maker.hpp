@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "output/arrow/arrow_layout.hpp"
-#include "output/parquet/duckdb_api.hpp"
+#include "output/parquet/duckdb_database.hpp"
 #include "varve/batch.hpp"
 
 namespace varve::output {
@@ -31,7 +31,6 @@ class RowGroupMaker {
   static void bind_rows(DuckdbHandle info);
   static void fill_rows(DuckdbHandle info, DuckdbHandle chunk);
   Result<void> set_up();
-  Result<void> run(const std::string& sql);
   Result<std::string> content() const;
 
   const Schema& schema_;
@@ -39,8 +38,7 @@ class RowGroupMaker {
   std::vector<std::size_t> fields_;  // of the schema, in the order of the table's columns
   std::string copy_;                 // the statement
   int memory_ = -1;                  // a file that is only there for DuckDB to write to
-  DuckdbHandle database_ = nullptr;
-  DuckdbHandle connection_ = nullptr;
+  std::unique_ptr<DuckdbDatabase> database_;
   // Where the rows come from while a statement runs.
   const std::vector<Batch>* batches_ = nullptr;
   std::size_t batch_ = 0;

@@ -2,6 +2,7 @@
 // `varve sql`: a question to a store in SQL.
 #include "cli/exit_codes.hpp"
 #include "cli/text_input.hpp"
+#include "verbs/export/export_parquet.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
 
@@ -30,12 +31,16 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   return query::StoreTables::open(std::move(source));
 }
 
+bool uses_duckdb(const Session& session) { return session.arguments().value("engine") == "duckdb"; }
+
 Result<int> run_statement(Session& session, const Target& target, query::StoreTables& tables,
                           std::string_view statement) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   const auto output = make_sql_output(session);
   FindingPrinter findings(session, target.path, limit);
-  const auto verdict = query::run_sql(tables, statement, findings, *output);
+  const auto verdict = uses_duckdb(session)
+                           ? query::run_duckdb_sql(tables.source(), statement, findings, *output)
+                           : query::run_sql(tables, statement, findings, *output);
   // What there is of rows stands before what is said about them.
   const auto finished = output->finish();
   session.out().flush();
@@ -51,6 +56,12 @@ Result<int> sql(Session& session, const std::string& path) {
   }
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
+  }
+  if (uses_duckdb(session) && session.has("plan")) {
+    return fail(ErrorCode::invalid_argument, "usage", "--plan applies only to --engine sqlite");
+  }
+  if (uses_duckdb(session)) {
+    VARVE_TRY(load_parquet_writer());
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const std::string statement, statement_of(session));
@@ -69,8 +80,9 @@ const Registration k_sql({
     .order = 7,
     .summary = "query a store with SQL",
     .description =
-        "Runs one SQLite statement over the tables `log`, `state`, `units`, `segments` and "
-        "`findings`; jss stores also have the view `records`. `log` has the columns of `export`, "
+        "Runs one SQL statement over the tables `log`, `state`, `units`, `segments` and "
+        "`findings`; jss stores also have `records`, `posts`, `likes`, `reposts`, `follows`, "
+        "`blocks` and `profiles` (docs/tables.md). `log` has the columns of `export`, "
         "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
         "and unused columns are not decoded (docs/sql.md). varve_time('1h ago') converts any time "
@@ -88,7 +100,10 @@ const Registration k_sql({
           "count the jobs in each state"},
          {"sql --plan events.jss 'select * from log where seq > 1000000'",
           "show what would be read"}},
-    .options = {{"csv", "", "print CSV instead of a table"},
+    .options = {{"engine", "NAME",
+                 "sqlite (default), or duckdb, which is faster for large aggregates and joins", 0,
+                 false, "sqlite duckdb"},
+                {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
                 {"partial", "",
                  "state: replay the readable records even if the format rejects the log"},

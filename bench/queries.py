@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Eight questions about a jss archive, in processor time on one core, by four engines.
+
+The unit is the time that libzstd needs for the archive's blocks. The first five questions are
+those that ClickHouse's JSONBench asks of Bluesky events. Runs in the Python of scripts/data-python
+and needs VARVE_DUCKDB_EXTENSION. The engines must agree on every answer.
+"""
+
+import csv
+import io
+import os
+import pathlib
+import resource
+import statistics
+import subprocess
+import time
+from collections.abc import Callable
+
+import duckdb
+from commands import DATA, bare_zstd
+from measure import VARVE, Report, options, scratch_directory
+
+Answer = list[list[str]]
+Engine = Callable[[str], Answer]
+
+CREATED = "from log where kind = 'create'"
+POSTED = f"{CREATED} and collection = 'app.bsky.feed.post'"
+QUESTIONS = {
+    "events by collection": "select collection, count(*) from log group by 1 order by 2 desc, 1",
+    "events and accounts by collection": "select collection, count(*), count(distinct did) "
+    f"{CREATED} group by 1 order by 2 desc, 1",
+    "posts, reposts and likes by hour": f"select collection, {{hour}}, count(*) {CREATED} and "
+    "collection in ('app.bsky.feed.post', 'app.bsky.feed.repost', 'app.bsky.feed.like') "
+    "group by 1, 2 order by 2, 1",
+    "first three accounts to post": f"select did, min({{time}}) {POSTED} "
+    "group by 1 order by 2, 1 limit 3",
+    "longest time between posts": f"select did, max({{time}}) - min({{time}}) {POSTED} "
+    "group by 1 order by 2 desc, 1 limit 3",
+    "first languages of posts": "select {language}, count(*) from posts_log where kind = 'create' "
+    "and {language} is not null group by 1 order by 2 desc, 1 limit 5",
+    "most liked subjects": "select subject_uri, count(*) from likes_log where kind = 'create' "
+    "group by 1 order by 2 desc, 1 limit 5",
+    "posts with a phrase": "select count(*) from posts_log where kind = 'create' "
+    "and instr(text, 'the ') > 0",
+}
+SQLITE = {"hour": "witnessed_at / 3600000000 % 24", "time": "witnessed_at", "language": "langs->>0"}
+DUCKDB = {
+    "hour": "epoch_us(witnessed_at) // 3600000000 % 24",
+    "time": "epoch_us(witnessed_at)",
+    "language": "langs[1]",
+}
+EXPORT_COLUMNS = "seq,witnessed_at,kind,did,collection,rkey,record"
+# The typed tables, from the JSON in the exported file.
+PARQUET_VIEWS = {
+    "posts_log": "select kind, record ->> 'text' as text, "
+    "json_extract_string(record, '$.langs[*]') as langs from log "
+    "where collection = 'app.bsky.feed.post'",
+    "likes_log": "select kind, record ->> '$.subject.uri' as subject_uri from log "
+    "where collection = 'app.bsky.feed.like'",
+}
+
+
+def processor_seconds() -> float:
+    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return time.process_time() + children.ru_utime + children.ru_stime
+
+
+def timed(work: Callable[..., object], *arguments: object) -> tuple[float, object]:
+    began = processor_seconds()
+    result = work(*arguments)
+    return processor_seconds() - began, result
+
+
+def program(archive: pathlib.Path, name: str, dialect: dict[str, str]) -> Engine:
+    def ask(question: str) -> Answer:
+        command = [VARVE, "sql", "--csv", "--engine", name, "--threads", "1", str(archive)]
+        text = subprocess.check_output([*command, question.format(**dialect)], text=True)
+        return list(csv.reader(io.StringIO(text)))[1:]
+
+    return ask
+
+
+def database(views: dict[str, str], extension: str = "") -> Engine:
+    settings = {"threads": 1, "allow_unsigned_extensions": True}
+    connection = duckdb.connect(config=settings | {"autoinstall_known_extensions": False})
+    connection.execute("set enable_progress_bar = false")
+    if extension:
+        connection.load_extension(extension)
+    for name, view in views.items():
+        connection.execute(f"create view {name} as {view}")
+
+    def ask(question: str) -> Answer:
+        rows = connection.execute(question.format(**DUCKDB)).fetchall()
+        return [[str(value) for value in row] for row in rows]
+
+    return ask
+
+
+def main() -> None:
+    arguments = options(__doc__).parse_args()
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+    archive, report = DATA / "2m", Report("queries")
+    with scratch_directory() as scratch:
+        parquet = pathlib.Path(scratch, "log.parquet")
+        export = [VARVE, "export", str(archive), "--columns", EXPORT_COLUMNS, "--threads", "1"]
+        export += ["--force", "-o", str(parquet)]
+        subprocess.check_call(export)
+        tables = {
+            name: f"from varve_table('{archive}', '{name}')" for name in ("log", *PARQUET_VIEWS)
+        }
+        engines = {
+            "sql": program(archive, "sqlite", SQLITE),
+            "sql --engine duckdb": program(archive, "duckdb", DUCKDB),
+            "the extension": database(tables, os.environ["VARVE_DUCKDB_EXTENSION"]),
+            "DuckDB on Parquet": database({"log": f"from '{parquet}'"} | PARQUET_VIEWS),
+        }
+        ratios: dict[tuple[str, str], list[float]] = {}
+        units, exports = [], []
+        for _round in range(arguments.rounds):
+            for title, question in QUESTIONS.items():
+                units.append(bare_zstd(archive).wall)
+                runs = {name: timed(ask, question) for name, ask in engines.items()}
+                for name, (seconds, answer) in runs.items():
+                    if answer != runs["sql"][1]:
+                        raise SystemExit(f"{name} and SQLite disagree about {title}")
+                    ratios.setdefault((title, name), []).append(seconds / units[-1])
+            exports.append(timed(subprocess.check_call, export)[0] / units[-1])
+    medians = {key: statistics.median(values) for key, values in ratios.items()}
+    print(f"| question | {' | '.join(engines)} |\n|---|{'---|' * len(engines)}")
+    for title in QUESTIONS:
+        print(f"| {title} | {' | '.join(f'{medians[title, name]:.2f}' for name in engines)} |")
+    print()
+    report.note("libzstd", statistics.median(units), "s")
+    for name in engines:
+        mean = statistics.mean(medians[title, name] for title in QUESTIONS)
+        report.note(f"mean of {name}", mean, "times")
+    report.note("export to Parquet", statistics.median(exports), "times")
+    report.write(arguments.json)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "query/duckdb_table.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "output/parquet/duckdb_rows.hpp"
+
+namespace varve::query {
+
+namespace {
+
+using output::duckdb;
+using output::DuckdbHandle;
+using output::DuckdbIndex;
+
+struct BoundTable {
+  DuckdbTable table;
+  std::mutex mutex;  // guards table.opened
+};
+
+// One scan in progress.
+struct DuckdbScan {
+  const DuckdbTable* table = nullptr;
+  std::unique_ptr<StoreTables> tables;  // before the stream, which refers to them
+  std::unique_ptr<TableStream> stream;
+  const Schema* schema = nullptr;
+  std::vector<std::size_t> outputs;  // of the schema; its size and more: a column nobody reads
+  std::optional<Batch> batch;
+  std::size_t next_row = 0;
+};
+
+template <class T>
+void destroy_for_duckdb(void* pointer) {
+  std::unique_ptr<T>(static_cast<T*>(pointer)).reset();
+}
+
+// Runs a callback's work and reports its failure, since no exception may reach DuckDB's C API.
+template <class Work>
+void report_failure(DuckdbHandle info, void (*set_error)(DuckdbHandle, const char*), Work work) {
+  try {
+    if (const Result<void> done = work(); !done) {
+      set_error(info, done.error().text().c_str());
+    }
+  } catch (const std::exception& thrown) {
+    set_error(info, thrown.what());
+  }
+}
+
+void bind_duckdb_table(DuckdbHandle info) {
+  report_failure(info, duckdb().bind_set_error, [&]() -> Result<void> {
+    const auto& binder = *static_cast<const DuckdbBinder*>(duckdb().bind_get_extra_info(info));
+    auto bound = std::make_unique<BoundTable>();
+    VARVE_ASSIGN(bound->table, binder(info));
+    for (const Field& field : bound->table.opened->shape(bound->table.kind).schema->fields) {
+      output::add_duckdb_column(info, field, bound->table.json_type);
+    }
+    duckdb().bind_set_bind_data(info, bound.release(), destroy_for_duckdb<BoundTable>);
+    return {};
+  });
+}
+
+void start_duckdb_scan(DuckdbHandle info) {
+  report_failure(info, duckdb().init_set_error, [&]() -> Result<void> {
+    auto& bound = *static_cast<BoundTable*>(duckdb().init_get_bind_data(info));
+    auto scan = std::make_unique<DuckdbScan>();
+    scan->table = &bound.table;
+    {
+      const std::scoped_lock lock(bound.mutex);
+      scan->tables = std::move(bound.table.opened);
+    }
+    if (scan->tables == nullptr) {
+      VARVE_ASSIGN(scan->tables, bound.table.open());
+    }
+    const TableShape& shape = scan->tables->shape(bound.table.kind);
+    scan->schema = shape.schema;
+    TableRequest request;
+    request.columns.resize(shape.columns.size());
+    request.predicate = bound.table.predicate;
+    for (DuckdbIndex i = 0; i < duckdb().init_get_column_count(info); ++i) {
+      const auto at = static_cast<std::size_t>(duckdb().init_get_column_index(info, i));
+      scan->outputs.push_back(at);
+      if (at < shape.schema->fields.size()) {
+        request.columns[at] = true;
+      }
+    }
+    VARVE_ASSIGN(auto view, scan->tables->view());
+    VARVE_ASSIGN(scan->stream, scan->tables->start(std::move(view), bound.table.kind, request));
+    duckdb().init_set_init_data(info, scan.release(), destroy_for_duckdb<DuckdbScan>);
+    return {};
+  });
+}
+
+// Keeps the first refusal of a finding.
+class JudgedFindings final : public FindingSink {
+ public:
+  explicit JudgedFindings(const DuckdbTable& table) : table_(table) {}
+  void add(Finding finding) override {
+    if (outcome) {
+      outcome = table_.found(std::move(finding));
+    }
+  }
+  Result<void> outcome;
+
+ private:
+  const DuckdbTable& table_;
+};
+
+// False at the end of the scan.
+Result<bool> advance_duckdb_scan(DuckdbScan& scan) {
+  while (!scan.batch || scan.next_row == scan.batch->rows) {
+    JudgedFindings findings(*scan.table);
+    VARVE_ASSIGN(scan.batch, scan.stream->next(findings));
+    scan.next_row = 0;
+    VARVE_TRY(findings.outcome);
+    if (!scan.batch) {
+      return false;
+    }
+  }
+  return true;
+}
+
+void fill_duckdb_chunk(DuckdbHandle info, DuckdbHandle chunk) {
+  duckdb().data_chunk_set_size(chunk, 0);
+  report_failure(info, duckdb().function_set_error, [&]() -> Result<void> {
+    auto& scan = *static_cast<DuckdbScan*>(duckdb().function_get_init_data(info));
+    const Result<bool> more = advance_duckdb_scan(scan);
+    if (!more.value_or(false)) {
+      if (scan.table->ended) {
+        scan.table->ended(more ? Result<Verdict>(scan.stream->verdict())
+                               : std::unexpected(more.error()));
+      }
+      VARVE_TRY(more);
+      return {};
+    }
+    const std::size_t rows =
+        std::min(scan.batch->rows - scan.next_row, output::k_duckdb_chunk_rows);
+    for (std::size_t i = 0; i < scan.outputs.size(); ++i) {
+      const std::size_t at = scan.outputs[i];
+      if (at < scan.schema->fields.size()) {
+        output::fill_duckdb_vector(scan.schema->fields[at], scan.batch->columns[at], scan.next_row,
+                                   rows, duckdb().data_chunk_get_vector(chunk, i));
+      }
+    }
+    scan.next_row += rows;
+    duckdb().data_chunk_set_size(chunk, rows);
+    return {};
+  });
+}
+
+}  // namespace
+
+bool add_duckdb_table(DuckdbHandle connection, const std::string& name, DuckdbBinder binder,
+                      const std::function<void(DuckdbHandle)>& declare) {
+  auto owned = std::make_unique<DuckdbBinder>(std::move(binder));
+  DuckdbHandle function = duckdb().create_table_function();
+  duckdb().table_function_set_name(function, name.c_str());
+  if (declare) {
+    declare(function);
+  }
+  duckdb().table_function_set_extra_info(function, owned.release(),
+                                         destroy_for_duckdb<DuckdbBinder>);
+  duckdb().table_function_set_bind(function, bind_duckdb_table);
+  duckdb().table_function_set_init(function, start_duckdb_scan);
+  duckdb().table_function_set_function(function, fill_duckdb_chunk);
+  duckdb().table_function_supports_projection_pushdown(function, true);
+  const bool done = duckdb().register_table_function(connection, function) == 0;
+  duckdb().destroy_table_function(&function);
+  return done;
+}
+
+}  // namespace varve::query

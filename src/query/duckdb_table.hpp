@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A table of a store as a table function of DuckDB, for the extension and for `varve sql`.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "output/parquet/duckdb_api.hpp"
+#include "query/store_tables.hpp"
+
+namespace varve::query {
+
+// What one use of a function in a statement reads. DuckDB calls the functions from its own threads,
+// for several scans at once.
+struct DuckdbTable {
+  // Called for each scan.
+  std::function<Result<std::unique_ptr<StoreTables>>()> open;
+  std::unique_ptr<StoreTables> opened;  // for the first scan; not null
+  TableKind kind = TableKind::log;
+  Predicate predicate;
+  bool json_type = true;  // whether JSON columns have the type JSON instead of VARCHAR
+  // Takes each finding of a scan. An error fails the statement.
+  std::function<Result<void>(Finding)> found;
+  // Takes the verdict of a scan that reached its end, or the error that ended it. May be null.
+  std::function<void(const Result<Verdict>&)> ended;
+};
+
+// Reads the parameters from DuckDB's bind information.
+using DuckdbBinder = std::function<Result<DuckdbTable>(output::DuckdbHandle info)>;
+
+// Registers the function `name`. `declare` adds its parameters and may be null. False if DuckDB
+// refuses.
+bool add_duckdb_table(output::DuckdbHandle connection, const std::string& name, DuckdbBinder binder,
+                      const std::function<void(output::DuckdbHandle function)>& declare);
+
+}  // namespace varve::query

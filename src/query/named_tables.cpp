@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "query/named_tables.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "model/descriptor.hpp"
+
+namespace varve::query {
+
+Result<std::vector<NamedTable>> named_tables(const StoreSource& source) {
+  std::vector<NamedTable> tables;
+  for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
+    if (view.sql.empty()) {
+      NamedTable& table = tables.emplace_back(NamedTable{std::string(view.name), source});
+      table.source.open.options[table.name] = "1";
+      table.source.request.predicate = {};  // the command line's filters are for the other tables
+    }
+  }
+  VARVE_ASSIGN(const auto typed, model::typed_tables(*source.format, source.open.options));
+  for (const model::TypedTable& one : typed) {
+    NamedTable& table = tables.emplace_back(
+        NamedTable{one.name, source, one.face == Face::log ? TableKind::log : TableKind::state});
+    table.source.open.options[model::k_table_option] = one.name;
+  }
+  return tables;
+}
+
+Result<NamedTable> find_table(const StoreSource& source, const std::string& name) {
+  std::string names;
+  for (const TableKind kind : k_table_kinds) {
+    if (name == to_text(kind)) {
+      return NamedTable{name, source, kind};
+    }
+    names += (names.empty() ? "" : ", ") + std::string(to_text(kind));
+  }
+  VARVE_ASSIGN(auto tables, named_tables(source));
+  for (NamedTable& table : tables) {
+    if (table.name == name) {
+      return std::move(table);
+    }
+    names += ", " + table.name;
+  }
+  return fail(ErrorCode::invalid_argument, model::k_table_option,
+              "unknown table '" + name + "'; use one of " + names);
+}
+
+bool may_name(std::string_view statement, std::string_view name) {
+  return !std::ranges::search(statement, name, {}, [](unsigned char c) {
+            return static_cast<char>(std::tolower(c));
+          }).empty();
+}
+
+}  // namespace varve::query

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The tables that a format has besides those of TableKind: its typed tables, and states that an
+// option selects.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "query/store_tables.hpp"
+
+namespace varve::query {
+
+struct NamedTable {
+  std::string name;
+  StoreSource source;  // opens the store so that `kind` is this table
+  TableKind kind = TableKind::state;
+};
+
+Result<std::vector<NamedTable>> named_tables(const StoreSource& source);
+
+// The table of that name, of TableKind or not. Errors: invalid_argument, with a list of the tables.
+Result<NamedTable> find_table(const StoreSource& source, const std::string& name);
+
+// False if the statement cannot refer to the table, which then need not be opened. `name` is in
+// lower case.
+bool may_name(std::string_view statement, std::string_view name);
+
+}  // namespace varve::query

@@ -11,6 +11,8 @@
 #include "engine/json_line.hpp"
 #include "exporting.hpp"
 #include "jss/commands/partitions.hpp"
+#include "jss/payload/dag_cbor.hpp"
+#include "model/typed_tables.hpp"
 #include "output/arrow/arrow_stream.hpp"
 #include "output/column_traits.hpp"
 #include "output/report_json.hpp"
@@ -59,6 +61,29 @@ class Store {
     ScanRequest wanted = request(arguments);
     wanted.options[jss::k_partition_bytes_option] = std::to_string(bytes);
     return unwrap(open()->plan(wanted)).text();
+  }
+  std::vector<std::string> tables() const {
+    std::vector<std::string> names;
+    const store::ViewSource& source = views_.source();
+    for (model::TypedTable& table :
+         unwrap(model::typed_tables(*source.format, source.open.options))) {
+      names.push_back(std::move(table.name));
+    }
+    return names;
+  }
+  std::string face_of_table(const std::string& name) const {
+    auto options = views_.source().open.options;
+    return unwrap(model::choose_table(*views_.source().format, name, options)) == Face::log
+               ? "log"
+               : "state";
+  }
+  std::vector<std::string> columns(const ScanArguments& arguments) const {
+    const auto view = open();
+    std::vector<std::string> names;
+    for (const Field& field : view->schema(request(arguments).face).fields) {
+      names.push_back(field.name);
+    }
+    return names;
   }
   // For each column whose conditions can narrow a scan: "seq", "time" or the name of a filter.
   std::map<std::string, std::string> pushdown(const ScanArguments& arguments) const {
@@ -285,8 +310,9 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
     expand_structs(view->schema(request.face), request.columns);
     unwrap(output::make_arrow_stream(
         std::move(view), std::move(request), findings,
-        {output::ArrowText::plain, arguments.selects_nothing(),
-         DamageReporter(findings, store.path(), arguments.strict), poll_for_consumer},
+        {arguments.dictionaries ? output::ArrowText::dictionaries : output::ArrowText::plain,
+         arguments.selects_nothing(), DamageReporter(findings, store.path(), arguments.strict),
+         poll_for_consumer},
         stream.get()));
   }
   PyObject* capsule = PyCapsule_New(stream.get(), "arrow_array_stream", release_capsule);
@@ -343,8 +369,12 @@ void define_reading(py::module_& module) {
     }
     return py::make_tuple(time->microseconds, time->warning);
   });
+  module.def("is_account_deletion", [](const std::string& payload) {
+    return jss::is_account_deletion(base::as_bytes(payload));
+  });
   py::class_<ScanArguments>(module, "ScanArguments")
       .def(py::init<>())
+      .def_readwrite("dictionaries", &ScanArguments::dictionaries)
       .def_readwrite("face", &ScanArguments::face)
       .def_readwrite("seq_first", &ScanArguments::seq_first)
       .def_readwrite("seq_last", &ScanArguments::seq_last)
@@ -383,6 +413,9 @@ void define_reading(py::module_& module) {
            [](const Store& store, const ScanArguments& arguments, std::uint64_t bytes) {
              return unlocked([&] { return store.partitions(arguments, bytes); });
            })
+      .def("tables", &Store::tables, Unlocked())
+      .def("face_of_table", &Store::face_of_table, Unlocked())
+      .def("columns", &Store::columns, Unlocked())
       .def("pushdown", &Store::pushdown, Unlocked())
       .def("path", [](const Store& store) { return py::bytes(store.path()); })
       .def("get",

@@ -57,8 +57,9 @@ struct ScanArguments {
   std::optional<std::int64_t> since_us, until_us;
   std::optional<std::uint64_t> limit;
   bool reverse = false, partial = false;
-  bool strict = false;       // damage raises an exception instead of a warning
-  bool schema_only = false;  // no rows are wanted
+  bool strict = false;        // damage raises an exception instead of a warning
+  bool dictionaries = false;  // in Arrow, for repeated text
+  bool schema_only = false;   // no rows are wanted
   unsigned threads = 0;
   std::string payload = "json";
   std::vector<std::string> columns;

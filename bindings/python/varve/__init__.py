@@ -77,10 +77,15 @@ def _restore_float(members: dict[str, typing.Any]) -> typing.Any:
 
 class Store:
     """A store open for reading, made by `varve.open` from a path or an address. Nothing in it is
-    written or locked. Each call sees what was written before it. A store can be pickled."""
+    written or locked. Each call sees what was written before it. A store can be pickled. With
+    `dictionaries`, repeated text such as `did` is dictionary-encoded in Arrow."""
 
-    def __init__(self, path, format="", threads=0, max_memory_bytes=1 << 30, **options):
+    def __init__(self, path, format="", threads=0, max_memory_bytes=1 << 30, *,
+                 dictionaries: bool = False, **options):
         self.path = os.fspath(path)
+        self._dictionaries = dictionaries
+        if options.get("lexicon") is not None:
+            options["lexicon"] = os.path.abspath(options["lexicon"])
         self._source = Source(os.fsencode(path), format, threads, max_memory_bytes, _words(options))
         self._last = threading.local()
         self._native.format()  # opens the store, so that a wrong path fails here
@@ -90,10 +95,10 @@ class Store:
         return self._source.native
 
     def __getstate__(self):
-        return self.path, self._source
+        return self.path, self._source, self._dictionaries
 
     def __setstate__(self, state):
-        self.path, self._source = state
+        self.path, self._source, self._dictionaries = (*state, False)[:3]
         self._last = threading.local()
 
     def __enter__(self):
@@ -103,7 +108,15 @@ class Store:
         self.close()
 
     def __repr__(self):
-        return f"<varve.Store {self.format} {self.path!r}>"
+        head = f"<varve.Store {self._source.format} {self._source.shown_path()!r}"
+        try:
+            info = self.info()
+        except Error as error:
+            return f"{head}, {error.reason or error.code}>"
+        facts = [] if info["records"] is None else [f"{info['records']:,} records"]
+        if info["first_seq"] is not None:
+            facts.append(f"seq {info['first_seq']}..{info['last_seq']}")
+        return ", ".join([head, *facts, f"{info['bytes']:,} bytes"]) + ">"
 
     def close(self):
         self._native.close()
@@ -128,6 +141,22 @@ class Store:
         """What the records add up to; see `scan` for what it takes."""
         return self.scan("state", **arguments)
 
+    def tables(self) -> list[str]:
+        """The names that `table` takes."""
+        return ["log", "state", *self._native.tables()]
+
+    def table(self, name: str, *, lexicon: str | os.PathLike[str] | None = None,
+              **arguments: typing.Any) -> Scan:
+        """A scan of a table with typed columns, such as "posts" or "likes_log" of a jss archive.
+        `lexicon` names a file that defines further tables. See `scan` for the other arguments."""
+        if name in ("log", "state"):
+            return self.scan(name, **arguments)
+        source = self._source
+        if lexicon is not None:
+            source = source.with_options({"lexicon": os.path.abspath(lexicon)})
+        face = source.native.face_of_table(name)
+        return Scan(source.with_options({"table": name}), self.scan(face, **arguments)._request)
+
     def scan(self, face="log", *, seq=(None, None), since=None, until=None, limit=None,
              reverse=False, strict=False, partial=False, threads=0, payload="json", columns=(),
              **more):
@@ -141,7 +170,8 @@ class Store:
         return Scan(self._source, Request(
             face, *_arguments.seq_bounds(seq), _arguments.microseconds(since),
             _arguments.microseconds(until), limit, reverse, strict, partial, threads, payload,
-            [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more)))
+            [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more),
+            dictionaries=self._dictionaries))
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""

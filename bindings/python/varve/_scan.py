@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import os
+import reprlib
 import warnings
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
@@ -67,6 +68,18 @@ class Source:
         path = os.path.join(base, os.fsencode(name)) + mark + query if name else self.path
         return dataclasses.replace(self, path=path, stays_open=False)
 
+    def with_options(self, options: dict[str, str]) -> Source:
+        return dataclasses.replace(self, options=list((dict(self.options) | options).items()))
+
+    @property
+    def table(self) -> str | None:
+        """The typed table that takes the place of the log and the state."""
+        return dict(self.options).get("table")
+
+    def shown_path(self) -> str:
+        path = os.fsdecode(self.path)
+        return path.partition("?")[0] if "://" in path else path  # a presigned query is a secret
+
 
 @dataclasses.dataclass(frozen=True)
 class Request:
@@ -84,6 +97,7 @@ class Request:
     columns: list[str]
     filters: dict[str, list[str]]  # and options of the format
     schema_only: bool = False
+    dictionaries: bool = False
 
     def native(self) -> _varve.ScanArguments:
         arguments = _varve.ScanArguments()
@@ -121,6 +135,42 @@ class Scan:
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Scan, (self._source, self._request)
+
+    def __repr__(self) -> str:
+        request = self._request
+        shown: dict[str, Any] = {
+            "seq": (request.seq_first, request.seq_last),
+            "since": request.since_us,
+            "until": request.until_us,
+            "limit": request.limit,
+            "columns": request.columns or None,
+            **request.filters,
+        }
+        settings = "".join(
+            f", {name}={reprlib.repr(value)}"
+            for name, value in shown.items()
+            if value not in (None, (None, None))
+        )
+        table = self._source.table or request.face
+        return f"<varve.Scan {table} of {self._source.shown_path()!r}{settings}>"
+
+    def head(self, rows: int = 5) -> Scan:
+        """The first rows. A log is read only as far as needed to find them."""
+        limit = self._request.limit
+        return self._with(limit=rows if limit is None else min(rows, limit))
+
+    def count(self) -> int:
+        """The number of rows. For a whole log it comes from the headers and indexes where the
+        format has them, and then includes records whose data is damaged."""
+        request, store = self._request, self._source.native
+        bounds = (request.seq_first, request.seq_last, request.since_us, request.until_us)
+        is_whole = not (request.filters or self._source.table or request.strict)
+        if request.face == "log" and is_whole and bounds == (None,) * len(bounds):
+            records = json.loads(store.info())["records"]
+            if records is not None:
+                return int(records if request.limit is None else min(records, request.limit))
+        first = store.columns(self._arguments)[0]
+        return sum(1 for _ in self._with(columns=[first]).lines())
 
     def lines(self) -> Iterator[str]:
         """The rows as JSON text, as the program prints them, without newlines."""
@@ -215,10 +265,11 @@ class Scan:
         """A lazy frame that reads only the columns, segments and blocks that its query needs."""
         from ._polars import lazy_frame
 
-        return lazy_frame(self)
+        return lazy_frame(self._with(dictionaries=False))
 
     def to_dask(self, count: int | None = None, strict: bool = True) -> dask.dataframe.DataFrame:
-        """A Dask DataFrame of `partitions(count)`. Damage fails the computation; with
+        """A Dask DataFrame of about `count` partitions. The state of a jss archive is folded by a
+        shuffle, so that the workers together read the log once. Damage fails the computation; with
         `strict=False` it is a warning, which is forwarded to the client."""
         from ._dask import data_frame
 
@@ -248,7 +299,9 @@ class Scan:
     def _for_workers(self, strict: bool) -> Scan:
         """A cluster runs one task per core, so each task uses one thread by default."""
         request = self._request
-        return self._with(strict=strict or request.strict, threads=request.threads or 1)
+        return self._with(
+            strict=strict or request.strict, threads=request.threads or 1, dictionaries=False
+        )
 
     def _within(
         self,

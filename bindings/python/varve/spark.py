@@ -1,30 +1,43 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A data source for PySpark 4.
 
-    spark.dataSource.register(varve.spark.VarveDataSource)
-    spark.read.format("varve").option("collection", "app.bsky.feed.post").load("archive")
+    varve.spark.load(spark, "archive", table="posts").filter("did = 'did:plc:abc'")
 
 The options are the keywords of `Store.scan` as text, with commas between several values and
-`seq` as FIRST..LAST, and `partitions`, the count of `Scan.partitions`. `strict` is true by default.
+`seq` as FIRST..LAST; `table` and `lexicon`, as in `Store.table`; and `partitions`, the count of
+`Scan.partitions`. `strict` is true by default.
+
+`spark.dataSource.register(VarveDataSource)` offers the same as the format "varve", but a data
+source alone can neither shuffle nor turn on Spark's filter pushdown.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import pyarrow
+from pyspark.sql import DataFrame, SparkSession, Window, functions
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
-from . import Scan, Store
+from . import Scan, Store, _fold
+from ._pushdown import Condition, with_conditions
 
 _SIGNED = {
     pyarrow.uint8(): pyarrow.int16(),
     pyarrow.uint16(): pyarrow.int32(),
     pyarrow.uint32(): pyarrow.int64(),
     pyarrow.uint64(): pyarrow.int64(),
+}
+_OPERATORS = {
+    "EqualTo": "Eq",
+    "GreaterThan": "Gt",
+    "GreaterThanOrEqual": "GtEq",
+    "LessThan": "Lt",
+    "LessThanOrEqual": "LtEq",
+    "In": "In",
 }
 
 
@@ -51,7 +64,7 @@ def _scan(options: dict[str, str]) -> Scan:
     opening: dict[str, Any] = {}
     for key, text in options.items():
         name = key.replace("-", "_")
-        if name in ("path", "format") or name.endswith("_file"):
+        if name in ("path", "format", "lexicon") or name.endswith("_file"):
             opening[name] = text
         elif name in ("strict", "partial", "reverse"):
             arguments[name] = _flag(name, text)
@@ -60,13 +73,27 @@ def _scan(options: dict[str, str]) -> Scan:
         elif name == "seq":
             bounds = [int(bound) if bound else None for bound in text.split("..")]
             arguments[name] = bounds * 2 if len(bounds) == 1 else bounds
-        elif name in ("face", "since", "until"):
+        elif name in ("face", "table", "since", "until"):
             arguments[name] = text
         elif name != "partitions":
             arguments[name] = text.split(",") if text else []
     if "path" not in opening:
         raise ValueError("pass the path or address of one store to load()")
-    return Store(**opening).scan(**arguments)._for_workers(arguments.get("strict", True))
+    store = Store(**opening)
+    if "table" in arguments:
+        scan = store.table(arguments.pop("table"), **arguments)
+    else:
+        scan = store.scan(**arguments)
+    return scan._for_workers(arguments.get("strict", True))
+
+
+def _spark_schema(scan: Scan) -> StructType:
+    empty = pyarrow.table(scan._with(schema_only=True))
+    return from_arrow_schema(pyarrow.schema(_signed(empty.schema)))
+
+
+def _count(options: dict[str, str]) -> int | None:
+    return int(options["partitions"]) if options.get("partitions") else None
 
 
 class _Reader(DataSourceReader):  # type: ignore[misc]
@@ -89,9 +116,87 @@ class VarveDataSource(DataSource):  # type: ignore[misc]
         return "varve"
 
     def schema(self) -> StructType:
-        empty = pyarrow.table(_scan(self.options)._with(schema_only=True))
-        return from_arrow_schema(pyarrow.schema(_signed(empty.schema)))
+        return _spark_schema(_scan(self.options))
 
     def reader(self, schema: StructType) -> _Reader:
-        count = self.options.get("partitions")
-        return _Reader(_scan(self.options)._select(schema.names), int(count) if count else None)
+        return _Reader(_scan(self.options)._select(schema.names), _count(self.options))
+
+
+class _FilteredReader(_Reader):
+    def pushFilters(self, filters: list[Any]) -> Iterable[Any]:  # noqa: N802
+        conditions: list[Condition] = []
+        for one in filters:
+            operator = _OPERATORS.get(type(one).__name__)
+            if operator and len(one.attribute) == 1:
+                value = list(one.value) if operator == "In" else one.value
+                conditions.append((one.attribute[0], operator, value))
+        self.scan = with_conditions(self.scan, conditions)
+        return filters  # Spark checks all of them again
+
+
+class _FilteredSource(VarveDataSource):
+    """Spark refuses a reader that takes filters unless its pushdown is turned on."""
+
+    @classmethod
+    def name(cls) -> str:
+        return "varve_filtered"
+
+    def reader(self, schema: StructType) -> _Reader:
+        return _FilteredReader(_scan(self.options)._select(schema.names), _count(self.options))
+
+
+class _ChangesReader(DataSourceReader):  # type: ignore[misc]
+    def __init__(self, fold: _fold.Fold, count: int | None) -> None:
+        self.fold, self.count = fold, count
+
+    def partitions(self) -> list[InputPartition]:
+        return [InputPartition(part) for part in self.fold.parts(self.count)]
+
+    def read(self, partition: InputPartition) -> Iterator[pyarrow.RecordBatch]:
+        table = partition.value.read()
+        yield from table.cast(pyarrow.schema(_signed(table.schema))).to_batches()
+
+
+class _ChangesSource(DataSource):  # type: ignore[misc]
+    @classmethod
+    def name(cls) -> str:
+        return "varve_changes"
+
+    def schema(self) -> StructType:
+        return _spark_schema(_fold.Fold(_scan(self.options)).changes)
+
+    def reader(self, schema: StructType) -> _ChangesReader:
+        return _ChangesReader(_fold.Fold(_scan(self.options)), _count(self.options))
+
+
+def _finish_fold(changes: DataFrame, fold: _fold.Fold) -> DataFrame:
+    """Fold.finish in Spark's own operators, which spill to disk."""
+    seq, kind = functions.col("seq"), functions.col("kind")
+    ends_account = kind.isin(_fold.ACCOUNT_ENDS)
+    newest = functions.max(seq).over(Window.partitionBy("did", *fold.keys, ends_account))
+    ended = functions.max(functions.when(ends_account, seq)).over(Window.partitionBy("did"))
+    live = (seq == newest) & kind.isin(_fold.VERSIONS) & (ended.isNull() | (seq > ended))
+    rows = changes.repartition("did").withColumn("_live", live).filter("_live")
+    for name, low, high in fold.bounds():
+        value = seq if name == "seq" else functions.unix_micros(name)
+        rows = rows if low is None else rows.filter(value >= low)
+        rows = rows if high is None else rows.filter(value <= high)
+    return rows.select(fold.columns)
+
+
+def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
+    """A store as a DataFrame. Conditions on a log skip segments and blocks, for which this turns
+    on `spark.sql.python.filterPushdown.enabled`. The state of a jss archive is folded by a
+    shuffle, so that the executors together read the log once."""
+    texts = {
+        name: ",".join(value) if isinstance(value, (list, tuple, set)) else str(value)
+        for name, value in {**options, "path": path}.items()
+        if value is not None
+    }
+    fold = _fold.Fold.of(_scan(texts))
+    source = _FilteredSource if fold is None else _ChangesSource
+    if fold is None:
+        spark.conf.set("spark.sql.python.filterPushdown.enabled", "true")
+    spark.dataSource.register(source)
+    frame = spark.read.format(source.name()).options(**texts).load()
+    return frame if fold is None else _finish_fold(frame, fold)

@@ -12,6 +12,7 @@ import unittest
 from unittest import mock
 
 import distributed
+import pyarrow
 import pyspark.sql
 import varve
 import varve.spark
@@ -29,6 +30,7 @@ def printed(verb):
 COUNTS = collections.Counter(row["collection"] for row in printed("cat"))
 STATE = sorted(tuple(row[name] for name in STATE_COLUMNS) for row in printed("state"))
 SOURCES = [str(ARCHIVE)]
+LIKES = sorted((row["uri"], row["subject_uri"]) for row in varve.open(ARCHIVE).table("likes"))
 
 
 def setUpModule():
@@ -64,8 +66,39 @@ class Dask(ArchiveTest):
                 self.assertGreater(log.npartitions, 4)
                 self.assertEqual(log.groupby("collection").size().compute().to_dict(), COUNTS)
                 self.assertEqual(len(log), EVENTS)
-                state = store.state().to_dask(3)[STATE_COLUMNS].compute()
+                state = store.state().to_dask(16)[STATE_COLUMNS].compute()
                 self.assertEqual(sorted(state.itertuples(index=False, name=None)), STATE)
+
+    def test_a_live_table_and_a_filtered_state_equal_those_of_one_process(self):
+        store = varve.open(ARCHIVE)
+        time = next(iter(store.log(seq=2000)))["witnessed_at"]
+        for scan in (
+            store.table("posts"),
+            store.table("likes", seq=(500, None), until=time, columns=["seq", "subject_uri"]),
+            store.state(collection="app.bsky.graph.*", columns=["seq", "record"]),
+            store.state(did="did:plc:absent"),
+        ):
+            with self.subTest(scan):
+                wanted = pyarrow.table(scan)
+                found = pyarrow.Table.from_pandas(scan.to_dask(16).compute(), wanted.schema)
+                self.assertEqual(
+                    found.sort_by("seq").to_pylist(), wanted.sort_by("seq").to_pylist()
+                )
+
+    def test_frames_with_nested_columns_can_be_joined(self):
+        store = varve.open(ARCHIVE)
+        posts, log = store.table("posts_log").to_dask(3), store.log().to_dask(4)
+        joined = posts.merge(log, on="seq", shuffle_method="p2p", broadcast=False).compute()
+        self.assertEqual(len(joined), store.table("posts_log").count())
+        self.assertEqual(joined["at"].dtype, log["at"].dtype)
+
+    def test_no_state_is_folded_over_a_hole_or_a_compaction(self):
+        path = self.copy()
+        state = varve.open(path).state().to_dask(4)
+        varve.compact(path)
+        self.assertRaisesRegex(Exception, "create the frame again", state.compute)
+        (path / "seg_0000000001.jss").unlink()
+        self.assertRaises(varve.Error, varve.open(path).table("likes").to_dask)
 
     def test_bytes_and_times_keep_their_types(self):
         frame = varve.open(ARCHIVE).log().to_dask().compute()
@@ -77,6 +110,10 @@ class Dask(ArchiveTest):
         log = log.map_partitions(killer(self.scratch / "killed"), meta=log)
         self.assertEqual(log.groupby("collection").size().compute().to_dict(), COUNTS)
         self.assertTrue((self.scratch / "killed").exists())
+        likes = varve.open(SOURCES[1]).table("likes").to_dask(16)
+        likes = likes.map_partitions(killer(self.scratch / "shuffling"), meta=likes).compute()
+        self.assertEqual(sorted(zip(likes["uri"], likes["subject_uri"], strict=True)), LIKES)
+        self.assertTrue((self.scratch / "shuffling").exists())
 
     def test_damage_reaches_the_client(self):
         scan = varve.open(self.damaged()).log()
@@ -118,6 +155,24 @@ class Spark(ArchiveTest):
                 self.assertEqual(dict(counts), COUNTS)
                 state = self.load(source, face="state", columns=",".join(STATE_COLUMNS)).collect()
                 self.assertEqual(sorted(map(tuple, state)), STATE)
+
+    def test_a_state_is_folded_by_a_shuffle(self):
+        for source in SOURCES:
+            with self.subTest(source):
+                state = varve.spark.load(
+                    self.spark, source, face="state", columns=STATE_COLUMNS, partitions=16
+                )
+                self.assertEqual(sorted(map(tuple, state.collect())), STATE)
+        likes = varve.spark.load(self.spark, ARCHIVE, table="likes").select("uri", "subject_uri")
+        die_once = killer(self.scratch / "killed")
+        rows = likes.mapInArrow(lambda batches: map(die_once, batches), likes.schema).collect()
+        self.assertEqual(sorted(map(tuple, rows)), LIKES)
+
+    def test_conditions_skip_blocks_and_stay_with_their_query(self):
+        log = varve.spark.load(self.spark, self.damaged(), columns="seq")
+        self.assertEqual(log.filter("seq <= 100").count(), 100)
+        self.assertEqual(log.filter("seq > 2900").count(), 100)
+        self.assertRaisesRegex(Exception, "seg_0000000001.jss", log.count)
 
     def test_a_killed_worker_changes_no_result(self):
         log = self.load(ARCHIVE, columns="seq", seq="101..", kind="commit,sync,account,identity")

@@ -29,6 +29,13 @@ def by_duckdb(scan):
     return duckdb.connect().sql("SELECT * FROM scan").fetchall()
 
 
+def extended():
+    settings = {"allow_unsigned_extensions": True, "autoinstall_known_extensions": False}
+    database = duckdb.connect(config=settings)
+    database.load_extension(os.environ["VARVE_DUCKDB_EXTENSION"])
+    return database
+
+
 class Arrow(ArchiveTest):
     def compare(self, cells, printed):
         """Compares the numbers and texts that both rows have, and returns their count."""
@@ -113,14 +120,50 @@ class Arrow(ArchiveTest):
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_the_duckdb_extension_reads_json_from_s3(self):
         address = self.enterContext(s3_server(ARCHIVE))
-        settings = {"allow_unsigned_extensions": True, "autoinstall_known_extensions": False}
-        database = duckdb.connect(config=settings)
-        database.load_extension(os.environ["VARVE_DUCKDB_EXTENSION"])
+        database = extended()
         query = pages.block("docs/duckdb.md", "Inside DuckDB", "sql").replace("archive", address)
         texts = [json.loads(text) for (text,) in database.execute(query).fetchall()]
         records = [row.get("record") or {} for row in STORE.log(collection="app.bsky.feed.post")]
         self.assertTrue(texts)
         self.assertEqual(texts, [record["text"] for record in records if "text" in record])
+
+
+class TypedTables(ArchiveTest):
+    def test_lists_and_nulls_reach_every_reader(self):
+        path = self.scratch / "posts"
+        varve.create(path, "jss")
+        langs = [["en", 'a"\\b'], None, [], ["a long name of a language"] * 3] * 1000
+        with varve.writer(path) as writer:
+            for number, value in enumerate(langs):
+                event = {"kind": "create", "did": "did:plc:a", "collection": "app.bsky.feed.post"}
+                writer.append(event | {"rkey": f"k{number}", "record": {"langs": value}})
+        scan = varve.open(path).table("posts")
+        table = pyarrow.table(scan)
+        table.validate(full=True)
+        self.assertEqual(table["langs"].to_pylist(), langs)
+        self.assertEqual(scan.to_polars().collect()["langs"].to_list(), langs)
+        for name, read in (("p.arrow", polars.read_ipc), ("p.parquet", polars.read_parquet)):
+            file = self.scratch / name
+            subprocess.run(["varve", "export", path, "--table", "posts", "-o", file], check=True)
+            assert_frame_equal(read(file), polars.DataFrame(scan))
+        if "VARVE_DUCKDB_EXTENSION" in os.environ:
+            rows = extended().execute("SELECT langs FROM varve_table(?, 'posts')", [str(path)])
+            self.assertEqual([value for (value,) in rows.fetchall()], langs)
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_a_null_parameter_counts_as_not_given(self):
+        database = extended()
+        for name in ("since", "until_us", "seq_first", "skip_damage", "filters", "lexicon", "json"):
+            query = f"SELECT count(*) FROM varve_log('{ARCHIVE}', {name} := ?)"
+            self.assertEqual(database.execute(query, [None]).fetchall(), [(EVENTS,)], name)
+        self.assertRaisesRegex(duckdb.Error, "NULL", database.execute, "FROM varve_log(NULL)")
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_options_restore_dictionaries_and_plain_text(self):
+        schema = pyarrow.table(varve.open(ARCHIVE, dictionaries=True).log()).schema
+        self.assertTrue(pyarrow.types.is_dictionary(schema.field("did").type))
+        query = f"SELECT DISTINCT typeof(record) FROM varve_log('{ARCHIVE}', json := false)"
+        self.assertEqual(extended().execute(query).fetchall(), [("VARCHAR",)])
 
 
 class LazyFrames(unittest.TestCase):

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The state of a jss archive, or a live typed table, on a cluster.
+
+1. Each worker reads one part of the log and keeps the newest change of each record and account.
+2. The engine's shuffle brings each account's changes together.
+3. A record is live if its newest change is a version that no later sync or deletion of the account
+   has ended.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from collections.abc import Iterator
+
+import pyarrow
+import pyarrow.compute
+
+from . import _varve
+from ._scan import Scan
+
+VERSIONS = ["create", "update", "create_resync"]
+ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dropped on reading
+_PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
+_FOLD_OPTIONS = {"unordered", "scratch-dir"}
+
+
+def _of_kind(table: pyarrow.Table, kinds: list[str]) -> pyarrow.ChunkedArray:
+    return pyarrow.compute.is_in(table["kind"], pyarrow.array(kinds))
+
+
+def _newest(changes: pyarrow.Table, keys: list[str]) -> pyarrow.Table:
+    keyed = changes.select(["did", *keys, "seq"])
+    keyed = keyed.append_column("ends", _of_kind(changes, ACCOUNT_ENDS))
+    groups = keyed.group_by(["did", *keys, "ends"], use_threads=False).aggregate([("seq", "max")])
+    return changes.filter(pyarrow.compute.is_in(changes["seq"], groups["seq_max"]))
+
+
+def _without_inert_markers(log: pyarrow.Table) -> pyarrow.Table:
+    """Drops identity rows, and account rows that do not delete the account."""
+    accounts = log.select(["seq", "payload"]).filter(_of_kind(log, ["account"])).to_pylist()
+    deletions = [row["seq"] for row in accounts if _varve.is_account_deletion(row["payload"])]
+    deletes_account = pyarrow.compute.is_in(log["seq"], pyarrow.array(deletions, pyarrow.uint64()))
+    matters = _of_kind(log, [*VERSIONS, "delete", "sync"])
+    return log.filter(pyarrow.compute.or_(matters, deletes_account))
+
+
+def _segment_facts(part: Scan) -> tuple[bool, int]:
+    info = json.loads(part._source.native.info())
+    return bool(info["sealed"]), info["records"] or 0
+
+
+@dataclasses.dataclass(frozen=True)
+class Part:
+    scan: Scan
+    keys: list[str]
+    segment: tuple[bool, int] | None  # when the parts were planned: whether sealed, and its rows
+
+    def read(self) -> pyarrow.Table:
+        log = pyarrow.table(self.scan)
+        # A compaction drops rows in favour of newer ones, which the other parts may not see.
+        if self.segment is not None:
+            sealed, rows = _segment_facts(self.scan)
+            if sealed != self.segment[0] or rows < self.segment[1]:
+                path = self.scan._source.shown_path()
+                error = _varve.Error(
+                    f"{path}: the segment was sealed or compacted while the state was read; "
+                    "create the frame again"
+                )
+                error.code, error.exit_code, error.path = "locked", 75, path
+                error.reason = "changed-while-reading"
+                raise error
+        return _newest(log if self.scan._source.table else _without_inert_markers(log), self.keys)
+
+
+class Fold:
+    """Plans and finishes the fold of one scan."""
+
+    def __init__(self, state: Scan) -> None:
+        self._request = request = state._request
+        source = state._source
+        self.columns: list[str] = pyarrow.table(state._with(schema_only=True)).column_names
+        self.keys = ["uri"] if source.table else ["collection", "rkey"]  # within an account
+        filters = {name: request.filters[name] for name in _PATH_FILTERS & set(request.filters)}
+        needed = ["did", *self.keys, "seq", "witnessed_at", "kind"]
+        if source.table:
+            filters["with-deletes"] = ["1"]
+        else:
+            needed.append("payload")
+        self.changes = state._with(
+            face="log",
+            seq_first=None,
+            seq_last=None,
+            since_us=None,
+            until_us=None,
+            columns=list(dict.fromkeys([*needed, *self.columns])),
+            filters=filters,
+            strict=True,  # a state is not known if any row is missing
+        )
+
+    @staticmethod
+    def of(scan: Scan) -> Fold | None:
+        """None unless the scan is of a state that a shuffle can fold."""
+        request = scan._request
+        foldable = (
+            request.face == "state"
+            and scan._source.native.format() == "jss"
+            and request.limit is None
+            and not (request.partial or request.reverse or scan._arguments.empty_filters)
+            and set(request.filters) <= _PATH_FILTERS | _FOLD_OPTIONS
+            and "active-only" not in dict(scan._source.options)
+        )
+        return Fold(scan) if foldable else None
+
+    def schema(self) -> pyarrow.Schema:
+        """Of the changes."""
+        return pyarrow.table(self.changes._with(schema_only=True)).schema
+
+    def parts(self, count: int | None) -> list[Part]:
+        facts: dict[bytes, tuple[bool, int]] = {}
+        parts = []
+        for scan in self.changes.partitions(count):
+            path = scan._source.path
+            if path not in facts and not scan._request.schema_only:
+                facts[path] = _segment_facts(scan)
+            parts.append(Part(scan, self.keys, facts.get(path)))
+        return parts
+
+    def bounds(self) -> Iterator[tuple[str, int | None, int | None]]:
+        """Inclusive ranges that the live records must lie in; times are in microseconds."""
+        request = self._request
+        yield "seq", request.seq_first, request.seq_last
+        until = request.until_us
+        yield "witnessed_at", request.since_us, None if until is None else until - 1
+
+    def finish(self, changes: pyarrow.Table) -> pyarrow.Table:
+        """The live records, in the order of their keys, of all the changes of some accounts."""
+        newest = _newest(changes, self.keys)
+        ends = newest.filter(_of_kind(newest, ACCOUNT_ENDS))
+        rows = newest.filter(_of_kind(newest, VERSIONS))
+        ended = ends["seq"].take(pyarrow.compute.index_in(rows["did"], ends["did"]))
+        rows = rows.filter(pyarrow.compute.greater(rows["seq"], ended).fill_null(True))
+        for name, low, high in self.bounds():
+            for bound, compare in ((low, "greater_equal"), (high, "less_equal")):
+                if bound is not None:
+                    arguments = [rows[name], pyarrow.scalar(bound, rows[name].type)]
+                    rows = rows.filter(pyarrow.compute.call_function(compare, arguments))
+        order = [(name, "ascending") for name in ("did", *self.keys)]
+        return rows.sort_by(order).select(self.columns)

@@ -10,6 +10,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/backup.hpp"
+#include "jss/commands/deletions.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/archive_memory.hpp"
@@ -94,7 +95,11 @@ constexpr OptionSpec k_options[] = {
      "show this typed table instead of the log and the state",
      "",
      {}},
-    {"with-deletes", "", "a typed table's log includes the rows that end its records", "", {}},
+    {k_with_deletes_option,
+     "",
+     "a typed table's log includes the rows that end its records",
+     "",
+     {}},
     {"next-seq", "N", "the lowest seq that the next row may be assigned", "append", {}},
 };
 
@@ -165,6 +170,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .entries = k_entries,
         .sql = {k_queries, k_prefix_filters, k_state_key},
         .typed_tables = {list_tables, open_table},
+        .scan_deletions = scan_deletions,
         .log = {.fingerprint_columns = k_fingerprint, .sparse = true},
         .make_census = make_census,
         .make_remembering = remembering_format,

@@ -42,6 +42,10 @@ struct OutsideKey {
   std::string_view option = {};
 };
 
+// Takes what a row of the log deletes, and that row's seq. The key is a record's URI, which begins
+// with the URI of its account, or the URI of an account.
+using OnDeletion = std::function<Result<void>(std::string_view key, std::uint64_t seq)>;
+
 struct FormatDescriptor {
   // Layout.
 
@@ -55,6 +59,10 @@ struct FormatDescriptor {
 
   SqlNames sql = {};
   TypedTables typed_tables = {};
+  // Finds the deletions that concern the rows which `request` selects from the view's log. Null if
+  // the format's records have no URIs.
+  Result<ScanSummary> (*scan_deletions)(StoreView& view, const ScanRequest& request,
+                                        const OnDeletion& found, FindingSink& findings) = nullptr;
   // How a cursor recognises its record. Each scan adds the facts of its store (LogExtent).
   LogRules log = {};
   // Null if the state has no independent parts that `diff` could count instead of folding.

@@ -27,7 +27,6 @@ namespace varve::jss {
 namespace {
 
 constexpr std::string_view k_versions_suffix = "_log";
-constexpr const char* k_with_deletes_option = "with-deletes";
 constexpr std::size_t k_max_lexicon_bytes = std::size_t{16} << 20;
 
 // A set of seqs in about two bytes each.

@@ -6,6 +6,9 @@
 
 namespace varve::jss {
 
+// An option of a scan of a table's log: it also has the deletes, syncs and account deletions.
+inline constexpr const char* k_with_deletes_option = "with-deletes";
+
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options);
 Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
                                               const OpenOptions& options);

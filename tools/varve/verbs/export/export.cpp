@@ -8,6 +8,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
+#include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -100,9 +101,20 @@ Result<int> export_store(Session& session, const std::string& path) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "binary output is not written to a terminal; use -o FILE or a pipe");
   }
-  const Face face = session.arguments().value("face") == "state" ? Face::state : Face::log;
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(Target target, locate_target(session, path));
+  // For ClickHouse, --table names the destination.
+  const char* const table = session.has("table") && form != "clickhouse" ? "table" : "source-table";
+  if (int{session.has("face")} + int{session.has("source-table")} +
+          int{session.has("table") && form != "clickhouse"} >
+      1) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "give only one of --face, --table and --source-table");
+  }
+  VARVE_ASSIGN(const Face face, model::choose_table(*target.format,
+                                                    session.arguments().value(
+                                                        session.has(table) ? table : "face", "log"),
+                                                    target.options));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, face));
   VARVE_ASSIGN(const auto view, open_view(session, target));
   if (session.has("plan")) {
@@ -168,7 +180,9 @@ const Registration k_export({
          {"partition-by", "A,B...",
           "parquet: write a Hive-style dataset, partitioned by day or by columns"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
-         {"table", "TABLE", "clickhouse: the table, DATABASE.TABLE or TABLE"},
+         {"table", "TABLE",
+          "a typed table such as posts; clickhouse: the destination, [DATABASE.]TABLE"},
+         {"source-table", "TABLE", "a typed table such as posts, also for clickhouse"},
          {"create", "", "clickhouse: create the table if it does not exist"},
          {"key", "A,B...", "clickhouse: the columns that identify a row (default seq)"},
          {"batch", "N",

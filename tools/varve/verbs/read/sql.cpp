@@ -2,7 +2,7 @@
 // `varve sql`: a question to a store in SQL.
 #include "cli/exit_codes.hpp"
 #include "cli/text_input.hpp"
-#include "verbs/export/export_parquet.hpp"
+#include "exports/export_parquet.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
 
@@ -61,7 +61,7 @@ Result<int> sql(Session& session, const std::string& path) {
     return fail(ErrorCode::invalid_argument, "usage", "--plan applies only to --engine sqlite");
   }
   if (uses_duckdb(session)) {
-    VARVE_TRY(load_parquet_writer());
+    VARVE_TRY(exports::load_parquet_writer({}));
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const std::string statement, statement_of(session));

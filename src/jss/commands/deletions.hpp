@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#pragma once
+
+#include "model/descriptor.hpp"
+
+namespace varve::jss {
+
+// The descriptor's scan_deletions, for a view of an archive or of one of its typed tables. A sync
+// is not a deletion: it only says that the account's records are sent again.
+Result<ScanSummary> scan_deletions(StoreView& view, const ScanRequest& request,
+                                   const model::OnDeletion& found, FindingSink& findings);
+
+}  // namespace varve::jss

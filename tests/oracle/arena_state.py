@@ -76,7 +76,7 @@ class State:
         self.meaning, self.dimensions = meaning, dimensions
         self.vectors, self.atoms, self.composites = {}, {}, {}
         self.documents, self.derived, self.triples = {}, {}, []
-        self.relations, self.relation_types, self.rules = {}, {}, []
+        self.relations, self.relation_types, self.rules = {}, {}, {}
 
     def apply(self, mutations):
         for mutation in mutations:
@@ -116,7 +116,9 @@ class State:
             self.atoms[b["id"]] = b["vector"]
 
     def _composite(self, b):
-        self.composites[b["id"]] = self.vectors[b["id"]] = b["vector"]
+        self.vectors[b["id"]] = b["vector"]
+        if self.meaning:
+            self.composites[b["id"]] = b["vector"]
 
     def _storedtriple(self, b):
         self.triples.append({key: b[key] for key in ("composite_id", "subject_id",
@@ -149,6 +151,7 @@ class State:
                              "relation_id": b["relation"], "object_id": b["object"]})
 
     def _relation(self, b):
+        self.relations.pop((b["sourceId"], b["relationType"], b["targetId"]), None)
         self.relations[b["sourceId"], b["relationType"], b["targetId"]] = {
             "properties": b["properties"], "valid_from": b["validFrom"], "valid_to": b["validTo"]}
 
@@ -160,7 +163,7 @@ class State:
                                           "symmetric": b["symmetric"]}
 
     def _rule(self, b):
-        self.rules.append({key: b[key] for key in BODY_KEYS["Rule"]})
+        self.rules[b["name"]] = {key: b[key] for key in BODY_KEYS["Rule"]}
 
     # ------------------------------------------------ the state as lines
 
@@ -178,10 +181,10 @@ class State:
             yield {"kind": "derived", "id": key, "children": self.derived[key]}
         for triple in sorted(self.triples, key=lambda t: t["composite_id"]):
             yield dict({"kind": "triple"}, **triple)
-        for key in sorted(self.relations):
+        for key in self.relations:
             yield dict({"kind": "relation", "source": key[0], "relation": key[1],
                         "target": key[2]}, **self.relations[key])
         for key in sorted(self.relation_types):
             yield dict({"kind": "relation_type", "name": key}, **self.relation_types[key])
-        for rule in self.rules:
+        for rule in self.rules.values():
             yield dict({"kind": "rule"}, **rule)

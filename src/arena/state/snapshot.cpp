@@ -226,7 +226,8 @@ class Snapshot {
   }
 
   Result<void> relations() {
-    for (const auto& [edge, relation] : state_.relations) {
+    for (const auto* entry : state_.ordered_relations()) {
+      const auto& [edge, relation] = *entry;
       PayloadText text(MutationKind::relation);
       VARVE_TRY(put(text.text(std::get<0>(edge))
                         .text(std::get<1>(edge))

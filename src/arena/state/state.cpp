@@ -285,6 +285,23 @@ void LiveState::compose(const Mutation& mutation, std::string extra) {
   triples[from->id] = {{from->parts[0], from->parts[1], from->parts[2], from, from->extra}};
 }
 
+// A rule takes the place of an earlier one of its name.
+void LiveState::set_rule(LiveRule rule) {
+  const auto [place, is_new] = rule_places_.try_emplace(rule.name, rules.size());
+  (is_new ? rules.emplace_back() : rules[place->second]) = std::move(rule);
+}
+
+std::vector<const std::pair<const LiveState::Edge, LiveRelation>*> LiveState::ordered_relations()
+    const {
+  std::vector<const std::pair<const Edge, LiveRelation>*> ordered;
+  ordered.reserve(relations.size());
+  for (const auto& entry : relations) {
+    ordered.push_back(&entry);
+  }
+  std::ranges::sort(ordered, {}, [](const auto* entry) { return entry->second.order; });
+  return ordered;
+}
+
 const char* LiveState::apply(const Mutation& mutation) {
   ++order_;
   std::string extra;
@@ -316,7 +333,9 @@ const char* LiveState::apply(const Mutation& mutation) {
     case MutationKind::composite: {
       const std::string id = text_of(values[0]);
       const VectorPtr value = make_vector(vector_of(values[1]), std::move(extra));
-      composites[id] = value;
+      if (meaning_enabled_) {
+        composites[id] = value;
+      }
       vectors[id] = {value, false};
       break;
     }
@@ -344,7 +363,8 @@ const char* LiveState::apply(const Mutation& mutation) {
       break;
     case MutationKind::relation:
       relations[{text_of(values[0]), text_of(values[1]), text_of(values[2])}] = {
-          std::string(values[3]), std::string(values[4]), std::string(values[5]), std::move(extra)};
+          std::string(values[3]), std::string(values[4]), std::string(values[5]), std::move(extra),
+          order_};
       break;
     case MutationKind::remove_relation:
       relations.erase({text_of(values[0]), text_of(values[1]), text_of(values[2])});
@@ -354,8 +374,7 @@ const char* LiveState::apply(const Mutation& mutation) {
                                             std::move(extra)};
       break;
     case MutationKind::rule:
-      rules.push_back(
-          {text_of(values[0]), ids_of(values[1]), text_of(values[2]), std::move(extra)});
+      set_rule({text_of(values[0]), ids_of(values[1]), text_of(values[2]), std::move(extra)});
       break;
     case MutationKind::encode_document:
       encode_document(mutation);
@@ -417,8 +436,11 @@ base::Hash128 LiveState::digest() const {
     }
     accumulate(sum, identity.hash());
   }
-  for (const auto& [edge, relation] : relations) {
+  std::uint64_t position = 0;
+  for (const auto* entry : ordered_relations()) {
+    const auto& [edge, relation] = *entry;
     accumulate(sum, Identity("relation")
+                        .number(position++)
                         .add(std::get<0>(edge))
                         .add(std::get<1>(edge))
                         .add(std::get<2>(edge))
@@ -436,7 +458,6 @@ base::Hash128 LiveState::digest() const {
                         .add(type.extra)
                         .hash());
   }
-  std::uint64_t position = 0;
   for (const LiveRule& rule : rules) {
     Identity identity("rule");
     identity.number(position++).add(rule.name).add(rule.output_relation).add(rule.extra);

@@ -95,6 +95,7 @@ struct LiveRelation {
   std::string valid_from;  // JSON number
   std::string valid_to;
   std::string extra;
+  std::uint64_t order = 0;  // of the mutation in the log
 };
 
 struct LiveRelationType {
@@ -120,8 +121,8 @@ class LiveState {
   // no effect.
   const char* apply(const Mutation& mutation);
 
-  // Equal for equal states, whatever the order of mutations that led there (rules and the triples
-  // of one composite keep theirs).
+  // Equal for equal states, whatever the order of mutations that led there (edges, rules and the
+  // triples of one composite keep theirs).
   base::Hash128 digest() const;
 
   bool meaning_enabled() const { return meaning_enabled_; }
@@ -137,6 +138,8 @@ class LiveState {
   std::map<std::string, std::vector<LiveTriple>> triples;          // by composite id
   using Edge = std::tuple<std::string, std::string, std::string>;  // source, relation, target
   std::map<Edge, LiveRelation> relations;
+  // In the order of their last writing, which decides the paths of the engine's traversals.
+  std::vector<const std::pair<const Edge, LiveRelation>*> ordered_relations() const;
   std::map<std::string, LiveRelationType> relation_types;
   std::vector<LiveRule> rules;
   std::deque<AuditEntry> audit_queue;
@@ -150,12 +153,14 @@ class LiveState {
   void encode_document(const Mutation& mutation);
   const char* apply_audit(const Mutation& mutation);
   void keep_uninterpreted(const Mutation& mutation);
+  void set_rule(LiveRule rule);
   void remove_document(const std::string& id);
   void compose(const Mutation& mutation, std::string extra);
 
   bool meaning_enabled_;
   std::uint64_t dimensions_;
   std::uint64_t order_ = 0;
+  std::map<std::string, std::size_t> rule_places_;  // by name, in `rules`
   bool has_partial_deletes_ = false;
 };
 

@@ -182,7 +182,8 @@ Result<bool> write_relations(RowWriter& rows, const LiveState& state) {
       if (!go_on) return false;
     }
   }
-  for (const auto& [edge, relation] : state.relations) {
+  for (const auto* entry : state.ordered_relations()) {
+    const auto& [edge, relation] = *entry;
     const auto& [source, name, target] = edge;
     if (!rows.wanted({source, name, target})) {
       continue;

@@ -13,6 +13,7 @@
 #include "arena/commands/salvage.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/read/engine_files.hpp"
 #include "engine/writable_format.hpp"
 #include "model/descriptor.hpp"
 
@@ -38,8 +39,8 @@ constexpr OptionSpec k_options[] = {
      {}},
     {"passphrase-file",
      "FILE",
-     "decrypt payloads of an encrypted store with the passphrase in FILE",
-     "verify cat state get explain stats export sql diff",
+     "read and write an encrypted store with the passphrase in FILE",
+     "verify cat state get explain stats export sql diff append compact",
      {}},
     {"key-file",
      "FILE",
@@ -66,6 +67,24 @@ constexpr OptionSpec k_options[] = {
      "init",
      {}},
     {"no-meaning", "", "create a store without atoms, composites, triples and rules", "init", {}},
+    {"embedding-dimensions",
+     "N",
+     "let chunks have embeddings of this length, 1 to 65536; for a tenant of warm-server, its "
+     "--input-dim",
+     "init",
+     {}},
+    {"embedding-model",
+     "NAME",
+     "the model of the embeddings (default client-supplied)",
+     "init",
+     {}},
+    {"embedding-revision", "NAME", "the revision of that model (default unversioned)", "init", {}},
+    {"skip-engine-checks",
+     "",
+     "store records that Varve can read but that stop the format's own engine from opening the "
+     "store",
+     "append",
+     {}},
     {"discard-frames-behind-end",
      "",
      "clear valid frames past the end of the log, after saving a copy",
@@ -214,23 +233,13 @@ class ArenaFormat final
   }
 
   std::optional<int> verify_exit_code(
-      const VerifyReport& report, std::span<const Finding>,
+      const VerifyReport& report, std::span<const Finding> findings,
       const std::map<std::string, std::string>& options) const override {
     const auto set = options.find("exit-codes");
     if (set == options.end() || set->second != "hms") {
       return std::nullopt;
     }
-    switch (report.verdict) {
-      case Verdict::clean:
-        return 0;
-      case Verdict::torn:
-        return 10;
-      case Verdict::damaged:
-        return 20;
-      case Verdict::unknown:
-        return 30;
-    }
-    return std::nullopt;
+    return verifier_exit_code(report, findings);
   }
 };
 

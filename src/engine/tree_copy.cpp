@@ -121,9 +121,11 @@ Result<CopiedFile> TreeCopy::copy_file(const io::File& source, const CopyMember&
   }
   buffer_.resize(k_piece_bytes);
   VARVE_TRY(hash_and_copy(source, file.get(), head.size(), member.length, hash, buffer_));
-  VARVE_TRY(file->truncate(member.length));
+  const std::uint64_t length = std::max(member.length, member.padded_length);
+  VARVE_TRY(file->truncate(length));
+  VARVE_TRY(hash_and_copy(*file, nullptr, member.length, length, hash, buffer_));
   VARVE_TRY(file->sync());
-  return CopiedFile{to, member.length, base::to_hex(hash.digest())};
+  return CopiedFile{to, length, base::to_hex(hash.digest())};
 }
 
 Result<std::optional<CopiedFile>> TreeCopy::copy_foreign(const io::File& source, CopyMember member,

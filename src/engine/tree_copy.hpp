@@ -31,6 +31,8 @@ struct CopyMember {
   // No lock of the store protects this file. It is copied whole as it is by then, and a change
   // since `identity` is reported instead of failing the copy.
   bool foreign = false;
+  // If above `length`: the copy is extended to this length with a hole.
+  std::uint64_t padded_length = 0;
 };
 
 // The member for a regular file of a survey.

@@ -22,7 +22,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"key.check", model::EntryKind::metadata},
     {".hms.lock", model::EntryKind::lock},
     {".compact-*", model::EntryKind::temporary},
-    {".varve-stale", model::EntryKind::temporary},
+    {".varve-stale-*", model::EntryKind::temporary},
     {".varve-reserve", model::EntryKind::saved},
     {"lost+found", model::EntryKind::saved},
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},

@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/commands/append.hpp"
 
+#include <algorithm>
 #include <cerrno>
+#include <iterator>
 #include <utility>
 #include <vector>
 
+#include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
+#include "arena/read/key_trial.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/state/state_source.hpp"
+#include "arena/write/create.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
@@ -40,16 +45,61 @@ JournalOptions journal_options(const WriteRequest& request) {
   return options;
 }
 
+// The key of `--passphrase-file`, if that is given. Records under a wrong key would lock the engine
+// out, so the key must open the store's data, unless there is none yet.
+Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& map,
+                                        const WriteRequest& request) {
+  const auto file = request.options.find("passphrase-file");
+  if (file == request.options.end() || map.key || map.refusal) {
+    return map.key;
+  }
+  if (!map.schema || !map.schema->encrypted) {
+    return fail(ErrorCode::invalid_argument, "passphrase-file",
+                "the store is not encrypted; omit --passphrase-file", map.path);
+  }
+  VARVE_ASSIGN(const Key key, passphrase_key(files, map, file->second));
+  VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
+  if (trial == KeyTrial::fails) {
+    return fail(ErrorCode::invalid_argument, "decrypt-failed",
+                "this passphrase does not open the store's records", map.path);
+  }
+  return key;
+}
+
+Result<std::unique_ptr<Journal::Impl>> open_with_key(io::FileSystem& files, const std::string& path,
+                                                     const WriteRequest& request,
+                                                     const std::optional<Key>& key) {
+  auto journal =
+      std::make_unique<Journal::Impl>(files, path, journal_options(request), std::nullopt);
+  VARVE_TRY(journal->open());
+  if (key) {
+    journal->map.key = key;
+    journal->payloads = PayloadContext::of(journal->map.schema, key);
+  }
+  return journal;
+}
+
 // Lines of CONTRACT section 5 into a journal.
 class LineAppender final : public Appender {
  public:
   explicit LineAppender(std::unique_ptr<Journal::Impl> journal)
-      : journal_(std::move(journal)), parser_(journal_->payloads.binary) {}
+      : journal_(std::move(journal)),
+        parser_(journal_->payloads.binary),
+        actions_(journal_->opening.written.actions) {}
 
   Result<void> append_line(std::string_view json) override {
     VARVE_ASSIGN(const base::ByteSpan payload, parser_.parse(json));
     base::Bytes frame;
-    VARVE_TRY(journal_->make_frame(payload, frame));
+    if (auto made = journal_->make_frame(payload, frame); !made) {
+      if (made.error().reason == k_engine_refuses) {
+        made.error().message +=
+            "; the engine could not open the store afterwards; --skip-engine-checks stores the "
+            "record anyway";
+      } else if (journal_->payloads.encrypted && !journal_->payloads.key) {
+        made.error().message += "; pass --passphrase-file";
+      }
+      return made;
+    }
     waiting_.push_back(std::move(frame));
     waiting_bytes_ += waiting_.back().size();
     ++taken_;
@@ -68,13 +118,13 @@ class LineAppender final : public Appender {
     VARVE_TRY(commit(false));
     return journal_->close();
   }
-  std::span<const WriteReport::Action> opening() const override {
-    return journal_->opening.written.actions;
-  }
+  std::span<const WriteReport::Action> opening() const override { return actions_; }
 
  private:
   Result<void> commit(bool durable) {
-    VARVE_TRY(journal_->append_frames(waiting_, durable));
+    const auto appended = journal_->append_frames(waiting_, durable);
+    std::ranges::move(std::exchange(journal_->removed_caches, {}), std::back_inserter(actions_));
+    VARVE_TRY(appended);
     waiting_.clear();
     waiting_bytes_ = 0;
     return {};
@@ -82,6 +132,7 @@ class LineAppender final : public Appender {
 
   std::unique_ptr<Journal::Impl> journal_;
   PayloadLineParser parser_;
+  std::vector<WriteReport::Action> actions_;  // of opening, and the caches removed since
   std::vector<base::Bytes> waiting_;
   std::size_t waiting_bytes_ = 0;
   std::uint64_t taken_ = 0;
@@ -101,6 +152,7 @@ Result<Rehearsal> rehearse(io::FileSystem& files, const std::string& path,
   if (auto refusal = refusal_to_write(out.map)) {
     return std::unexpected(std::move(*refusal));
   }
+  VARVE_ASSIGN(out.map.key, key_to_write(files, out.map, request));
   out.without_segment = out.map.segments.empty();
   if (out.without_segment) {
     VARVE_TRY(may_begin(out.map));
@@ -231,6 +283,8 @@ Result<WriteReport> compaction_rehearsed(io::FileSystem& files, const std::strin
     VARVE_TRY(source.freeze({last, end, before, found.plan.tail.next_seq, found.map.live_name}));
     VARVE_TRY(source.write(sink));
   }
+  VARVE_ASSIGN(const auto caches, remove_caches(found.map, true));
+  report.actions.insert(report.actions.end(), caches.begin(), caches.end());
   report.actions.push_back({found.map.arena_prefix + std::string(k_generation_prefix) + "...",
                             "write generation", 0, sink.bytes});
   report.actions.push_back({found.map.arena_prefix + std::string(k_pointer_name), "replace", 0, 0});
@@ -248,6 +302,23 @@ Result<WriteReport> compaction_rehearsed(io::FileSystem& files, const std::strin
   return report;
 }
 
+Result<std::optional<EmbeddingSpace>> embedding_space_of(const WriteRequest& request) {
+  EmbeddingSpace space;
+  bool named = false;
+  for (const auto& [option, value] : {std::pair("embedding-model", &space.model),
+                                      std::pair("embedding-revision", &space.revision)}) {
+    if (const auto found = request.options.find(option); found != request.options.end()) {
+      *value = found->second;
+      named = true;
+    }
+  }
+  if (!named && !request.options.contains("embedding-dimensions")) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(space.dimensions, model::number_option(request.options, "embedding-dimensions", 0));
+  return space;
+}
+
 }  // namespace
 
 Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
@@ -261,15 +332,20 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   options.bare = request.options.contains("bare");
   options.meaning_enabled = !request.options.contains("no-meaning");
   options.dry_run = request.dry_run;
-  return create_store(files, path, options);
+  VARVE_ASSIGN(const auto space, embedding_space_of(request));
+  return create_store(files, path, options, space);
 }
 
 Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request) {
-  auto journal =
-      std::make_unique<Journal::Impl>(files, path, journal_options(request), std::nullopt);
-  VARVE_TRY(journal->open());
+  std::optional<Key> key;
+  if (request.options.contains("passphrase-file")) {  // refused before recovery writes anything
+    VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
+    VARVE_ASSIGN(key, key_to_write(files, map, request));
+  }
+  VARVE_ASSIGN(auto journal, open_with_key(files, path, request, key));
+  journal->payloads.engine_rules = !request.options.contains("skip-engine-checks");
   if (journal->opening.frames_behind_end) {
     return hidden_frames_error(journal->map, journal->map.segments.size() - 1);
   }
@@ -284,6 +360,11 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     VARVE_ASSIGN(const auto earlier, earlier_hidden_frames(found.map, consent_of(request)));
     VARVE_TRY(refuse_hidden_frames(found.map, found.plan.needs_consent, {}, consent_of(request)));
     WriteReport report = recovery_rehearsed(found, consent_of(request));
+    if (!earlier.empty() ||
+        (!found.without_segment && outdates_caches(found.map, found.plan, consent_of(request)))) {
+      VARVE_ASSIGN(const auto caches, remove_caches(found.map, true));
+      report.actions.insert(report.actions.begin(), caches.begin(), caches.end());
+    }
     for (const EarlierRemains& remains : earlier) {
       report_clearing(found.map, remains, report);
     }
@@ -305,6 +386,9 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   WriteReport report = opening.written;
   if (!earlier.empty()) {  // search again, now under the lock
     VARVE_ASSIGN(earlier, earlier_hidden_frames(journal.map, consent_of(request)));
+    VARVE_TRY(journal.invalidate_caches());
+    report.actions.insert(report.actions.begin(), journal.removed_caches.begin(),
+                          journal.removed_caches.end());
   }
   for (const EarlierRemains& remains : earlier) {
     VARVE_TRY(save_aside(journal.map, remains.position, remains.range, journal.environment));
@@ -325,12 +409,14 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return compaction_rehearsed(files, path, request);
   }
   // Refused before recovery writes anything.
-  VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
+  VARVE_ASSIGN(StoreMap map, map_store(files, path, map_options(request)));
+  VARVE_ASSIGN(map.key, key_to_write(files, map, request));
   if (auto refusal = map.refusal ? refusal_to_write(map) : refusal_to_compact(map)) {
     return std::unexpected(std::move(*refusal));
   }
   VARVE_TRY(refuse_foreign_files(*map.live, !map.live_sub.empty(), UINT32_MAX));
-  VARVE_ASSIGN(const auto journal, Journal::open(files, path, journal_options(request)));
+  VARVE_ASSIGN(auto opened, open_with_key(files, path, request, map.key));
+  const auto journal = Journal::Impl::journal_of(std::move(opened));
   VARVE_ASSIGN(CompactionReport done, journal->compact());
   WriteReport report = journal->opening().written;
   for (WriteReport::Action& action : done.written.actions) {

@@ -118,6 +118,7 @@ Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains
     if (map.is_final(i)) {
       VARVE_ASSIGN(const FinalPart part, final_part(map, threads, remains));
       member.length = part.length;
+      member.padded_length = segment.file_bytes;  // the engine's restore refuses a trimmed segment
       if (part.omits_frames) {
         out.left_behind.push_back({member.path, "frames-behind-end"});
       }

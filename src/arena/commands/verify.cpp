@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "arena/commands/view.hpp"
+#include "arena/payload/engine_rules.hpp"
+#include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
@@ -19,6 +21,20 @@
 namespace varve::arena {
 
 namespace {
+
+// Compares the end of the last segment with the length that the engine last recorded.
+struct IndexedEnd {
+  std::optional<std::uint64_t> global;  // read before the log, so that no writer gets ahead of it
+
+  std::optional<Finding> check(const SegmentContext& context, const SegmentEnd& end) const {
+    if (!context.is_final() || end.kind == SegmentEnd::Kind::damaged ||
+        global.value_or(0) <= context.global(end.offset)) {
+      return std::nullopt;
+    }
+    return log_shorter_than_index(context.map, *global, context.global(end.offset),
+                                  end.kind == SegmentEnd::Kind::marker);
+  }
+};
 
 class Verifier {
  public:
@@ -34,12 +50,15 @@ class Verifier {
   };
 
   Verifier(const PayloadContext& payloads, const WalkOptions& options,
-           model::VerifyProgress progress, VerifyReport& report)
+           model::VerifyProgress progress, IndexedEnd indexed, VerifyReport& report)
       : payloads_(payloads),
+        indexed_(indexed),
         settle_ms_(options.settle_ms),
         scratch_(base::thread_count(options.threads)),
         progress_(progress),
-        report_(report) {}
+        report_(report) {
+    payloads_.engine_rules = true;
+  }
 
   void use(FindingSink& findings) { findings_ = &findings; }
   // Proves what it can of the next segment where frames are all there is to check, and counts them.
@@ -90,7 +109,14 @@ class Verifier {
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     for (const Issue& issue : output.issues) {
-      add(payload_finding(*context_, issue.offset, index_ + issue.frame, issue.fault));
+      Finding finding = payload_finding(*context_, issue.offset, index_ + issue.frame, issue.fault);
+      if (finding.code == k_engine_refuses) {
+        finding.message = fmt::format(
+            "the record is intact, but the engine refuses a store with {}; replace or delete "
+            "what it stores, then run `varve compact`",
+            issue.fault.what);
+      }
+      add(std::move(finding));
     }
     for (std::size_t i = 0; i < k_payload_classes; ++i) {
       classes_[i] += output.classes[i];
@@ -163,6 +189,9 @@ class Verifier {
     if (behind) {
       add(behind_finding(context, *behind));
     }
+    if (auto shorter = indexed_.check(context, end)) {
+      add(*std::move(shorter));
+    }
     complaints_ = complaints;
     return {};
   }
@@ -193,7 +222,8 @@ class Verifier {
     findings_->add(std::move(finding));
   }
 
-  const PayloadContext& payloads_;
+  PayloadContext payloads_;
+  IndexedEnd indexed_;
   unsigned settle_ms_;
   std::vector<Scratch> scratch_;
   model::VerifyProgress progress_;
@@ -236,7 +266,7 @@ Result<void> verify_segment(const StoreMap& map, std::size_t position, const Wal
 
 // `--quick`: headers and tails only. Frames count as found, none as proven.
 Result<void> quick_segment(const StoreMap& map, std::size_t position, const WalkOptions& options,
-                           VerifyReport& report, FindingSink& findings) {
+                           IndexedEnd indexed, VerifyReport& report, FindingSink& findings) {
   VARVE_ASSIGN(const auto image, open_for_walk(map, position));
   const SegmentContext context{map, position, *image};
   VARVE_ASSIGN(const HeaderSummary summary, walk_headers(*image));
@@ -249,6 +279,9 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
   if (summary.end.kind != UnitKind::invalid) {
     VARVE_ASSIGN(std::vector<Finding> at_end,
                  end_findings(context, end_of_run(summary.end), options));
+    if (auto shorter = indexed.check(context, end_of_run(summary.end))) {
+      at_end.push_back(*std::move(shorter));
+    }
     for (Finding& finding : at_end) {
       if (finding.severity == Severity::error) {
         report.verdict = worse(report.verdict, finding.verdict);
@@ -325,13 +358,18 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   report.counts.files =
       (map_.schema_present ? 1 : 0) + (map_.manifest ? 1 : 0) + (map_.pointer_present ? 1 : 0);
   VARVE_TRY(note_sidecars(map_, findings));
+  for (Finding& finding : check_engine_files(map_, options_.options.contains("exit-codes"))) {
+    report.verdict = model::verdict_after(report.verdict, finding);
+    findings.add(std::move(finding));
+  }
+  const IndexedEnd indexed{indexed_log_end(map_)};
   if (!map_.live || (map_.refusal && map_.refusal->reason == "unsupported-format")) {
     return report;
   }
   WalkOptions options = walk_options(Policy::report, request.threads);
   if (request.quick) {
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
-      VARVE_TRY(quick_segment(map_, i, options, report, findings));
+      VARVE_TRY(quick_segment(map_, i, options, indexed, report, findings));
     }
     return report;
   }
@@ -344,7 +382,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   for (const SegmentFile& segment : map_.segments) {
     total += std::min(segment.allocated_bytes, segment.file_bytes);
   }
-  Verifier verifier(payloads_, options, {request, total}, report);
+  Verifier verifier(payloads_, options, {request, total}, indexed, report);
   model::ReceiptWork receipt(request, map_.live_name, options_.options, report, findings);
   // The format looks at the last segment first, when it opens; a finding there is its first word.
   FindingList last_segment;

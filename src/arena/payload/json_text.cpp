@@ -276,6 +276,13 @@ std::optional<double> real(std::string_view number_token) {
   double value = 0;
   const char* end = number_token.data() + number_token.size();
   const auto result = std::from_chars(number_token.data(), end, value);
+  if (result.ec == std::errc::result_out_of_range && result.ptr == end) {
+    // from_chars treats a number that is too small like one that is too large. It is zero.
+    const std::size_t exponent = number_token.find_first_of("eE");
+    const bool tiny = exponent != std::string_view::npos && number_token[exponent + 1] == '-' &&
+                      real(number_token.substr(0, exponent)).has_value();
+    return tiny ? std::optional(0.0) : std::nullopt;
+  }
   if (result.ec != std::errc() || result.ptr != end || !std::isfinite(value)) {
     return std::nullopt;
   }

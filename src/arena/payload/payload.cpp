@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/payload/payload.hpp"
 
+#include "arena/payload/engine_rules.hpp"
+
 namespace varve::arena {
 
 PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payload,
@@ -40,6 +42,11 @@ PayloadView look_at_payload(const PayloadContext& context, base::ByteSpan payloa
         return refuse(*fault);
       }
       view.what = binary ? PayloadClass::txn3 : fault ? PayloadClass::opaque : PayloadClass::txn2;
+      if (context.engine_rules && context.rules_apply) {
+        if (const char* rule = engine_fault(scratch.mutations, form, context.rules)) {
+          view.fault = {k_engine_refuses, 0, rule};
+        }
+      }
       return view;
     }
     case TransactionForm::other_txn:

@@ -19,6 +19,7 @@ struct PayloadContext {
   PayloadRules rules;
   std::optional<Key> key;
   bool key_verified = false;  // by key.check: an envelope that does not open is then corrupt
+  bool engine_rules = false;  // a record that breaks those of engine_rules.hpp is a fault
   bool binary = false;        // the store writes HMS-TXN-3
 
   // `master_key` must have opened the store's key.check.

@@ -282,11 +282,6 @@ class Decoder {
     const std::string id = text_of(id_token);
     return "hms:" + std::string(word) + ":" + std::to_string(id.size()) + ":" + id + ":";
   }
-  static bool is_derived(std::string_view id, std::string_view expected_prefix) {
-    const std::string_view digits =
-        id.starts_with(expected_prefix) ? id.substr(expected_prefix.size()) : std::string_view();
-    return !digits.empty() && digits.find_first_not_of("0123456789") == std::string_view::npos;
-  }
 
   bool children(JsonReader& list, std::string_view id_token) {
     const std::string expected = prefix("meaning", id_token);
@@ -299,7 +294,7 @@ class Decoder {
       if (++count > k_max_children) {
         return refuse("more than 4094 derived children");
       }
-      return is_derived(unescape(token, scratch_), expected) ||
+      return unescape(token, scratch_).starts_with(expected) ||
              refuse("a derived child whose id does not name its parent");
     });
   }

@@ -22,6 +22,25 @@ Finding damaged_file(std::string code, std::string file, std::string message) {
   return finding;
 }
 
+struct ManifestFile {
+  std::optional<Manifest> manifest;  // unset if it is missing, invalid or of a newer version
+  bool corrupt = false;
+};
+
+Result<ManifestFile> read_manifest_file(const io::Directory& directory,
+                                        const std::optional<Geometry>& geometry) {
+  VARVE_ASSIGN(const auto text, read_small_file(directory, k_manifest_name));
+  VARVE_ASSIGN(const auto sidecar,
+               read_small_file(directory, std::string(k_manifest_name).append(k_sidecar_suffix)));
+  if (!text) {
+    return ManifestFile{std::nullopt, sidecar.has_value()};
+  }
+  const auto manifest = parse_manifest(*text, geometry);
+  const bool mismatch = sidecar && parse_sidecar(*sidecar) != base::crc32(base::as_bytes(*text));
+  return ManifestFile{manifest ? std::optional(*manifest) : std::nullopt,
+                      mismatch || (!manifest && manifest.error().code == ErrorCode::damaged)};
+}
+
 Result<void> check_sidecar(const io::Directory& directory, std::string_view name,
                            const std::string& shown, StoreMap& map) {
   const std::string suffix(k_sidecar_suffix);
@@ -140,11 +159,34 @@ MapOptions MapOptions::of(const std::map<std::string, std::string>& options) {
   return {value("generation"), std::nullopt, value("key-file")};
 }
 
+Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry) {
+  if (map.live_sub.empty()) {
+    return false;
+  }
+  VARVE_ASSIGN(const ManifestFile spare, read_manifest_file(*map.live, geometry));
+  if (!spare.corrupt) {
+    return false;
+  }
+  VARVE_ASSIGN(const ManifestFile own, read_manifest_file(*map.arena, geometry));
+  if (own.corrupt || !own.manifest) {
+    return false;
+  }
+  map.manifest = own.manifest;
+  map.manifest_lost = true;
+  Finding finding = note_finding(
+      "bad-spare-manifest", map.live_prefix + std::string(k_manifest_name),
+      "this spare copy is corrupt; the engine and readers use the arena's; before writing, copy "
+      "that format.json and its .crc32 over it");
+  finding.severity = Severity::warning;
+  map.add(std::move(finding));
+  return true;
+}
+
 Result<void> check_sidecars(StoreMap& map) {
   const std::string manifest(k_manifest_name);
   VARVE_TRY(check_sidecar(*map.store, k_schema_name, map.store_file(k_schema_name), map));
   VARVE_TRY(check_sidecar(*map.arena, manifest, map.arena_prefix + manifest, map));
-  if (map.live && !map.live_sub.empty()) {
+  if (map.live && !map.live_sub.empty() && !(map.manifest && map.manifest_lost)) {
     VARVE_TRY(check_sidecar(*map.live, manifest, map.live_prefix + manifest, map));
   }
   return {};

@@ -13,6 +13,10 @@ namespace varve::arena {
 // `manifest-checksum` for each store.json or format.json that its sidecar does not match.
 Result<void> check_sidecars(StoreMap& map);
 
+// The engine reads the live generation's format.json only if the arena has none. If the arena's is
+// valid and this spare copy is corrupt, takes the arena's, adds a warning, and returns true.
+Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry);
+
 // For an encrypted store: `key-missing` and `key-mismatch`, or StoreMap::key. A `key_file` that
 // cannot be read or does not belong to the store is an error, not a finding.
 Result<void> read_keys(io::FileSystem& files, const std::string& key_file, StoreMap& map);

@@ -287,6 +287,11 @@ class Mapper {
   }
 
   Result<void> read_manifests() {
+    VARVE_ASSIGN(const bool skipped, skip_corrupt_spare_manifest(map_, options_.geometry));
+    if (skipped) {
+      use_version(map_.manifest->version);
+      return {};
+    }
     VARVE_ASSIGN(map_.manifest, read_manifest(*map_.live, map_.live_prefix));
     const std::string file = map_.live_prefix + std::string(k_manifest_name);
     if (!map_.live_sub.empty()) {

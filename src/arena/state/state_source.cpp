@@ -17,8 +17,9 @@ std::optional<Error> refusal_to_compact(const StoreMap& map) {
     return refuse("no-schema", "payloads cannot be interpreted without store.json");
   }
   if (map.schema->encrypted && !map.key) {
-    return refuse("unsupported-payload",
-                  "the store is encrypted, and compaction needs its master key");
+    return refuse(
+        "unsupported-payload",
+        "the store is encrypted, and compaction needs its master key or --passphrase-file");
   }
   return std::nullopt;
 }
@@ -32,7 +33,9 @@ StateSource::StateSource(io::FileSystem& files, std::string path,
       payloads_(payloads),
       chunk_text_(std::move(chunk_text)),
       threads_(threads),
-      key_file_(std::move(key_file)) {}
+      key_file_(std::move(key_file)) {
+  payloads_.engine_rules = false;  // whatever the log contains is carried over
+}
 
 LiveState StateSource::empty_state() const {
   return LiveState(payloads_.rules.meaning_enabled, payloads_.rules.dimensions.value_or(0));

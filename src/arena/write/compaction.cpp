@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
+#include <utility>
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/read/later_generations.hpp"
@@ -283,6 +285,9 @@ class Compactor {
   }
 
   Result<void> switch_generation() {
+    VARVE_TRY(journal_.invalidate_caches());
+    std::ranges::move(std::exchange(journal_.removed_caches, {}),
+                      std::back_inserter(report_.written.actions));
     published_ = true;  // until the pointer is known not to name the new generation
     const auto published = pointer_->publish(k_pointer_name, io::Replace::yes);
     if (!published) {

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // New, empty stores (sections 1.1, 1.2 and 7 step 2).
+#include "arena/write/create.hpp"
+
 #include <algorithm>
 #include <cerrno>
 
 #include "arena/write/journal.hpp"
+#include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/publish.hpp"
 #include "io/sync_ancestors.hpp"
@@ -12,13 +15,16 @@ namespace varve::arena {
 
 namespace {
 
+constexpr std::uint32_t k_tenant_schema = 5;
+constexpr std::uint64_t k_max_embedding_dimensions = 65536;
+
 Result<void> publish_text(io::Directory& directory, std::string_view name,
                           const std::string& text) {
   return io::publish_bytes(directory, name, base::as_bytes(text), io::Replace::no,
                            io::system_environment());
 }
 
-StoreSchema schema_of(const CreateOptions& options) {
+StoreSchema schema_of(const CreateOptions& options, const std::optional<EmbeddingSpace>& space) {
   StoreSchema schema;
   schema.version = k_oldest_schema;
   schema.dimensions = options.dimensions;
@@ -26,6 +32,16 @@ StoreSchema schema_of(const CreateOptions& options) {
   schema.text_encoder = "multiscale-words-v1";
   schema.vector_encoder = "signed-projection-v2";
   schema.metric = "jaccard";
+  if (space) {
+    schema.version = k_tenant_schema;
+    schema.embedding_space = Json::object()
+                                 .set("model", space->model)
+                                 .set("revision", space->revision)
+                                 .set("dimensions", space->dimensions)
+                                 .set("normalization", "l2")
+                                 .set("metric", "cosine")
+                                 .text();
+  }
   return schema;
 }
 
@@ -50,6 +66,20 @@ Result<void> refuse_if_occupied(io::FileSystem& files, const std::string& path) 
 
 Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
                                  const CreateOptions& options) {
+  return create_store(files, path, options, std::nullopt);
+}
+
+Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
+                                 const CreateOptions& options,
+                                 const std::optional<EmbeddingSpace>& space) {
+  if (space &&
+      (options.bare || space->dimensions == 0 || space->dimensions > k_max_embedding_dimensions ||
+       space->model.empty() || space->revision.empty() || !base::is_utf8(space->model) ||
+       !base::is_utf8(space->revision))) {
+    return fail(ErrorCode::invalid_argument, "embedding-dimensions",
+                "an embedding space needs --embedding-dimensions of 1 to 65536, names that are "
+                "not empty, and a store that is not --bare");
+  }
   const auto geometry = geometry_of(options.version);
   if (!geometry || options.version < 2) {
     return fail(ErrorCode::invalid_argument, "version",
@@ -59,7 +89,7 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
     return fail(ErrorCode::invalid_argument, "dimensions", "the dimensions must be 1 to 1000000");
   }
   VARVE_TRY(refuse_if_occupied(files, path));
-  const std::string schema = schema_text(schema_of(options));
+  const std::string schema = schema_text(schema_of(options, space));
   const std::string manifest = manifest_text({options.version, geometry->segment_bytes});
   const std::string prefix = options.bare ? "" : std::string(k_arena_directory) + "/";
   WriteReport report;
@@ -69,12 +99,22 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
   }
   report.actions.push_back({prefix + std::string(k_manifest_name), "create", 0, manifest.size()});
   report.actions.push_back({prefix + segment_name(0), "create", 0, geometry->new_segment_bytes()});
+  const std::string schema_sidecar = std::string(k_schema_name).append(k_sidecar_suffix);
+  const std::string manifest_sidecar = std::string(k_manifest_name).append(k_sidecar_suffix);
+  if (space) {
+    report.actions.push_back({schema_sidecar, "create", 0, sidecar_text(schema).size()});
+    report.actions.push_back(
+        {prefix + manifest_sidecar, "create", 0, sidecar_text(manifest).size()});
+  }
   if (options.dry_run) {
     return report;
   }
   const auto create = [&]() -> Result<void> {
     VARVE_ASSIGN(auto arena, files.make_directories(path));
     VARVE_TRY(io::sync_ancestors(files, path));
+    if (space) {
+      VARVE_TRY(publish_text(*arena, schema_sidecar, sidecar_text(schema)));
+    }
     if (!options.bare) {
       // First, since the engine refuses an arena without it.
       VARVE_TRY(publish_text(*arena, k_schema_name, schema));
@@ -82,12 +122,17 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
       VARVE_TRY(arena->sync());
       VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
     }
+    if (space) {
+      VARVE_TRY(publish_text(*arena, manifest_sidecar, sidecar_text(manifest)));
+    }
     VARVE_TRY(publish_text(*arena, k_manifest_name, manifest));
     VARVE_TRY(create_segment_file(*arena, 0, *geometry));
     return {};
   };
-  VARVE_TRY(io::create_or_undo(
-      files, path, {segment_name(0), k_manifest_name, k_arena_directory, k_schema_name}, create));
+  VARVE_TRY(io::create_or_undo(files, path,
+                               {segment_name(0), k_manifest_name, manifest_sidecar,
+                                k_arena_directory, k_schema_name, schema_sidecar},
+                               create));
   return report;
 }
 

@@ -4,9 +4,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/read/engine_files.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
+#include "engine/caches.hpp"
 #include "io/disk_reserve.hpp"
 
 namespace varve::arena {
@@ -22,7 +25,8 @@ std::optional<Error> refusal_to_write(const StoreMap& map) {
   }
   if (map.manifest_lost) {
     return fail(ErrorCode::damaged, "bad-manifest",
-                "format.json is missing, and the segments belong to a version that has one; "
+                "format.json is missing or corrupt, and the segments belong to a version that has "
+                "one; "
                 "restore it before writing",
                 map.path)
         .error();
@@ -44,6 +48,21 @@ std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, Log
   }
   return WriteReport::Action{map.live_prefix + std::string(k_committed_end_name), "update", 0,
                              committed_end_bytes(end).size()};
+}
+
+bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent) {
+  if (plan.needs_consent) {
+    return consent == Consent::yes;
+  }
+  return plan.torn || indexed_log_end(map).value_or(0) >
+                          map.geometry.global_offset(map.segments.back().number, plan.tail.end);
+}
+
+Result<std::vector<WriteReport::Action>> remove_caches(const StoreMap& map, bool dry_run) {
+  if (map.store_is_arena) {
+    return {};
+  }
+  return model::invalidate_caches(*map.store, k_entries, dry_run);
 }
 
 namespace {
@@ -82,7 +101,21 @@ Result<void> Journal::Impl::read_map() {
   return {};
 }
 
+Result<void> Journal::Impl::invalidate_caches() {
+  if (!caches_invalidated) {
+    VARVE_ASSIGN(removed_caches, remove_caches(map, false));
+    caches_invalidated = true;
+  }
+  return {};
+}
+
 Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
+  if (outdates_caches(map, plan, consent())) {
+    VARVE_TRY(invalidate_caches());
+    opening.written.actions.insert(opening.written.actions.end(), removed_caches.begin(),
+                                   removed_caches.end());
+    removed_caches.clear();
+  }
   std::vector<WriteReport::Action> actions = write_back_actions(map, plan, consent());
   constexpr std::uint64_t k_aside_overhead_bytes = 16 << 10;  // a directory and partial blocks
   const std::uint64_t saved_bytes = plan.torn.value_or(plan.behind.value_or(Range{})).length();
@@ -219,6 +252,9 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
 Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
   return writer_guard.run(tail_mutex, [&]() -> Result<void> {
     VARVE_TRY(refuse_if_dead());
+    if (!batch.empty()) {
+      VARVE_TRY(invalidate_caches());
+    }
     bool durable = false;
     for (Item* item : batch) {
       item->seq = writer->next_seq();

@@ -43,6 +43,11 @@ struct Trim {
   std::optional<LogPlace> to;  // unset: up to the end, with what is appended meanwhile
 };
 
+// Whether the engine's caches may describe records that the log lacks after this recovery.
+bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent);
+// Removes the engine's caches. A bare arena has none, whatever lies in its directory.
+Result<std::vector<WriteReport::Action>> remove_caches(const StoreMap& map, bool dry_run);
+
 class Journal::Impl {
  public:
   // What one caller brings to the queue.
@@ -88,6 +93,8 @@ class Journal::Impl {
 
   // The caller holds tail_mutex.
   JournalEnd end_locked() const;
+  // Precedes every change to the records of the log; only the first call does anything.
+  Result<void> invalidate_caches();
   void set_generation(std::string name);
   Result<std::unique_ptr<io::Directory>> open_generation() const;
   Result<void> count_records();  // sets `records`
@@ -120,6 +127,9 @@ class Journal::Impl {
   std::uint64_t first_number = 0;
   std::optional<std::uint64_t> records;  // in the generation; once set, it stays set
   RecordIndex index;
+
+  bool caches_invalidated = false;
+  std::vector<WriteReport::Action> removed_caches;  // since opening
   bool dead = false;  // closed, or a failed publication left it open what is live
 
   io::GroupCommit<Item> queue;

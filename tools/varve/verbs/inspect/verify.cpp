@@ -9,6 +9,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/json_input.hpp"
 #include "cli/open.hpp"
+#include "cli/store_entries.hpp"
 #include "output/report_json.hpp"
 #include "remote/remote_http.hpp"
 #include "terminal/numbers.hpp"
@@ -158,11 +159,16 @@ Result<int> verify_store(Session& session, const std::string& path) {
   }
   FindingList findings(limit);
   VARVE_ASSIGN(const Outcome outcome, check(session, target, since ? &*since : nullptr, findings));
+  const std::vector<std::string> unchecked = unchecked_entries(session, target);
   if (session.json()) {
-    session.print_json(output::verify_json(outcome.report, findings, outcome.elapsed_s));
+    Json json = output::verify_json(outcome.report, findings, outcome.elapsed_s);
+    if (!unchecked.empty()) {
+      json.set("not_checked", Json::Array(unchecked.begin(), unchecked.end()));
+    }
+    session.print_json(json);
   } else {
-    session.out().print(
-        verify_text(session, *target.format, outcome.report, findings, outcome.elapsed_s));
+    session.out().print(verify_text(session, *target.format, outcome.report, findings, unchecked,
+                                    outcome.elapsed_s));
   }
   if (session.has("receipt")) {
     if (const int failed = write_receipt(session, outcome.report); failed != k_done) {

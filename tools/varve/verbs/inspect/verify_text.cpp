@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "cli/store_entries.hpp"
 #include "output/report_json.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
@@ -268,13 +269,17 @@ std::string receipt_text(const VerifyReport& report) {
 }  // namespace
 
 std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,
-                        const FindingList& findings, double elapsed_s) {
+                        const FindingList& findings, const std::vector<std::string>& unchecked,
+                        double elapsed_s) {
   std::string out = verdict_line(session, report, findings);
   if (findings.total() != 0) {
     out += '\n' + findings_text(session, findings) + '\n';
   }
   out += segments_text(session, report);
   out += counts_text(report, elapsed_s);
+  if (!unchecked.empty()) {
+    out += "not checked: " + entries_text(unchecked) + '\n';
+  }
   out += receipt_text(report);
   if (const std::string next = next_steps(session, format, report, findings); !next.empty()) {
     out += '\n' + next;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "cli/session.hpp"
 #include "varve/finding.hpp"
@@ -11,7 +12,8 @@
 namespace varve::cli {
 
 std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,
-                        const FindingList& findings, double elapsed_s);
+                        const FindingList& findings, const std::vector<std::string>& unchecked,
+                        double elapsed_s);
 
 // The options of this call that the suggested verb takes as well: without them it may not find the
 // store, or read it otherwise.

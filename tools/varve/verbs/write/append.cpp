@@ -5,6 +5,8 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
+#include "cli/store_entries.hpp"
+#include "engine/caches.hpp"
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/write/feed.hpp"
@@ -56,6 +58,11 @@ Result<std::vector<std::string>> input_paths(const Session& session) {
 void say_result(Session& session, const Target& target, const Appender& appender, const Feed& feed,
                 SyncMode mode, bool failed) {
   for (const WriteReport::Action& action : appender.opening()) {
+    if (action.what == model::k_remove_cache) {
+      session.message(fmt::format("{}: removed the cache {}; the engine rebuilds it", target.path,
+                                  action.file));
+      continue;
+    }
     // A store that is one file has no names within it.
     session.message(fmt::format("{}: when opened: {}, {} at byte {}{}{}", target.path, action.what,
                                 terminal::counted(action.length, "byte"), action.offset,
@@ -114,7 +121,13 @@ Result<int> append(Session& session, const std::string& path) {
     }
   }
   const Result<void> closed = feed.close();
+  const auto unknown =
+      feed.appended() != 0 ? unknown_entries(session, target) : std::vector<std::string>();
   if (!session.json()) {
+    if (!unknown.empty()) {
+      session.message(fmt::format("{}: kept {}: unknown to Varve; stale if derived from the log",
+                                  target.path, entries_text(unknown)));
+    }
     say_result(session, target, *appender, feed, settings.mode, !closed);
   }
   WriteReport report;
@@ -123,6 +136,9 @@ Result<int> append(Session& session, const std::string& path) {
   report.detail.set("durable", feed.durable());
   if (feed.skipped() != 0) {
     report.detail.set("skipped", feed.skipped());
+  }
+  if (!unknown.empty()) {
+    report.detail.set("possibly_stale", Json::Array(unknown.begin(), unknown.end()));
   }
   const auto document = [&] {
     return output::write_json("append", target.path, target.format->name(), report);

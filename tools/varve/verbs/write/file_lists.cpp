@@ -22,6 +22,7 @@ constexpr std::array k_file_lists = {
     FileList{"saved_files", "saved", "in lost+found/files"},
     FileList{"changed_while_copied", "changed",
              "while it was copied; the copy may be inconsistent"},
+    FileList{"possibly_stale", "kept", "unknown to Varve; stale if it was derived from the log"},
     FileList{"left_behind", "left behind", ""},
 };
 

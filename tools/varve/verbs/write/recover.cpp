@@ -7,7 +7,7 @@ namespace varve::cli {
 namespace {
 
 int run_recover(Session& session) {
-  return run_write(session, [&](const Target& target, const WriteRequest& request) {
+  return run_change(session, [&](const Target& target, const WriteRequest& request) {
     return target.format->recover(session.context().files, target.path, request);
   });
 }

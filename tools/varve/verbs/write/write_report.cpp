@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "cli/exit_codes.hpp"
+#include "cli/store_entries.hpp"
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -75,6 +76,18 @@ int run_write(Session& session, const WriteCall& call) {
   }
   print_write_report(session, *target, *report);
   return k_done;
+}
+
+int run_change(Session& session, const WriteCall& call) {
+  return run_write(session, [&](const Target& target, const WriteRequest& request) {
+    auto report = call(target, request);
+    if (report && !report->actions.empty()) {
+      if (const auto unknown = unknown_entries(session, target); !unknown.empty()) {
+        report->detail.set("possibly_stale", Json::Array(unknown.begin(), unknown.end()));
+      }
+    }
+    return report;
+  });
 }
 
 }  // namespace varve::cli

@@ -18,5 +18,8 @@ using WriteCall = std::function<Result<WriteReport>(const Target&, const WriteRe
 
 // Locates the first operand, calls, prints; gives the exit code.
 int run_write(Session& session, const WriteCall& call);
+// The same for a verb that changes the store's log. The report names the entries that may now be
+// stale.
+int run_change(Session& session, const WriteCall& call);
 
 }  // namespace varve::cli

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// New stores that can contain embeddings, as a server's tenants do.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "varve/arena.hpp"
+
+namespace varve::arena {
+
+// The names default to those of warm-server, which opens only a store with its own values.
+struct EmbeddingSpace {
+  std::uint64_t dimensions = 0;
+  std::string model = "client-supplied";
+  std::string revision = "unversioned";
+};
+
+// As the public create_store(). With `space`, the store has schema 5 and checksum sidecars, like
+// one that Warm 0.6.5 creates.
+Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
+                                 const CreateOptions& options,
+                                 const std::optional<EmbeddingSpace>& space);
+
+}  // namespace varve::arena

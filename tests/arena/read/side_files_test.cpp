@@ -23,8 +23,13 @@ TEST(ArenaSidecars, AMismatchIsDamageForReadersAndWriters) {
   io::SimulatedFileSystem files;
   const std::string generation =
       store_with(files, k_schema_2, {k_one_atom})->compact().value().new_generation;
-  for (const std::string& path : {std::string("/store/store.json"), k_in_arena + "format.json",
-                                  k_in_arena + generation + "/format.json"}) {
+  // The engine does not read the generation's copy.
+  const std::string spare = k_in_arena + generation + "/format.json";
+  put(files, spare + ".crc32", sidecar_text("other"));
+  EXPECT_EQ(errors_in(files), "bad-spare-manifest");
+  EXPECT_EQ(opening_refusal(files), "bad-manifest");
+  put(files, spare + ".crc32", sidecar_text(text_of_file(files, spare)));
+  for (const std::string& path : {std::string("/store/store.json"), k_in_arena + "format.json"}) {
     const std::string right = sidecar_text(text_of_file(files, path));
     for (const std::string& wrong : {sidecar_text("other"), std::string(), right + "x"}) {
       put(files, path + ".crc32", wrong);

@@ -16,6 +16,7 @@ TEST(ArenaCacheCrashes, AChangedLogNeverHasItsOldCache) {
     put(files, "/store/vindex/rows", "old");
     put(files, "/store/nsg_index.bin", "old");
     put(files, "/store/notes.txt", "mine");
+    must_open(files, "/store", k_small_fixed);  // creates the segment
     files.settle();
     const auto journal = must_open(files, "/store", k_small_fixed);
     ASSERT_TRUE(files.identity_of("/store/vindex/rows"));

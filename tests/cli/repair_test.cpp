@@ -58,7 +58,7 @@ TEST_F(Repair, RestoreNeverMixesTwoStores) {
     refuses("varve restore copy -o s", 73, "--replace");
     refuses("varve restore copy -o other --replace", 73, "is not a " + format + " store");
     refuses("varve restore copy -o copy/inner", 64, "inside");
-    refuses("varve restore s -o new", 3, "backup.json");
+    refuses("varve restore s -o new", 66, "backup.json");
     refuses("varve restore copy -o s --replace --dry-run | grep original >&2", 0,
             "s.before-restore");
     {
@@ -150,7 +150,7 @@ TEST_F(Repair, CompactionKeepsWhatARestoreByCopyingLeftBehind) {
 
 TEST_F(Repair, SecretsMayComeFromLinksPipesAndDescriptors) {
   must(
-      R"(varve init --format arena s; rm s/store.json.crc32
+      R"(varve init --format arena s
           printf 0123456789abcdef >s/encryption.salt
           sed -i -E 's/"encrypted": ?false/"encrypted": true/' s/store.json
           echo secret >file; ln -s file link; mkfifo fifo)");
@@ -159,6 +159,21 @@ TEST_F(Repair, SecretsMayComeFromLinksPipesAndDescriptors) {
   must("echo secret >fifo & varve verify s --passphrase-file fifo");
   must("varve verify s --passphrase-file /dev/fd/7 7< <(echo secret)");
   EXPECT_THAT(shell("varve verify s --passphrase-file /dev/zero").err, HasSubstr("regular file"));
+}
+
+TEST_F(Repair, ARefusedLineNamesItsNestedField) {
+  must("varve init --format arena a; varve init --format jss j");
+  const auto said = [this](const std::string& store, const std::string& line) {
+    return shell("echo '" + line + "' | varve append " + store).err;
+  };
+  const std::string atom =
+      R"({"payload":{"mutations":[{"Delete":{"id":"a,[\""}},{"Atom":{"id":"x","vector":)";
+  EXPECT_THAT(said("a", atom + R"({"dim":4096,"indices":[1,"z"]}}}]}})"),
+              HasSubstr("mutations[1].Atom.vector.indices[1]: "));
+  EXPECT_THAT(said("a", atom + R"({"dim":7,"indices":[1]}}}]}})"),
+              HasSubstr("mutations[1].Atom.vector"));
+  EXPECT_THAT(said("j", R"({"kind":"create","did":"did:plc:a","record":{"a":[1,{"b":0.5}]}})"),
+              HasSubstr(R"("record".a[1].b)"));
 }
 
 TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {

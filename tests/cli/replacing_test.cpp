@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <sys/mman.h>
 
+#include <regex>
 #include <set>
 
 #include "base/bytes.hpp"
@@ -32,21 +33,30 @@ RunResult run_simulated(io::FileSystem& files, const std::string& line, int hour
   return {code, text_in(out), text_in(err)};
 }
 
-// Inverts a byte of the first record in the store at `path`.
+// The first file of the log of the store at `path`.
+std::string first_log_file(io::SimulatedFileSystem& files, const std::string& path) {
+  for (const std::string& file : files.paths(path)) {
+    if (file.ends_with("0.bin") || file.ends_with("0.jss") || file.ends_with("1.tay")) {
+      return path + '/' + file;
+    }
+  }
+  return path;
+}
+
 void corrupt_first_record(io::SimulatedFileSystem& files, const std::string& path) {
-  auto paths = files.paths("/d");
-  const auto log = std::ranges::find_if(paths, [&](const std::string& file) {
-    return file == path ||
-           (file.starts_with(path + '/') &&
-            (file.ends_with("0.bin") || file.ends_with("0.jss") || file.ends_with("1.tay")));
-  });
-  ASSERT_NE(log, paths.end()) << path;
-  base::Bytes bytes = files.get(*log).value();
-  const std::size_t marker = base::as_text(bytes).find("1000-probe");
-  bytes.at(marker != std::string::npos ? marker
-           : log->ends_with(".jss")    ? 290
-                                       : 30) ^= std::byte{0x55};
-  ASSERT_TRUE(files.put(*log, bytes));
+  const std::string log = first_log_file(files, path);
+  base::Bytes bytes = files.get(log).value();
+  const bool is_one_file = log == path;
+  // A single file keeps older copies of the record too.
+  for (std::size_t at = 0; is_one_file && at < bytes.size(); ++at) {
+    if (base::as_text(bytes).substr(at).starts_with("1000-probe")) {
+      bytes[at] ^= std::byte{0x55};
+    }
+  }
+  if (!is_one_file) {
+    bytes.at(log.ends_with(".jss") ? 290 : log.ends_with(".tay") ? 100 : 30) ^= std::byte{0x55};
+  }
+  ASSERT_TRUE(files.put(log, bytes));
 }
 
 struct Replacing {
@@ -71,10 +81,15 @@ std::vector<Replacing> replacing_commands() {
     rows.push_back({format, "restore_over", "restore /d/copy -o /d/store --replace", "/d/extra",
                     "/d/copy/store", backup});
     rows.push_back({format, "compact", "compact /d/store", "--threads many"});
-    const std::string csv = "export /d/store --state --to csv -o /d/rows.csv";
+    const std::string csv = "export /d/store --face state --to csv -o /d/rows.csv";
     rows.push_back({format, "export", csv + " --force --strict", "--columns nothing", "/d/store",
                     csv, "/d/rows.csv"});
   }
+  const std::string dataset = "export /d/store --partition-by kind -o /d/lake/";
+  rows.push_back({"jss", "dataset", dataset + " --force", "--did alice.example.com", "/d/store",
+                  dataset, "/d/lake"});
+  rows.push_back({"jss", "prune", "mirror URL /d/copy --prune", "--segments x", "",
+                  "mirror URL /d/copy", "cat /d/copy"});
   rows.push_back({"tay", "convert", "convert /d/store -o /d/new", "--retention never", "/d/store",
                   "", "state /d/new"});
   return rows;
@@ -91,12 +106,25 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
       init.options["format-version"] = "2";
     }
     ASSERT_TRUE(format.init(files, "/d/store", init));
-    ASSERT_TRUE(append_probes(format, files, "/d/store", 0, 2)->close());
+    const auto append = [&](std::uint64_t first, std::uint64_t last) {
+      ASSERT_TRUE(append_probes(format, files, "/d/store", first, last)->close());
+      if (row_.format == "arena") {  // or every copy would hash 64 MiB of zeros
+        ASSERT_TRUE(files.set_size(first_log_file(files, "/d/store"), 4096));
+      }
+    };
+    append(0, 2);
+    if (row_.name == "prune") {
+      ASSERT_NO_FATAL_FAILURE(start_server());
+    }
     if (!row_.before.empty()) {
       const RunResult made = run_simulated(files, row_.before);
+      if (row_.name == "dataset" && made.err.contains("DuckDB")) {
+        GTEST_SKIP() << made.err;
+      }
       ASSERT_EQ(made.exit_code, 0) << made.err;
     }
-    ASSERT_TRUE(append_probes(format, files, "/d/store", 2, 3)->close());
+    append(2, 3);
+    fs::remove(scratch_ / "served/seg_0000000000.jss");
     if (row_.format == "jss" && row_.name == "compact") {
       const auto appender = format.open_appender(files, "/d/store", {}).value();
       for (const char* kind : {R"("create","record":{})", R"("delete")"}) {
@@ -125,10 +153,33 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
     tidy_.insert(names_in(files));
   }
 
-  // The verdict and the rows, or the bytes of a file.
+  void start_server() {
+    const fs::path served = scratch_ / "served";
+    make_probe_store(*find_format("jss"), io::posix_file_system(), served, 3);
+    server_.emplace(std::vector<std::string>{"serve", served, "--listen", "127.0.0.1:0"},
+                    scratch_ / "log");
+    std::smatch address;
+    std::string log;
+    ASSERT_TRUE(server_->wait_until([&] {
+      log = read_file(scratch_ / "log");
+      return std::regex_search(log, address, std::regex(R"((http://127\.0\.0\.1:\d+)\D)"));
+    }));
+    for (std::string* line : {&row_.command, &row_.before}) {
+      line->replace(line->find("URL"), 3, address[1].str());
+    }
+  }
+
+  // The verdict and the rows, or the bytes of a file or of a dataset's files.
   std::string data_in(io::SimulatedFileSystem& files) const {
     if (row_.read.starts_with('/')) {
-      return "0 " + std::string(base::as_text(files.get(row_.read).value_or(base::Bytes())));
+      std::string data = "0 ";
+      data += base::as_text(files.get(row_.read).value_or(base::Bytes()));
+      for (const std::string& file : files.paths(row_.read)) {
+        if (file.ends_with(".parquet")) {
+          data += file + ' ' + std::to_string(files.get(row_.read + '/' + file).value().size());
+        }
+      }
+      return data;
     }
     const RunResult read = run_simulated(files, row_.read);
     return std::to_string(read.exit_code) + ' ' + read.out;
@@ -152,7 +203,9 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
         << when << ": " << ::testing::PrintToString(files.paths("/d"));
   }
 
-  const Replacing& row_ = GetParam();
+  Replacing row_ = GetParam();
+  ScratchDirectory scratch_;
+  std::optional<BackgroundTool> server_;
   io::simulated::Image image_;
   io::simulated::Recording recording_;  // of an undisturbed run
   std::string old_;
@@ -166,7 +219,7 @@ TEST_P(ReplacingCommand, RefusesABadArgumentOrADamagedSource) {
   EXPECT_NE(run_simulated(files, row_.command + ' ' + row_.bad_argument, 1).exit_code, 0);
   EXPECT_EQ(files.hash(), untouched);
   if (row_.source.empty()) {
-    return;  // the source of a salvage is damaged in every test
+    return;  // a salvage has one in every test, and a mirror has tests of its own
   }
   corrupt_first_record(files, row_.source);
   const std::string before = data_in(files);

@@ -9,6 +9,7 @@
 #include "arena/payload/json_text.hpp"
 #include "arena/payload/payload.hpp"
 #include "base/integral_number.hpp"
+#include "base/json_path.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 
@@ -57,12 +58,16 @@ Result<base::Bytes> bytes_of(std::string_view token,
 
 }  // namespace
 
+std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault) {
+  return "mutations" + base::json_path_at(transaction, fault.offset) + ": " + fault.what;
+}
+
 Result<void> PayloadLineParser::decode_mutations(std::string_view array_token) {
   text_ = k_txn2_magic;
   append_with_plain_integers(text_, array_token);
   // Only what the format's own parser takes; the store's rules are checked where it is appended.
   if (const auto fault = decode_transaction(base::as_bytes(text_), {}, mutations_)) {
-    return bad_line(std::string("mutations: ") + fault->what);
+    return bad_line(fault_in_mutations(text_, *fault));
   }
   return {};
 }

@@ -12,6 +12,9 @@
 
 namespace varve::arena {
 
+// Names the field, as in "mutations[1].Atom.id: not a string", of a transaction of form txn2.
+std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault);
+
 // Parses line after line into memory that is used again. One a thread.
 class PayloadLineParser {
  public:

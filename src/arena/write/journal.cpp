@@ -6,6 +6,7 @@
 
 #include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/payload/payload_line.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
@@ -228,6 +229,9 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
   const PayloadView view = look_at_payload(payloads, payload, scratch);
   if (view.fault) {
     auto error = refuse(view.fault->word, view.fault->what);
+    if (form_of(view.text) == TransactionForm::txn2) {
+      error.error().message = fault_in_mutations(base::as_text(view.text), *view.fault);
+    }
     error.error().offset = view.fault->offset;
     return error;
   }

@@ -91,6 +91,8 @@ class Encoder {
 
   // The first breach of the atproto data model that could be encoded all the same, or nullptr.
   const char* breach() const { return breach_; }
+  // The path of the value that encode() refused.
+  const std::string& where() const { return where_; }
 
   const char* encode(ondemand::value value, std::size_t depth) {
     if (depth > k_max_cbor_depth) {
@@ -197,6 +199,7 @@ class Encoder {
         return k_malformed;
       }
       if (const char* wrong = encode(item, depth + 1)) {
+        where_.insert(0, '[' + std::to_string(count) + ']');
         return wrong;
       }
       ++count;
@@ -227,6 +230,7 @@ class Encoder {
       pair.key = out_.size() - key.size();
       const std::size_t value_from = out_.size();
       if (const char* wrong = encode(item, depth + 1)) {
+        where_.insert(0, '.' + std::string(key));
         return wrong;
       }
       pair.to = out_.size();
@@ -350,6 +354,7 @@ class Encoder {
   base::Bytes& out_;
   OddValues odd_;
   const char* breach_ = nullptr;
+  std::string where_;
   std::vector<Pair> pairs_;  // of the maps that are open, innermost last
 };
 
@@ -360,10 +365,13 @@ const char* encode_dag_cbor(ondemand::value value, base::Bytes& out) {
 }
 
 const char* encode_record(ondemand::value value, base::Bytes& out, const char*& breach,
-                          OddValues odd) {
+                          OddValues odd, std::string* where) {
   const std::size_t from = out.size();
   Encoder encoder(out, odd);
   if (const char* wrong = encoder.encode(value, 0)) {
+    if (where != nullptr) {
+      *where = encoder.where();
+    }
     return wrong;
   }
   breach = base::u8(out[from]) >> 5 == map ? encoder.breach() : "a record must be an object";

@@ -30,8 +30,9 @@ enum class OddValues : std::uint8_t {
 };
 
 // Encodes a record. `breach` becomes the rule of the atproto data model that the record breaks
-// although it can be stored, or nullptr.
+// although it can be stored, or nullptr. After a failure `where`, unless null, is the path of the
+// value at fault, as in `.embed.images[0]`.
 const char* encode_record(simdjson::ondemand::value value, base::Bytes& out, const char*& breach,
-                          OddValues odd = OddValues::refuse);
+                          OddValues odd = OddValues::refuse, std::string* where = nullptr);
 
 }  // namespace varve::jss

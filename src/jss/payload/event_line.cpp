@@ -123,8 +123,8 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   }
   has_payload_ = true;
   payload_.clear();
-  const char* wrong =
-      decode != nullptr ? decode(value, payload_) : encode_record(value, payload_, breach_, odd_);
+  const char* wrong = decode != nullptr ? decode(value, payload_)
+                                        : encode_record(value, payload_, breach_, odd_, &where_);
   event_.payload = payload_;
   return wrong;
 }
@@ -164,6 +164,7 @@ void EventLineParser::begin() {
   has_kind_ = has_did_ = has_payload_ = names_payload_ = from_cat_ = has_cid_ = false;
   witnessed_at_.reset();
   breach_ = nullptr;
+  where_.clear();
 }
 
 Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default_time) {
@@ -185,7 +186,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
       return model::bad_line(k_malformed_line);
     }
     if (const char* wrong = take(key, value)) {
-      return model::bad_line(model::quoted_key(key) + ": " + wrong);
+      return model::bad_line(model::quoted_key(key) + where_ + ": " + wrong);
     }
   }
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS) {

@@ -53,6 +53,7 @@ class EventLineParser {
   OddValues odd_ = OddValues::refuse;
   Event event_;
   const char* breach_ = nullptr;
+  std::string where_;  // the path in the record of a value that was refused
   bool has_kind_ = false;
   bool has_did_ = false;
   bool has_payload_ = false;

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Names a place inside a JSON value for messages, as in `.vector.indices[1]`.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+namespace varve::base {
+
+// The path of the value that starts at, or contains, the byte `offset` of `text`; empty for the
+// outermost value. Keys keep their escapes. Malformed text gives some path.
+std::string json_path_at(std::string_view text, std::size_t offset);
+
+}  // namespace varve::base

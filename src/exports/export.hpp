@@ -33,6 +33,8 @@ struct ExportOptions {
   // Parquet.
   std::optional<std::uint64_t> row_group = {};
   std::optional<std::string> partition_by = {};
+  bool apply_deletes = false;
+  bool null_partitions = false;
   std::string installation = {};  // has lib/varve/libduckdb.so; empty: that of the running program
   // ClickHouse; `batch` also applies to a dataset.
   std::string url = {};
@@ -58,7 +60,9 @@ struct ExportReport {
   std::string form = {};
   // In the file, or kept for the next run; added to the dataset; sent to the table.
   std::uint64_t rows = 0;
-  std::uint64_t requests = 0;  // to ClickHouse
+  std::uint64_t requests = 0;      // to ClickHouse
+  std::uint64_t deleted_rows = 0;  // by `apply_deletes`
+  std::uint64_t rewritten_files = 0;
   Verdict verdict = Verdict::clean;
   bool complete = true;               // false: stopped on request
   bool earlier_damage = false;        // an earlier run skipped damaged data

@@ -3,6 +3,9 @@
 //
 // A log continues at the cursor in the dataset's marker. The rows of a state have no order to
 // continue in: they are read from the start, and those that were exported are compared by digest.
+//
+// Times need not ascend with the log. When --until moves forward, the rows before the cursor that
+// the old value excluded are therefore added first, in one commit that also records the new value.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,6 +15,7 @@
 #include <utility>
 
 #include "engine/replace_whole.hpp"
+#include "exports/dataset_deletes.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
@@ -94,13 +98,67 @@ Result<output::DatasetLayout> dataset_layout(const ExportJob& job) {
   return layout;
 }
 
+// What a dataset was written with, apart from filters and columns.
+struct DatasetSettings {
+  bool null_partitions = false;  // as the first release wrote them
+  std::optional<std::int64_t> until_us;
+};
+
 // Everything that must be equal in two runs. The end of a --seq range may move.
-std::uint64_t options_hash(const ExportJob& job, ScanRequest request) {
+std::uint64_t options_hash(const ExportJob& job, ScanRequest request,
+                           const DatasetSettings& settings) {
   request.predicate.seq_last.reset();
+  request.predicate.until_us = settings.until_us;
   request.strict = false;
-  const std::string identity =
-      export_identity(job.format.name(), request, {job.options.partition_by.value_or("")});
-  return base::xxh3_64(base::as_bytes(identity));
+  std::vector<std::string> form{job.options.partition_by.value_or("")};
+  if (!settings.null_partitions) {
+    form.emplace_back("_none");
+  }
+  return base::xxh3_64(base::as_bytes(export_identity(job.format.name(), request, form)));
+}
+
+// The settings of the existing dataset if this run can continue it; otherwise `wanted`.
+DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& request,
+                                  const output::DatasetSummary& dataset,
+                                  const DatasetSettings& wanted) {
+  std::vector<std::optional<std::int64_t>> untils{wanted.until_us};
+  if (job.face == Face::log && job.format.has_seq()) {
+    std::ranges::copy_if(dataset.untils, std::back_inserter(untils), [&](std::int64_t until) {
+      return until < wanted.until_us.value_or(INT64_MAX);
+    });
+  }
+  for (const auto& until : untils) {
+    for (const bool null_partitions : {wanted.null_partitions, true}) {
+      if (options_hash(job, request, {null_partitions, until}) == dataset.state.options) {
+        return {null_partitions, until};
+      }
+    }
+  }
+  return wanted;
+}
+
+// Ends the request at the last row before its --until, so that the cursor stays there.
+Result<void> stop_at_until(const ExportJob& job, ScanRequest& request) {
+  struct LastSeq final : BatchSink {
+    Result<bool> consume(Batch batch) override {
+      seq = batch.columns[static_cast<std::size_t>(batch.schema->find("seq"))].value<std::uint64_t>(
+          0);
+      return false;
+    }
+    std::uint64_t seq = 0;
+  } last;
+  ScanRequest backwards;
+  backwards.predicate.seq_last = request.predicate.seq_last;
+  backwards.predicate.until_us = request.predicate.until_us;
+  backwards.columns = {"seq"};
+  backwards.reverse = true;
+  backwards.limit = 1;
+  FindingList ignored(0);  // with damage the request stays as it is, and the export reports it
+  VARVE_ASSIGN(const ScanSummary found, job.view.scan(backwards, last, ignored));
+  if (found.verdict <= Verdict::torn) {
+    request.predicate.seq_last = last.seq;
+  }
+  return {};
 }
 
 // Names the columns that the files and their paths need.
@@ -125,6 +183,25 @@ class DatasetExport final : public BatchSink, public FindingSink {
         rows_(job.view.schema(job.face), std::move(layout)),
         before_(directory.state()),
         state_(before_) {}
+
+  // Adds the rows that an earlier run passed because of its --until, without committing them.
+  Result<void> catch_up(ScanRequest request, std::int64_t earlier_until_us) {
+    Predicate& rows = request.predicate;
+    rows.since_us = std::max(rows.since_us.value_or(earlier_until_us), earlier_until_us);
+    rows.seq_last = before_.cursor ? before_.cursor->last.value_or(0) : before_.last_seq;
+    note_place_ = [] {};
+    may_commit_ = false;
+    VARVE_ASSIGN(const ScanSummary summary, job_.view.scan(request, *this, *this));
+    may_commit_ = true;
+    if (summary.verdict > Verdict::torn) {
+      return fail(
+          error_code(summary.verdict), "incomplete",
+          "the store could not be read in full, so --until was not moved; repair the store, "
+          "or pass --force to rebuild the dataset",
+          job_.options.output);
+    }
+    return {};
+  }
 
   Result<void> run(ScanRequest request) {
     // The first release kept a digest also for a log without sequence numbers.
@@ -216,7 +293,8 @@ class DatasetExport final : public BatchSink, public FindingSink {
         return directory_.add(partition, file);
       }));
     }
-    return directory_.commit(state_);
+    directory_.next_files();
+    return may_commit_ ? directory_.commit(state_) : Result<void>();
   }
 
   const ExportJob& job_;
@@ -226,6 +304,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
   output::DatasetState state_;         // including the buffered rows
   std::function<void()> note_place_;   // in state_, after the rows so far
   bool met_damage_ = false;
+  bool may_commit_ = true;
 };
 
 output::OutputError creation_error(const Error& error) {
@@ -276,23 +355,54 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
   for (const std::size_t field : layout.columns) {
     request.columns.push_back(schema.fields[field].name);
   }
-  const std::uint64_t options = options_hash(job, request);
+  const auto existing = output::read_dataset_summary(job.files, path);
+  const DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us};
+  const DatasetSettings earlier =
+      existing && !job.options.force ? existing_settings(job, request, *existing, wanted) : wanted;
+  const std::uint64_t earlier_options = options_hash(job, request, earlier);
+  const std::uint64_t options =
+      options_hash(job, request, {earlier.null_partitions, wanted.until_us});
+  for (output::PartitionKey& key : layout.keys) {
+    key.empty_is_null = earlier.null_partitions;
+  }
+  if (!earlier.null_partitions) {  // readers refuse a dataset whose files differ in this
+    VARVE_ASSIGN(layout.metadata["ARROW:schema"],
+                 output::encoded_arrow_schema(schema, layout.columns));
+  }
+  if (job.options.apply_deletes) {
+    VARVE_TRY(check_deletable(job, layout));
+  }
   request_columns(layout, schema, request);
+  if (wanted.until_us && job.face == Face::log && job.format.has_seq()) {
+    VARVE_TRY(stop_at_until(job, request));
+  }
   VARVE_TRY(load_parquet_writer(job.options));
+
   const auto open = [&](const std::string& place) {
-    return output::DatasetDirectory::open(job.files, job.environment, place, options);
+    return output::DatasetDirectory::open(job.files, job.environment, place, earlier_options);
   };
-  if (job.options.force && output::read_dataset_summary(job.files, path)) {
+  const auto extend = [&](output::DatasetDirectory& directory) -> Result<void> {
+    VARVE_TRY(directory.change_options(options, wanted.until_us));
+    DatasetExport run(job, directory, layout);
+    if (earlier.until_us && options != earlier_options) {
+      VARVE_TRY(run.catch_up(request, *earlier.until_us));
+    }
+    VARVE_TRY(run.run(request));
+    return job.options.apply_deletes ? apply_deletes(job, request, layout, directory)
+                                     : Result<void>();
+  };
+  if (job.options.force && existing) {
     return rebuild_dataset(job, [&](const std::string& staged) -> Result<void> {
       VARVE_ASSIGN(auto directory, open(staged));
-      return DatasetExport(job, directory, layout).run(request);
+      directory.stage_inside();
+      return extend(directory);
     });
   }
   auto directory = open(path);
   if (!directory) {
     return std::unexpected(creation_error(directory.error()));
   }
-  VARVE_TRY(DatasetExport(job, *directory, layout).run(request));
+  VARVE_TRY(extend(*directory));
   return {};
 }
 

@@ -2,6 +2,7 @@
 // Where finished output goes: a file descriptor, a socket, a string.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "varve/result.hpp"
@@ -14,6 +15,15 @@ class ByteSink {
   // Takes all bytes. False if nobody reads any more (a closed pipe), which ends the work without
   // being an error.
   virtual Result<bool> write(std::string_view bytes) = 0;
+};
+
+class StringSink final : public ByteSink {
+ public:
+  Result<bool> write(std::string_view bytes) override {
+    content += bytes;
+    return true;
+  }
+  std::string content;
 };
 
 }  // namespace varve::output

@@ -63,6 +63,27 @@ TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
   EXPECT_GT(report.states, 20U);
 }
 
+TEST(Dataset, NoCrashShowsAPartialFileToReaders) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  ASSERT_TRUE(extend_dataset(files, 1));
+  const output::DatasetFile part{"day=1/kind=a", "part-00000000.parquet"};
+  ASSERT_TRUE(DatasetDirectory::open(files, environment, "/lake", 7)->replace(part, "rewritten"));
+  files.mark(2);
+  const auto report = io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+    DatasetFiles found = dataset_files(*state.restart());
+    for (const auto& [path, content] : found) {
+      EXPECT_EQ(path.ends_with(".parquet"), !content.empty()) << path;
+    }
+    const std::string content = found[part.partition + "/" + part.name];
+    EXPECT_TRUE(state.marks[0] == 0 || content == "rewritten" ||
+                (state.marks[0] == 1 && content == "7"))
+        << to_text(state.selection);
+    return !testing::Test::HasFailure();
+  });
+  EXPECT_TRUE(report.exhaustive());
+}
+
 TEST(Dataset, RefusesOtherOptions) {
   io::SimulatedFileSystem files;
   ASSERT_TRUE(extend_dataset(files, 2));

@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::string_view k_marker_prefix = "_varve.";
 constexpr std::string_view k_gap_prefix = "_varve.gap.";
+constexpr std::string_view k_until_prefix = "_varve.until.";
 constexpr std::string_view k_lock_name = "_varve.lock";
 constexpr std::string_view k_part_prefix = "part-";
 constexpr std::string_view k_part_suffix = ".parquet";
@@ -120,6 +121,31 @@ Result<void> refuse_foreign_entries(const io::Directory& directory) {
   return {};
 }
 
+Result<void> list_parts(const io::Directory& directory, const std::string& partition,
+                        std::vector<DatasetFile>& files) {
+  VARVE_ASSIGN(const auto entries, directory.list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.identity.type == io::FileType::directory && entry.name.contains('=')) {
+      VARVE_ASSIGN(const auto below, directory.open_directory(entry.name));
+      VARVE_TRY(list_parts(*below, partition + (partition.empty() ? "" : "/") + entry.name, files));
+    } else if (entry.name.starts_with(k_part_prefix) && is_uncommitted(entry.name, 0)) {
+      files.push_back({partition, entry.name});
+    }
+  }
+  return {};
+}
+
+// Removes the notes of every --until but `keep`.
+Result<void> remove_untils(io::Directory& root, const std::string& keep) {
+  VARVE_ASSIGN(const auto entries, root.list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.name.starts_with(k_until_prefix) && entry.name != keep) {
+      VARVE_TRY(root.remove_file(entry.name));
+    }
+  }
+  return {};
+}
+
 // The state of the dataset in `root`; nullopt if the directory is empty.
 Result<std::optional<DatasetState>> find_marker(const io::Directory& root) {
   VARVE_ASSIGN(const auto entries, root.list());
@@ -154,6 +180,9 @@ std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const 
   for (const auto& entry : (*root)->list().value_or(std::vector<io::DirectoryEntry>())) {
     if (auto gap = parse_gap_name(entry.name)) {
       summary.gaps.push_back(*std::move(gap));
+    } else if (entry.name.starts_with(k_until_prefix)) {
+      summary.untils.push_back(
+          base::whole_number<std::int64_t>(entry.name.substr(k_until_prefix.size())).value_or(0));
     }
   }
   std::ranges::sort(summary.gaps, {}, &model::Gap::first);
@@ -209,21 +238,115 @@ Result<void> DatasetDirectory::load(std::uint64_t options) {
                 "options, or pass --force to rebuild it",
                 path_);
   }
+  options_ = options;
   VARVE_TRY(remove_uncommitted(*root_, state_.commits));
+  open_outside();
   return {};
 }
 
+void DatasetDirectory::open_outside() {
+  const io::SplitPath place = io::split_path(path_);
+  auto parent = files_->open_directory(place.parent);
+  if (parent && !place.name.empty() && place.name != "." && place.name != "..") {
+    outside_ = *std::move(parent);
+    outside_name_ = "." + place.name + ".part.tmp";
+    // What a killed run left. After a crash it may be a second name of a published file.
+    if (outside_->identity_of(outside_name_) && !outside_->remove_file(outside_name_)) {
+      stage_inside();
+    }
+  }
+}
+
+Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view content,
+                                       bool replaces) {
+  VARVE_ASSIGN(const auto directory, files_->make_directories(path_ + "/" + file.partition));
+  if (outside_ != nullptr) {
+    if (auto staged = io::StagedFile::create(*outside_, outside_name_)) {
+      auto done = staged->file().write_at(base::as_bytes(content), 0);
+      if (done) {
+        VARVE_TRY(staged->file().sync());
+        // Under the lock, a new part's name is free.
+        done = outside_->rename(outside_name_, *directory, file.name);
+      }
+      if (done) {
+        staged->keep();
+        VARVE_TRY(directory->sync());
+        return outside_->sync();
+      }
+      if (const int why = done.error().system_errno; why != EXDEV && why != ENOSPC) {
+        return done;
+      }
+    }
+    stage_inside();  // the parent is read-only, full or on another file system
+  }
+  return io::publish_bytes(*directory, file.name, base::as_bytes(content),
+                           replaces ? io::Replace::yes : io::Replace::no_under_lock, *environment_);
+}
+
 Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content) {
-  VARVE_ASSIGN(const auto directory, files_->make_directories(path_ + "/" + partition));
   has_files_ = true;
-  return io::publish_bytes(*directory, part_name(state_.commits), base::as_bytes(content),
-                           io::Replace::no_under_lock, *environment_);
+  return publish({partition, part_name(state_.commits + rounds_)}, content, false);
+}
+
+Result<std::vector<DatasetFile>> DatasetDirectory::files() const {
+  std::vector<DatasetFile> found;
+  VARVE_TRY(list_parts(*root_, "", found));
+  return found;
+}
+
+Result<std::string> DatasetDirectory::read(const DatasetFile& file) const {
+  VARVE_ASSIGN(const auto opened, files_->open_file(path_ + "/" + file.partition + "/" + file.name,
+                                                    io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity identity, opened->identity());
+  std::string content(identity.size_bytes, ' ');
+  VARVE_ASSIGN(const std::size_t got,
+               opened->read_at(std::as_writable_bytes(std::span(content)), 0));
+  content.resize(got);
+  return content;
+}
+
+Result<void> DatasetDirectory::replace(const DatasetFile& file, std::string_view content) {
+  return publish(file, content, true);
+}
+
+Result<void> DatasetDirectory::remove(const DatasetFile& file) {
+  VARVE_ASSIGN(const auto directory, files_->open_directory(path_ + "/" + file.partition));
+  VARVE_TRY(directory->remove_file(file.name));
+  VARVE_TRY(directory->sync());
+  // An empty partition goes too, since its name may be that of a deleted account.
+  for (std::string partition = file.partition; partition != ".";) {
+    const io::SplitPath place = io::split_path(partition);
+    VARVE_ASSIGN(const auto parent, files_->open_directory(path_ + "/" + place.parent));
+    if (!parent->remove_directory(place.name)) {
+      break;
+    }
+    VARVE_TRY(parent->sync());
+    partition = place.parent;
+  }
+  return {};
+}
+
+Result<void> DatasetDirectory::change_options(std::uint64_t options,
+                                              std::optional<std::int64_t> until_us) {
+  options_ = options;
+  until_name_ = until_us ? fmt::format("{}{}", k_until_prefix, *until_us) : "";
+  if (!until_us || root_->identity_of(until_name_)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto file, root_->open_file(until_name_, io::OpenMode::create));
+  VARVE_TRY(file->sync());
+  return root_->sync();
 }
 
 Result<void> DatasetDirectory::commit(DatasetState state) {
-  state.options = state_.options;
-  state.commits = state_.commits + (std::exchange(has_files_, false) ? 1 : 0);
-  return state == state_ ? Result<void>() : move_marker(state);
+  next_files();
+  const bool has_other_options = options_ != state_.options;
+  state.options = options_;
+  state.commits = state_.commits + std::exchange(rounds_, 0);
+  if (state != state_) {
+    VARVE_TRY(move_marker(state));
+  }
+  return has_other_options ? remove_untils(*root_, until_name_) : Result<void>();
 }
 
 Result<void> DatasetDirectory::record_gap(const model::Gap& gap) {

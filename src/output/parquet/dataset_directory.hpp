@@ -4,6 +4,7 @@
 //   day=2026-07-02/collection=a.b.c/part-00000003.parquet    a file of commit 3
 //   _varve.OPTIONS.4.ROWS.SEQ.CHECK.FLAGS.CURSOR             four commits are complete
 //   _varve.gap.301-977                                       rows that the source no longer had
+//   _varve.until.1783166400000000                            an --until that OPTIONS may include
 //   _varve.lock
 //
 // 1. Each file of a commit is published durably under the commit's number.
@@ -11,7 +12,8 @@
 // 3. Opening removes the files of an incomplete commit.
 //
 // The state is in the name of an empty file because some readers (Polars) reject a directory with
-// other files than Parquet, unless those are empty.
+// other files than Parquet, unless those are empty. For the same reason a file is written next to
+// the dataset, as ".NAME.part.tmp", and inside it only where that is impossible.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +21,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "model/cursor.hpp"
@@ -43,9 +46,15 @@ struct DatasetState {
 struct DatasetSummary {
   DatasetState state;
   std::vector<model::Gap> gaps;
+  std::vector<std::int64_t> untils = {};
 };
 // Nullopt if `path` is not a dataset. Takes no lock.
 std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const std::string& path);
+
+struct DatasetFile {
+  std::string partition;
+  std::string name;
+};
 
 class DatasetDirectory {
  public:
@@ -63,16 +72,30 @@ class DatasetDirectory {
   const DatasetState& state() const { return state_; }
   // Adds the file of one partition ("day=.../collection=...") to the next commit.
   Result<void> add(const std::string& partition, std::string_view content);
+  // Lets add() take the same partitions again for the same commit.
+  void next_files() { rounds_ += std::exchange(has_files_, false) ? 1 : 0; }
+  // The next commit also switches to these options, which have this --until or none.
+  Result<void> change_options(std::uint64_t options, std::optional<std::int64_t> until_us);
+  // Nobody reads the dataset yet, so files may be written inside it.
+  void stage_inside() { outside_ = nullptr; }
   // Completes the commit, which may have no files. `state.options` and `state.commits` are ignored.
   Result<void> commit(DatasetState state);
   // Durable. Call it before the commit that passes the gap.
   Result<void> record_gap(const model::Gap& gap);
+
+  // The committed files. Each change of one is atomic and durable.
+  Result<std::vector<DatasetFile>> files() const;
+  Result<std::string> read(const DatasetFile& file) const;
+  Result<void> replace(const DatasetFile& file, std::string_view content);
+  Result<void> remove(const DatasetFile& file);
 
  private:
   DatasetDirectory(io::FileSystem& files, io::Environment& environment, std::string path)
       : files_(&files), environment_(&environment), path_(std::move(path)) {}
   Result<void> lock();
   Result<void> load(std::uint64_t options);
+  void open_outside();
+  Result<void> publish(const DatasetFile& file, std::string_view content, bool replaces);
   Result<void> move_marker(const DatasetState& state);
 
   io::FileSystem* files_;
@@ -81,7 +104,13 @@ class DatasetDirectory {
   std::unique_ptr<io::Directory> root_;
   std::unique_ptr<io::File> lock_;
   DatasetState state_;
-  bool has_files_ = false;  // in the next commit
+  std::unique_ptr<io::Directory> outside_;  // the parent; null if files are staged inside
+  std::string outside_name_;
+  // Of the next commit.
+  std::uint64_t options_ = 0;
+  std::string until_name_;
+  std::uint64_t rounds_ = 0;  // earlier calls of next_files() that had files
+  bool has_files_ = false;
 };
 
 }  // namespace varve::output

@@ -11,7 +11,9 @@
 
 #include "base/checksum.hpp"
 #include "base/pipeline.hpp"
+#include "base/text_coding.hpp"
 #include "model/column_types.hpp"
+#include "output/arrow/arrow_ipc.hpp"
 #include "output/column_traits.hpp"
 #include "output/parquet/parquet_file.hpp"
 
@@ -82,14 +84,9 @@ bool append_partition_text(std::string& out, std::string_view value, std::size_t
   return false;
 }
 
-class FileInMemory final : public ByteSink {
- public:
-  Result<bool> write(std::string_view bytes) override {
-    content += bytes;
-    return true;
-  }
-  std::string content;
-  ParquetFile parquet{*this};
+struct FileInMemory {
+  StringSink out;
+  ParquetFile parquet{out};
 };
 
 struct PendingRowGroup {
@@ -112,7 +109,7 @@ void partition_path(const std::vector<PartitionKey>& keys, const Batch& batch, s
     path += key.name;
     path += '=';
     if (column.is_null(row) || (type == ColumnType::text && column.bytes(row).empty())) {
-      path += "__HIVE_DEFAULT_PARTITION__";
+      path += key.empty_is_null ? "__HIVE_DEFAULT_PARTITION__" : "_none";
     } else if (type == ColumnType::text) {
       shortened = !append_partition_text(path, column.bytes(row), max_size) || shortened;
     } else if (type == ColumnType::timestamp_us) {
@@ -123,6 +120,37 @@ void partition_path(const std::vector<PartitionKey>& keys, const Batch& batch, s
       base::append_integer(path, fixed_value(type, column, row));
     }
   }
+}
+
+std::optional<std::string> partition_value(const std::vector<PartitionKey>& keys,
+                                           std::string_view path, std::string_view name) {
+  for (const PartitionKey& key : keys) {
+    const std::string_view level = path.substr(0, path.find('/'));
+    if (key.name == name) {
+      return std::string(level.substr(level.find('=') + 1));
+    }
+    path.remove_prefix(std::min(level.size() + 1, path.size()));
+  }
+  return std::nullopt;
+}
+
+Result<std::string> encoded_arrow_schema(const Schema& source,
+                                         const std::vector<std::size_t>& columns) {
+  Schema stored;
+  for (const std::size_t column : columns) {
+    Field& field = stored.fields.emplace_back(source.fields[column]);
+    field.computed = false;
+    field.nullable = true;  // as DuckDB writes every column
+  }
+  VARVE_ASSIGN(const ArrowNode layout, arrow_layout(stored, {}, ArrowText::plain));
+  ArrowSchema schema{};
+  export_arrow_schema(stored, layout, &schema);
+  const std::unique_ptr<ArrowSchema, void (*)(ArrowSchema*)> release(&schema, schema.release);
+  StringSink message;
+  VARVE_TRY(ArrowIpcWriter(schema, {}, ArrowIpcWriter::Form::stream, message).begin());
+  std::string text = base::to_base64(base::as_bytes(message.content));
+  text.append((4 - text.size() % 4) % 4, '=');
+  return text;
 }
 
 DatasetRows::DatasetRows(const Schema& source, DatasetLayout layout) : layout_(std::move(layout)) {
@@ -180,7 +208,7 @@ Result<void> DatasetRows::flush(const Take& take) {
     VARVE_TRY(file->parquet.add(encoded));
     if (group.ends_file) {
       VARVE_TRY(file->parquet.finish(layout_.metadata));
-      VARVE_TRY(take(*group.partition, file->content));
+      VARVE_TRY(take(*group.partition, file->out.content));
       file = std::make_unique<FileInMemory>();
     }
     return {};

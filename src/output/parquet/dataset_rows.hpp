@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,14 +18,24 @@ namespace varve::output {
 // One level of directories.
 struct PartitionKey {
   std::string name;
-  std::size_t field = 0;  // a timestamp field is partitioned by its day in UTC
+  std::size_t field = 0;      // a timestamp field is partitioned by its day in UTC
+  bool empty_is_null = true;  // pandas and Dask cannot open a dataset with a null partition
 };
 
 // The directory of a row, such as "day=2026-07-02/collection=a.b.c". Values are percent-encoded;
-// null and empty text become Hive's default partition. A name over 255 bytes is cut and ends in '~'
-// and a hash; `shortened` is then set.
+// null and empty text become Hive's default partition or "_none". A name over 255 bytes is cut and
+// ends in '~' and a hash; `shortened` is then set.
 void partition_path(const std::vector<PartitionKey>& keys, const Batch& batch, std::size_t row,
                     std::string& path, bool& shortened);
+
+// The percent-encoded value of the key `name` in such a directory; nullopt if it is not a key.
+std::optional<std::string> partition_value(const std::vector<PartitionKey>& keys,
+                                           std::string_view path, std::string_view name);
+
+// The value for the metadata key "ARROW:schema" of files with these columns. With it Polars reads
+// a JSON column as text instead of as bytes.
+Result<std::string> encoded_arrow_schema(const Schema& source,
+                                         const std::vector<std::size_t>& columns);
 
 struct DatasetLayout {
   std::vector<PartitionKey> keys;

@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "output/parquet/row_group_maker.hpp"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -37,16 +33,15 @@ void collect_fields(const ArrowNode& node, std::vector<std::size_t>& fields) {
   }
 }
 
-std::string copy_statement(const Schema& schema, const ArrowNode& layout, int file) {
+std::string copy_statement(const Schema& schema, const ArrowNode& layout, const MemoryFile& file) {
   std::string columns;
   for (const ArrowNode& node : layout.children) {
     columns += (columns.empty() ? "" : ", ") + expression(schema, node) + " AS " +
                base::in_quotes(node.name, '"');
   }
   // More rows than a row group is ever given, so that there is one.
-  return "COPY (SELECT " + columns + " FROM varve_rows()) TO '/proc/self/fd/" +
-         std::to_string(file) +
-         "' (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false, ROW_GROUP_SIZE 1000000000000)";
+  return "COPY (SELECT " + columns + " FROM varve_rows()) TO " + file.literal() +
+         " (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false, ROW_GROUP_SIZE 1000000000000)";
 }
 
 }  // namespace
@@ -55,22 +50,15 @@ RowGroupMaker::RowGroupMaker(const Schema& schema, const ArrowNode& layout) : sc
   collect_fields(layout, fields_);
 }
 
-RowGroupMaker::~RowGroupMaker() {
-  if (memory_ >= 0) {
-    ::close(memory_);
-  }
-}
+RowGroupMaker::~RowGroupMaker() = default;
 
 Result<std::unique_ptr<RowGroupMaker>> RowGroupMaker::open(const Schema& schema,
                                                            const ArrowNode& layout,
                                                            bool json_type) {
   std::unique_ptr<RowGroupMaker> maker(new RowGroupMaker(schema, layout));
   maker->json_type_ = json_type;
-  maker->memory_ = ::memfd_create("varve-row-group", MFD_CLOEXEC);
-  if (maker->memory_ < 0) {
-    return fail_errno(errno, "create", "memory for a row group");
-  }
-  maker->copy_ = copy_statement(schema, layout, maker->memory_);
+  VARVE_ASSIGN(maker->memory_, MemoryFile::create());
+  maker->copy_ = copy_statement(schema, layout, *maker->memory_);
   VARVE_TRY(maker->set_up());
   return maker;
 }
@@ -125,22 +113,7 @@ Result<std::string> RowGroupMaker::make(const std::vector<Batch>& batches) {
   batch_ = 0;
   row_ = 0;
   VARVE_TRY(database_->run(copy_));
-  return content();
-}
-
-// DuckDB has cut the file to nothing before it wrote to it.
-Result<std::string> RowGroupMaker::content() const {
-  const off_t size = ::lseek(memory_, 0, SEEK_END);
-  std::string bytes(size > 0 ? static_cast<std::size_t>(size) : 0, '\0');
-  for (std::size_t at = 0; at < bytes.size();) {
-    const ssize_t got =
-        ::pread(memory_, bytes.data() + at, bytes.size() - at, static_cast<off_t>(at));
-    if (got <= 0) {
-      return fail_errno(got == 0 ? EIO : errno, "read", "memory of a row group");
-    }
-    at += static_cast<std::size_t>(got);
-  }
-  return bytes;
+  return memory_->content();  // DuckDB truncates the file before it writes
 }
 
 }  // namespace varve::output

@@ -8,6 +8,7 @@
 
 #include "output/arrow/arrow_layout.hpp"
 #include "output/parquet/duckdb_database.hpp"
+#include "output/parquet/memory_file.hpp"
 #include "varve/batch.hpp"
 
 namespace varve::output {
@@ -31,13 +32,12 @@ class RowGroupMaker {
   static void bind_rows(DuckdbHandle info);
   static void fill_rows(DuckdbHandle info, DuckdbHandle chunk);
   Result<void> set_up();
-  Result<std::string> content() const;
 
   const Schema& schema_;
   bool json_type_ = false;
-  std::vector<std::size_t> fields_;  // of the schema, in the order of the table's columns
-  std::string copy_;                 // the statement
-  int memory_ = -1;                  // a file that is only there for DuckDB to write to
+  std::vector<std::size_t> fields_;     // of the schema, in the order of the table's columns
+  std::string copy_;                    // the statement
+  std::unique_ptr<MemoryFile> memory_;  // DuckDB writes to it
   std::unique_ptr<DuckdbDatabase> database_;
   // Where the rows come from while a statement runs.
   const std::vector<Batch>* batches_ = nullptr;

@@ -1,22 +1,49 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""`varve export --partition-by`, as pyarrow, Polars and DuckDB read it."""
+"""`varve export --partition-by`, as pyarrow, Polars, pandas, Dask and DuckDB read it."""
 
 import datetime
 import json
+import os
 import shutil
 import subprocess
 
+import dask.dataframe
 import duckdb
+import pandas
 import polars
 import pyarrow.parquet
 import varve
 from archives import ARCHIVE, EVENTS, ArchiveTest
+from polars.testing import assert_frame_equal
 
 ROWS = list(varve.open(ARCHIVE).log())
 
 
 def day(row):
     return datetime.date(1970, 1, 1) + datetime.timedelta(microseconds=row["witnessed_at"])
+
+
+def rows_of(frame):
+    return frame.astype(object).where(frame.notna(), None).itertuples(index=False)
+
+
+def surviving(rows):
+    """The rows that no later delete of their record or deletion of their account follows."""
+    ended = {}
+    for row in ROWS:
+        if row["kind"] == "delete":
+            ended[f"at://{row['did']}/{row['collection']}/{row['rkey']}"] = row["seq"]
+        elif row["kind"] == "account" and row["record"].get("status") == "deleted":
+            ended[row["did"]] = row["seq"]
+    keys = (
+        (row["did"], row.get("uri") or f"at://{row['did']}/{row['collection']}/{row['rkey']}")
+        for row in rows
+    )
+    return [
+        row["seq"]
+        for row, own in zip(rows, keys, strict=True)
+        if all(ended.get(key, 0) <= row["seq"] for key in own)
+    ]
 
 
 class Dataset(ArchiveTest):
@@ -35,15 +62,20 @@ class Dataset(ArchiveTest):
 
     def test_every_reader_finds_the_rows_of_cat(self):
         self.export(ARCHIVE, "--batch", "1000", "--row-group", "50")
-        wanted = [(r["seq"], str(day(r)), r["collection"] or None, r.get("record")) for r in ROWS]
+        wanted = [
+            (r["seq"], str(day(r)), r["collection"] or "_none", r.get("record")) for r in ROWS
+        ]
         names = ["seq", "day", "collection", "record"]
         files = f"read_parquet('{self.lake}/**/*.parquet')"
         self.assertEqual(duckdb.sql(f"SELECT typeof(record) FROM {files}").fetchone(), ("JSON",))
+        self.assertEqual(polars.scan_parquet(self.lake).collect_schema()["record"], polars.String)
         table = pyarrow.parquet.read_table(self.lake).select(names)
         for rows in (
             duckdb.sql(f"SELECT {', '.join(names)} FROM {files}").fetchall(),
             polars.scan_parquet(self.lake).select(names).collect().rows(),
             [row.values() for row in table.to_pylist()],
+            rows_of(pandas.read_parquet(self.lake)[names]),
+            rows_of(dask.dataframe.read_parquet(self.lake)[names].compute()),
         ):
             found = [(s, str(d), c, r and json.loads(r)) for s, d, c, r in rows]
             self.assertEqual(sorted(found, key=lambda row: row[0]), wanted)
@@ -58,6 +90,47 @@ class Dataset(ArchiveTest):
             writer.append({"kind": "sync", "did": "did:plc:new"})
         self.assertIn("added 1 row ", self.export(store))
         self.assertEqual(self.column()[:-1], list(range(1, EVENTS + 1)))
+
+    def test_deletes_rewrite_only_the_files_concerned(self):
+        likes = list(varve.open(ARCHIVE).table("likes_log"))
+        for rows, by, options in (
+            (ROWS, "day,collection", ["--batch", "1000"]),
+            (likes, "day", ["--table", "likes_log"]),
+        ):
+            with self.subTest(by):
+                self.export(ARCHIVE, "--force", *options, by=by)
+                before = polars.scan_parquet(self.lake, include_file_paths="file").collect()
+                kept = polars.col("seq").is_in(surviving(rows))
+                inodes = {str(file): file.stat().st_ino for file in self.lake.rglob("*.parquet")}
+                said = self.export(ARCHIVE, "--apply-deletes", *options, by=by)
+                concerned = set(before.filter(~kept)["file"])
+                self.assertRegex(said, rf"removed [1-9].* from {len(concerned)} file")
+                after = polars.scan_parquet(self.lake, include_file_paths="file").collect()
+                assert_frame_equal(after.sort("seq"), before.filter(kept).sort("seq"))
+                for file in inodes.keys() - concerned:
+                    self.assertEqual(os.stat(file).st_ino, inodes[file])
+                self.assertEqual(len(pandas.read_parquet(self.lake)), after.height)
+                self.assertIn("removed 0", self.export(ARCHIVE, "--apply-deletes", *options, by=by))
+        self.export(ARCHIVE, "--force", "--apply-deletes", "--columns", "seq,did", code=64)
+
+    def test_until_moves_forward_although_times_do_not_ascend(self):
+        store = self.scratch / "store"
+        varve.create(store, "jss")
+        with varve.writer(store) as writer:
+            for second in (10, 90, 20, 40, 15, 60, 70):
+                writer.append({"kind": "sync", "did": "did:plc:a", "witnessed_at": second * 10**6})
+        for until, wanted in ((5, []), (30, [1, 3, 5]), (65, [1, 3, 4, 5, 6])):
+            self.export(store, "--until", f"@{until}")
+            self.assertEqual(self.column() if any(self.lake.glob("*=*")) else [], wanted)
+        self.assertIn("other filters", self.export(store, "--until", "@30", code=64))
+        self.export(store)
+        self.assertEqual(self.column(), list(range(1, 8)))
+
+    def test_a_dataset_with_null_partitions_continues_as_it_is(self):
+        self.export(ARCHIVE, "--seq", "..1000", "--null-partitions")
+        self.export(ARCHIVE)
+        nulls = polars.scan_parquet(self.lake).collect()["collection"].null_count()
+        self.assertEqual(nulls, sum(not row["collection"] for row in ROWS))
 
     def test_a_killed_run_is_completed_without_duplicates(self):
         command = ["varve", "export", ARCHIVE, "--partition-by", "day,collection", "--batch", "1"]

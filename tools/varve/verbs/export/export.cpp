@@ -56,6 +56,8 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .int64 = given("int64"),
                                  .spreadsheet = session.has("spreadsheet"),
                                  .partition_by = given("partition-by"),
+                                 .apply_deletes = session.has("apply-deletes"),
+                                 .null_partitions = session.has("null-partitions"),
                                  .url = arguments.value("url"),
                                  .table = arguments.value("table"),
                                  .ca_file = arguments.value("ca-file"),
@@ -79,6 +81,11 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
   }
   if (options.partition_by) {
     session.message("added " + rows + " to " + options.output);
+    if (options.apply_deletes) {
+      session.message(fmt::format("removed {} from {}",
+                                  terminal::counted(report.deleted_rows, "deleted row"),
+                                  terminal::counted(report.rewritten_files, "file")));
+    }
   } else if (report.form == "clickhouse") {
     session.message(fmt::format("sent {} rows to {} (requests: {})", report.rows, options.table,
                                 report.requests));
@@ -179,6 +186,10 @@ const Registration k_export({
          {"row-group", "N", "parquet: minimum rows per row group (default 122880)"},
          {"partition-by", "A,B...",
           "parquet: write a Hive-style dataset, partitioned by day or by columns"},
+         {"apply-deletes", "",
+          "dataset of a jss log: remove the rows of deleted records and accounts"},
+         {"null-partitions", "",
+          "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
          {"table", "TABLE",
           "a typed table such as posts; clickhouse: the destination, [DATABASE.]TABLE"},

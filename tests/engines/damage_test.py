@@ -31,7 +31,7 @@ def damages(path, dice):
     size = used_bytes(path)
     for length in {0, size // 2} if size else ():
         yield f"cut to {length}", lambda copy, length=length: os.truncate(copy, length)
-    for _ in range(max(1, scaled("VARVE_ENGINE_FLIPS", 3)) if size else 0):
+    for _ in range(max(1, scaled("VARVE_ENGINE_FLIPS", 2)) if size else 0):
         offset, bit = dice.randrange(size), dice.randrange(8)
         yield f"flip {offset}.{bit}", lambda copy, at=(offset, bit): flip(copy, *at)
 

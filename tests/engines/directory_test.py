@@ -72,6 +72,10 @@ class Tenant(EngineTest):
         self.check_invalidated("recover")
         varve("verify", self.store)
 
+    def test_a_missing_segment_is_damage_once_the_engine_has_used_the_store(self):
+        self.segment.unlink()
+        self.assertEqual(self.codes(expect=(2,)), ["segments-missing"])
+
     def test_a_record_that_the_engine_refuses_can_be_stored_read_and_removed(self):
         line = record(document("c", "z", [1e39, 0, 0, 0]))
         self.assertIn("--skip-engine-checks",

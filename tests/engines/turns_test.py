@@ -279,17 +279,20 @@ class EncryptedStore(Turns, EngineTest):
         pass
 
     def engine_content(self):
-        report = engine_report(self.store)
+        report = engine_report(self.store, "--deep")
         self.assertLessEqual(report["exitCode"], 10, report)
         self.assertTrue(report["payloadsAuthenticated"])
-        run(WARM / "warm-admin", "verify", self.store, "--encryption-passphrase-env",
-            "TEST_PASSPHRASE")
         state = [row for row in rows("state", self.store, *self.key) if row["kind"] == "document"]
         self.assertEqual(report["liveDocuments"], len(state))
         return {row["id"]: row["chunks"][0]["text"] for row in state}
 
     def check_searches(self, model, when):
         """None of the tools can search."""
+
+    def turn_engine_opens(self):
+        run(WARM / "warm-admin", "verify", self.store, "--encryption-passphrase-env",
+            "TEST_PASSPHRASE")
+        return [self.model]
 
     def turn_engine_writes(self):
         model = self.history([self.change(may_delete=False) for _ in range(8)])[-1]

@@ -40,7 +40,9 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
   VARVE_ASSIGN(StoreMap map, map_store(files, path, mapping));
   std::unique_ptr<ArenaView> view(new ArenaView(files.anchored(), std::move(map), options));
   const std::string passphrase_file = option(options, "passphrase-file");
-  if (!passphrase_file.empty() && !view->payloads_.key) {
+  // Without its salt the store is damaged, and no passphrase is to blame.
+  const bool lacks_salt = view->map_.refusal && view->map_.refusal->reason == "key-missing";
+  if (!passphrase_file.empty() && !view->payloads_.key && !lacks_salt) {
     VARVE_ASSIGN(const Key key, passphrase_key(files, view->map_, passphrase_file));
     view->payloads_.key = key;
     VARVE_ASSIGN(const KeyTrial trial, try_key(view->map_, key));

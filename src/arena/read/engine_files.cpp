@@ -78,23 +78,26 @@ Finding engine_warning(std::string code, std::string file, std::string message) 
   return finding;
 }
 
-Finding engine_cannot_open(std::string code, std::string file, std::string message) {
+Finding engine_error(std::string code, std::string file, std::string message) {
   Finding finding = note_finding(std::move(code), std::move(file), std::move(message));
   finding.severity = Severity::error;
   finding.verdict = Verdict::unknown;
   return finding;
 }
 
+// Only the engine writes caches, and only after it has created store.json and a segment.
+bool engine_has_used(const StoreMap& map) {
+  const auto entries = map.store->list();
+  return entries && std::ranges::any_of(*entries, [](const io::DirectoryEntry& entry) {
+           return model::kind_of(k_entries, entry.name) == model::EntryKind::cache;
+         });
+}
+
 void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
   const std::string file = map.store_file(k_schema_name);
   if (!map.schema_present) {
-    // Only a cache shows that the engine used this store, and that it is not a bare arena.
-    const auto is_cache = [](const io::DirectoryEntry& entry) {
-      return model::kind_of(k_entries, entry.name) == model::EntryKind::cache;
-    };
-    if (const auto entries = map.store->list();
-        entries && std::ranges::any_of(*entries, is_cache)) {
-      out.push_back(engine_cannot_open(
+    if (engine_has_used(map)) {  // else it may be a bare arena
+      out.push_back(engine_error(
           "no-schema", file,
           "the engine does not open its store without this file; restore it from a backup"));
     }
@@ -109,9 +112,9 @@ void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
       std::ranges::find(k_text_encoders, map.schema->text_encoder) != std::end(k_text_encoders) &&
       map.schema->vector_encoder == "signed-projection-v2" && map.schema->metric == "jaccard";
   if (!known) {
-    out.push_back(engine_cannot_open("unsupported-schema", file,
-                                     "an encoder or the metric is missing or unknown: the file is "
-                                     "corrupt, or comes from a newer engine"));
+    out.push_back(engine_error("unsupported-schema", file,
+                               "an encoder or the metric is missing or unknown: the file is "
+                               "corrupt, or comes from a newer engine"));
   }
 }
 
@@ -171,6 +174,13 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
   if (!map.store_is_arena) {
     check_schema_for_engine(map, out);
     check_side_data(map, out);
+    if (map.fresh() && !map.refusal && (as_verifier || engine_has_used(map))) {
+      Finding finding = engine_error(
+          "segments-missing", map.live_prefix,
+          "there is no segment, so the engine would start an empty log; restore it from a backup");
+      finding.verdict = Verdict::damaged;
+      out.push_back(std::move(finding));
+    }
   } else if (map.schema_present) {
     out.push_back(engine_warning("log-outside-arena", std::string(k_schema_name),
                                  "the engine would start an empty log here; move the segments, "

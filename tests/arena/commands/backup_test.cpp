@@ -96,7 +96,9 @@ TEST_F(ArenaBackup, AnAppendMeanwhileLeavesNoMixture) {
     ASSERT_TRUE(file->write_at(base::as_bytes(added + marker()), k_end));
   });
   backup();
-  expect_copied("\"busy\"", k_log.substr(0, k_end) + added);
+  // The copy keeps the segment's length, which the engine's restore demands.
+  const std::string log = k_log.substr(0, k_end) + added;
+  expect_copied("\"busy\"", log + zeros(k_log.size() - log.size()));
 }
 
 TEST_F(ArenaBackup, AWriterThatBeginsMeanwhileIsNoticed) {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The write-ahead log. A position is a pair of generation and offset.
+#include <atomic>
 #include <memory>
 #include <tuple>
 
 #include "base/bytes.hpp"
+#include "io/per_process.hpp"
 #include "requests.hpp"
 #include "varve/arena_reader.hpp"
 
@@ -36,14 +38,17 @@ std::vector<PositionPair> append_records(arena::Journal& journal,
   return out;
 }
 
-// Calls take turns, since a payload is valid only until the next one.
+// Calls take turns, since a payload is valid only until the next one. A forked child opens its own
+// reader, because a thread of the parent may have been waiting in this one.
 class SharedLogReader {
  public:
   SharedLogReader(const std::string& path, const std::string& key_file)
-      : reader_(unwrap(arena::LogReader::open(io::posix_file_system(), path, {key_file}))) {}
+      : files_(io::posix_file_system().anchored()), path_(path), key_file_(key_file) {
+    reader();
+  }
 
   PositionPair first() {
-    const std::scoped_lock lock(mutex_);
+    const std::scoped_lock lock(open_.get().mutex);
     return pair_of(unwrap(reader().first()));
   }
 
@@ -53,7 +58,7 @@ class SharedLogReader {
     std::string payload;
     {
       const InHandle away;
-      const std::scoped_lock lock(mutex_);
+      const std::scoped_lock lock(open_.get().mutex);
       const arena::Position position{at.first, at.second};
       found = wait_ms ? unwrap(reader().next(position, std::chrono::milliseconds(*wait_ms)))
                       : unwrap(reader().read(position));
@@ -68,7 +73,7 @@ class SharedLogReader {
   }
 
   std::uint64_t first_number() {
-    const std::scoped_lock lock(mutex_);
+    const std::scoped_lock lock(open_.get().mutex);
     return unwrap(reader().first_number());
   }
 
@@ -78,7 +83,7 @@ class SharedLogReader {
     std::string payload;
     {
       const InHandle away;
-      const std::scoped_lock lock(mutex_);
+      const std::scoped_lock lock(open_.get().mutex);
       found = unwrap(reader().read_number(number, std::chrono::milliseconds(wait_ms)));
       if (found) {
         payload = base::as_text(found->payload);
@@ -91,20 +96,33 @@ class SharedLogReader {
   }
 
   void close() {
-    const std::scoped_lock lock(mutex_);
-    reader_.reset();
+    const std::scoped_lock lock(open_.get().mutex);
+    closed_ = true;
+    open_.get().reader.reset();
   }
 
  private:
   arena::LogReader& reader() {
-    if (!reader_) {
+    if (closed_) {
       refuse("closed", "the reader is closed");
     }
-    return *reader_;
+    std::unique_ptr<arena::LogReader>& own = open_.get().reader;
+    if (!own) {
+      own = unwrap(arena::LogReader::open(files_, path_, {key_file_}));
+    }
+    return *own;
   }
 
-  std::unique_ptr<arena::LogReader> reader_;
-  std::mutex mutex_;
+  struct Open {
+    std::mutex mutex;  // guards the reader
+    std::unique_ptr<arena::LogReader> reader;
+  };
+
+  io::FileSystem& files_;
+  std::string path_;
+  std::string key_file_;
+  std::atomic<bool> closed_ = false;
+  io::PerProcess<Open> open_;
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/interrupt.hpp"
 #include "base/whole_number.hpp"
 #include "remote/bucket_route.hpp"
 #include "remote/remote_exchange.hpp"
@@ -303,6 +304,7 @@ bool RetryPauses::wait_after(const RemoteFailure& failure) {
   const auto pause = options_.first_pause * (1 << std::min(made_ - 1, 10U));
   const auto until = Clock::now() + std::min(pause, options_.longest_pause);
   while (Clock::now() < until) {
+    base::interruption_point();
     if (given_up(options_, cancelled_)) {
       return false;
     }

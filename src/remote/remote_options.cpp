@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 
 #include "base/whole_number.hpp"
 #include "io/secret.hpp"
@@ -50,6 +51,10 @@ Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& o
   if (!remote.ca_file.empty()) {
     // Said now, and not as a failure of the network.
     VARVE_TRY(io::posix_file_system().open_file(remote.ca_file, io::OpenMode::read));
+    // libcurl reads it for each connection, perhaps after a chdir.
+    std::error_code failure;
+    const std::filesystem::path absolute = std::filesystem::absolute(remote.ca_file, failure);
+    remote.ca_file = failure ? remote.ca_file : absolute.string();
   }
   if (const char* const text = std::getenv("VARVE_MAX_WAIT"); text != nullptr && *text != '\0') {
     const auto seconds = base::whole_number<std::uint32_t>(text);

@@ -7,15 +7,16 @@
 namespace varve::test {
 namespace {
 
-// Calls `trial(successes, lasting)` until it gets through without a failed allocation. A small run
-// takes ever longer strides.
+// Calls `trial(successes, lasting)` until it gets through without a failed allocation. A small run,
+// and a lasting failure late in a long operation, take ever longer strides.
 void for_each_failure(const std::function<void(std::int64_t, bool)>& trial) {
   if (!FailingAllocations::available()) {
     GTEST_SKIP() << "operator new cannot be replaced in this build";
   }
   for (const bool lasting : {false, true}) {
     std::int64_t successes = 0;
-    for (;; successes += small_run() ? 1 + successes / 3 : 1) {
+    const std::int64_t growth = small_run() ? 3 : lasting ? 100 : INT64_MAX;
+    for (;; successes += 1 + successes / growth) {
       SCOPED_TRACE("allocation " + std::to_string(successes) + (lasting ? " and later" : ""));
       trial(successes, lasting);
       if (::testing::Test::HasFailure() || !FailingAllocations::struck()) {

@@ -90,6 +90,22 @@ class Writers(ProcessTest):
 
 
 class Readers(ProcessTest):
+    def test_a_child_uses_a_log_reader_in_which_a_thread_waits(self):
+        varve.create("log", "arena", bare=True)
+        with varve.Log("log") as log, varve.LogReader("log") as reader:
+            first = log.append(b"first")
+            waiter = threading.Thread(target=next, args=(reader.records(log.end(), wait=None),))
+            waiter.start()
+
+            def child():
+                self.assertEqual(reader.read(first).payload, b"first")
+                reader.close()
+
+            statuses = [in_child(child) for _ in range(5)]
+            log.append(b"second")
+            waiter.join()
+        self.assertEqual(set(statuses), {0})
+
     def test_a_child_reads_a_store_that_another_thread_was_reading(self):
         varve.create("events", "jss")
         with varve.writer("events") as writer:

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "arena/payload/json_text.hpp"
+#include "base/interrupt.hpp"
 
 namespace varve::arena {
 
@@ -125,7 +126,7 @@ Composition::~Composition() {
   }
   for (VectorPtr& input : inputs) {
     if (input && input->composed) {
-      waiting->push_back(std::move(input));
+      base::best_effort([&] { waiting->push_back(std::move(input)); });  // else it recurses
     }
   }
   if (!outermost) {

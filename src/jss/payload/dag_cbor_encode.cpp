@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/integral_number.hpp"
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"
@@ -385,7 +386,7 @@ const char* encode_dag_cbor(std::string_view json, base::Bytes& out) {
   ondemand::parser parser;
   ondemand::document document;
   ondemand::array elements;
-  if (parser.iterate(padded).get(document) != simdjson::SUCCESS ||
+  if (base::parsed(parser.iterate(padded).get(document)) != simdjson::SUCCESS ||
       document.get_array().get(elements) != simdjson::SUCCESS) {
     return k_malformed;
   }

@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "base/integral_number.hpp"
+#include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"
@@ -173,7 +174,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
   ondemand::document document;
   ondemand::object members;
-  if (parser_.iterate(padded_.data(), line.size(), padded_.size()).get(document) !=
+  if (base::parsed(parser_.iterate(padded_.data(), line.size(), padded_.size()).get(document)) !=
           simdjson::SUCCESS ||
       document.get_object().get(members) != simdjson::SUCCESS) {
     return model::bad_line("not a JSON object");

@@ -235,7 +235,6 @@ void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
 void FeedPosition::enqueue(const jss::Event& event) {
   jss::Event& row = queue_.emplace_back(event);
   row.seq = event.seq == 0 ? next_row_ : row_seq(event.seq);
-  assert(row.seq >= next_row_);
   if (queue_.size() == 1 && (note_.ranges.empty() || note_.source != host_)) {
     counters_.switches += note_.ranges.empty() ? 0 : 1;
     if (note_.ranges.size() >= jss::k_max_source_ranges) {

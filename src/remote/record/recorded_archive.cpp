@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <thread>
 #include <utility>
 
@@ -22,7 +21,6 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/merge_blocks.hpp"
 #include "jss/write/seq_resumption.hpp"
-#include "varve/jss_compact.hpp"
 
 namespace varve::serve {
 
@@ -34,9 +32,6 @@ constexpr std::int64_t k_sync_delay_us = 500'000;
 constexpr std::chrono::microseconds k_default_seal_age = std::chrono::hours(1);
 // A quarter of the format's usual size, because the writer holds a segment's DIDs in memory.
 constexpr std::uint64_t k_default_seal_bytes = std::uint64_t{64} << 20;
-constexpr std::int64_t k_retention_interval_us = 10'000'000;
-// About 25 MiB. A pass with more tombstones takes several rounds.
-constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
 // A replay is far shorter than this many odd events.
 constexpr std::size_t k_max_set_aside_keys = 262'144;
 
@@ -142,12 +137,15 @@ Result<void> RecordedArchive::resume() {
     set_aside_keys_.reset();
     counters_.recorded = counters_.durable.load();
   }
-  VARVE_TRY(guarded([this]() -> Result<void> {
+  const auto recover = [this]() -> Result<void> {
     VARVE_TRY(open_writer());
     counters_.last_seq = writer_->next_seq() - 1;
     for (const WriteReport::Action& action : writer_->opening()) {
       options_.notify(fmt::format("{}: recovery: {}, {} bytes at offset {} of {}", path_,
                                   action.what, action.length, action.offset, action.file));
+    }
+    if (counters_.disk_full != 0) {
+      remove_all_saved_tails();  // or the failed write would keep its space
     }
     // The age of a resumed segment is that of its first row.
     VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
@@ -162,7 +160,8 @@ Result<void> RecordedArchive::resume() {
       }
     }
     return {};
-  }));
+  };
+  VARVE_TRY(guarded(recover));
   VARVE_ASSIGN(const auto last, marks({}, 1, true));
   if (const std::lock_guard lock(mutex_); !last.empty()) {
     clock_.saw_row(last.front().time_us, world_.steady_us());
@@ -170,9 +169,9 @@ Result<void> RecordedArchive::resume() {
   return {};
 }
 
-bool RecordedArchive::free_space() {
-  const std::lock_guard lock(mutex_);
-  return !options_.keep.empty() && remove_expired() != 0;
+std::uint64_t RecordedArchive::seal_bytes() const {
+  return options_.seal_bytes.value_or(
+      std::min(k_default_seal_bytes, options_.keep.bytes.value_or(UINT64_MAX) / 4));
 }
 
 Error RecordedArchive::explain(Error error) const {
@@ -184,8 +183,7 @@ Result<void> RecordedArchive::open_writer() {
   jss::WriterOptions settings;
   settings.threads = options_.threads;
   settings.block_bytes = std::uint64_t{4} << 20;
-  settings.rotation_bytes = options_.seal_bytes.value_or(
-      std::min(k_default_seal_bytes, options_.keep.bytes.value_or(UINT64_MAX) / 4));
+  settings.rotation_bytes = seal_bytes();
   VARVE_ASSIGN(writer_, retry_while_locked(
                             [&] { return jss::Writer::open(world_.files, path_, settings); }));
   sealed_by_writer_ = 0;
@@ -200,15 +198,18 @@ Result<std::string> RecordedArchive::last_segment() const {
   return std::move(segments.back().name);
 }
 
-template <class Step>
-Result<void> RecordedArchive::guarded(Step step) {
+Result<void> RecordedArchive::guarded(const std::function<Result<void>()>& step) {
   const base::Interruptible never(false);
   const std::lock_guard lock(mutex_);
   if (!failure_) {
-    if (Result<void> done = step(); !done) {
-      failure_ = std::move(done).error();
-      failed_ = true;
+    try {
+      if (Result<void> done = step(); !done) {
+        failure_ = std::move(done).error();
+      }
+    } catch (const std::bad_alloc&) {
+      failure_ = fail_errno(ENOMEM, "record", path_).error();
     }
+    failed_ = failure_.has_value();
   }
   return failure_ ? Result<void>(std::unexpected(*failure_)) : Result<void>();
 }
@@ -310,7 +311,7 @@ Result<void> RecordedArchive::do_due_work() {
     VARVE_TRY(seal());
   }
   if (!options_.keep.empty() && steady_us >= retention_due_us_) {
-    remove_expired();
+    remove_expired(options_.keep);
   }
   return {};
 }
@@ -352,66 +353,6 @@ Result<void> RecordedArchive::seal() {
   }
   active_since_us_.reset();
   retention_due_us_ = 0;
-  return {};
-}
-
-// Retention or a compaction that fails is no reason to stop recording.
-void RecordedArchive::report_problem(std::string& last, const char* work, const Error* error) {
-  const std::string problem = error == nullptr ? std::string() : error->text();
-  counters_.maintenance_failures += error == nullptr ? 0 : 1;
-  if (std::exchange(last, problem) != problem && error != nullptr) {
-    options_.notify(fmt::format("warning: {} failed: {}", work, problem));
-  }
-}
-
-std::uint64_t RecordedArchive::remove_expired() {
-  const std::int64_t steady_us = world_.steady_us();
-  retention_due_us_ = steady_us + std::min(k_retention_interval_us, seal_age_us_);
-  const std::int64_t local_us = world_.environment.now_us();
-  const std::int64_t now_us = clock_.now_us(local_us, steady_us);
-  const bool is_off = options_.keep.age && counters_.state == RecordState::live &&
-                      std::abs(local_us - now_us) > RetentionClock::k_tolerance_us;
-  if (!std::exchange(clock_is_off_, is_off) && is_off) {
-    options_.notify(fmt::format(
-        "warning: this machine's clock is {} h {} the source and the archive; --keep ignores it",
-        std::abs(local_us - now_us) / in_us(std::chrono::hours(1)),
-        local_us > now_us ? "ahead of" : "behind"));
-  }
-  const auto removed = apply_retention(*place_.directory, options_.keep, now_us);
-  counters_.segments_removed += removed.value_or(0);
-  report_problem(retention_problem_, "retention", removed ? nullptr : &removed.error());
-  return removed.value_or(0);
-}
-
-void RecordedArchive::compact_if_due() {
-  const std::int64_t steady_us = world_.steady_us();
-  if (!options_.compact_every || steady_us < compaction_due_us_ || !may_maintain() || failed_) {
-    return;
-  }
-  const Result<void> done = compact();
-  // After a failure the deletions of this period get further chances.
-  constexpr int k_retries_per_period = 8;
-  compaction_due_us_ =
-      steady_us + options_.compact_every->count() / (done ? 1 : k_retries_per_period);
-  counters_.compactions += done ? 1 : 0;
-  report_problem(compaction_problem_, "compaction", done ? nullptr : &done.error());
-}
-
-Result<void> RecordedArchive::compact() {
-  VARVE_TRY(guarded([this]() -> Result<void> {
-    if (!writer_) {
-      return {};
-    }
-    // The torn tails that recovery saved hold records too. Their events were fetched again.
-    VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
-    for (const jss::NumberedSegment& segment : segments) {
-      (void)remove_saved_tails(*place_.directory, segment.name);
-    }
-    return active_since_us_ ? seal() : Result<void>();
-  }));
-  VARVE_TRY(jss::compact(world_.files, path_,
-                         {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
-  VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
   return {};
 }
 

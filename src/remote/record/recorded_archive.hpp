@@ -66,8 +66,7 @@ class RecordedArchive {
  private:
   RecordedArchive(RecordWorld& world, std::string path, const RecordOptions& options,
                   RecordCounters& counters);
-  template <class Step>
-  Result<void> guarded(Step step);
+  Result<void> guarded(const std::function<Result<void>()>& step);
   Result<void> lock();
   Result<void> open_writer();
   Result<void> read_times();
@@ -76,7 +75,9 @@ class RecordedArchive {
   bool may_maintain() const;
   Result<void> sync();
   Result<void> seal();
-  std::uint64_t remove_expired();
+  std::uint64_t remove_expired(const Retention& keep);
+  void remove_all_saved_tails();
+  std::uint64_t seal_bytes() const;
   Result<void> compact();
   void report_problem(std::string& last, const char* work, const Error* error);
 
@@ -102,6 +103,7 @@ class RecordedArchive {
   RetentionClock clock_{0, 0};
   bool clock_is_off_ = false;
   std::int64_t retention_due_us_ = 0;
+  std::int64_t set_aside_due_us_ = 0;
   std::string retention_problem_;
   std::optional<std::unordered_set<std::uint64_t>> set_aside_keys_;  // read on first use
 };

@@ -144,6 +144,10 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
 Flow<> Recorder::take_first(const jss::Event& event) {
   const RowMark first = RowMark::of(event);
   const std::optional<std::uint64_t> seq = position_.seq();
+  if (attempt_.skips_gap && last_gap_ && last_gap_->last && filter_.empty() && seq &&
+      event.seq > *seq + 1) {
+    VARVE_TRY(record_gap({last_gap_->cause, event.seq, first.time_us}));  // it has grown meanwhile
+  }
   if (!connection_.cursor || (event.seq == 0 && seq) || attempt_.skips_gap) {
     return {};
   }
@@ -229,9 +233,10 @@ Flow<> Recorder::take_silence() {
     if (has_answered && (is_idle || is_long || overlap->began_late())) {
       return turn(Cause::no_overlap);
     }
-    // A filter may hide every event that would show the overlap.
-    if ((is_idle || is_long) && !filter_.empty() && !connection_.has_event) {
-      return turn(Cause::no_overlap);
+    // A filter may hide every event that would show the overlap. A stall looks the same.
+    if (is_long && !filter_.empty() && !connection_.has_event) {
+      const Flow<> ended = end_quiet_connection();
+      return ended.error().cause == Cause::renewal ? turn(Cause::no_overlap) : ended;
     }
   } else if (!connection_.checked) {
     if (!attempt_.skips_gap) {
@@ -239,6 +244,9 @@ Flow<> Recorder::take_silence() {
     }
     connection_.checked = true;
     return {};  // events may have arrived meanwhile
+  } else if ((is_idle || is_long) && position_.has_jumped() &&
+             counters_.recorded != attempt_.rows_before) {
+    return turn(Cause::renewal);  // to fetch the events that were overtaken
   } else if (is_long && !filter_.empty() && !std::exchange(connection_.vouched, true)) {
     // The replay has had its time, so nothing matched up to the moment of connecting.
     VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
@@ -263,7 +271,13 @@ Flow<> Recorder::end_quiet_connection() {
       counters_.stalled = 0;
       return turn(Cause::renewal);  // only the filter is quiet
     }
-    VARVE_TRY(position_.set_quiet_until(quiet_before_us_));
+    // The silence still counts if the server can replay an event from the time of connecting.
+    const std::int64_t since_us = connection_.opened_at_us - options_.rewind.count();
+    VARVE_ASSIGN(const auto replayed,
+                 host().subscriber.first_event(time_cursor(since_us), k_anchor_wait_us));
+    if (!replayed || replayed->time_us < since_us) {
+      VARVE_TRY(position_.set_quiet_until(quiet_before_us_));
+    }
   }
   counters_.stalled = 1;
   return turn(Cause::stalled,

@@ -35,7 +35,9 @@ class RetentionPass {
     if (!outcome.removal && outcome.removal.error().code != ErrorCode::locked) {
       return std::unexpected(outcome.removal.error());
     }
-    VARVE_TRY(jss::expire_set_aside(directory_, std::max(oldest_us_, removed_until_us_)));
+    if (removed_ != 0) {
+      VARVE_TRY(jss::expire_set_aside(directory_, removed_until_us_));
+    }
     if (fault_) {
       return std::unexpected(*fault_);
     }

@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import pathlib
+import random
 import signal
 import socket
 import subprocess
@@ -16,7 +17,7 @@ import time
 import unittest
 import unittest.mock
 
-from recording import V2_PATH, Mock, RecordTest, append, rows, segments, varve, wait_until
+from recording import V2_PATH, VARVE, Mock, RecordTest, varve, wait_until
 
 NOW_US = time.time_ns() // 1000
 POST = "app.bsky.feed.post"
@@ -339,7 +340,7 @@ class OneHost(Unattended):
         wait_until(lambda: ask("GET", "/healthz") == (503, b"not connected\n"), "the outage")
 
 
-class FullDisk(RecordTest):
+class FullDisk(Unattended):
     def test_frees_space_and_continues_ten_times(self):
         if "VARVE_SMALL_DISK" not in os.environ:
             script = pathlib.Path(__file__).parents[2] / "on-small-disk"
@@ -349,31 +350,38 @@ class FullDisk(RecordTest):
                 self.skipTest(run.stderr)
             self.assertEqual(run.returncode, 0, run.stderr)
             return
-        disk = pathlib.Path(os.environ["VARVE_SMALL_DISK"])
-        append(self.source, 1, 1)
-        url = self.serve(self.source).url
-        self.copy = disk / "copy"
-        last = 1
-        for _ in range(10):
-            # Two segments that a smaller --keep may remove, and no free byte.
-            for _ in range(2):
-                append(self.source, last + 1, last := last + 100)
-                self.record(url, "--from", 1, "--limit",
-                            100 if self.copy.exists() else 101)
-                varve("seal", self.copy)
-            with (disk / "filler").open("wb", buffering=0) as filler, self.assertRaises(OSError):
-                while True:
-                    filler.write(bytes(4096))
-            append(self.source, last + 1, last := last + 10)
-            self.assertIn("space", varve("record", url, self.copy, "--limit", 10, code=74).stderr)
-            oldest = segments(self.copy)[0]
-            recorder = self.start("record", url, self.copy, "--keep", "1K", "--seal-size", "1M")
-            recorder.wait_for_seq(self.copy, last)
-            self.assertEqual(recorder.stop(), 0)
-            self.assertFalse(oldest.exists())
-            kept = rows(self.copy)
-            self.assertEqual(kept, rows(self.source)[-len(kept):])
-            (disk / "filler").unlink()
+        self.copy = pathlib.Path(os.environ["VARVE_SMALL_DISK"]) / "copy"
+        host = self.host([])
+
+        def produce():
+            host.events += [commit(n, record={"noise": random.Random(n).randbytes(6000).hex()})
+                            for n in range(len(host.events), len(host.events) + 10)]
+
+        # Nothing has expired, so nothing is removed.
+        for _ in range(20):
+            produce()
+        varve("record", host.url, self.copy, "--from", 1, "--limit", 10, "--keep", "7d")
+        for _ in range(19):
+            varve("seal", self.copy)
+            full = subprocess.run([VARVE, "record", host.url, self.copy, "--limit", "10", "--keep",
+                                   "7d"], capture_output=True, text=True, check=False)
+            if full.returncode != 0:
+                break
+        self.assertEqual((full.returncode, self.keys()[0]), (74, 0), full.stderr)
+        self.assertIn("free at least", full.stderr)
+
+        # The limit is the disk's size, so only a full disk ever makes it remove a segment.
+        recorder = self.start("record", host.url, self.copy, "--keep", "1M", "--timeout", "5s")
+        while True:
+            recorder.wait_for_seq(self.copy, len(host.events))
+            if recorder.output().count("the disk was full") >= 10:
+                break
+            for _ in range(4):
+                produce()
+        self.assertEqual(recorder.stop(), 0)
+        kept = self.keys()
+        self.assertEqual(kept, list(range(len(host.events)))[-len(kept):])
+        varve("verify", self.copy)
 
 
 if __name__ == "__main__":

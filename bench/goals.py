@@ -28,8 +28,8 @@ COPY = "pread + CRC-32C + copy into place"
 RATIOS = [
     ("cluster: two Dask workers, compared with one", 1.6,
      ("cluster", "Dask", ""), "2 workers", "1 worker"),
-    ("jss: `record`, compared with `append` of the same events", 0.5,
-     ("record", "a million events", ""), "record", "append, rows"),
+    ("jss: `record` with failover, compared with `append` of the same events", 0.7,
+     ("record", "a million events", ""), "record, failover configured", "append, rows"),
     ("jss: scan of all columns, 1 thread, beside libzstd", 0.92,
      JSS, "scan, all columns", "libzstd"),
     ("jss: a DID in few blocks of 1 GB, beside the full scan", 100,

@@ -94,7 +94,7 @@ TEST_F(StoreV2, ContinuesInTheOldEpochAfterAFailedAutomaticCompaction) {
     ASSERT_TRUE(store->insert(numbered(number), work(number)));
   }
   EXPECT_EQ(store->compaction_error().value().system_errno, ENOSPC);
-  EXPECT_EQ(files.faults_met(), 1U);  // it is not tried again with every call
+  EXPECT_EQ(files.faults_met(), 2U);  // one attempt and its clean-up, not one per call
   EXPECT_FALSE(store->poisoned());
   EXPECT_EQ(epochs(), 1U);
   files.set_fault(std::nullopt);

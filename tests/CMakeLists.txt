@@ -164,6 +164,9 @@ if(TARGET varve_tool)
     set_tests_properties(engines.${name} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()
+  add_test(NAME remote.bucket_access
+           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/bucket_access.py"
+                   $<TARGET_FILE:varve_tool>)
   add_test(NAME remote.buckets
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/buckets.py"
                    $<TARGET_FILE:varve_tool>)
@@ -224,6 +227,11 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
   add_test(NAME python.package
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_varve.py"
                    $<TARGET_FILE:varve_tool> "${VARVE_WHEEL_DIR}" "${VARVE_SHARED_DIR}")
+  add_test(NAME python.tables
+           COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_tables.py"
+                   $<TARGET_FILE:varve_tool>)
+  set_tests_properties(python.tables PROPERTIES
+    ENVIRONMENT "PYTHONPATH=${package};VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   foreach(name process scans jobs)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")

@@ -7,6 +7,7 @@
 //    types of SqlValue.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 #include <mutex>
 #include <optional>
@@ -103,19 +104,27 @@ class DuckdbStatement {
     if (!done && done.error().reason == "duckdb") {
       const bool lacks_memory = done.error().message.contains("Out of Memory");
       return fail(lacks_memory ? ErrorCode::limit : ErrorCode::invalid_argument, "sql",
-                  without_view(done.error().message));
+                  explained(done.error().message));
     }
     VARVE_TRY(done);
     return observer_.verdict();
   }
 
  private:
-  // On a line of its own, so that DuckDB quotes only the user's text in its errors.
-  static constexpr std::string_view k_view = "CREATE TEMP VIEW varve_result AS\n";
+  static constexpr std::string_view k_view = "CREATE TEMP VIEW varve_result AS ";
 
-  static std::string without_view(std::string message) {
-    // DuckDB's line numbers count the view's line, and it quotes the line after this mark.
-    return message.substr(0, message.find("\n\nLINE "));
+  // DuckDB's message on one line, without its quotation of the view's statement.
+  std::string explained(std::string message) const {
+    message.resize(std::min(message.size(), message.find("
+
+LINE ")));
+    if (message.contains("Catalog Error: Table with name")) {
+      return message.substr(0, message.find_first_of("!
+")) + "; the tables are " + table_names_;
+    }
+    std::ranges::replace(message, '
+', ' ');
+    return message;
   }
 
   Result<void> add_table(const std::string& name, const StoreSource& source, TableKind kind) {
@@ -156,6 +165,7 @@ class DuckdbStatement {
       }
     }
     VARVE_ASSIGN(const auto tables, named_tables(source));
+    table_names_ = table_names(source, tables);
     for (const NamedTable& table : tables) {
       if (may_name(statement, table.name)) {
         VARVE_TRY(add_table(table.name, table.source, table.kind));
@@ -222,6 +232,7 @@ class DuckdbStatement {
   static constexpr std::size_t k_max_held_findings = 100'000;
 
   FindingSink& findings_;
+  std::string table_names_;
   std::mutex mutex_;
   FindingList held_{k_max_held_findings};  // guarded by mutex_
   SqlObserver observer_;                   // guarded by mutex_ while database_ exists

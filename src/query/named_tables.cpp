@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "query/named_tables.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <cctype>
 #include <utility>
@@ -44,6 +47,19 @@ Result<NamedTable> find_table(const StoreSource& source, const std::string& name
   }
   return fail(ErrorCode::invalid_argument, model::k_table_option,
               "unknown table '" + name + "'; use one of " + names);
+}
+
+std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
+  std::vector<std::string_view> names;
+  std::ranges::transform(k_table_kinds, std::back_inserter(names),
+                         [](TableKind kind) { return to_text(kind); });
+  for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
+    if (!view.sql.empty()) {
+      names.push_back(view.name);
+    }
+  }
+  std::ranges::transform(named, std::back_inserter(names), &NamedTable::name);
+  return fmt::format("{}", fmt::join(names, ", "));
 }
 
 bool may_name(std::string_view statement, std::string_view name) {

@@ -22,6 +22,9 @@ Result<std::vector<NamedTable>> named_tables(const StoreSource& source);
 // The table of that name, of TableKind or not. Errors: invalid_argument, with a list of the tables.
 Result<NamedTable> find_table(const StoreSource& source, const std::string& name);
 
+// What a statement can name, views included, for messages.
+std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named);
+
 // False if the statement cannot refer to the table, which then need not be opened. `name` is in
 // lower case.
 bool may_name(std::string_view statement, std::string_view name);

@@ -2,7 +2,6 @@
 #include "query/sql_connection.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -43,19 +42,6 @@ int authorize(void*, int action, const char* first, const char* second, const ch
     default:
       return SQLITE_OK;
   }
-}
-
-std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
-  std::vector<std::string_view> names;
-  std::ranges::transform(k_table_kinds, std::back_inserter(names),
-                         [](TableKind kind) { return to_text(kind); });
-  for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
-    if (!view.sql.empty()) {
-      names.push_back(view.name);
-    }
-  }
-  std::ranges::transform(named, std::back_inserter(names), &NamedTable::name);
-  return fmt::format("{}", fmt::join(names, ", "));
 }
 
 }  // namespace

@@ -233,9 +233,9 @@ class Scan:
         """Writes the rows as `varve export` does: to a file, a Parquet dataset or ClickHouse.
 
         The other keywords are that command's options: force, resume, allow_gap, spreadsheet,
-        row_group, batch, url, table, create and ca_file. Returns a dict with `to`, `rows`,
-        `verdict` and `gaps`. Rows that were removed since the last run raise varve.Error, unless
-        `allow_gap` is true."""
+        row_group, batch, apply_deletes, null_partitions, url, table, create and ca_file. Returns a
+        dict with `to`, `rows`, `deleted_rows`, `verdict` and `gaps`. Rows that were removed since
+        the last run raise varve.Error, unless `allow_gap` is true."""
         if self._arguments.empty_filters:
             raise ValueError("an export cannot have a filter without values")
         native = _varve.ExportOptions()

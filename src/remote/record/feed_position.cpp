@@ -54,6 +54,7 @@ void FeedPosition::reset_start() {
 void FeedPosition::begin_attempt(const std::string& host) {
   assert(queue_.empty());
   overlap_.reset();
+  trusts_replay_ = std::exchange(trusts_next_replay_, false);
   if (!has_rows() && host != host_) {
     reset_start();  // the progress through filtered events was in another host's seqs
   }
@@ -127,6 +128,7 @@ std::int64_t FeedPosition::complete_us() const {
 Result<void> FeedPosition::begin_overlap(RewindPlan plan) {
   assert(queue_.empty());
   overlap_seq_.reset();
+  replayed_us_ = INT64_MIN;
   overlap_ = std::make_unique<Overlap>(archive_, options_, plan, complete_us());
   return overlap_->load();
 }
@@ -212,16 +214,21 @@ void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
   enqueue(event);
 }
 
-// A legacy server lets live events overtake its replay. A jump in time is therefore believed only
-// when a later connection repeats the event after it.
+// A legacy server lets live events overtake its replay, and often drops the connection then. An
+// event is suspect if it comes before the replay has reached the contiguous time, or long after it.
+// The second kind is believed when a later connection repeats it.
 void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
   const std::int64_t max_step_us = options_.rewind.count() / 2;
   const std::int64_t from_us = contiguous_us_.value_or(time_us);
-  if (is_new && time_us > from_us + max_step_us) {
-    has_jumped_ = true;
-    note_.jumped_at_us = note_.jumped_at_us.value_or(from_us);
+  const bool is_early = time_us > from_us && replayed_us_ < from_us && !trusts_replay_;
+  if (is_early || (is_new && time_us > from_us + max_step_us)) {
+    if (is_new) {
+      has_jumped_ = true;
+      note_.jumped_at_us = note_.jumped_at_us.value_or(from_us);
+    }
     return;
   }
+  replayed_us_ = std::max(replayed_us_, time_us);
   // A step back is followed only where it undoes a jump, so one false time moves nothing.
   if (time_us >= from_us || (time_us < from_us - max_step_us && time_us >= previous_us_)) {
     previous_us_ = std::min(from_us, time_us);

@@ -52,6 +52,9 @@ class FeedPosition {
   std::int64_t complete_us() const;
   // Whether a stream without seqs has jumped ahead, and no replay has covered the jump yet.
   bool has_jumped() const { return has_jumped_; }
+  // After a connection that lasted, the next one need not meet the contiguous time exactly. Another
+  // host, or another filter, may have no event with that time.
+  void trust_next_replay() { trusts_next_replay_ = true; }
   Result<void> begin_overlap(RewindPlan plan);
   const Overlap* overlap() const { return overlap_.get(); }
 
@@ -93,7 +96,10 @@ class FeedPosition {
   // Of a stream without seqs: the time up to which it was contiguous, and the one before that.
   std::optional<std::int64_t> contiguous_us_;
   std::int64_t previous_us_ = 0;
+  std::int64_t replayed_us_ = INT64_MIN;  // how far this connection has come without a jump
   bool has_jumped_ = false;
+  bool trusts_replay_ = false;
+  bool trusts_next_replay_ = false;
 
   std::vector<jss::Event> queue_;
   std::optional<jss::Event> newest_;  // since the last commit; it becomes the anchor

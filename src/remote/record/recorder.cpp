@@ -140,9 +140,14 @@ Flow<> Recorder::rewind() {
   if (quiet && quiet_us - last_us > k_rewind_growth * margin_us) {
     attempt_.plans.push_back({quiet_us - k_rewind_growth * margin_us, false});
   } else if (can_prove) {
+    // Rows without exact seqs may have holes near their end, which another host's times misplace.
+    const jss::RecordNote& note = position_.note();
+    const int first_plan = !note.exact_from_seq && note.source != host().name ? 1 : 0;
     std::int64_t length_us = margin_us;
     for (int plan = 0; plan < k_max_rewinds; ++plan, length_us *= k_rewind_growth) {
-      attempt_.plans.push_back({last_us - length_us, true});
+      if (plan >= first_plan) {
+        attempt_.plans.push_back({last_us - length_us, true});
+      }
     }
   }
   if (quiet || !can_prove) {

@@ -61,6 +61,9 @@ Flow<> Recorder::backfill() {
   if (position_.anchor() && position_.overlap() == nullptr && !attempt_.verified) {
     VARVE_ASSIGN(identity, identify(&*source, std::nullopt));
   }
+  if (identity == Identity::unknown) {
+    VARVE_ASSIGN(source, list_source());  // the compared rows may have expired meanwhile
+  }
   VARVE_TRY(find_start(*source));
   VARVE_TRY(accept(identity));
   while (const auto run = position_.seq() ? source->run_after(*position_.seq()) : std::nullopt) {

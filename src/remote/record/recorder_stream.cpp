@@ -246,6 +246,7 @@ Flow<> Recorder::take_silence() {
     return {};  // events may have arrived meanwhile
   } else if ((is_idle || is_long) && position_.has_jumped() &&
              counters_.recorded != attempt_.rows_before) {
+    position_.trust_next_replay();
     return turn(Cause::renewal);  // to fetch the events that were overtaken
   } else if (is_long && !filter_.empty() && !std::exchange(connection_.vouched, true)) {
     // The replay has had its time, so nothing matched up to the moment of connecting.
@@ -304,6 +305,7 @@ Flow<> Recorder::check_lag(std::int64_t event_us) {
     return {};
   }
   if (position_.has_jumped()) {
+    position_.trust_next_replay();
     return turn(Cause::renewal);  // to fetch the events that were overtaken
   }
   tolerated_lag_us_ = std::clamp<std::int64_t>(lag_us, 0, tolerated_lag_us_);

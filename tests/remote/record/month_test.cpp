@@ -176,7 +176,7 @@ class Month final : private MonthMachine, public RecordWorld {
       if (month_setting("VARVE_RECORD_LOG", 0) != 0) {
         fmt::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
       }
-      for (const char* part : {"has sent no event", "segment expires", "answered 302"}) {
+      for (const char* part : {"has sent no event", "segment expires", "server answered"}) {
         seen[part] += message.contains(part) ? 1 : 0;
       }
       if (message.contains("continuing without them")) {
@@ -397,7 +397,7 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
   }
   for (const char* what : {"kills", "switches", "backfilled rows", "removed segments", "jumps",
                            "rejected events", "crashes", "gaps", "deletions checked",
-                           "segment expires", "has sent no event", "answered 302"}) {
+                           "segment expires", "has sent no event", "server answered"}) {
     EXPECT_GT(seen[what], 0U) << what;
     fmt::print("{}: {}\n", what, seen[what]);
   }

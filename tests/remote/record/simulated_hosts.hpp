@@ -190,8 +190,8 @@ class SimulatedStream final : public MessageStream {
         jumps_(jumps) {}
 
   Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) override {
-    constexpr std::size_t k_messages_per_read = 16;
     using Trouble = SimulatedHost::Trouble;
+    const std::size_t most = host_.trouble == Trouble::jumps ? 3 : 16;
     const auto send = [&](const std::string& text) {
       out.entries.push_back({out.bytes.size(), text.size()});
       out.bytes += text;
@@ -203,8 +203,7 @@ class SimulatedStream final : public MessageStream {
       send(R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#info",)"
            R"("name":"OutdatedCursor"}})");
     }
-    while (host_.trouble != Trouble::stall && at_ < host_.log.size() &&
-           out.entries.size() < k_messages_per_read) {
+    while (host_.trouble != Trouble::stall && at_ < host_.log.size() && out.entries.size() < most) {
       send(host_.line(at_++));
     }
     if (host_.trouble == Trouble::jumps && at_ + 1 < host_.log.size()) {

@@ -222,6 +222,21 @@ class OneHost(Unattended):
         self.record(url, "--limit", 190)
         self.assertEqual(sorted(self.keys()), list(range(300)))
 
+    def test_small_jumps_of_a_flapping_legacy_stream_do_not_add_up(self):
+        log = [{"did": "did:plc:ada", "time_us": NOW_US - (3000 - n) * 10**6, "kind": "commit",
+                "commit": commit(n)} for n in range(300)]
+
+        def script(peer, number):
+            due = [event for event in log if event["time_us"] >= peer.cursor]
+            live = [log[99 + 20 * number]] if number < 6 else []
+            peer.accept(map(json.dumps, due[: 100 if number == 0 else 5] + live if live else due))
+            if not live:
+                peer.stay()
+
+        url = self.listen(Mock(script, paths=["/subscribe"])).url
+        self.record(url, "--from", log[0]["time_us"], "--limit", 300)
+        self.assertEqual(sorted(self.keys()), list(range(300)))
+
     def test_a_quiet_filter_outlives_its_cursor_across_a_restart(self):
         host = self.host([commit(0)], start_us=NOW_US - 3 * 86400 * 10**6)
         options = ("--did", "did:plc:ada", "--timeout", "1s")

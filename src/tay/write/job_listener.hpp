@@ -60,6 +60,7 @@ class JobListener {
   };
 
   Result<void> serve(const std::stop_token& stop);
+  void shut_down(Result<void> served);
   void wait_and_read(std::optional<std::uint64_t> idle_ms);
   void accept_all();
   void answer(Connection& connection);

@@ -71,6 +71,10 @@ void JobStore::Impl::tend() {
 
 void JobStore::Impl::run_timer() {
   std::unique_lock lock(mutex);
+  // A compaction that is due at opening waits, so that a short use of the store stays short.
+  if (!closing && !scheduler.idle_ms()) {
+    timer_changed.wait_for(lock, std::chrono::seconds(1));
+  }
   while (!closing && guard.usable() && !engine.writer().poison()) {
     const std::uint64_t idle_ms =
         std::min(scheduler.idle_ms().value_or(k_no_limit), k_upkeep_interval_ms);
@@ -88,17 +92,8 @@ void JobStore::Impl::run_timer() {
 
 Result<void> JobStore::Impl::start_timer() {
   if (!timer.joinable() && engine.writer().options().environment == &io::system_environment()) {
-    VARVE_ASSIGN(timer, base::start_thread([this] {
-                   // A retention that is due at opening waits, so that a short use stays short.
-                   base::best_effort([this] {
-                     std::unique_lock lock(mutex);
-                     if (!closing && !scheduler.idle_ms()) {
-                       timer_changed.wait_for(lock, std::chrono::seconds(1));
-                     }
-                     lock.unlock();
-                     run_timer();
-                   });
-                 }));
+    const auto work = [this] { base::best_effort([this] { run_timer(); }); };
+    VARVE_ASSIGN(timer, base::start_thread(work));
   }
   timer_changed.notify_all();
   return {};

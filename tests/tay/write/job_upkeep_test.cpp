@@ -2,6 +2,9 @@
 // A JobStore's results, schedules, retention and budgets.
 #include <gmock/gmock.h>
 
+#include <set>
+#include <thread>
+
 #include "base/interrupt.hpp"
 #include "tests/small_disk.hpp"
 #include "tests/tay/crash_checks.hpp"
@@ -213,6 +216,20 @@ TEST(UpkeepOnDisk, ACompactionThatIsInterruptedAtAnyPointLeavesTheStoreUsable) {
   }
   EXPECT_GE(interruptions, 8);
   EXPECT_TRUE(store->insert(numbered(9), work(9)));
+}
+
+TEST(UpkeepOnDisk, AnIdleStoreRemovesItsExpiredJobs) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string path = scratch / "jobs";
+  io::FixedEnvironment in_2024;
+  JobStoreOptions options = queue_options(in_2024);
+  options.retention = std::chrono::hours(1);
+  add_every_state(*JobStore::create(io::posix_file_system(), path, options).value());
+  const auto store = JobStore::open(io::posix_file_system(), path).value();
+  for (int polls = 0; polls < 6000 && store->find(numbered(1)).value(); ++polls) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_EQ(store->jobs().value().size(), 5U);
 }
 
 TEST_F(Upkeep, ATimeoutIgnoresTheTimeOfDay) {

@@ -115,15 +115,11 @@ class DuckdbStatement {
 
   // DuckDB's message on one line, without its quotation of the view's statement.
   std::string explained(std::string message) const {
-    message.resize(std::min(message.size(), message.find("
-
-LINE ")));
+    message.resize(std::min(message.size(), message.find("\n\nLINE ")));
     if (message.contains("Catalog Error: Table with name")) {
-      return message.substr(0, message.find_first_of("!
-")) + "; the tables are " + table_names_;
+      return message.substr(0, message.find_first_of("!\n")) + "; the tables are " + table_names_;
     }
-    std::ranges::replace(message, '
-', ' ');
+    std::ranges::replace(message, '\n', ' ');
     return message;
   }
 

@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A scan as a Polars lazy frame."""
+"""A scan as a Polars lazy frame.
+
+Pushdown only narrows what is read. Polars applies the whole predicate to the rows afterwards, so a
+condition that is not recognized here costs time and never changes the result.
+"""
 
 from __future__ import annotations
 
+import datetime
 import io
 import json
 from collections.abc import Iterator
@@ -11,10 +16,13 @@ from typing import Any
 import polars
 from polars.io.plugins import register_io_source
 
-from ._pushdown import Condition, with_conditions
+from . import _varve
+from ._arguments import microseconds
 from ._scan import Scan
 
 _MIRRORED = {"Eq": "Eq", "Gt": "Lt", "GtEq": "LtEq", "Lt": "Gt", "LtEq": "GtEq"}
+# A column, an operator of _MIRRORED or "In", and a value.
+_Condition = tuple[str, str, Any]
 
 
 def _constant(node: Any) -> list[Any]:
@@ -26,12 +34,12 @@ def _constant(node: Any) -> list[Any]:
     return list(values[0] if len(values) == 1 and isinstance(values[0], list) else values)
 
 
-def _compared(left: Any, operator: str, right: Any) -> Iterator[Condition]:
+def _compared(left: Any, operator: str, right: Any) -> Iterator[_Condition]:
     if "Column" in left and len(values := _constant(right)) == 1:
         yield left["Column"], operator, values[0]
 
 
-def _conditions(node: Any) -> Iterator[Condition]:
+def _conditions(node: Any) -> Iterator[_Condition]:
     """Conditions that hold for every row that a serialized predicate accepts."""
     if "BinaryExpr" in node:
         left, operator, right = (node["BinaryExpr"][key] for key in ("left", "op", "right"))
@@ -50,13 +58,45 @@ def _conditions(node: Any) -> Iterator[Condition]:
             yield inputs[0]["Column"], "In", _constant(inputs[1])
 
 
+def _with_filter(scan: Scan, name: str, values: list[Any]) -> Scan:
+    filters = scan._request.filters
+    if name in filters or not values or not all(isinstance(value, str) for value in values):
+        return scan
+    try:
+        list(scan._with(face="log", limit=0, columns=[], filters={name: values}))
+    except _varve.Error:
+        return scan  # the format rejects a value, such as a malformed DID
+    return scan._with(filters=filters | {name: values})
+
+
+def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
+    """`target` is "seq", "time" or the name of a filter. All bounds are taken as inclusive."""
+    lower, upper = operator in ("Eq", "Gt", "GtEq"), operator in ("Eq", "Lt", "LtEq")
+    if target == "seq":
+        if type(value) is int and 0 <= value < 2**64:
+            return scan._within(seq=(value if lower else None, value if upper else None))
+    elif target == "time":
+        if isinstance(value, datetime.datetime) and value.tzinfo is not None:
+            time = microseconds(value) or 0
+            return scan._within(time=(time if lower else None, time + 1 if upper else None))
+    elif operator in ("Eq", "In"):
+        return _with_filter(scan, target, value if operator == "In" else [value])
+    return scan
+
+
 def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:
     """A scan that returns at least the rows of `scan` that `predicate` accepts."""
+    if scan._request.limit is not None:
+        return scan  # the limit counts the rows before the predicate
     try:
         conditions = list(_conditions(json.loads(predicate.meta.serialize(format="json"))))
     except (KeyError, IndexError, TypeError, polars.exceptions.PolarsError):
         return scan  # Polars does not promise a stable form of serialized expressions
-    return with_conditions(scan, conditions)
+    targets = scan._source.native.pushdown(scan._arguments)
+    for column, operator, value in conditions:
+        if column in targets:
+            scan = _with_condition(scan, targets[column], operator, value)
+    return scan
 
 
 def lazy_frame(scan: Scan) -> polars.LazyFrame:

@@ -1,19 +1,22 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A data source for PySpark 4.
 
-    varve.spark.load(spark, "archive", table="posts").filter("did = 'did:plc:abc'")
+    varve.spark.load(spark, "archive", table="posts", did="did:plc:abc")
 
 The options are the keywords of `Store.scan` as text, with commas between several values and
 `seq` as FIRST..LAST; `table` and `lexicon`, as in `Store.table`; and `partitions`, the count of
 `Scan.partitions`. `strict` is true by default.
 
 `spark.dataSource.register(VarveDataSource)` offers the same as the format "varve", but a data
-source alone can neither shuffle nor turn on Spark's filter pushdown.
+source alone cannot shuffle.
+
+The readers do not implement `pushFilters`. Spark 4.3 keeps the pushed filters of one query with the
+DataFrame, and a later query without filters then silently lacks rows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pyarrow
@@ -23,21 +26,12 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
 from . import Scan, Store, _fold
-from ._pushdown import Condition, with_conditions
 
 _SIGNED = {
     pyarrow.uint8(): pyarrow.int16(),
     pyarrow.uint16(): pyarrow.int32(),
     pyarrow.uint32(): pyarrow.int64(),
     pyarrow.uint64(): pyarrow.int64(),
-}
-_OPERATORS = {
-    "EqualTo": "Eq",
-    "GreaterThan": "Gt",
-    "GreaterThanOrEqual": "GtEq",
-    "LessThan": "Lt",
-    "LessThanOrEqual": "LtEq",
-    "In": "In",
 }
 
 
@@ -122,29 +116,6 @@ class VarveDataSource(DataSource):  # type: ignore[misc]
         return _Reader(_scan(self.options)._select(schema.names), _count(self.options))
 
 
-class _FilteredReader(_Reader):
-    def pushFilters(self, filters: list[Any]) -> Iterable[Any]:  # noqa: N802
-        conditions: list[Condition] = []
-        for one in filters:
-            operator = _OPERATORS.get(type(one).__name__)
-            if operator and len(one.attribute) == 1:
-                value = list(one.value) if operator == "In" else one.value
-                conditions.append((one.attribute[0], operator, value))
-        self.scan = with_conditions(self.scan, conditions)
-        return filters  # Spark checks all of them again
-
-
-class _FilteredSource(VarveDataSource):
-    """Spark refuses a reader that takes filters unless its pushdown is turned on."""
-
-    @classmethod
-    def name(cls) -> str:
-        return "varve_filtered"
-
-    def reader(self, schema: StructType) -> _Reader:
-        return _FilteredReader(_scan(self.options)._select(schema.names), _count(self.options))
-
-
 class _ChangesReader(DataSourceReader):  # type: ignore[misc]
     def __init__(self, fold: _fold.Fold, count: int | None) -> None:
         self.fold, self.count = fold, count
@@ -185,18 +156,15 @@ def _finish_fold(changes: DataFrame, fold: _fold.Fold) -> DataFrame:
 
 
 def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
-    """A store as a DataFrame. Conditions on a log skip segments and blocks, for which this turns
-    on `spark.sql.python.filterPushdown.enabled`. The state of a jss archive is folded by a
-    shuffle, so that the executors together read the log once."""
+    """A store as a DataFrame. Filters and `columns` among the options limit what is read. The
+    state of a jss archive is folded by a shuffle, so the executors together read the log once."""
     texts = {
         name: ",".join(value) if isinstance(value, (list, tuple, set)) else str(value)
         for name, value in {**options, "path": path}.items()
         if value is not None
     }
     fold = _fold.Fold.of(_scan(texts))
-    source = _FilteredSource if fold is None else _ChangesSource
-    if fold is None:
-        spark.conf.set("spark.sql.python.filterPushdown.enabled", "true")
+    source = VarveDataSource if fold is None else _ChangesSource
     spark.dataSource.register(source)
     frame = spark.read.format(source.name()).options(**texts).load()
     return frame if fold is None else _finish_fold(frame, fold)

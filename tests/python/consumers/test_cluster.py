@@ -168,11 +168,10 @@ class Spark(ArchiveTest):
         rows = likes.mapInArrow(lambda batches: map(die_once, batches), likes.schema).collect()
         self.assertEqual(sorted(map(tuple, rows)), LIKES)
 
-    def test_conditions_skip_blocks_and_stay_with_their_query(self):
-        log = varve.spark.load(self.spark, self.damaged(), columns="seq")
-        self.assertEqual(log.filter("seq <= 100").count(), 100)
-        self.assertEqual(log.filter("seq > 2900").count(), 100)
-        self.assertRaisesRegex(Exception, "seg_0000000001.jss", log.count)
+    def test_options_skip_blocks_and_a_condition_stays_with_its_query(self):
+        log = varve.spark.load(self.spark, self.damaged(), columns=["seq"], seq="..100")
+        self.assertEqual(log.columns, ["seq"])
+        self.assertEqual((log.filter("seq > 90").count(), log.count()), (10, 100))
 
     def test_a_killed_worker_changes_no_result(self):
         log = self.load(ARCHIVE, columns="seq", seq="101..", kind="commit,sync,account,identity")

@@ -67,7 +67,9 @@ class Dataset(ArchiveTest):
         ]
         names = ["seq", "day", "collection", "record"]
         files = f"read_parquet('{self.lake}/**/*.parquet')"
-        self.assertEqual(duckdb.sql(f"SELECT typeof(record) FROM {files}").fetchone(), ("JSON",))
+        self.assertEqual(
+            duckdb.sql(f"SELECT typeof(record) FROM {files} LIMIT 1").fetchall(), [("JSON",)]
+        )
         self.assertEqual(polars.scan_parquet(self.lake).collect_schema()["record"], polars.String)
         table = pyarrow.parquet.read_table(self.lake).select(names)
         for rows in (

@@ -20,6 +20,8 @@ from . import _varve
 from ._arguments import microseconds
 from ._scan import Scan
 
+# Polars stops asking for frames once a `head` after a filter is full, so the first ones are small.
+_PREVIEW_PARTS = 16
 _MIRRORED = {"Eq": "Eq", "Gt": "Lt", "GtEq": "LtEq", "Lt": "Gt", "LtEq": "GtEq"}
 # A column, an operator of _MIRRORED or "In", and a value.
 _Condition = tuple[str, str, Any]
@@ -116,7 +118,10 @@ def lazy_frame(scan: Scan) -> polars.LazyFrame:
             read = read._with(limit=rows if limit is None else min(rows, limit))
         if predicate is not None:
             read = narrowed(read, predicate)
-        for part in read.partitions() if read._request.face == "log" else [read]:
+        parts = read.partitions() if read._request.face == "log" else [read]
+        if predicate is not None and read._request.face == "log":
+            parts[:1] = parts[0].partitions(_PREVIEW_PARTS)
+        for part in parts:
             frame = polars.DataFrame(part)
             frame = frame if predicate is None else frame.filter(predicate)
             yield frame.select(wanted) if wanted else frame

@@ -21,6 +21,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {"master.key", model::EntryKind::metadata},
     {"key.check", model::EntryKind::metadata},
     {".hms.lock", model::EntryKind::lock},
+    {".CURRENT.*.tmp", model::EntryKind::temporary},
+    {"KEEP", model::EntryKind::saved},
     {".compact-*", model::EntryKind::temporary},
     {".varve-stale-*", model::EntryKind::temporary},
     {".varve-reserve", model::EntryKind::saved},

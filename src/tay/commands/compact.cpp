@@ -27,6 +27,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
                judge_other_epochs(*epochs, {next, candidate.jobs, candidate.facts.totals.records},
                                   options.budgets));
   others.obsolete.insert(others.obsolete.begin(), epoch_name(next.epoch_id));
+  others.obsolete.insert(others.obsolete.end(), others.indexed.begin(), others.indexed.end());
   Compaction done;
   std::string new_epoch(k_epochs_name);
   if (request.dry_run) {

@@ -38,6 +38,25 @@ Result<bool> base_is_covered(const io::Directory& directory, const std::vector<S
   return refusals.empty();
 }
 
+std::optional<Manifest> manifest_of(const io::Directory& epoch) {
+  Snapshot read;
+  Manifest manifest;
+  if (!read_marker(epoch, k_manifest_name, {}, k_max_manifest_bytes, read) ||
+      decode_manifest(read.markers.front().bytes, manifest)) {
+    return std::nullopt;
+  }
+  return manifest;
+}
+
+// The engine removes the manifest of an older epoch that it keeps for an index.
+bool may_be_later(const io::Directory& epochs, const std::string& name, const Manifest& current) {
+  const auto epoch = epochs.open_directory(name);
+  const auto manifest = epoch ? manifest_of(**epoch) : std::nullopt;
+  return manifest && manifest->epoch_id != current.source_epoch_id &&
+         (manifest->source_epoch_id == current.epoch_id ||
+          manifest->captured_at > current.captured_at);
+}
+
 Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& name, const Id& id,
                                const CurrentEpoch& current, const Budgets& budgets) {
   VARVE_ASSIGN(const auto epoch, epochs.open_directory(name));
@@ -57,17 +76,14 @@ Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& n
   if (id == current.manifest.source_epoch_id) {
     return last <= current.manifest.source_frontier;
   }
-  Snapshot read;
-  Manifest manifest;
-  if (!walked.refusals.empty() ||
-      !read_marker(*epoch, k_manifest_name, {}, k_max_manifest_bytes, read) ||
-      decode_manifest(read.markers.front().bytes, manifest) ||
-      manifest.source_epoch_id != current.manifest.epoch_id ||
-      manifest.source_frontier > current.records || last >= manifest.tail_first_sequence) {
+  const auto manifest = manifest_of(*epoch);
+  if (!walked.refusals.empty() || !manifest ||
+      manifest->source_epoch_id != current.manifest.epoch_id ||
+      manifest->source_frontier > current.records || last >= manifest->tail_first_sequence) {
     return false;
   }
   // A restored epoch that was written to since can be as long again, with other jobs.
-  return base_is_covered(*directory, segments, manifest, current.jobs, budgets);
+  return base_is_covered(*directory, segments, *manifest, current.jobs, budgets);
 }
 
 }  // namespace
@@ -82,11 +98,20 @@ Result<OtherEpochs> judge_other_epochs(const io::Directory& epochs, const Curren
     if (is_candidate(entry)) {
       out.obsolete.push_back(entry.name);
     } else if (id && *id != current.manifest.epoch_id) {
+      if (!current.manifest.recovery_index.empty() &&
+          !may_be_later(epochs, entry.name, current.manifest)) {
+        out.indexed.push_back(entry.name);
+        continue;
+      }
       const auto obsolete = is_obsolete_epoch(epochs, entry.name, *id, current, budgets);
       // What has vanished was being removed.
       const bool goes = obsolete ? *obsolete : obsolete.error().system_errno == ENOENT;
       (goes ? out.obsolete : out.kept).push_back(entry.name);
     }
+  }
+  if (!out.kept.empty()) {  // their indexes may point into the same epochs
+    out.kept.insert(out.kept.end(), out.indexed.begin(), out.indexed.end());
+    out.indexed.clear();
   }
   return out;
 }

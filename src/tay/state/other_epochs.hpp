@@ -7,6 +7,9 @@
 //   the source of the current one         it has no record past the frontier that was compacted
 //   compacted from the current one        its tail is empty and the current one has all its jobs
 //   any other                             it has no records
+//
+// An epoch with an index (release 2.0) may point into any older epoch. Those are then part of it,
+// and go only with it.
 #pragma once
 
 #include <string>
@@ -26,6 +29,7 @@ struct CurrentEpoch {
 // Names in epochs/, in order.
 struct OtherEpochs {
   std::vector<std::string> obsolete;  // including abandoned candidates
+  std::vector<std::string> indexed;   // needed for as long as the current epoch is
   std::vector<std::string> kept;      // including those that cannot be read
 };
 

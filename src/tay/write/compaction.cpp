@@ -68,7 +68,12 @@ Result<NewEpoch> LogWriter::compact(const JobTable& jobs, const EpochState& stat
   std::optional<base::Interruptible> never;
   model::SafeChange change;
   change.check = [&]() -> Result<std::vector<model::Removal>> {
-    return std::vector<model::Removal>{{epoch_name(manifest_->epoch_id)}};
+    std::vector<model::Removal> old;
+    for (const std::string& name : others.indexed) {
+      old.push_back({name});
+    }
+    old.push_back({epoch_name(manifest_->epoch_id)});
+    return old;
   };
   change.build = [&]() -> Result<void> {  // write_epoch() verifies what it writes
     VARVE_ASSIGN(made, write_epoch(*epochs, std::move(next), jobs, state, options_,

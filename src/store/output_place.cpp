@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/store_guard.hpp"
 #include "model/descriptor.hpp"
 #include "store/open.hpp"
 
@@ -46,6 +47,16 @@ Result<void> keep_output_outside(std::span<const Format* const> formats, io::Fil
   if (whole && ((own && own->same_object(*whole)) || any_above(files, output, is_store))) {
     return fail(ErrorCode::invalid_argument, "output",
                 "the output would be inside the store; choose a path outside it", output);
+  }
+  for (const Format* format : formats) {
+    if (own && own->type == io::FileType::regular &&
+        (format->detect(files, output) == Confidence::by_content ||
+         !model::refuse_part_of_store(*format, files, output))) {
+      auto refusal = fail_errno(EEXIST, "create", output);
+      refusal.error().message = "this file exists and holds records of a store (" +
+                                std::string(format->name()) + "); choose another path";
+      return refusal;
+    }
   }
   return keep_out_of_stores(formats, files, output);
 }

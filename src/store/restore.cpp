@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/restore.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <optional>
 #include <set>
@@ -14,8 +15,10 @@
 #include "engine/tree_copy.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
+#include "model/descriptor.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::store {
 
@@ -33,6 +36,7 @@ class Restorer {
     // A dry run has no copy to read back, so it hashes the backup.
     VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run));
     VARVE_TRY(survey());
+    VARVE_TRY(check_records());
     model::Replacement replacement{
         .target = request_.target,
         .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
@@ -89,11 +93,30 @@ class Restorer {
     return refusal;
   }
 
+  // A badly damaged store is not detected: a file may be anything, and a directory may have only
+  // its metadata left.
+  bool may_be_the_store(const io::FileIdentity& old) const {
+    if (const auto found = locate(formats_, files_, request_.target)) {
+      return found->format == format_ && found->path == request_.target;
+    }
+    return old.type == io::FileType::regular ||
+           std::ranges::any_of(format_->descriptor().entries, [&](const model::EntryRule& rule) {
+             return rule.kind == model::EntryKind::metadata &&
+                    files_.identity_of(io::join(request_.target, rule.pattern));
+           });
+  }
+
   Result<void> check_target() {
     const std::string& target = request_.target;
     VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
-    VARVE_TRY(keep_output_outside(formats_, files_, directory_, target));
+    VARVE_TRY(keep_output_outside({}, files_, directory_, target));
+    VARVE_TRY(keep_out_of_stores(formats_, files_, target));
+    const auto source = files_.identity_of(source_);
+    if (source && source->type != io::FileType::directory && target.ends_with('/')) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "the store is one file, but this names a directory; add a file name", target);
+    }
     if (!request_.write.dry_run) {
       model::StagingDirectory::clear_abandoned(files_, target);
     }
@@ -108,9 +131,9 @@ class Restorer {
         return {};
       }
     }
-    if (format_->detect(files_, target) == Confidence::none) {
-      return target_in_the_way("this exists and is not a " + catalogue_.format +
-                               " store; move it away, or choose another path");
+    if ((source && source->type != old->type) || !may_be_the_store(*old)) {
+      return target_in_the_way("this exists and is not a store like the one in the backup (" +
+                               catalogue_.format + "); move it away, or choose another path");
     }
     if (!request_.replace) {
       return target_in_the_way(
@@ -163,6 +186,42 @@ class Restorer {
     return {};
   }
 
+  bool is_listed(const std::string& path) const { return listed_.contains(path); }
+
+  // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
+  // and the store may have been damaged before.
+  Result<void> check_records() {
+    for (const model::ListedFile& file : catalogue_.files) {
+      listed_.insert(file.path);
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      const std::string& path = item.entry.path;
+      if (item.entry.is_file() && !is_listed(path) &&
+          model::kind_of(format_->descriptor().entries, path) == model::EntryKind::log) {
+        return fail(ErrorCode::damaged, "catalogue-mismatch",
+                    "backup.json does not list this part of the log, so nothing was restored; "
+                    "`varve backup` copies a backup that was written to again",
+                    io::join(source_, path));
+      }
+    }
+    if (!guard_) {
+      return {};
+    }
+    FindingList ignored(0);
+    const auto salvage = format_->salvage(files_, source_, {}, ignored);
+    // Another dialect looks damaged too, and then so does the store that is replaced.
+    if (salvage && salvage->verdict == Verdict::damaged && salvage->lost.bytes != 0) {
+      const auto old = format_->salvage(files_, request_.target, {}, ignored);
+      if (old && old->verdict != Verdict::damaged) {
+        return fail(ErrorCode::damaged, "replace",
+                    "this backup is damaged and the store is not, so nothing was replaced; restore "
+                    "it to a new path, where `varve verify` lists the faults",
+                    directory_);
+      }
+    }
+    return {};
+  }
+
   Result<void> copy_to(const std::string& staged) {
     const io::SplitPath to = io::split_path(staged);
     VARVE_ASSIGN(const auto home, files_.open_directory(to.parent));
@@ -185,18 +244,13 @@ class Restorer {
   }
 
   WriteReport report(const std::string& kept) const {
-    std::set<std::string_view> listed;
-    for (const model::ListedFile& file : catalogue_.files) {
-      listed.insert(file.path);
-    }
     WriteReport out;
     out.dry_run = request_.write.dry_run;
     for (const model::TreeSurvey::Item& item : survey_.items) {
       if (item.entry.is_file()) {
-        out.actions.push_back(
-            {root_ ? item.entry.path : request_.target,
-             listed.contains(item.entry.path) ? "copy" : "copy (not in catalogue)", 0,
-             item.entry.identity.size_bytes});
+        out.actions.push_back({root_ ? item.entry.path : request_.target,
+                               is_listed(item.entry.path) ? "copy" : "copy (not in catalogue)", 0,
+                               item.entry.identity.size_bytes});
       }
     }
     out.detail.set("target", request_.target);
@@ -218,6 +272,7 @@ class Restorer {
   std::optional<model::StoreGuard> guard_;  // of a store that is replaced
   std::unique_ptr<io::Directory> root_;     // of `source_`; null if that is a file
   model::TreeSurvey survey_;
+  std::set<std::string> listed_;  // the paths in the catalogue
   std::uint64_t bytes_ = 0;
 };
 

@@ -56,7 +56,7 @@ TEST_F(Repair, RestoreNeverMixesTwoStores) {
     add_record(format, "s", 6);
     const std::string later = must("mkdir other empty; touch other/file; varve state s");
     refuses("varve restore copy -o s", 73, "--replace");
-    refuses("varve restore copy -o other --replace", 73, "is not a " + format + " store");
+    refuses("varve restore copy -o other --replace", 73, "is not a store like");
     refuses("varve restore copy -o copy/inner", 64, "inside");
     refuses("varve restore s -o new", 66, "backup.json");
     refuses("varve restore copy -o s --replace --dry-run | grep original >&2", 0,
@@ -73,6 +73,26 @@ TEST_F(Repair, RestoreNeverMixesTwoStores) {
     add_record(format, "copy/s", 6);
     EXPECT_EQ(shell("varve restore copy -o new").exit_code, 2);
   }
+}
+
+TEST_F(Repair, RestoreReplacesAWreckButNoHealthyStoreByADamagedOne) {
+  make("kladde", "k");
+  make("jss", "j");
+  must("varve backup k -o bk; : >k; varve restore bk -o k --replace; varve verify k");
+  refuses("varve restore bk -o name/", 64, "add a file name");
+  must("cp -a j bad; varve seal j; varve backup j -o longer");
+  add_record("jss", "longer/j", 6);
+  refuses("varve restore longer -o new", 2, "does not list");
+  corrupt("bad/seg_0000000000.jss", 290);
+  must("varve backup bad -o bj");
+  refuses("varve restore bj -o j --replace", 2, "the store is not");
+}
+
+TEST_F(Repair, AForcedExportOverwritesNoStore) {
+  make("kladde", "k");
+  make("jss", "j");
+  refuses("varve export j --to csv -o k --force", 73, "records of a store");
+  refuses("varve export k --to csv -o j/seg_0000000000.jss --force", 73, "records of a store");
 }
 
 TEST_F(Repair, AFullDiskIsReportedWithTheBytesToFree) {
@@ -139,8 +159,8 @@ TEST_F(Repair, CompactionKeepsWhatARestoreByCopyingLeftBehind) {
       must("cp -a older/. s/");
       add_record(format, "s", 2);  // the restored log is as long as the compacted one was
       for (const char* options : {" --dry-run", "", ""}) {
-        EXPECT_THAT(must("varve verify s | grep warning"), HasSubstr(later));
-        EXPECT_THAT(must(std::string("varve compact s") + options),
+        EXPECT_THAT(must("varve verify s --json | grep -o '\"warning\"[^}]*'"), HasSubstr(later));
+        EXPECT_THAT(must(std::string("varve compact s --json") + options),
                     HasSubstr(later + " is not removed"));
       }
       EXPECT_EQ(must("cat $(find s/" + later + " -type f | sort) | cksum"), content);

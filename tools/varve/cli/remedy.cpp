@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "io/disk_reserve.hpp"
+#include "remote/remote_http.hpp"
 #include "store/open.hpp"
 #include "verbs/inspect/verify_text.hpp"
 
@@ -64,6 +65,11 @@ std::string error_with_remedy(const Session& session, const Error& error,
   if (store.empty() || (error.path.empty() && error.code == ErrorCode::invalid_argument &&
                         error.message.starts_with("--"))) {
     return error.text();
+  }
+  if (serve::is_remote(store)) {  // its query may be a secret, and no local command repairs it
+    Error remote = error;
+    remote.path = error.path.empty() ? serve::shown_address(store) : error.path;
+    return remote.text();
   }
   Error named = error;
   named.path = error.path.empty() ? store : error.path;

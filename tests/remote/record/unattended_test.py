@@ -89,7 +89,9 @@ class Unattended(RecordTest):
         return self.listen(Host(*arguments, **how))
 
     def log(self):
-        return [json.loads(line) for line in varve("cat", self.copy).stdout.splitlines()]
+        run = subprocess.run([VARVE, "cat", self.copy], capture_output=True, text=True, check=False)
+        self.assertIn(run.returncode, (0, 1), run.stderr)  # a write may be incomplete
+        return [json.loads(line) for line in run.stdout.splitlines()]
 
     def keys(self):
         return [int(row["rkey"][1:]) for row in self.log() if row["kind"] == "create"]

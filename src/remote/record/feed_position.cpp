@@ -216,12 +216,12 @@ void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
 
 // A legacy server lets live events overtake its replay, and often drops the connection then. An
 // event is suspect if it comes before the replay has reached the contiguous time, or long after it.
-// The second kind is believed when a later connection repeats it.
+// The second kind is believed when it is repeated after a connection that lasted.
 void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
   const std::int64_t max_step_us = options_.rewind.count() / 2;
   const std::int64_t from_us = contiguous_us_.value_or(time_us);
   const bool is_early = time_us > from_us && replayed_us_ < from_us && !trusts_replay_;
-  if (is_early || (is_new && time_us > from_us + max_step_us)) {
+  if (is_early || ((is_new || !trusts_replay_) && time_us > from_us + max_step_us)) {
     if (is_new) {
       has_jumped_ = true;
       note_.jumped_at_us = note_.jumped_at_us.value_or(from_us);

@@ -52,8 +52,8 @@ class FeedPosition {
   std::int64_t complete_us() const;
   // Whether a stream without seqs has jumped ahead, and no replay has covered the jump yet.
   bool has_jumped() const { return has_jumped_; }
-  // After a connection that lasted, the next one need not meet the contiguous time exactly. Another
-  // host, or another filter, may have no event with that time.
+  // After a connection that lasted, the next one is believed: a jump that it repeats was a quiet
+  // time, and another host or filter may have no event at the contiguous time.
   void trust_next_replay() { trusts_next_replay_ = true; }
   Result<void> begin_overlap(RewindPlan plan);
   const Overlap* overlap() const { return overlap_.get(); }

@@ -60,28 +60,28 @@ Result<void> JobListener::open(const io::FileIdentity& store) {
 Result<void> JobListener::start() {
   // Made in advance, because a thread that has run out of memory could not.
   Error no_memory = fail_errno(ENOMEM, "serve", path_).error();
-  VARVE_ASSIGN(
-      thread_,
-      base::start_thread([this, error = std::move(no_memory)](const std::stop_token& stop) mutable {
-        Result<void> served = std::unexpected(std::move(error));
-        base::best_effort([&] { served = serve(stop); });
-        socket_.reset();
-        if (served) {
-          base::best_effort([this] {
-            return transact_([this] {
-              for (Connection& connection : connections_) {
-                protocol_->disconnect(connection.peer, false);
-              }
-            });
-          });
-        }
-        connections_.clear();
-        if (!served) {
-          const std::lock_guard lock(mutex_);
-          failure_ = std::move(served).error();
-        }
-      }));
+  auto work = [this, error = std::move(no_memory)](const std::stop_token& stop) mutable {
+    Result<void> served = std::unexpected(std::move(error));
+    base::best_effort([&] { served = serve(stop); });
+    shut_down(std::move(served));
+  };
+  VARVE_ASSIGN(thread_, base::start_thread(std::move(work)));
   return {};
+}
+
+void JobListener::shut_down(Result<void> served) {
+  socket_.reset();
+  const auto give_jobs_back = [this] {
+    for (Connection& connection : connections_) {
+      protocol_->disconnect(connection.peer, false);
+    }
+  };
+  base::best_effort([&] { return transact_(give_jobs_back); });
+  connections_.clear();
+  if (!served) {
+    const std::lock_guard lock(mutex_);
+    failure_ = std::move(served).error();
+  }
 }
 
 void JobListener::wake() const { ::eventfd_write(wake_.get(), 1); }

@@ -88,7 +88,9 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark, const 
   const bool is_new = match == RecentRows::Match::unknown;
   if (is_new) {
     rows_.add(event, mark);
-    late_events_ = mark.time_us > last_us_ + options_.rewind.count() ? late_events_ + 1 : 0;
+    // An event that overtook others is recorded, but still lies ahead of this replay.
+    const std::int64_t end_us = std::max(last_us_, rows_.latest_us()) + options_.rewind.count();
+    late_events_ = mark.time_us > end_us ? late_events_ + 1 : 0;
   } else {
     // A repeat with a time in the future must not prolong the merge until then.
     const std::int64_t latest_us = std::max(last_us_, archive_.latest_plausible_us());

@@ -54,8 +54,11 @@ Result<void> RecentRows::load_next() {
   Predicate from;
   from.seq_first = next_seq_;
   std::uint64_t rows = 0;
+  const std::int64_t plausible_us = archive_.latest_plausible_us();
   VARVE_TRY(archive_.scan(from, options_.window_rows, false, [&](const jss::Event& event) {
-    insert(event, RowMark::of(event), false);
+    const RowMark mark = RowMark::of(event);
+    insert(event, mark, false);
+    latest_us_ = std::max(latest_us_, mark.time_us <= plausible_us ? mark.time_us : 0);
     next_seq_ = event.seq + 1;
     ++rows;
   }));

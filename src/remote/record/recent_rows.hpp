@@ -35,6 +35,8 @@ class RecentRows {
   Result<bool> move_to(const jss::Event& event, const RowMark& mark);
   // Whether the window includes the archive's last row.
   bool reaches_end() const { return !next_seq_; }
+  // The latest plausible time of the rows that were loaded. It need not be the last row's.
+  std::int64_t latest_us() const { return latest_us_; }
 
   // `merging`: the replay has not yet passed the archive's last row.
   Result<Match> judge(const jss::Event& event, const RowMark& mark, bool merging);
@@ -68,6 +70,7 @@ class RecentRows {
   RecordedArchive& archive_;
   const RecordOptions& options_;
   std::deque<Generation> generations_;
+  std::int64_t latest_us_ = 0;
   std::optional<std::uint64_t> next_seq_;    // the first row after the window
   bool reaches_start_ = true;                // no row precedes the window
   std::optional<std::int64_t> first_match_;  // the time of the earliest row that was repeated

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_extent.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "jss/read/segment_gap.hpp"
@@ -62,6 +63,21 @@ Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest&
     }
   }
   return verdict;
+}
+
+Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSegment> segments,
+                                const Predicate& predicate) {
+  VARVE_ASSIGN(const auto now, archive.list());
+  for (const RemoteSegment& segment : segments) {
+    const model::Gap rows{.first = segment.bounds.min_seq, .last = segment.bounds.max_seq};
+    if (rows.may_hold(predicate) &&
+        !std::ranges::binary_search(now, segment.index, {}, &RemoteSegment::index)) {
+      return fail(ErrorCode::locked, "changed-while-reading",
+                  "the server removed " + segment.name + " during the read; run the command again",
+                  archive.url());
+    }
+  }
+  return {};
 }
 
 }  // namespace varve::serve

@@ -17,4 +17,9 @@ model::LogExtent listed_extent(std::span<const RemoteSegment> segments);
 Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
                      BatchSink& sink, FindingSink& findings);
 
+// A server's plan silently omits a segment that was removed after the listing. ErrorCode::locked if
+// one that may hold rows of the predicate is gone now.
+Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSegment> segments,
+                                const Predicate& predicate);
+
 }  // namespace varve::serve

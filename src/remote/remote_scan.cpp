@@ -457,6 +457,9 @@ Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRe
   RemoteEntries& by_plan = request.reverse ? static_cast<RemoteEntries&>(reversed) : planned;
   VARVE_ASSIGN(const ScanSummary summary,
                scan_entries(source, plan ? by_plan : listed, request, sink, findings));
+  if (plan && request.limit != 0 && sink.resumable_sink() != nullptr) {
+    VARVE_TRY(check_still_listed(*source.archive, source.segments, request.predicate));
+  }
   return ScanSummary{summary.rows, worse(summary.verdict, holes)};
 }
 

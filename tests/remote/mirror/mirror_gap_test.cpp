@@ -2,6 +2,8 @@
 // A mirror whose server has lost rows.
 #include <gmock/gmock.h>
 
+#include "remote/remote_view.hpp"
+#include "store/continued_scan.hpp"
 #include "tests/remote/mirror/mirror_support.hpp"
 
 namespace varve::serve::test {
@@ -46,6 +48,17 @@ TEST_F(MirrorGap, AHoleOnTheServerIsDamage) {
   EXPECT_EQ(exit_code(*stopped.error), 2);
   EXPECT_TRUE(fs::exists(copy_ / names()[0]));
   EXPECT_EQ(varve::test::run_tool({"cat", server_.url()}).exit_code, 2);
+}
+
+TEST_F(MirrorGap, AReaderOfTheServerNoticesASegmentThatExpiresAfterTheListing) {
+  struct Rows final : BatchSink {
+    Result<bool> consume(Batch) override { return true; }
+  } rows;
+  const auto view = open_remote(server_.url(), {}, quick_options()).value();
+  fs::remove(archive_ / names()[0]);
+  store::ContinuedScan scan(remote_format(), {.last = 1}, {});
+  FindingList findings;
+  EXPECT_EQ(exit_code(scan.run(*view, {}, rows, findings).error()), 75);
 }
 
 TEST_F(MirrorGap, PrunesNothingAfterTheServerWentBack) {

@@ -10,6 +10,7 @@
 #include "cli/json_input.hpp"
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
+#include "output/parquet/dataset_directory.hpp"
 #include "output/report_json.hpp"
 #include "remote/remote_http.hpp"
 #include "terminal/numbers.hpp"
@@ -141,7 +142,21 @@ int write_receipt(Session& session, const VerifyReport& report) {
   return k_done;
 }
 
+// Varve cannot verify Parquet files, but it knows what a dataset lacks.
+Result<void> refuse_dataset(Session& session, const std::string& path) {
+  const auto dataset = output::read_dataset_summary(session.context().files, path);
+  if (!dataset) {
+    return {};
+  }
+  for (const model::Gap& gap : dataset->gaps) {
+    session.message(path + ": warning: recorded-gap: " + gap.text());
+  }
+  return fail(ErrorCode::not_a_store, "not_a_store",
+              "this is a Parquet dataset, not a store; `varve info` describes it", path);
+}
+
 Result<int> verify_store(Session& session, const std::string& path) {
+  VARVE_TRY(refuse_dataset(session, path));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   std::optional<VerifyReceipt> since;

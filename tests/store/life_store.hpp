@@ -270,7 +270,7 @@ class LifeStore {
     const std::vector<LifeRecord*> records = present();
     const std::size_t count = 1 + below(records.size() - 1);
     const auto journal = arena::Journal::open(files, path, {}).value();
-    arena::Position position = journal->end_position();
+    arena::Position position = journal->end().position;
     position.offset = number_after(records[count]->line, "\"global\":");
     EXPECT_TRUE(journal->drop_before(position));
     for (std::size_t at = 0; at < count; ++at) {

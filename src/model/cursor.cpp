@@ -22,6 +22,9 @@ namespace {
 
 using Answer = Continuity::Kind;
 
+// A larger distance is a jump of the numbers at an earlier rewrite, not a count of records.
+constexpr std::uint64_t k_max_epoch_records = std::uint64_t{1} << 35;
+
 class ExtentSink final : public ResumableSink {
  public:
   Result<bool> consume(Batch) override { return false; }
@@ -74,7 +77,8 @@ Continuity answer(Answer kind, const LogExtent& extent, Gap gap) {
 
 Continuity after_rewrite(const Cursor& cursor, std::uint64_t from, const LogExtent& extent) {
   const auto& before = extent.predecessor;
-  if (!before || before->epoch != cursor.epoch.value_or(extent.epoch) || before->end < from) {
+  if (!before || before->epoch != cursor.epoch.value_or(extent.epoch) || before->end < from ||
+      before->end - from > k_max_epoch_records) {
     return answer(Answer::missing, extent,
                   {.first = from,
                    .cause = "the log was compacted, salvaged or restored, and has new numbers"});
@@ -139,7 +143,7 @@ std::string Continuity::text() const {
     case Kind::restarted:
       return "the log was compacted after its last record was read, and its numbers restart";
     case Kind::went_back:
-      return "the log went back, as after a restore: " + gap.cause;
+      return "the log went back, or was replaced: " + gap.cause;
     case Kind::another_store:
       return "this is not the store that was read before: " + gap.cause;
     case Kind::missing:
@@ -211,7 +215,7 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
               *cursor.segment + (cursor.segment_complete ? 1 : 0) < *extent.first_segment;
   }
   if (removed) {
-    Gap gap{.cause = "they were removed from the start of the log before they were read"};
+    Gap gap{.cause = "removed from the start of the log before being read"};
     if (cursor.last || !extent.first_segment) {
       gap.first = from;
     }

@@ -58,6 +58,8 @@ class FollowResume : public testing::TestWithParam<std::string> {
   void follow(SteppedOutput& output) {
     store::FollowRequest request;
     request.path = path_;
+    // Closing a kladde file trims the journal that would show that nothing was missed.
+    request.allow_gap = GetParam() == "kladde";
     FindingList findings;
     EXPECT_EQ(store::follow(format_, files_, request, output, findings).value(), Verdict::clean);
     EXPECT_EQ(findings.errors() + findings.warnings(), 0U);

@@ -74,6 +74,14 @@ TEST_F(LostRows, SoIsAnUnsealedOrTornSegmentInTheMiddle) {
   expect_hole("records 2 to 3 are missing");
 }
 
+TEST_F(LostRows, AFollowerStopsAtASealedSegmentThatWasCutShort) {
+  fs::resize_file(segment(1), 300);
+  const RunResult result = run_tool({"follow", "--idle-exit", "1", path_});
+  EXPECT_EQ(result.exit_code, 2);
+  EXPECT_EQ(lines_of(result.out).size(), 3U);
+  EXPECT_THAT(result.err, HasSubstr("records 4 to 6 are missing"));
+}
+
 TEST_F(LostRows, ASalvagedArchiveListsWhatItLacks) {
   fs::remove(segment(2));
   const std::string salvaged = scratch_ / "salvaged";

@@ -166,10 +166,17 @@ class LifeStore {
       rewritten(epoch_ == before + 1);
     }
   }
+  // A kladde writer trims the pages of the folded journal when it closes, or else reuses them.
+  void forget_old_journal() {
+    if (kind == "kladde") {
+      log.predecessor.reset();
+    }
+  }
   void close() {
     if (appender_) {
       EXPECT_TRUE(std::exchange(appender_, nullptr)->close());
       observe_flush();
+      forget_old_journal();
     }
   }
 
@@ -201,9 +208,7 @@ class LifeStore {
     const std::vector<std::string> lines = new_lines();
     EXPECT_TRUE(write(*appender_, lines));
     EXPECT_GE(observe(), lines.size());
-    if (kind == "kladde") {
-      log.predecessor.reset();  // the new journal may reuse the pages of the old one
-    }
+    forget_old_journal();
   }
   // A writer dies after its records were acknowledged.
   void kill() {
@@ -221,9 +226,7 @@ class LifeStore {
     EXPECT_TRUE(::waitpid(child, &status, 0) == child && WIFSIGNALED(status));
     observe_flush();
     observe();
-    if (kind == "kladde") {
-      log.predecessor.reset();
-    }
+    forget_old_journal();
   }
 
   void seal() {

@@ -28,8 +28,13 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
   const std::string& like = segments.front().name;
   VARVE_TRY(copy_gaps(*log.directory(), out, like));
   VARVE_ASSIGN(const model::LogExtent extent, log_extent(log));
+  // Salvage may have found rows in a segment that readers cannot open.
   for (const model::Gap& hole : extent.holes) {
-    if (!hole.recorded) {
+    const bool salvaged = std::ranges::any_of(ranges, [&](const SalvageRange& range) {
+      return range.fate == Fate::kept && range.first_seq && range.last_seq &&
+             hole.overlaps(*range.first_seq, *range.last_seq);
+    });
+    if (!hole.recorded && !salvaged) {
       VARVE_TRY(record_gap(out, hole, like));
     }
   }

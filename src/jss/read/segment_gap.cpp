@@ -168,6 +168,15 @@ Result<model::LogExtent> log_extent(Archive& archive) {
     VARVE_ASSIGN(auto hole, hole_before(archive, at));
     if (hole) {
       extent.holes.push_back(std::move(hole->gap));
+    } else if (const Member& before = archive.members()[at - 1];
+               before.head.state == SegmentState::refused) {
+      // A scan reports the fault itself, but a reader that resumes must also stop here.
+      VARVE_ASSIGN(const auto rows, find_row_gap(at, listed.size(), [&](std::size_t member) {
+                     return archive.open_segment(member, {});
+                   }));
+      if (rows) {
+        extent.holes.push_back(rows->gap(before.label + " is cut short or unreadable"));
+      }
     }
   }
   // Only a gap without a source is sure to be in the archive's own numbers.

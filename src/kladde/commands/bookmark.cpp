@@ -45,9 +45,10 @@ void JournalFollower::report_extent(const World& world, const LoadRequest& reque
     older.page_count = world.page_count;
     older.slot = 1 - world.slot;
     older.header = other.header;
-    // The writer may have reused its pages. The walk then ends early, or in a broken transaction.
+    // The writer may have reused or trimmed its pages. The walk then finds nothing, or ends in a
+    // broken transaction.
     const auto journal = read_journal(file_, older, request, Policy::strict({}), {});
-    if (journal && !journal->went_on) {
+    if (journal && journal->records != 0 && !journal->went_on && journal->tail_is_zero) {
       extent.predecessor = {other.header.epoch, journal->records};
     }
   }

@@ -134,15 +134,10 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
       }
       ASSERT_TRUE(appender->close());
     }
-    if (row_.format == "kladde" && row_.name == "compact") {
-      for (const std::string& line : {R"({"op":"write","id":9,"offset":0,"bytes":{"$bytes":")" +
-                                          std::string(40000, 'B') + "\"}}",
-                                      R"({"op":"write","id":8,"offset":0,"bytes":{"$bytes":")" +
-                                          std::string(8000, 'C') + "\"}}",
-                                      std::string(R"({"op":"free","id":9})")}) {
-        const auto appender = format.open_appender(files, "/d/store", {}).value();
-        ASSERT_TRUE(appender->append_line(line) && appender->end_of_input() && appender->close());
-      }
+    if (row_.format == "kladde" && row_.name == "compact") {  // closing would compact the file
+      const auto appender = append_probes(format, files, "/d/store", 3, 6);
+      const base::Bytes unclosed = files.get("/d/store").value();
+      ASSERT_TRUE(appender->close() && files.put("/d/store", unclosed));
     }
     if (row_.name == "salvage") {
       corrupt_first_record(files, "/d/store");
@@ -201,6 +196,9 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
   static std::multiset<std::string> names_in(io::SimulatedFileSystem& files) {
     std::multiset<std::string> names;
     for (std::string path : files.paths("/d")) {
+      if (path.contains(".jss.lost+found")) {
+        continue;  // recovery saves the half footer that it cuts off
+      }
       std::erase_if(path, [](char c) { return std::isxdigit(c) != 0; });
       names.insert(std::move(path));
     }

@@ -96,7 +96,8 @@ TEST(ArenaForeignFiles, ElsewhereTheyStayAndOldDirectoriesAreNamed) {
   const auto done = must_open(files, "/store", k_compacted)->compact();
   ASSERT_TRUE(done) << done.error().text();
   EXPECT_EQ(done->warning,
-            "vectors_data.bin/gen-1-2 is not removed because it contains documents.ckpt; "
+            "vectors_data.bin/gen-1-2 is not removed because it may have records that the live "
+            "generation lacks; "
             ".compact-x is not removed because it contains notes");
   for (const std::string& path : kept) {
     EXPECT_EQ(text_of_file(files, path), "only copy");

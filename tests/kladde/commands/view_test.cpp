@@ -175,7 +175,7 @@ TEST(KladdeVerify, ABlankSlotIsOnlyANoteInAConsolidatedFile) {
   for (const PageNumber pages : {2U, 3U}) {
     base::Bytes bytes(pages * k_page_bytes);
     encode_slot(std::span(bytes).first<k_page_bytes>(), {.epoch = 4, .journal_pointer = pages},
-                hex("0000"));
+                hex("00"));
     const auto files = memory(bytes);
     FindingList findings;
     must(must(format().open(*files, k_path, {}))->verify({}, findings));

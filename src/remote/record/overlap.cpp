@@ -86,17 +86,18 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark, const Take& t
 Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark, const Take& take) {
   VARVE_ASSIGN(const RecentRows::Match match, rows_.judge(event, mark, phase_ != Phase::past));
   const bool is_new = match == RecentRows::Match::unknown;
+  // The new events must last for a rewind, because a host that reads its relay again mixes them
+  // with repeats. A time in the future must not prolong the merge until then.
+  if ((!is_new || after_repeat_) && mark.time_us <= archive_.latest_plausible_us()) {
+    last_us_ = std::max(last_us_, mark.time_us);
+  }
+  after_repeat_ = !is_new;
   if (is_new) {
     rows_.add(event, mark);
-    // An event that overtook others is recorded, but still lies ahead of this replay.
-    const std::int64_t end_us = std::max(last_us_, rows_.latest_us()) + options_.rewind.count();
-    late_events_ = mark.time_us > end_us ? late_events_ + 1 : 0;
-  } else {
-    // A repeat with a time in the future must not prolong the merge until then.
-    const std::int64_t latest_us = std::max(last_us_, archive_.latest_plausible_us());
-    last_us_ = mark.time_us > latest_us ? last_us_ : std::max(last_us_, mark.time_us);
-    late_events_ = 0;
   }
+  // An event that overtook others is recorded, but still lies ahead of this replay.
+  const std::int64_t end_us = std::max(last_us_, rows_.latest_us()) + options_.rewind.count();
+  late_events_ = is_new && mark.time_us > end_us ? late_events_ + 1 : 0;
   if (late_events_ >= k_time_witnesses && rows_.reaches_end()) {
     phase_ = Phase::past;
   }

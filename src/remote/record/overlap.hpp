@@ -59,6 +59,7 @@ class Overlap {
   Phase phase_;
   jss::BlockBuilder held_;
   std::optional<RowMark> first_unknown_;
+  bool after_repeat_ = true;
   unsigned searches_ = 0;
   unsigned since_cursor_ = 0;  // consecutive events at or after the cursor
   unsigned late_events_ = 0;   // consecutive new events long after the last repeat

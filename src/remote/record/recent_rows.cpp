@@ -46,6 +46,12 @@ void RecentRows::insert(const jss::Event& event, const RowMark& mark, bool is_ne
   if (commit || jss::ends_account(event.kind, event.payload)) {
     newest.changes[commit ? path_hash(event) : account_hash(event)] = {
         mark.time_us, mark.content, revision_of(event), event.kind, is_new};
+  } else if (is_kind(event.kind, jss::Kind::account)) {
+    // A deleted account has returned, so its next records are new.
+    Change* const end = change_of(account_hash(event));
+    if (end != nullptr && is_kind(end->kind, jss::Kind::account)) {
+      end->repeated = true;
+    }
   }
 }
 
@@ -143,7 +149,9 @@ bool RecentRows::is_superseded(const jss::Event& event, const RowMark& mark, boo
   if (end == nullptr) {
     return false;
   }
-  return is_kind(end->kind, jss::Kind::sync) ? rev < end->rev && !end->repeated : may_follow(*end);
+  return !end->repeated && (is_kind(end->kind, jss::Kind::sync)
+                                ? rev < end->rev
+                                : (merging && !end->is_new) || mark.time_us < end->time_us);
 }
 
 // An event that was appended while the window ended early may have been compacted away because of

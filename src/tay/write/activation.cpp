@@ -78,7 +78,7 @@ Result<void> sync_foundations(const Ownership& owner, const PhysicalFacts& facts
 std::expected<LogWriter, Refusal> activate(Candidate& candidate, const LogWriterOptions& options) {
   io::Environment& environment =
       options.environment != nullptr ? *options.environment : io::system_environment();
-  const auto waited_us = environment.monotonic_ns() / 1000 - candidate.recovered_at_us;
+  const auto waited_us = candidate.recovered_in->monotonic_ns() / 1000 - candidate.recovered_at_us;
   if (waited_us > 0 &&
       static_cast<std::uint64_t>(waited_us) / 1000 > options.budgets.activation_window_ms) {
     return std::unexpected(limit("activation_window_expired",

@@ -286,6 +286,7 @@ std::expected<Candidate, Refusal> recover(Ownership owner, const RecoveryOptions
                                 same.error().reason, same.error().message);
     return std::unexpected(std::move(lost));
   }
+  out.recovered_in = &environment;
   out.recovered_at_us = environment.monotonic_ns() / 1000;
   return out;
 }

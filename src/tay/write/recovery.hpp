@@ -42,8 +42,9 @@ struct Candidate {
   Ownership owner;
   PhysicalFacts facts;
   JobTable jobs;
-  std::int64_t recovered_at_us = 0;
-  EpochState epoch = EpochState();  // Store v2
+  std::int64_t recovered_at_us = 0;  // by the monotonic clock of `recovered_in`
+  EpochState epoch = EpochState();   // Store v2
+  io::Environment* recovered_in = &io::system_environment();
 };
 
 // A clock that refuses once a number of milliseconds has passed.

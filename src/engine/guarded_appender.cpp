@@ -61,7 +61,10 @@ class GuardedAppender final : public Appender {
   }
   Result<void> close_inner() {
     skipped_at_close_ = inner_->skipped_lines();
-    return inner_->close();
+    auto closed = inner_->close();
+    // The first write may have added to it, by removing caches.
+    opening_.assign(inner_->opening().begin(), inner_->opening().end());
+    return closed;
   }
   template <class Step>
   auto while_open(Step step) -> decltype(step()) {

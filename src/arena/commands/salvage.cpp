@@ -84,8 +84,7 @@ class NewStore {
                                                   base::ByteSpan checkpoint) {
     VARVE_ASSIGN(auto root, files.make_directories(path));
     std::unique_ptr<io::Directory> arena = std::move(root);
-    // Also without store.json: once that is restored, the engine looks for the log only here.
-    if (map.schema || !map.store_is_arena) {
+    if (salvage_nests_log(map)) {
       VARVE_TRY(arena->make_directory(k_arena_directory, 0700));
       VARVE_TRY(arena->sync());
       VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));

@@ -123,7 +123,7 @@ Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
     return {};
   }
   VARVE_ASSIGN(auto arena, files.open_directory(path));
-  if (map.schema) {
+  if (salvage_nests_log(map)) {
     VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
   }
   VARVE_ASSIGN(const auto entries, arena->list());

@@ -10,6 +10,10 @@
 
 namespace varve::arena {
 
+// Whether the new log lies in vectors_data.bin/. It does even without store.json, because the
+// engine looks nowhere else once that file is restored.
+inline bool salvage_nests_log(const StoreMap& map) { return map.schema || !map.store_is_arena; }
+
 // Whether mapping the store found no error in any file called `name` (store.json, format.json)
 // or in its sidecar.
 bool is_intact(const StoreMap& map, std::string_view name);

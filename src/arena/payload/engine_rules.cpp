@@ -197,6 +197,10 @@ const char* document_fault(const Mutation& mutation, bool is_json, const Payload
   if (const char* fault = json_fault(mutation.values[3], k_max_body_depth - 1)) {
     return fault;
   }
+  // Vector records are newer than the engine that these rules were checked against.
+  if (vector_record_fault(rules) == nullptr && mutation.source.contains(k_vector_record_member)) {
+    return nullptr;
+  }
   const std::vector<Chunk> chunks = chunks_of(mutation.values[4]);
   for (const Chunk& chunk : chunks) {
     const std::string_view state_token = chunk.value(ChunkField::vector_state);

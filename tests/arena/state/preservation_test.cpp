@@ -40,7 +40,7 @@ TEST(ArenaPreservation, UnknownKeysOfEveryEntityReachTheStateAndSurviveCompactio
       (R"({"Relation":{"sourceId":"a","relationType":"b","targetId":"c",)"
        R"("validFrom":0.0,"validTo":0.0,"k10":10}})"),
       R"({"RelationType":{"name":"n","transitive":true,"symmetric":false,"k11":11}})",
-      R"({"Rule":{"name":"n","input_relations":[],"output_relation":"c","k12":12}})",
+      R"({"Rule":{"name":"n","input_relations":["b"],"output_relation":"c","k12":12}})",
   };
   for (const int schema : {2, 6}) {
     io::SimulatedFileSystem files;

@@ -94,6 +94,17 @@ TEST_F(LostRows, ASalvagedArchiveListsWhatItLacks) {
   EXPECT_EQ(run_tool({"state", salvaged}).exit_code, 2);
 }
 
+TEST_F(LostRows, AlsoIfTheLastBlockOfASegmentWasLost) {
+  std::string bytes = read_file(segment(1));
+  const std::size_t frame = bytes.find("\x28\xB5\x2F\xFD");
+  const std::size_t second = bytes.find("\x28\xB5\x2F\xFD", frame + 1);
+  bytes[bytes.find("\x28\xB5\x2F\xFD", second + 1) + 24] ^= 0x55;
+  write_file(segment(1), bytes);
+  const std::string salvaged = scratch_ / "salvaged";
+  EXPECT_EQ(run_tool({"salvage", path_, "-o", salvaged}).exit_code, 2);
+  EXPECT_THAT(run_tool({"info", salvaged}).out, HasSubstr("record 6 is missing"));
+}
+
 TEST_F(LostRows, AStartBeforeTheFirstRowWarns) {
   EXPECT_EQ(run_tool({"follow", "--from", "1", "--limit", "1", path_}).err, "");
   fs::remove(segment(0));

@@ -56,8 +56,9 @@ class ReaderOracle {
       ++seen_["went back"];
       passed_.clear();
       gaps = gaps.subspan(1);
-    } else if (went_back()) {
-      // Only a filter that none of the undone records matched leaves nothing to report.
+    } else if (went_back() && store_.kind != "feed") {
+      // Only a filter that none of the undone records matched leaves nothing to report. Between
+      // sparse numbers, an undone record can pass for a compacted one; the rows must still match.
       EXPECT_TRUE(std::ranges::any_of(
                       log.records,
                       [&](const LifeRecord& record) { return record.id == last_delivered_; }) ||

@@ -38,13 +38,21 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       VARVE_TRY(record_gap(out, hole, like));
     }
   }
-  for (const SalvageRange& range : ranges) {
-    const std::uint64_t first = std::max(range.first_seq.value_or(0) + 1, extent.first);
-    if (range.fate == Fate::lost && range.last_seq > first) {
+  for (auto range = ranges.begin(); range != ranges.end(); ++range) {
+    if (range->fate != Fate::lost) {
+      continue;
+    }
+    // The next row can be in a later segment. Without one, the lost numbers will be used again.
+    const auto next = std::find_if(range, ranges.end(), [](const SalvageRange& one) {
+      return one.fate == Fate::kept && one.records != 0 && one.first_seq;
+    });
+    const std::uint64_t first = std::max(range->first_seq.value_or(0) + 1, extent.first);
+    const std::uint64_t end = next != ranges.end() ? next->first_seq.value_or(0) : 0;
+    if (end > first) {
       VARVE_TRY(record_gap(out,
                            {.first = first,
-                            .last = range.last_seq.value_or(0) - 1,
-                            .cause = "salvage could not read them from " + range.file},
+                            .last = end - 1,
+                            .cause = "salvage could not read them from " + range->file},
                            like));
     }
   }

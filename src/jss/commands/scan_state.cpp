@@ -126,7 +126,11 @@ class Watch final : public FindingSink {
   explicit Watch(FindingSink& next) : next_(next) {}
   void add(Finding finding) override {
     if (finding.code == model::k_hole_reason) {
-      return;  // check_complete() decides about gaps
+      // The scan and check_complete() both find a hole, and the latter decides about it.
+      if (holes_.insert(finding.file).second) {
+        next_.add(std::move(finding));
+      }
+      return;
     }
     if (!refusal_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
       Error error;
@@ -146,6 +150,7 @@ class Watch final : public FindingSink {
  private:
   FindingSink& next_;
   std::optional<Error> refusal_;
+  std::set<std::string> holes_;
 };
 
 // A missing segment may hold the delete or update of any record. Fails unless the fold is partial,

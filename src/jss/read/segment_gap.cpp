@@ -104,7 +104,8 @@ Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
   const Member& before = archive.members()[member - 1];
   const Member& after = archive.members()[member];
   auto finding = missing_between(before, after);
-  if (!finding && before.head.state == SegmentState::active) {
+  const bool only_unsealed = !finding && before.head.state == SegmentState::active;
+  if (only_unsealed) {
     finding =
         make_finding(model::k_hole_reason, k_stage_verify, after.name, 0, 0, "segment",
                      before.label + " is not sealed, although " + after.label + " follows it");
@@ -115,7 +116,8 @@ Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
   VARVE_ASSIGN(const auto rows, find_row_gap(member, archive.members().size(), [&](std::size_t at) {
                  return archive.open_segment(at, {});
                }));
-  if (!rows) {
+  // Until a row follows an unsealed segment, nothing suggests that it lacks any.
+  if (!rows || (only_unsealed && rows->first_seq_after == 0)) {
     return std::nullopt;
   }
   Hole hole{rows->gap(finding->message), *std::move(finding)};

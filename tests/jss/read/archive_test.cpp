@@ -45,7 +45,7 @@ TEST(JssArchive, AMissingSegmentIsDamage) {
   copy_tree(fixture("plan"), scratch / "a");
   fs::remove(scratch / "a/seg_0000000002.jss");
   const Verified verified = verify_path(scratch / "a");
-  EXPECT_EQ(codes_of(verified), Codes{"segment-gap"});
+  EXPECT_EQ(codes_of(verified), Codes{"error segment-gap"});
   EXPECT_EQ(verified.report.verdict, Verdict::damaged);
   EXPECT_EQ(verified.findings[0].expected, Number::decimal(2));
   EXPECT_EQ(verified.findings[0].actual, Number::decimal(3));

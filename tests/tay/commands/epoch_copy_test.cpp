@@ -76,12 +76,12 @@ TEST_F(EpochCopy, FollowStartsAgainInANewEpoch) {
   fs::copy(compacted / epoch_path(v2_id(3)), source / epoch_path(v2_id(3)),
            fs::copy_options::recursive);
   // CURRENT is replaced once the three records of the old epoch have been printed.
-  const std::string script = R"("$0" follow --limit 4 --idle-exit 60 "$1" |)"
+  const std::string script = R"("$0" follow --allow-gap --limit 4 --idle-exit 60 "$1" |)"
                              R"( { read a; read b; read c; mv "$2" "$1"; cat; })";
   const auto run = varve::test::run_command(
       {"/bin/sh", "-c", script, VARVE_TEST_TOOL, source, compacted / "CURRENT"});
   EXPECT_THAT(run.out, HasSubstr(R"({"seq":1,"type":"snapshot")"));
-  EXPECT_THAT(run.err, HasSubstr("the log restarted"));
+  EXPECT_THAT(run.err, HasSubstr("records from 4 on may be missing"));
 }
 
 TEST_F(EpochCopy, ATornTailLosesOnlyItsLastRecord) {

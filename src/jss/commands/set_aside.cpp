@@ -170,9 +170,11 @@ Result<std::uint64_t> remove_lines(io::Directory& directory, const LineHashes& d
 
 std::uint64_t set_aside_key(std::string_view line) {
   const AsideEvent event(line);
-  return event.has_path() && !event.rev.empty() ? hash_of_line(event.did + '\n' + event.collection +
-                                                               '\n' + event.rkey + '\n' + event.rev)
-                                                : event.line_hash;
+  // A line that a failed write has cut must not stand for the complete one.
+  return event.has_path() && !event.rev.empty() && line.ends_with("}}")
+             ? hash_of_line(event.did + '\n' + event.collection + '\n' + event.rkey + '\n' +
+                            event.rev)
+             : event.line_hash;
 }
 
 Result<void> read_set_aside(const io::Directory& directory,

@@ -27,7 +27,7 @@ void warn_of_dropped_deletions(const jss::RowFilter& filter, const RecordOptions
   if (!wants(jss::Kind::account)) {
     options.notify(
         "warning: the filter drops account deletions, so the records of deleted accounts stay in "
-        "the archive; add --kind account");
+        "the archive; add --kind account --kind sync");
   }
   if (!wants(jss::Kind::remove)) {
     options.notify(

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "jss/commands/set_aside.hpp"
+#include "jss/write/recovery.hpp"
 #include "remote/record/recorded_archive.hpp"
 #include "varve/jss_compact.hpp"
 
@@ -18,6 +19,25 @@ constexpr std::int64_t k_retention_interval_us = 10'000'000;
 // About 25 MiB. A pass with more tombstones takes several rounds.
 constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
 
+// Recovery would save a copy first, which needs space. The events are fetched again.
+Result<void> cut_torn_tail(io::Directory& directory) {
+  VARVE_ASSIGN(const auto segments, jss::list_segments(directory));
+  if (segments.empty()) {
+    return {};
+  }
+  const std::string& name = segments.back().name;
+  VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read_write));
+  VARVE_TRY(file->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(auto readable, directory.open_file(name, io::OpenMode::read));
+  VARVE_ASSIGN(const auto segment, jss::SegmentFile::adopt(std::move(readable), name));
+  VARVE_ASSIGN(const auto decision, jss::decide_recovery(*segment, {.threads = 1}));
+  if (decision.step != jss::RecoveryStep::truncate) {
+    return {};
+  }
+  VARVE_TRY(file->truncate(decision.frames_end));
+  return file->sync();
+}
+
 }  // namespace
 
 bool RecordedArchive::free_space() {
@@ -26,6 +46,8 @@ bool RecordedArchive::free_space() {
     return false;
   }
   remove_all_saved_tails();
+  writer_.reset();
+  (void)cut_torn_tail(*place_.directory);  // if this fails, recovery tries again
   // The active segment counts with the size that it would have reached.
   Retention keep = options_.keep;
   if (keep.bytes) {

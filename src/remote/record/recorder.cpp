@@ -191,7 +191,7 @@ Flow<> Recorder::widen() {
   const std::optional<RowMark> next = first ? first : before;
   VARVE_TRY(cross({.cause = "the source does not reach back to the last recorded event",
                    .next_us = next ? std::optional(next->time_us) : std::nullopt,
-                   .doubtful = true}));
+                   .doubtful = !attempt_.listed_archive}));
   VARVE_TRY(position_.begin_overlap({last_us - margin_us, false}));
   return turn(Cause::history_needed);
 }

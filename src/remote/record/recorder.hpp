@@ -39,6 +39,7 @@ class Recorder {
     bool foreign = false;
     bool verified = false;  // its seqs are those of the archive's source
     bool tried_archive = false;
+    bool listed_archive = false;
     bool skips_anchor = false;  // the anchor itself is too old for the stream
     bool skips_gap = false;     // the events before its oldest one are given up
     bool skips_damage = false;

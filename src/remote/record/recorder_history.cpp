@@ -57,6 +57,7 @@ Flow<> Recorder::backfill() {
   if (!source) {
     return turn(Cause::no_archive, std::move(source).error());
   }
+  attempt_.listed_archive = true;
   Identity identity = Identity::same;
   if (position_.anchor() && position_.overlap() == nullptr && !attempt_.verified) {
     VARVE_ASSIGN(identity, identify(&*source, std::nullopt));
@@ -302,9 +303,13 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
       options_.switch_source ||
       (exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front());
   std::string contradiction;
-  if (last && last->seq > anchor.seq && is_much_later(anchor.time_us, last->time_us) &&
-      attempt_.foreign) {
-    contradiction = fmt::format("its seq {} is older than the recorded {}", last->seq, anchor.seq);
+  if (last && last->seq > anchor.seq && attempt_.foreign) {
+    VARVE_ASSIGN(const auto recent, archive_.marks({}, options_.window_rows, true));
+    if (is_much_later(anchor.time_us, last->time_us) ||
+        std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
+      contradiction =
+          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
+    }
   }
   std::optional<std::uint64_t> compared;
   for (const std::uint64_t distance : k_compared_distances) {

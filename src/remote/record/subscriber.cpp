@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/record/subscriber.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <utility>
 
@@ -35,7 +36,11 @@ Subscriber::Subscriber(RecordWorld& world, StreamAddress address, RemoteOptions 
       address_(std::move(address)),
       remote_(std::move(remote)),
       options_(options),
-      wants_dictionary_(options.compress && options.dictionary_file.empty()) {}
+      wants_dictionary_(options.compress && options.dictionary_file.empty()) {
+  constexpr std::chrono::milliseconds k_min_answer_wait{3'000};
+  remote_.read_timeout =
+      std::min(remote_.read_timeout, std::max(options.silence, k_min_answer_wait));
+}
 
 Result<void> Subscriber::load_dictionary() {
   if (options_.dictionary_file.empty()) {

@@ -341,7 +341,8 @@ class Month final : private MonthMachine, public RecordWorld {
       EXPECT_FALSE(is_there && !is_backlog && event.time_us < now() - k_month_keep_us - 2 * k_day)
           << "event " << index << " has not expired";
       if (event.superseded_by && yesterday_.contains(*event.superseded_by)) {
-        EXPECT_FALSE(is_there) << "event " << index << " was deleted, but is still stored";
+        EXPECT_FALSE(is_there) << "event " << index << " was deleted, but is still stored"
+                               << (found.rows == 0 ? " aside" : " as a row");
         ++seen["deletions checked"];
       }
       if (is_there) {

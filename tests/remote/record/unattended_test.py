@@ -173,6 +173,24 @@ class Failover(Unattended):
         self.assertEqual(len(self.detail("gaps")), 1)
         self.assertEqual(self.keys(), [*range(10), *range(90, 99)])
 
+    def test_servers_with_an_archive_and_higher_seqs(self):
+        def server(name, events, first, late_us):
+            lines = Host(events, first, NOW_US - 3600 * 10**6 + late_us, 1000)
+            self.addCleanup(lines.close)
+            varve("init", "--format", "jss", self.directory / name)
+            varve("append", self.directory / name,
+                  text="\n".join(map(lines.message, range(len(events)))) + "\n")
+            varve("seal", self.directory / name)
+            return self.serve(self.directory / name).url
+
+        events = [commit(n) for n in range(60)]
+        self.record(server("a", events, 1, 0), "--from", 1, "--limit", 30)
+        self.record(server("b", events, 1001, 10**6), "--allow-gap", code=73)
+        late = server("c", events[50:], 9001, 200 * 10**6)
+        self.record(late, "--switch-source", code=66)
+        self.record(late, "--switch-source", "--allow-gap", "--limit", 10)
+        self.assertEqual(self.keys(), [*range(30), *range(50, 60)])
+
 
 class OneHost(Unattended):
     def test_continues_after_a_crash_that_reused_seqs_but_not_after_a_rebuild(self):

@@ -144,6 +144,9 @@ class LinesView final : public StoreView {
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
     ScanSummary summary;
+    if (request.limit == 0) {
+      return summary;  // as the real formats do
+    }
     std::vector<const Line*> order;
     for (const Line& line : lines_) {
       order.push_back(&line);

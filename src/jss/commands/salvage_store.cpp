@@ -30,11 +30,11 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
   VARVE_ASSIGN(const model::LogExtent extent, log_extent(log));
   // Salvage may have found rows in a segment that readers cannot open.
   for (const model::Gap& hole : extent.holes) {
-    const bool salvaged = std::ranges::any_of(ranges, [&](const SalvageRange& range) {
+    const bool found = std::ranges::any_of(ranges, [&](const SalvageRange& range) {
       return range.fate == Fate::kept && range.first_seq && range.last_seq &&
              hole.overlaps(*range.first_seq, *range.last_seq);
     });
-    if (!hole.recorded && !salvaged) {
+    if (!hole.recorded && !found) {
       VARVE_TRY(record_gap(out, hole, like));
     }
   }
@@ -54,6 +54,14 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
                             .last = end - 1,
                             .cause = "salvage could not read them from " + range->file},
                            like));
+    }
+  }
+  // Rows that were set aside can leave a hole that the source did not have.
+  VARVE_ASSIGN(const auto salvaged, Archive::open(log.files(), out.path()));
+  VARVE_ASSIGN(const model::LogExtent left, log_extent(*salvaged));
+  for (const model::Gap& hole : left.holes) {
+    if (!hole.recorded) {
+      VARVE_TRY(record_gap(out, hole, like));
     }
   }
   return {};

@@ -48,6 +48,8 @@ class RecordedArchive {
   Result<void> maintain();
   // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
   void compact_if_due();
+  // Removes the events that were set aside although the archive has their deletion.
+  Result<void> compact_set_aside();
   Result<void> close();
   bool failed() const { return failed_; }
 

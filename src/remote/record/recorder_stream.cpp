@@ -211,6 +211,11 @@ Result<void> Recorder::set_aside(const StreamChunk& chunk) {
     return {};
   }
   VARVE_ASSIGN(const auto saved, archive_.set_aside(messages));
+  // A replay may bring back an event that a compaction has removed.
+  const Overlap* const overlap = position_.overlap();
+  if (!saved.empty() && options_.compact_every && overlap != nullptr && !overlap->is_past()) {
+    (void)archive_.compact_set_aside();  // the next compaction tries again
+  }
   for (const std::size_t at : saved) {
     if (++counters_.rejected <= k_max_reported_rejections) {
       options_.notify(fmt::format("warning: rejected an event: {}; it is saved in {}", reasons[at],

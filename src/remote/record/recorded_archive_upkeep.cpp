@@ -20,10 +20,11 @@ constexpr std::int64_t k_retention_interval_us = 10'000'000;
 constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
 
 // Recovery would save a copy first, which needs space. The events are fetched again.
-Result<void> cut_torn_tail(io::Directory& directory) {
+// Returns the number of bytes that were cut.
+Result<std::uint64_t> cut_torn_tail(io::Directory& directory) {
   VARVE_ASSIGN(const auto segments, jss::list_segments(directory));
   if (segments.empty()) {
-    return {};
+    return 0;
   }
   const std::string& name = segments.back().name;
   VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read_write));
@@ -32,10 +33,11 @@ Result<void> cut_torn_tail(io::Directory& directory) {
   VARVE_ASSIGN(const auto segment, jss::SegmentFile::adopt(std::move(readable), name));
   VARVE_ASSIGN(const auto decision, jss::decide_recovery(*segment, {.threads = 1}));
   if (decision.step != jss::RecoveryStep::truncate) {
-    return {};
+    return 0;
   }
   VARVE_TRY(file->truncate(decision.frames_end));
-  return file->sync();
+  VARVE_TRY(file->sync());
+  return decision.size_bytes - decision.frames_end;
 }
 
 }  // namespace
@@ -47,11 +49,12 @@ bool RecordedArchive::free_space() {
   }
   remove_all_saved_tails();
   writer_.reset();
-  (void)cut_torn_tail(*place_.directory);  // if this fails, recovery tries again
+  // If this fails, recovery tries again.
+  const std::uint64_t cut_bytes = cut_torn_tail(*place_.directory).value_or(0);
   // The active segment counts with the size that it would have reached.
   Retention keep = options_.keep;
   if (keep.bytes) {
-    *keep.bytes -= std::min(*keep.bytes, seal_bytes());
+    *keep.bytes -= std::min(*keep.bytes, seal_bytes() + cut_bytes);
   }
   return remove_expired(keep) != 0;
 }

@@ -2,6 +2,7 @@
 """`varve record` through the faults of a long run: failover, crashes, odd events and monitoring."""
 
 import base64
+import contextlib
 import hashlib
 import http.client
 import json
@@ -365,10 +366,10 @@ class OneHost(Unattended):
 
         def ask(method, path):
             connection = http.client.HTTPConnection("127.0.0.1", port)
-            self.addCleanup(connection.close)
-            connection.request(method, path)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
+            with contextlib.closing(connection):
+                connection.request(method, path)
+                answer = connection.getresponse()
+                return answer.status, answer.read()
 
         wait_until(lambda: ask("GET", "/healthz") == (200, b"ok\n"), "health")
         self.assertEqual([ask("HEAD", path) for path in ("/healthz", "/metrics")], [(200, b"")] * 2)

@@ -13,7 +13,7 @@ import shutil
 import struct
 import zlib
 
-from engines import DIMENSIONS, EngineTest, engine_report, main_with_warm, scaled, varve
+from engines import DIMENSIONS, WARM, EngineTest, main_with_warm, run, scaled, varve
 
 U32, U64 = 2**32, 2**64
 
@@ -179,17 +179,16 @@ class Mutations(EngineTest):
         reported = {finding["file"].split("/")[1] for finding in ours
                     if finding["severity"] != "note"}
         disagreements = []
-        for entry in engine_report(data, "--deep")["tenants"]:
-            tenant = entry["report"]
-            name = os.path.basename(tenant["path"])
-            done, schema, text = trials.pop(name)
-            passes = tenant["exitCode"] <= 10
+        for name, (done, schema, text) in trials.items():
+            # One store at a time, because some records make the engine panic (101).
+            engine = run(WARM / "warm-format", "verify", "--deep", data / "tenants" / name,
+                         expect=(0, 10, 20, 30, 101))
+            passes = engine.returncode <= 10
             if passes != (done.returncode == 0) or passes == (name in reported):
-                said = [f["message"] for f in tenant["findings"] if f["severity"] == "error"]
+                said = re.findall(r"\[error\].*", engine.stdout) or engine.stderr[:300]
                 short = re.sub(r"(.{1,30}?)\1{20,}", r"\1...", text[:3000])[:500]
                 disagreements.append(f"schema {schema['version']} {short}: {said} {done.stderr}")
             self.accepted += passes
-        self.assertEqual(trials, {})
         shutil.rmtree(data)
         return disagreements
 

@@ -211,6 +211,9 @@ const char* document_fault(const Mutation& mutation, bool is_json, const Payload
     if (is_json && state == VectorState::encoded && !state_token.empty()) {
       return "a vector_state of \"encoded\", which must be left out";
     }
+    if (unsigned_integer(chunk.value(ChunkField::word_count)).value_or(0) > UINT32_MAX) {
+      return "a word_count above 4294967295";
+    }
     const bool may_be_whole = chunks.size() == 1 && state == VectorState::lexical &&
                               chunk.value(ChunkField::start_byte) == "0";
     for (const char* fault : {embedding_fault(chunk.value(ChunkField::embedding), rules),

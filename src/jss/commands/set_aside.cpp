@@ -19,6 +19,7 @@
 #include "io/take_after.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/read/scan_events.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
@@ -28,7 +29,7 @@ namespace varve::jss {
 namespace {
 
 constexpr std::size_t k_set_aside_read_bytes = std::size_t{64} << 10;
-// The event and its account's deletion may have been timed by different servers.
+// The event and its deletion may have been timed by different servers.
 constexpr std::int64_t k_set_aside_skew_us = 60'000'000;
 
 using LineHashes = std::unordered_set<std::uint64_t>;
@@ -66,7 +67,14 @@ class AsideEvent {
     if (is_commit(row.kind)) {
       return is_earlier && collection == row.collection && rkey == row.rkey;
     }
-    return is_earlier && ends_account(row.kind, row.payload);
+    // A lagging server's times cannot show that an event preceded its account's deletion.
+    return (is_earlier || row.rev.empty()) && ends_account(row.kind, row.payload);
+  }
+
+  // Whether the account became active before this event, so that an earlier deletion spares it.
+  bool follows_return(const Event& row) const {
+    return row.kind == static_cast<std::uint8_t>(Kind::account) && time_us >= row.witnessed_at &&
+           MarkerBody::read(row.payload).active == true;
   }
 
   std::uint64_t line_hash;
@@ -265,11 +273,15 @@ Result<std::uint64_t> compact_set_aside(io::FileSystem& files, const std::string
     request.predicate.terms.push_back({"did", entry.first});
   }
   LineHashes doomed;
+  LineHashes of_deleted_accounts;
   const auto apply = [&](std::span<const Event> rows) -> Result<bool> {
     for (const Event& row : rows) {
       for (const AsideEvent& event : by_account[std::string(row.did)]) {
         if (event.is_superseded_by(row)) {
-          doomed.insert(event.line_hash);
+          const bool by_account_row = row.kind == static_cast<std::uint8_t>(Kind::account);
+          (by_account_row ? of_deleted_accounts : doomed).insert(event.line_hash);
+        } else if (event.follows_return(row)) {
+          of_deleted_accounts.erase(event.line_hash);
         }
       }
     }
@@ -278,6 +290,7 @@ Result<std::uint64_t> compact_set_aside(io::FileSystem& files, const std::string
   VARVE_ASSIGN(const auto view, format().open(files, path, {}));
   FindingList ignored(0);  // the compaction of the segments reports damage
   VARVE_TRY(scan_events(*view, std::move(request), ignored, apply));
+  doomed.merge(of_deleted_accounts);
   if (dry_run) {
     return std::uint64_t{doomed.size()};
   }

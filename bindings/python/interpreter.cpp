@@ -6,6 +6,7 @@
 
 #include <csignal>
 #include <memory>
+#include <utility>
 
 #include "base/shutdown.hpp"
 
@@ -95,17 +96,37 @@ WithoutGil::~WithoutGil() {
   take_gil_or_sleep([this] { PyEval_RestoreThread(state_); });
 }
 
-void raise_later() {
+bool ConsumerPoll::operator()() {
+  if (!poll_()) {
+    return false;
+  }
   const WithGil locked;
-  auto raised = std::make_unique<py::error_already_set>();
+  kept_ = std::make_shared<Kept>(std::in_place);
+  auto shared = std::make_unique<std::shared_ptr<Kept>>(kept_);
   const auto raise = [](void* pending) {
-    const std::unique_ptr<py::error_already_set> owned(
-        static_cast<py::error_already_set*>(pending));
-    owned->restore();
-    return -1;
+    const std::unique_ptr<std::shared_ptr<Kept>> owned(
+        static_cast<std::shared_ptr<Kept>*>(pending));
+    Kept kept = std::exchange(**owned, std::nullopt);
+    if (kept) {
+      kept->restore();
+    }
+    return kept ? -1 : 0;
   };
-  if (Py_AddPendingCall(raise, raised.get()) == 0) {
-    static_cast<void>(raised.release());  // the pending call has it now
+  if (Py_AddPendingCall(raise, shared.get()) == 0) {
+    static_cast<void>(shared.release());  // the pending call has it now
+  }
+  return true;
+}
+
+ConsumerPoll::~ConsumerPoll() {
+  if (!kept_ || PyThread_get_thread_ident() != g_main_thread || Py_IsInitialized() == 0) {
+    return;
+  }
+  const WithGil locked;
+  if (PyErr_Occurred() != nullptr) {
+    if (Kept kept = std::exchange(*kept_, std::nullopt)) {
+      base::best_effort([&] { kept->restore(); });
+    }
   }
 }
 

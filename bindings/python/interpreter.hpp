@@ -7,6 +7,7 @@
 #include <pybind11/pybind11.h>
 
 #include <chrono>
+#include <memory>
 #include <optional>
 
 #include "base/interrupt.hpp"
@@ -64,8 +65,24 @@ class InHandle : public WithoutGil {
   InHandle() : WithoutGil(false) {}
 };
 
-// For a callback from foreign code, which cannot pass a Python exception on: clears the exception
-// that is set, and raises it when the main thread next runs Python code.
-void raise_later();
+// The poll of a stream that foreign code reads. Such a consumer turns a failure into an exception
+// of its own, so the signal's exception is kept. It replaces the consumer's if the stream is
+// released while that one propagates, as pyarrow does; otherwise it is raised when Python code next
+// runs.
+class ConsumerPoll {
+ public:
+  ConsumerPoll() = default;
+  ~ConsumerPoll();
+  ConsumerPoll(const ConsumerPoll&) = delete;
+  ConsumerPoll& operator=(const ConsumerPoll&) = delete;
+
+  bool operator()();
+
+ private:
+  using Kept = std::optional<pybind11::error_already_set>;  // guarded by the GIL; empty once raised
+
+  SignalPoll poll_{true};
+  std::shared_ptr<Kept> kept_;
+};
 
 }  // namespace varve::python

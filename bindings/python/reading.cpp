@@ -296,13 +296,7 @@ void release_capsule(PyObject* capsule) {
 py::object arrow_stream(const Store& store, const ScanArguments& arguments,
                         const std::shared_ptr<SharedFindings>& findings) {
   auto stream = std::make_unique<ArrowArrayStream>();
-  const auto poll_for_consumer = [poll = SignalPoll(true)]() mutable {
-    const bool raised = poll();
-    if (raised) {
-      raise_later();
-    }
-    return raised;
-  };
+  const auto poll_for_consumer = [poll = std::make_shared<ConsumerPoll>()] { return (*poll)(); };
   {
     const WithoutGil unlocked;
     auto view = store.open();

@@ -185,7 +185,7 @@ TEST_P(HostedScan, AnInterruptionEndsTheCallAndIsNoDamage) {
       EXPECT_EQ(view->verify({}, findings).value().verdict, Verdict::clean);
       finished = true;
     } catch (const base::Interrupted&) {
-      EXPECT_EQ(polls, polls_to_survive + 1);
+      EXPECT_GT(polls, polls_to_survive);  // a pipeline first delivers the earlier items
     }
   }
   EXPECT_GT(polls_to_survive, 1);

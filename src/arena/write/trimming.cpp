@@ -3,11 +3,14 @@
 // that these need. A drop and a truncation copy the records that they keep into a new generation,
 // whose name states the first number (codec/generation_name.hpp).
 #include <algorithm>
+#include <tuple>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/journal.hpp"
+#include "arena/write/superseded.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
@@ -36,6 +39,7 @@ class FrozenLog {
     return FrozenLog(journal, std::move(directory));
   }
 
+  const std::string& generation() const { return generation_; }
   std::uint64_t first_number() const { return first_record_number(generation_); }
   std::uint64_t end_number() const { return first_number() + end_.ordinal; }
 
@@ -120,6 +124,26 @@ class FrozenLog {
   std::uint32_t next_seq_;
 };
 
+// Removes the generations of interrupted copies, which may have taken the reserve's space. A staged
+// CURRENT shows that its generation was never published.
+Result<void> remove_unpublished(io::Directory& arena, std::string_view live) {
+  VARVE_ASSIGN(const auto entries, arena.list());
+  for (const io::DirectoryEntry& entry : entries) {
+    const std::string pointer = staged_pointer_name(entry.name);
+    if (!valid_generation_name(entry.name) || entry.name == live || !arena.identity_of(pointer)) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto generation, arena.open_directory(entry.name));
+    VARVE_ASSIGN(const auto files, generation->list());
+    if (std::ranges::count(files, k_keep_marker_name, &io::DirectoryEntry::name) == 0) {
+      VARVE_TRY(remove_log_directory(arena, entry.name));
+      VARVE_TRY(arena.sync());
+      VARVE_TRY(arena.remove_file(pointer));
+    }
+  }
+  return {};
+}
+
 // `choose` returns what to keep of the log, or nullopt to leave it as it is. Returns the name of
 // the new generation.
 template <class Choose>
@@ -129,6 +153,8 @@ Result<std::string> trim_log(Journal::Impl& journal, Choose choose) {
   VARVE_ASSIGN(const std::optional<Trim> trim, choose(log));
   std::string generation;
   if (trim) {
+    // If this fails, the copy may still find enough space.
+    std::ignore = remove_unpublished(*journal.map.arena, log.generation());
     // Appends must not take the reserve back while the copy needs its space.
     const std::lock_guard reserve(journal.reserve_mutex);
     VARVE_TRY(io::with_reserve(*journal.map.store,

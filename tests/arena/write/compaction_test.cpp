@@ -99,6 +99,7 @@ TEST(ArenaCompaction, LeavesOneGenerationAndTheSameGeometry) {
   ASSERT_TRUE(files.add_directory("/store/vectors_data.bin/gen-1-2"));
   put(files, "/store/vectors_data.bin/gen-1-2/seg_0.bin", "left by a crash");
   put(files, "/store/vectors_data.bin/.CURRENT.tmp-1", "gen-1-2");
+  put(files, "/store/vectors_data.bin/.CURRENT.gen-1-2.tmp", "gen-1-2");
   for (int round = 0; round < 3; ++round) {
     const auto done = journal->compact();
     ASSERT_TRUE(done.has_value()) << done.error().text();

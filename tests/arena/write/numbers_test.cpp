@@ -259,6 +259,11 @@ TEST(ArenaFullDisk, ALogFreesItsOwnSpaceTenTimesOver) {
     ASSERT_FALSE(journal->poisoned());
     if (round % 2 == 0) {
       journal.reset();
+      if (round == 4) {  // what a kill leaves while a drop has the reserve's space
+        varve::test::write_file(path + "/.CURRENT.gen-n1-1-1.tmp", "");
+        std::filesystem::create_directory(path + "/gen-n1-1-1");
+        std::filesystem::rename(path + "/.varve-reserve", path + "/gen-n1-1-1/seg_0.bin");
+      }
       journal = Journal::open(files, path).value();
     }
     const auto too_little = journal->drop_before_number(began + 1);

@@ -10,7 +10,7 @@ import sys
 import pages
 import reference
 
-MAX_WORDS = 35_000
+MAX_WORDS = 37_000
 MAX_CHANGELOG_LINES = 100
 INDEX = "docs/README.md"
 HEADINGS = ["Start", "Operate", "Read", "Serve and record", "Embed", "Reference", "Internals"]

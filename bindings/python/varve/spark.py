@@ -164,7 +164,7 @@ def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
         if value is not None
     }
     fold = _fold.Fold.of(_scan(texts))
-    source = VarveDataSource if fold is None else _ChangesSource
+    source: type[DataSource] = VarveDataSource if fold is None else _ChangesSource
     spark.dataSource.register(source)
     frame = spark.read.format(source.name()).options(**texts).load()
     return frame if fold is None else _finish_fold(frame, fold)

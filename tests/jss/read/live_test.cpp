@@ -3,11 +3,11 @@
 // smaller horizon, never a signal and never false damage.
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <cstdio>
 #include <functional>
 #include <thread>
 #include <utility>
-#include <atomic>
 
 #include "base/bytes.hpp"
 #include "tests/exhaustive/sight.hpp"

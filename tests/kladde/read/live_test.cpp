@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A store that a writer changes while it is read: the answer of one moment, or "try again"; never
 // damage that is none, never bytes of two moments.
-#include <set>
 #include <mutex>
+#include <set>
 
 #include "kladde/commands/view.hpp"
 #include "tests/exhaustive/sight.hpp"
@@ -84,8 +84,8 @@ class Live {
       std::make_unique<io::SimulatedFileSystem>(io::SimulatedFileSystem::Options{nullptr, false});
   std::unique_ptr<Store> store_;
   int round_ = 0;
-  std::uint64_t reads_ = 0;  // of the reader, since move_before()
-  std::uint64_t times_ = 0;  // that the writer still moves
+  std::uint64_t reads_ = 0;          // of the reader, since move_before()
+  std::uint64_t times_ = 0;          // that the writer still moves
   std::recursive_mutex hook_mutex_;  // the thread that reads ahead runs the hooks too
   bool writing_ = false;
 };

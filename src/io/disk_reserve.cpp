@@ -63,7 +63,7 @@ Result<void> with_reserve(Directory& home, std::uint64_t needed_bytes,
   if (const std::uint64_t released = release_reserve(home).value_or(0); released != 0) {
     done = step();
     if (!done) {  // while the released space still counts as free
-      done.error() = explain_full_disk(std::move(done).error(), home, needed_bytes);
+      done = std::unexpected(explain_full_disk(done.error(), home, needed_bytes));
     }
     std::ignore = hold_reserve(home, released);
     return done;

@@ -90,11 +90,12 @@ bool BucketRoute::follow_region(const RemoteAnswer& answer) {
   }
   const std::scoped_lock lock(mutex_);
   auto address = address_in(region);
-  if (address) {
-    endpoint_ = *std::move(address);
-    settings_.region = std::move(region);
+  if (!address) {
+    return false;
   }
-  return address.has_value();
+  endpoint_ = *std::move(address);
+  settings_.region = std::move(region);
+  return true;
 }
 
 }  // namespace varve::serve

@@ -22,9 +22,10 @@ target_link_libraries(varve_objects PUBLIC varve_settings ${varve_libraries})
 target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
-target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS})
-set_source_files_properties(tay/state/recurrence.cpp PROPERTIES
-                            INCLUDE_DIRECTORIES "${VARVE_CCTZ_INCLUDE}")
+target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS}
+                           "${VARVE_CCTZ_INCLUDE}")
+# The only user of CCTZ.
+set_source_files_properties(tay/state/recurrence.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.

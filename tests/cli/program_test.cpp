@@ -175,8 +175,7 @@ TEST_F(Program, OptionsThatDoNotFitAreWrongUsage) {
   EXPECT_EQ(code({"--json", "verify", at("clean")}), 64);
   EXPECT_EQ(code({}), 64);
   const RunResult message = run_fake({"cat", "--word", "x", at("bare")});
-  EXPECT_EQ(message.err,
-            "varve: " + at("bare") + ": --word does not apply to a bare store (only to: lines)\n");
+  EXPECT_EQ(message.err, "varve: --word does not apply to a bare store (only to: lines)\n");
   EXPECT_THAT(run_fake({"verfy"}).err, HasSubstr("did you mean `varve verify`?"));
 }
 

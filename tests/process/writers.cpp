@@ -163,11 +163,12 @@ class OfDocument final : public AnyWriter {
     return {};
   }
   Result<void> add(unsigned number) override {
-    VARVE_TRY(texts_->transact([&]() -> Result<void> {
+    const auto change = [&]() -> Result<void> {
       VARVE_TRY(texts_->root().erase(k_newest));
       VARVE_TRY(texts_->root().put(number, text_of_record(number)));
       return texts_->root().put(k_newest, text_of_record(number));
-    }));
+    };
+    VARVE_TRY(texts_->transact(change));
     return texts_->sync();
   }
   Result<void> upkeep() override { return texts_->flush(); }

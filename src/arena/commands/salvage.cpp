@@ -9,6 +9,7 @@
 
 #include "arena/commands/salvage_files.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_walk.hpp"
@@ -420,7 +421,13 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);
   }
-  if (!is_intact(map, k_schema_name)) {
+  // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.
+  const std::vector<Finding> for_engine = check_engine_files(map, false);
+  const auto unusable = std::ranges::find(for_engine, "unsupported-schema", &Finding::code);
+  if (unusable != for_engine.end()) {
+    map.findings.push_back(*unusable);
+  }
+  if (unusable != for_engine.end() || !is_intact(map, k_schema_name)) {
     map.schema.reset();  // it may be wrong about the payloads, and the new store must not have it
   }
   const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };

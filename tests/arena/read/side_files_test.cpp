@@ -208,7 +208,7 @@ TEST_F(ArenaKeys, RecordsIdentifyTheKeyWhenKeyCheckIsDamaged) {
     ASSERT_TRUE(!missing || files_.erase("/store/key.check"));
     const auto view = open_view(files_, "/store");
     EXPECT_EQ(verify(*view).report.verdict, Verdict::damaged);
-    EXPECT_TRUE(joined(scan(*view).lines).contains("secret"));
+    EXPECT_THAT(scan(*view).lines, testing::Contains(testing::HasSubstr("secret")));
     ASSERT_TRUE(replace());
     EXPECT_EQ(verify(*open_view(files_, "/store")).report.verdict, Verdict::clean);
   }

@@ -82,12 +82,12 @@ class TreeStore {
   std::vector<Id> ids() const { return store_->ids(); }
 
   // What `verify` says about it besides tails.
-  std::set<std::string> notes() {
+  std::set<std::string> notes(Verdict verdict = Verdict::clean) {
     OpenOptions open;
     open.options = {{"dialect", options_.dialect == Dialect::b ? "b" : "a"}};
     FindingList findings;
     const auto view = must(format().open(*files_, k_path, open));
-    EXPECT_EQ(must(view->verify({}, findings)).verdict, Verdict::clean);
+    EXPECT_EQ(must(view->verify({}, findings)).verdict, verdict);
     std::set<std::string> out;
     for (const Finding& finding : findings.findings()) {
       if (finding.code != word::unproven_tail && finding.code != word::unreached) {
@@ -179,12 +179,12 @@ TEST(LeakCheck, NamesWhatNothingReachesAndWhatIsNotThere) {
   transaction.clear();
   transaction.write(tree.root(), k_pointer_offset, bytes);
   tree.commit(transaction);
-  EXPECT_TRUE(tree.notes().contains(word::dangling));
+  EXPECT_TRUE(tree.notes(Verdict::damaged).contains(word::dangling));
   // It exists again, and points to itself.
   transaction.clear();
   transaction.write(leaked, k_pointer_offset, bytes);
   tree.commit(transaction);
-  EXPECT_TRUE(tree.notes().contains(word::cycle));
+  EXPECT_TRUE(tree.notes(Verdict::damaged).contains(word::cycle));
 }
 
 }  // namespace

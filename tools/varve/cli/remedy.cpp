@@ -36,8 +36,9 @@ std::string space_remedy(const Session& session, const std::string& store) {
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
-  if (broken && verb.name == "state" && !session.has("partial") &&
-      !error.message.contains("--partial")) {
+  if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
+      !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
+      !session.has("url") && !error.message.contains("--partial")) {
     return "--partial folds what is intact";
   }
   if (error.message.contains("`varve ") || error.message.contains("--")) {

@@ -25,7 +25,9 @@ from arena_store import ARENA
 
 SCHEMA = {"version": 2, "dimensions": 4096, "text_encoder": "multiscale-words-v1",
           "vector_encoder": "signed-projection-v2", "metric": "jaccard", "encrypted": False,
-          "meaning_enabled": True, "embedding_space": None}
+          "meaning_enabled": True,
+          "embedding_space": {"model": "sample", "revision": "1", "dimensions": 3,
+                              "normalization": "l2", "metric": "cosine"}}
 
 
 class Journal:

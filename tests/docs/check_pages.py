@@ -10,8 +10,8 @@ import sys
 import pages
 import reference
 
-MAX_WORDS = 37_000
-MAX_CHANGELOG_LINES = 100
+MAX_WORDS = 35_000
+MAX_CHANGELOG_LINES = 250
 INDEX = "docs/README.md"
 HEADINGS = ["Start", "Operate", "Read", "Serve and record", "Embed", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.

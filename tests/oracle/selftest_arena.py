@@ -191,7 +191,7 @@ def _fixtures(suite):
     suite.equal("arena fixture b, state",
                 (sorted(state.vectors), sorted(state.atoms), sorted(state.composites),
                  sorted(state.documents), sorted(state.relations), sorted(state.relation_types),
-                 [t["composite_id"] for t in state.triples], [r["name"] for r in state.rules]),
+                 [t["composite_id"] for t in state.triples], list(state.rules)),
                 (["t1", "v2"], ["capital_of", "france", "paris", "v2"], ["t1"], [], [],
                  ["knows"], ["t1"], ["grandparent"]))
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Sidecars, keys, committed_end, and files that a store should not contain.
+#include <gmock/gmock.h>
+
 #include "engine/salvage_in_place.hpp"
 #include "tests/arena/compaction_support.hpp"
 #include "varve/salvage.hpp"

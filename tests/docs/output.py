@@ -4,20 +4,13 @@ import difflib
 import re
 
 GAP = "..."
-# Counts that are the same on every machine. Other numbers are sizes, offsets, times or ids.
-COUNT = re.compile(r"(?<![\d.,])\d[\d,]*(?= (?:records?|intact|lost|rows?)\b)|(?<=exit code )\d+")
+# What no two runs have in common. Any other text that varies, such as an id, is shown as a gap.
+DURATION_OR_RATE = re.compile(r"\b\d[\d,.]*(e-\d+)? (s|[kMG]?B/s)\b")
 
 
 def masked(line):
-    """The line without what differs between machines and runs."""
-    if re.fullmatch(r"\s*\d+\s*", line):
-        return line.strip()
-    line = COUNT.sub(lambda count: count[0].translate(str.maketrans("0123456789", "OIZEASGTBN")),
-                     line)
-    line = re.sub(r"\d([\d,]|\.(?=\d))*(e-\d+)?", "#", line.strip())
-    line = re.sub(r"[a-f#]*#[a-f#]*", "#", line)
-    line = re.sub(r"\b[kMG]?B/s", "B/s", line)
-    return re.sub(r"\s+", " ", line)
+    """The line without durations, rates and the width of columns."""
+    return re.sub(r"\s+", " ", DURATION_OR_RATE.sub("#", line.strip()))
 
 
 def exact(line):

@@ -47,8 +47,12 @@ class Output(unittest.TestCase):
     def agree(self, shown, printed):
         return output.matches(shown.splitlines(), printed.splitlines(), output.masked)
 
-    def test_times_and_sizes_may_differ(self):
-        self.assertTrue(self.agree("1,108 bytes; 0.06 s, 7.3 MB/s", "999 bytes; 1 s, 142 kB/s"))
+    def test_durations_and_rates_may_differ(self):
+        self.assertTrue(self.agree("999 bytes; 0.06 s, 7.3 MB/s", "999 bytes; 1 s, 142 kB/s"))
+
+    def test_sizes_may_not_differ(self):
+        self.assertFalse(self.agree("kept 5 records in 1 bytes", "kept 5 records in 95 bytes"))
+        self.assertFalse(self.agree("1.1 MB", "1.2 MB"))
 
     def test_counts_may_not_differ(self):
         self.assertFalse(self.agree("6,000 intact, 0 lost", "6,000 intact, 5 lost"))

@@ -116,19 +116,8 @@ void MapCollector::join_neighbours(MapFile& file) const {
 
 StoreMapPicture MapCollector::finish(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings) {
-    const auto file = std::ranges::find(picture_.files, finding.file, &MapFile::name);
-    if (file == picture_.files.end() || file->units.empty()) {
-      picture_.elsewhere.push_back(finding);
-      continue;
-    }
-    auto unit = std::ranges::upper_bound(file->units, finding.offset, {}, &MapUnit::offset);
-    unit = unit == file->units.begin() ? unit : std::prev(unit);
-    if (finding.severity == Severity::error) {
-      unit->state = UnitState::hurt;
-    } else if (unit->state != UnitState::hurt && finding.severity == Severity::warning) {
-      unit->state = UnitState::noticed;
-    }
-    unit->findings.push_back(finding);
+    MapUnit* const unit = mark_unit(picture_.files, finding);
+    (unit != nullptr ? unit->findings : picture_.elsewhere).push_back(finding);
   }
   for (MapFile& file : picture_.files) {
     if (file.units.size() > most_units_) {

@@ -2,8 +2,9 @@
 // The picture of a store as data: the units of each file, in order, with kind, state and findings.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
-#include <map>
+#include <iterator>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,23 @@ UnitState unit_state(ExplainRow::Check check);
 // What sort of unit a row of depth 0 is: "block 12" is a block; "page 3" of value "data page" is a
 // data page.
 std::string unit_kind(const ExplainRow& row);
+
+// Gives the unit that a finding is about the state that the finding implies, and returns that unit;
+// null if there is none. A File has `name` and ascending `units` with `offset` and `state`.
+template <class File, class Unit = typename decltype(File::units)::value_type>
+Unit* mark_unit(std::vector<File>& files, const Finding& finding) {
+  const auto file = std::ranges::find(files, finding.file, &File::name);
+  if (file == files.end() || file->units.empty()) {
+    return nullptr;
+  }
+  auto unit = std::ranges::upper_bound(file->units, finding.offset, {}, &Unit::offset);
+  unit = unit == file->units.begin() ? unit : std::prev(unit);
+  if (finding.severity != Severity::note) {
+    const bool is_error = finding.severity == Severity::error;
+    unit->state = std::max(unit->state, is_error ? UnitState::hurt : UnitState::noticed);
+  }
+  return &*unit;
+}
 
 struct MapField {
   unsigned depth = 0;

@@ -149,15 +149,7 @@ void UnitCollector::join_neighbours() {
 
 UnitIndex UnitCollector::finish(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings) {
-    const auto file = std::ranges::find(index_.files_, finding.file, &UnitIndex::File::name);
-    if (file == index_.files_.end() || file->units.empty() || finding.severity == Severity::note) {
-      continue;
-    }
-    auto unit = std::ranges::upper_bound(file->units, finding.offset, {}, &UnitIndex::Unit::offset);
-    unit = unit == file->units.begin() ? unit : std::prev(unit);
-    const UnitState state =
-        finding.severity == Severity::error ? UnitState::hurt : UnitState::noticed;
-    unit->state = std::max(unit->state, state);
+    mark_unit(index_.files_, finding);
   }
   for (UnitIndex::File& file : index_.files_) {
     for (const UnitIndex::Unit& unit : file.units) {

@@ -29,8 +29,7 @@ class ValueResolver {
       return std::unexpected(std::move(*error_));
     }
     if (missing_) {
-      return fail(ErrorCode::invalid_argument, "not_found",
-                  "the root value has nothing at " + std::string(path));
+      return nothing_at(path);
     }
     if (over_budget_) {
       report(root, word::limit,
@@ -185,8 +184,7 @@ class ValueResolver {
       const Json key = scalar
                            ? value(entry_fields[0].type, Encoding::slotted, cursor, {{}, at.depth})
                            : Json(live++);
-      const std::string* text = key.as_text();
-      const std::string name = text != nullptr && base::is_utf8(*text) ? *text : key.text();
+      const std::string name = step_of_key(key);
       if (!at.selects(name)) {
         budget_ = budget;
         continue;
@@ -225,14 +223,7 @@ class ValueResolver {
   }
 
   static std::uint64_t number(base::ByteCursor& cursor, Encoding encoding, unsigned width) {
-    if (encoding == Encoding::packed) {
-      return cursor.varint().value_or(0);
-    }
-    std::uint64_t out = 0;
-    for (unsigned i = 0; i < width; ++i) {
-      out |= std::uint64_t{cursor.u8().value_or(0)} << (8 * i);
-    }
-    return out;
+    return (encoding == Encoding::packed ? cursor.varint() : read_fixed(cursor, width)).value_or(0);
   }
 
   Json variant(std::uint32_t index, Encoding encoding, base::ByteCursor& cursor,
@@ -324,6 +315,16 @@ std::vector<std::string> split_value_path(std::string_view path) {
     }
   }
   return steps;
+}
+
+std::string step_of_key(const Json& key) {
+  const std::string* text = key.as_text();
+  return text != nullptr && base::is_utf8(*text) ? *text : key.text();
+}
+
+Result<Json> nothing_at(std::string_view path) {
+  return fail(ErrorCode::invalid_argument, "not_found",
+              "the root value has nothing at " + std::string(path));
 }
 
 Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSource& source,

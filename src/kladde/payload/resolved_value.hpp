@@ -23,6 +23,10 @@ inline constexpr std::uint64_t k_json_node_bytes = 96;
 
 // The steps of a path as resolve_value() takes it.
 std::vector<std::string> split_value_path(std::string_view path);
+// The step that selects a map's entry with this scalar key.
+std::string step_of_key(const Json& key);
+// The error for a path that selects nothing.
+Result<Json> nothing_at(std::string_view path);
 
 // Returns the bytes of an allocation, or nullopt if it does not exist.
 using AllocationSource = std::function<Result<std::optional<std::string>>(Id id)>;

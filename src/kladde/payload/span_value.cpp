@@ -105,8 +105,7 @@ class SpanValueReader {
       return json;
     }
     if (!selected_) {
-      return fail(ErrorCode::invalid_argument, "not_found",
-                  "the root value has nothing at " + std::string(*path));
+      return nothing_at(*path);
     }
     return std::move(*selected_);
   }
@@ -190,7 +189,7 @@ class SpanValueReader {
         const std::uint64_t memory = memory_;
         const Json key = value(key_type, {{}, at.on_path, false, at.depth + 1});
         memory_ = memory;  // part() charges a key that is kept
-        part(type.members[1].type, key.as_text() != nullptr ? *key.as_text() : key.text(), at, out);
+        part(type.members[1].type, step_of_key(key), at, out);
         continue;
       }
       const std::string step = index_step(i, at);
@@ -205,11 +204,9 @@ class SpanValueReader {
   Json variant(std::uint32_t index, const Selection& at) {
     const SpanType& type = types_[index];
     const std::size_t start = cursor_.position();
-    std::uint64_t discriminant = at.fixed ? 0 : varint();
-    unsigned shift = 0;
-    for (const std::byte byte : take(at.fixed ? type.number : 0)) {
-      discriminant |= std::uint64_t{base::u8(byte)} << std::exchange(shift, shift + 8);
-    }
+    const auto stored = at.fixed ? read_fixed(cursor_, type.number) : varint();
+    require(stored.has_value(), "the value ends early");
+    const std::uint64_t discriminant = stored.value_or(0);
     const auto chosen =
         std::ranges::lower_bound(type.members, discriminant, {}, &SpanType::Member::discriminant);
     if (!require(chosen != type.members.end() && chosen->discriminant == discriminant,
@@ -243,11 +240,7 @@ class SpanValueReader {
   Json opaque(const SpanType& type, const Selection& at) {
     const base::ByteSpan bytes = take(type.number == 0 ? varint() : type.number - 1);
     charge(at, type.name.size() + 2 * bytes.size());
-    Json json;
-    if (at.builds()) {
-      json.set("$opaque", type.name).set("bytes", base::to_hex(bytes));
-    }
-    return json;
+    return at.builds() ? opaque_json(type.name, bytes) : Json();
   }
 
   Json primitive(SpanTag tag, const Selection& at) {

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "base/cursor.hpp"
+#include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/codec/statement.hpp"
 
@@ -229,9 +230,7 @@ class Reading {
     }
     out_.opaque = true;
     if (want_json_) {
-      std::string name = type.library;
-      name.append("::").append(type.name);
-      json = Json::object().set("$opaque", std::move(name)).set("bytes", bytes_json(*bytes));
+      json = opaque_json(type.library + "::" + type.name, *bytes);
     }
     return true;
   }
@@ -275,26 +274,10 @@ class Reading {
     return true;
   }
 
-  static Json bytes_json(base::ByteSpan bytes) {
-    std::string out;
-    for (const std::byte b : bytes) {
-      constexpr const char* digits = "0123456789abcdef";
-      out += digits[base::u8(b) >> 4];
-      out += digits[base::u8(b) & 15];
-    }
-    return Json(std::move(out));
-  }
-
   bool take_fixed(unsigned bytes, std::uint64_t& out) {
-    const auto span = cursor_.bytes(bytes);
-    if (!span) {
-      return cut();
-    }
-    out = 0;
-    for (unsigned i = 0; i < bytes; ++i) {
-      out |= std::uint64_t{base::u8((*span)[i])} << (8 * i);
-    }
-    return true;
+    const auto number = read_fixed(cursor_, bytes);
+    out = number.value_or(0);
+    return number.has_value() || cut();
   }
   // A minimal varint of at most so many bits.
   bool take_varint(unsigned bits, std::uint64_t& out) {
@@ -445,6 +428,24 @@ Json ValueReader::take(std::uint32_t type, Encoding encoding, base::ByteCursor& 
   return Reading(table_, sizes_, cursor.rest(), want_json, empty_parts)
       .take_prefix(type, encoding, cursor)
       .value_or(Json());
+}
+
+std::optional<std::uint64_t> read_fixed(base::ByteCursor& cursor, std::uint64_t width) {
+  const auto bytes = cursor.bytes(width);
+  if (!bytes) {
+    return std::nullopt;
+  }
+  std::uint64_t number = 0;
+  for (std::size_t i = bytes->size(); i-- > 0;) {
+    number = number << 8 | base::u8((*bytes)[i]);
+  }
+  return number;
+}
+
+Json opaque_json(std::string name, base::ByteSpan bytes) {
+  Json json = Json::object();
+  json.set("$opaque", std::move(name)).set("bytes", base::to_hex(bytes));
+  return json;
 }
 
 std::optional<Json> read_primitive(Primitive primitive, Encoding encoding,

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <expected>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/bytes.hpp"
@@ -31,6 +32,12 @@ struct ValueFault {
   std::size_t offset = 0;  // in the value
   const char* what = "";
 };
+
+// Takes a little-endian number of `width` bytes, at most 8.
+std::optional<std::uint64_t> read_fixed(base::ByteCursor& cursor, std::uint64_t width);
+
+// How bytes are shown that no descriptor explains. `name` is "library::type".
+Json opaque_json(std::string name, base::ByteSpan bytes);
 
 // Takes one primitive; nullopt if the bytes are not a valid one.
 std::optional<Json> read_primitive(Primitive primitive, Encoding encoding,

@@ -57,6 +57,9 @@ class Store {
   std::string plan(const ScanArguments& arguments) const {
     return unwrap(open()->plan(request(arguments))).text();
   }
+  bool can_partition() const {
+    return std::ranges::count(source_format().filters(), "partition", &FilterSpec::name) != 0;
+  }
   std::string partitions(const ScanArguments& arguments, std::uint64_t bytes) const {
     ScanRequest wanted = request(arguments);
     wanted.options[jss::k_partition_bytes_option] = std::to_string(bytes);
@@ -407,6 +410,7 @@ void define_reading(py::module_& module) {
            [](const Store& store, const ScanArguments& arguments, std::uint64_t bytes) {
              return unlocked([&] { return store.partitions(arguments, bytes); });
            })
+      .def("can_partition", &Store::can_partition)
       .def("tables", &Store::tables, Unlocked())
       .def("face_of_table", &Store::face_of_table, Unlocked())
       .def("columns", &Store::columns, Unlocked())

@@ -104,7 +104,7 @@ class Fold:
         request = scan._request
         foldable = (
             request.face == "state"
-            and scan._source.native.format() == "jss"
+            and scan._source.native.can_partition()
             and request.limit is None
             and not (request.partial or request.reverse or scan._arguments.empty_filters)
             and set(request.filters) <= _PATH_FILTERS | _FOLD_OPTIONS

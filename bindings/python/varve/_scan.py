@@ -209,7 +209,7 @@ class Scan:
         if count is not None and count < 1:
             raise ValueError("count must be at least 1")
         request, store = self._request, self._source.native
-        if store.format() != "jss" or request.limit is not None or self._arguments.empty_filters:
+        if not store.can_partition() or request.limit is not None or self._arguments.empty_filters:
             return [self]
         if request.face == "log":
             return self._log_partitions(count)

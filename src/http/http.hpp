@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Requests and answers as the services see them. Only the transport (http_server.cpp) knows the
-// library below it.
+// Requests and answers as the services see them.
 #pragma once
 
 #include <chrono>

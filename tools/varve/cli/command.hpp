@@ -33,7 +33,7 @@ struct Operand {
   std::string name = {};  // "STORE"
   std::string help = {};
   bool optional = false;
-  bool repeats = false;  // only the last operand may
+  bool repeats = false;  // at most one operand may
 };
 
 struct Example {

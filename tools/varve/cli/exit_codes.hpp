@@ -21,7 +21,7 @@ struct ExitCode {
 std::span<const ExitCode> exit_codes();
 
 // The code of a run over several stores from the code so far (0 at the start) and the next one: the
-// first of 70, 74, 77, 66, 75, 64 that occurred, else 2 before 3 before 1 before 0.
+// first of 70, 74, 77, 66, 73, 75, 64 that occurred, else 2 before 3 before 1 before 0.
 int combined_exit_code(int so_far, int next);
 
 }  // namespace varve::cli

@@ -14,35 +14,54 @@ class ForwardingView : public StoreView {
  public:
   explicit ForwardingView(std::unique_ptr<StoreView> inner) : inner_(std::move(inner)) {}
 
-  Result<StoreInfo> info() override { return inner_->info(); }
+  Result<StoreInfo> info() override {
+    VARVE_TRY(prepare());
+    return inner_->info();
+  }
   Result<VerifyReport> verify(const VerifyRequest& request, FindingSink& findings) override {
+    VARVE_TRY(prepare());
     return inner_->verify(request, findings);
   }
   const Schema& schema(Face face) const override { return inner_->schema(face); }
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
+    VARVE_TRY(prepare());
     return inner_->scan(request, sink, findings);
   }
   void render(Face face, const Batch& batch, const RenderOptions& options,
               std::string& out) const override {
     inner_->render(face, batch, options, out);
   }
-  Result<Json> plan(const ScanRequest& request) override { return inner_->plan(request); }
+  Result<Json> plan(const ScanRequest& request) override {
+    VARVE_TRY(prepare());
+    return inner_->plan(request);
+  }
   Result<GetResult> get(const std::string& key, const RenderOptions& options,
                         FindingSink& findings) override {
+    VARVE_TRY(prepare());
     return inner_->get(key, options, findings);
   }
   Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
                               FindingSink& findings) override {
+    VARVE_TRY(prepare());
     return inner_->explain(request, sink, findings);
   }
-  Result<StatsReport> stats(FindingSink& findings) override { return inner_->stats(findings); }
+  Result<StatsReport> stats(FindingSink& findings) override {
+    VARVE_TRY(prepare());
+    return inner_->stats(findings);
+  }
   Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
+    VARVE_TRY(prepare());
     return inner_->snapshot_plan(request, body);
   }
 
  protected:
   StoreView& inner() const { return *inner_; }
+  std::unique_ptr<StoreView> exchange_inner(std::unique_ptr<StoreView> next) {
+    return std::exchange(inner_, std::move(next));
+  }
+  // Runs before each call that reads the store. Its error is the call's.
+  virtual Result<void> prepare() { return {}; }
 
  private:
   std::unique_ptr<StoreView> inner_;

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "remote/remote_pacer.hpp"
-#include "base/interrupt.hpp"
 
 #include <algorithm>
 #include <thread>
 #include <utility>
 #include <vector>
+
+#include "base/interrupt.hpp"
+#include "io/per_process.hpp"
 
 namespace varve::serve {
 
@@ -20,8 +22,8 @@ struct Observers {
 };
 
 Observers& observers() {
-  static Observers instance;
-  return instance;
+  static const io::PerProcess<Observers> instance;
+  return instance.get();
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "jss/commands/view.hpp"
 #include "jss/read/snapshot_plan.hpp"
+#include "remote/reconnecting_view.hpp"
 #include "remote/remote_files.hpp"
 #include "remote/remote_scan.hpp"
 #include "varve/salvage.hpp"
@@ -258,7 +259,7 @@ class ArchiveFormat final : public RemoteFormat {
   Result<std::unique_ptr<StoreView>> open(io::FileSystem&, const std::string& path,
                                           const OpenOptions& given) const override {
     VARVE_ASSIGN(RemoteOptions remote, remote_options(given.options));
-    return open_remote(path, given, std::move(remote));
+    return open_reconnecting([path, given, remote] { return open_remote(path, given, remote); });
   }
 
   Result<std::unique_ptr<io::FileSystem>> open_files(

@@ -114,7 +114,8 @@ class RemoteFormat : public Format {
 // jss archives behind the services of a server.
 const RemoteFormat& remote_format();
 
-// Opens the archive, or the one segment, at `url`: remote_format().open() with all that can be set.
+// Opens the archive, or the one segment, at `url`: remote_format().open() with all that can be set,
+// but for this process only.
 Result<std::unique_ptr<StoreView>> open_remote(const std::string& url, const OpenOptions& options,
                                                RemoteOptions remote);
 

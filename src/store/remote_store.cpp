@@ -8,6 +8,7 @@
 #include <deque>
 #include <utility>
 
+#include "remote/reconnecting_view.hpp"
 #include "remote/remote_archive.hpp"
 #include "remote/remote_files.hpp"
 #include "remote/remote_objects.hpp"
@@ -29,9 +30,7 @@ std::string full_address(const std::string& url,
 
 Result<RemoteFiles> object_files(const std::string& url, const OpenOptions& options,
                                  serve::RemoteFileSystem::Prefetch prefetch,
-                                 std::function<bool()> interrupted = {}) {
-  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(options.options));
-  remote.interrupted = std::move(interrupted);
+                                 serve::RemoteOptions remote) {
   VARVE_ASSIGN(auto source,
                serve::connect_objects(full_address(url, options.options), std::move(remote)));
   return std::make_unique<serve::RemoteFileSystem>(std::move(source), options.max_memory_bytes,
@@ -46,13 +45,23 @@ class ObjectFormat final : public serve::RemoteFormat {
   Result<std::unique_ptr<io::FileSystem>> open_files(
       const std::string& url, const OpenOptions& given,
       std::function<bool()> interrupted) const override {
-    return object_files(url, given, serve::RemoteFileSystem::Prefetch::nothing,
-                        std::move(interrupted));
+    VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(given.options));
+    remote.interrupted = std::move(interrupted);
+    return object_files(url, given, serve::RemoteFileSystem::Prefetch::nothing, std::move(remote));
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem&, const std::string& url,
                                           const OpenOptions& given) const override {
-    VARVE_ASSIGN(auto files, object_files(url, given, serve::RemoteFileSystem::Prefetch::headers));
+    VARVE_ASSIGN(const serve::RemoteOptions remote, serve::remote_options(given.options));
+    return serve::open_reconnecting(
+        [this, url, given, remote] { return connect(url, given, remote); });
+  }
+
+ private:
+  Result<std::unique_ptr<StoreView>> connect(const std::string& url, const OpenOptions& given,
+                                             const serve::RemoteOptions& options) const {
+    VARVE_ASSIGN(auto files,
+                 object_files(url, given, serve::RemoteFileSystem::Prefetch::headers, options));
     const std::string path = serve::shown_address(url);
     return serve::open_guarded(
         std::move(files), path,
@@ -75,8 +84,10 @@ const Format& object_format(const Format& local) {
 
 Result<Located> locate_objects(const std::string& url, std::string_view format_name,
                                const OpenOptions& options) {
-  VARVE_ASSIGN(const auto files,
-               object_files(url, options, serve::RemoteFileSystem::Prefetch::nothing));
+  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(options.options));
+  VARVE_ASSIGN(
+      const auto files,
+      object_files(url, options, serve::RemoteFileSystem::Prefetch::nothing, std::move(remote)));
   const std::string path = serve::shown_address(url);
   auto found = locate(formats(), *files, path, format_name);
   // Formats answer "not mine" when a request fails.

@@ -2,10 +2,16 @@
 #include "output/parquet/duckdb_api.hpp"
 
 #include <dlfcn.h>
+#include <sys/mman.h>
+
+#include <cerrno>
 
 namespace varve::output {
 
 namespace {
+
+// The library, the stacks of its first threads, and a heap for each.
+constexpr std::size_t k_duckdb_start_bytes = std::size_t{256} << 20;
 
 std::unexpected<Error> missing(const std::string& why) {
   return fail(
@@ -35,10 +41,24 @@ const DuckdbApi& duckdb() { return instance(); }
 
 void set_duckdb(const DuckdbApi& api) { instance() = api; }
 
+Result<void> check_duckdb_address_space() {
+  void* const probe =
+      ::mmap(nullptr, k_duckdb_start_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (probe == MAP_FAILED) {
+    auto refused = fail_errno(ENOMEM, "duckdb", "");
+    refused.error().message =
+        "out of memory: DuckDB needs 256 MiB of free address space to start; raise `ulimit -v`";
+    return refused;
+  }
+  ::munmap(probe, k_duckdb_start_bytes);
+  return {};
+}
+
 Result<void> load_duckdb(const std::vector<std::string>& candidates) {
   if (duckdb().execute_prepared_streaming != nullptr) {
     return {};
   }
+  VARVE_TRY(check_duckdb_address_space());
   void* library = nullptr;
   std::string why = "no library named";
   for (const std::string& path : candidates) {

@@ -142,6 +142,10 @@ struct DuckdbApi {
 // `unsupported`, reason "duckdb_missing", if there is none or it is too old.
 Result<void> load_duckdb(const std::vector<std::string>& candidates);
 
+// DuckDB's allocator crashes where it cannot map memory for a new thread. Call this before DuckDB
+// is loaded or started. Errors: io with ENOMEM if too little address space is left.
+Result<void> check_duckdb_address_space();
+
 // The functions of the DuckDB of this process. A global, since DuckDB's callbacks bring nothing
 // along by which they could find the functions. Set by load_duckdb, or by an extension's entry.
 const DuckdbApi& duckdb();

@@ -43,6 +43,7 @@ bool duckdb_is_null_at(DuckdbHandle vector, std::size_t row) {
 }
 
 Result<std::unique_ptr<DuckdbDatabase>> DuckdbDatabase::open(unsigned threads) {
+  VARVE_TRY(check_duckdb_address_space());
   std::unique_ptr<DuckdbDatabase> out(new DuckdbDatabase());
   char* why = nullptr;
   if (duckdb().open_ext(nullptr, &out->database_, nullptr, &why) != 0 ||

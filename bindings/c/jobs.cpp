@@ -6,6 +6,7 @@
 #include <stop_token>
 
 #include "handles.hpp"
+#include "io/fork.hpp"
 #include "varve/tay.hpp"
 #include "varve/tay_jobs.h"
 
@@ -14,6 +15,7 @@ using namespace varve;
 struct varve_job_store {
   std::unique_ptr<tay::JobStore> jobs;
   std::stop_source stop;
+  io::ProcessTag process = {};
 };
 
 namespace {
@@ -193,7 +195,8 @@ varve_code varve_job_store_schedule(varve_job_store* store, const char* id,
 }
 
 void varve_job_store_stop(varve_job_store* store) {
-  if (store != nullptr) {
+  // In a child, waking a waiter of the parent could block on a mutex that nobody will release.
+  if (store != nullptr && !store->process.inherited()) {
     store->stop.request_stop();
   }
 }

@@ -4,12 +4,14 @@
 #include <vector>
 
 #include "handles.hpp"
+#include "io/fork.hpp"
 #include "varve/arena_reader.hpp"
 
 using namespace varve;
 
 struct varve_log {
   std::unique_ptr<arena::Journal> journal;
+  io::ProcessTag process = {};
 };
 
 struct varve_log_reader {
@@ -91,6 +93,9 @@ varve_code varve_log_sync(varve_log* log, varve_error** error) {
 varve_code varve_log_end(varve_log* log, varve_position* end, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(log != nullptr && end != nullptr, "log and end"));
+    if (log->process.inherited()) {
+      return log->journal->sync();  // for its refusal, which end() cannot return
+    }
     *end = c_position(log->journal->end().position);
     return {};
   });

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The C interface's calls that read: open, info, get, scan, plan, verify, salvage.
+#include <filesystem>
 #include <memory>
 
 #include "base/time_text.hpp"
@@ -16,6 +17,7 @@ using namespace varve;
 struct varve_store {
   store::Located at;
   OpenOptions options;
+  io::FileSystem* files = &io::posix_file_system().anchored();  // for opening it again
   std::unique_ptr<StoreView> view;
 };
 
@@ -125,8 +127,21 @@ Result<RenderOptions> render_options(int payload,
 static_assert(static_cast<int>(PayloadForm::none) == VARVE_PAYLOAD_NONE);
 static_assert(static_cast<int>(PayloadForm::sha256) == VARVE_PAYLOAD_SHA256);
 
-Result<std::unique_ptr<StoreView>> open_view(const store::Located& at, const OpenOptions& options) {
-  return store::open_view(*at.format, io::posix_file_system(), at.path, options);
+Result<std::unique_ptr<StoreView>> open_view(const varve_store& store) {
+  return store::open_view(*store.at.format, *store.files, store.at.path, store.options);
+}
+
+// The settings of a handle are read again by its later calls, perhaps after a chdir.
+void make_paths_absolute(const Format& format, std::map<std::string, std::string>& settings) {
+  for (const OptionSpec& spec : format.options()) {
+    const auto given = settings.find(std::string(spec.name));
+    if (given != settings.end() && (spec.value_name == "FILE" || spec.value_name == "DIR") &&
+        !given->second.contains("://")) {
+      std::error_code failure;
+      const std::filesystem::path absolute = std::filesystem::absolute(given->second, failure);
+      given->second = failure ? given->second : absolute.string();
+    }
+  }
 }
 
 // A handle shows the store as it was opened. Once retention or a compaction has removed files of
@@ -134,7 +149,7 @@ Result<std::unique_ptr<StoreView>> open_view(const store::Located& at, const Ope
 template <class T>
 Result<T> reopen_if_changed(varve_store& store, Result<T> result) {
   if (!result && result.error().code == ErrorCode::locked) {
-    if (auto view = open_view(store.at, store.options)) {
+    if (auto view = open_view(store)) {
       store.view = *std::move(view);
     }
   }
@@ -181,7 +196,8 @@ varve_code varve_open(const char* path, const varve_open_options* given, varve_s
     }
     VARVE_ASSIGN(opened->options.options,
                  c::read_settings(*opened->at.format, options.settings, options.setting_count));
-    VARVE_ASSIGN(opened->view, open_view(opened->at, opened->options));
+    make_paths_absolute(*opened->at.format, opened->options.options);
+    VARVE_ASSIGN(opened->view, open_view(*opened));
     *store = opened.release();
     return {};
   });
@@ -247,7 +263,7 @@ varve_code varve_export_arrow(varve_store* store, const varve_scan_options* give
       VARVE_TRY(c::require(options.columns[i] != nullptr, "a column name"));
       request.columns.emplace_back(options.columns[i]);
     }
-    VARVE_ASSIGN(std::shared_ptr<StoreView> view, open_view(store->at, store->options));
+    VARVE_ASSIGN(std::shared_ptr<StoreView> view, open_view(*store));
     return export_arrow_stream(std::move(view), std::move(request),
                                std::make_shared<c::CallbackFindings>(finding, user), stream);
   });

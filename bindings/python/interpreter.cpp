@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/shutdown.hpp"
+#include "missed_interrupt.hpp"
 
 namespace varve::python {
 
@@ -22,6 +23,7 @@ constexpr std::chrono::seconds k_exit_patience(2);
 unsigned long g_main_thread = 0;  // changes only while the process has one thread in this module
 PyObject* g_get_handler = nullptr;
 PyObject* g_default_handler = nullptr;
+thread_local bool t_reads_for_consumer = false;
 
 // During shutdown, Python ends a thread that asks for the GIL with pthread_exit(). Its unwinding
 // would abort at the first noexcept frame, so it stops here and the thread sleeps until the exit.
@@ -40,13 +42,17 @@ template <class Take>
 }
 
 // `_signal` is written in C, so asking it runs no handler.
-bool raise_if_ctrl_c() {
+bool has_default_handler() {
   const auto handler =
       py::reinterpret_steal<py::object>(PyObject_CallFunction(g_get_handler, "i", SIGINT));
   if (!handler) {
-    return true;
+    PyErr_Clear();
   }
-  if (handler.ptr() != g_default_handler || PyOS_InterruptOccurred() == 0) {
+  return handler.ptr() == g_default_handler;
+}
+
+bool raise_if_ctrl_c() {
+  if (!has_default_handler() || PyOS_InterruptOccurred() == 0) {
     return false;
   }
   PyErr_SetNone(PyExc_KeyboardInterrupt);
@@ -65,6 +71,14 @@ void watch_interpreter() {
   Py_AtExit([] { base::interrupt_all(k_exit_patience); });
 }
 
+void read_for_consumer(bool on) {
+  t_reads_for_consumer =
+      on && PyThread_get_thread_ident() != g_main_thread && has_default_handler();
+  if (t_reads_for_consumer) {
+    main_thread_missed_interrupt();  // starts watching before the first wait
+  }
+}
+
 WithGil::WithGil() {
   take_gil_or_sleep([this] { state_ = PyGILState_Ensure(); });
 }
@@ -73,7 +87,12 @@ WithGil::~WithGil() { PyGILState_Release(state_); }
 
 bool SignalPoll::operator()() {
   if (PyThread_get_thread_ident() != g_main_thread) {
-    return false;
+    if (!t_reads_for_consumer || !main_thread_missed_interrupt()) {
+      return false;
+    }
+    const WithGil locked;
+    PyErr_SetNone(PyExc_KeyboardInterrupt);
+    return true;
   }
   const auto now = std::chrono::steady_clock::now();
   if (last_ == std::chrono::steady_clock::time_point()) {
@@ -96,7 +115,12 @@ WithoutGil::~WithoutGil() {
   take_gil_or_sleep([this] { PyEval_RestoreThread(state_); });
 }
 
+ConsumerPoll::ConsumerPoll() : ctrl_c_interrupts_(has_default_handler()) {}
+
 bool ConsumerPoll::operator()() {
+  if (PyThread_get_thread_ident() != g_main_thread) {
+    return ctrl_c_interrupts_ && main_thread_missed_interrupt();
+  }
   if (!poll_()) {
     return false;
   }

@@ -17,6 +17,10 @@ namespace varve::python {
 // Registers the fork and exit handlers. Call it once, when the module is imported.
 void watch_interpreter();
 
+// Says whether this thread's calls are made for a consumer that the main thread may be waiting for.
+// A Ctrl-C that the main thread cannot act on then ends them. Call it with the GIL.
+void read_for_consumer(bool on);
+
 // Holds the GIL on any thread, whether or not the thread has it already.
 class WithGil {
  public:
@@ -29,8 +33,8 @@ class WithGil {
   PyGILState_STATE state_ = PyGILState_UNLOCKED;
 };
 
-// A poll for base::InterruptScope. Python delivers signals to the main thread only. If the poll
-// returns true, a Python exception is set.
+// A poll for base::InterruptScope. Python delivers signals to the main thread only; for others, see
+// read_for_consumer(). If the poll returns true, a Python exception is set.
 class SignalPoll {
  public:
   // Without `run_handlers`, only the default action of Ctrl-C is taken.
@@ -68,10 +72,10 @@ class InHandle : public WithoutGil {
 // The poll of a stream that foreign code reads. Such a consumer turns a failure into an exception
 // of its own, so the signal's exception is kept. It replaces the consumer's if the stream is
 // released while that one propagates, as pyarrow does; otherwise it is raised when Python code next
-// runs.
+// runs. On other threads, the poll ends the stream at a Ctrl-C that the main thread cannot act on.
 class ConsumerPoll {
  public:
-  ConsumerPoll() = default;
+  ConsumerPoll();  // with the GIL
   ~ConsumerPoll();
   ConsumerPoll(const ConsumerPoll&) = delete;
   ConsumerPoll& operator=(const ConsumerPoll&) = delete;
@@ -81,6 +85,7 @@ class ConsumerPoll {
  private:
   using Kept = std::optional<pybind11::error_already_set>;  // guarded by the GIL; empty once raised
 
+  bool ctrl_c_interrupts_;  // the program has no handler of its own
   SignalPoll poll_{true};
   std::shared_ptr<Kept> kept_;
 };

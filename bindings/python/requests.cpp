@@ -140,6 +140,7 @@ PYBIND11_MODULE(_varve, module) {
     }
   });
   watch_interpreter();
+  module.def("read_for_consumer", read_for_consumer);
   module.def("version", [] { return std::string(varve::version()); });
   module.def("formats", [] {
     std::vector<std::string> names;

@@ -90,6 +90,28 @@ class Writers(ProcessTest):
 
 
 class Readers(ProcessTest):
+    def test_a_store_stays_the_same_after_chdir(self):
+        varve.create("events", "jss")
+        with varve.writer("events") as writer:
+            writer.append(EVENT)
+        store = varve.open("events")
+        os.mkdir("elsewhere")
+        os.chdir("elsewhere")
+        varve.create("events", "jss")
+        self.assertEqual(store.log().export("rows.csv")["rows"], 1)
+        store.salvage("copy")
+        self.assertEqual(varve.open("copy").log().count(), 1)
+
+    def test_a_job_client_works_after_chdir_and_in_a_child(self):
+        with varve.JobStore("jobs", create=True, format_version=2) as queue:
+            queue.listen("jobs.sock")
+            client = varve.JobClient("jobs")
+            os.chdir("/")
+            self.assertEqual(in_child(lambda: (client.insert("mail"), queue.close())), 0)
+            client.insert("mail")
+            self.assertEqual(queue.counts()["available"], 2)
+        self.assertFalse((self.scratch / "jobs.sock").exists())
+
     def test_a_child_uses_a_log_reader_in_which_a_thread_waits(self):
         varve.create("log", "arena", bare=True)
         with varve.Log("log") as log, varve.LogReader("log") as reader:
@@ -134,7 +156,7 @@ class ArrowStream(ctypes.Structure):
                 ("get_next", ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)))
 
 
-class Interrupts(ProcessTest):
+class StallingServer(ProcessTest):
     """The server sends Ctrl-C when it gets a request and never answers, so only the interrupt can
     end the call."""
 
@@ -177,6 +199,18 @@ class Interrupts(ProcessTest):
             self.addCleanup(step)
         self.address = f"http://127.0.0.1:{server.server_port}/seg_0000000000.jss"
 
+
+def reader_of(capsule):
+    """A function that takes the next batch of an Arrow stream, and returns the error number."""
+    pointer_of = ctypes.pythonapi.PyCapsule_GetPointer
+    pointer_of.restype = ctypes.c_void_p
+    pointer_of.argtypes = (ctypes.py_object, ctypes.c_char_p)
+    stream = pointer_of(capsule, b"arrow_array_stream")
+    return functools.partial(ArrowStream.from_address(stream).get_next, stream,
+                             ctypes.create_string_buffer(256))
+
+
+class Interrupts(StallingServer):
     def test_opening_ends(self):
         self.stalls.set()
         with self.assertRaises(KeyboardInterrupt):
@@ -192,12 +226,7 @@ class Interrupts(ProcessTest):
 
     def test_an_arrow_stream_fails_and_the_interrupt_follows(self):
         capsule = varve.open("jobs").log().__arrow_c_stream__()
-        pointer_of = ctypes.pythonapi.PyCapsule_GetPointer
-        pointer_of.restype = ctypes.c_void_p
-        pointer_of.argtypes = (ctypes.py_object, ctypes.c_char_p)
-        stream = pointer_of(capsule, b"arrow_array_stream")
-        get_next = functools.partial(ArrowStream.from_address(stream).get_next, stream,
-                                     ctypes.create_string_buffer(256))
+        get_next = reader_of(capsule)
         # A consumer written in C: no Python code runs between these steps.
         press = functools.partial(ctypes.CDLL(None)["raise"], signal.SIGINT)
         steps = [get_next, functools.partial(time.sleep, 0.1), press, get_next]
@@ -206,6 +235,48 @@ class Interrupts(ProcessTest):
             results.extend(map(functools.partial.__call__, steps))
             time.sleep(0)
         self.assertEqual(results[-1], errno.EINTR)
+
+    def test_a_consumers_thread_is_interrupted_while_the_main_thread_waits_for_it(self):
+        capsule = varve.open("jobs").log().__arrow_c_stream__()
+        get_next, libc = reader_of(capsule), ctypes.CDLL(None)
+        barrier = ctypes.create_string_buffer(64)
+        libc.pthread_barrier_init(barrier, None, 2)
+        meet = functools.partial(libc.pthread_barrier_wait, barrier)
+        results = []
+
+        def consume():
+            meet()
+            results.append(get_next())
+            os.kill(os.getpid(), signal.SIGINT)
+            deadline = time.monotonic() + 20
+            while (code := get_next()) == 0 and time.monotonic() < deadline:
+                time.sleep(0.02)
+            results.append(code)
+            meet()
+
+        consumer = threading.Thread(target=consume)
+        consumer.start()
+        with self.assertRaises(KeyboardInterrupt):
+            list(map(functools.partial.__call__, [meet, meet]))
+            time.sleep(0)
+        consumer.join()
+        self.assertEqual(results, [0, errno.EINTR])
+
+    def test_other_threads_continue_once_the_main_thread_has_caught_the_interrupt(self):
+        capsule = varve.open("jobs").log().__arrow_c_stream__()
+        get_next, results = reader_of(capsule), []
+
+        def read_on_a_thread():
+            thread = threading.Thread(target=lambda: results.append(get_next()))
+            thread.start()
+            thread.join()
+
+        read_on_a_thread()
+        with self.assertRaises(KeyboardInterrupt):
+            signal.raise_signal(signal.SIGINT)
+        time.sleep(0.2)
+        read_on_a_thread()
+        self.assertEqual(results, [0, 0])
 
 
 DAEMONS = """

@@ -84,8 +84,9 @@ class Store:
                  dictionaries: bool = False, **options):
         self.path = os.fspath(path)
         self._dictionaries = dictionaries
-        if options.get("lexicon") is not None:
-            options["lexicon"] = os.path.abspath(options["lexicon"])
+        for name in ("lexicon", "key_file", "passphrase_file"):  # read again after a chdir
+            if options.get(name) and "://" not in os.fsdecode(options[name]):
+                options[name] = os.path.abspath(options[name])
         self._source = Source(os.fsencode(path), format, threads, max_memory_bytes, _words(options))
         self._last = threading.local()
         self._native.format()  # opens the store, so that a wrong path fails here
@@ -212,7 +213,7 @@ class Store:
 
     def salvage(self, target=None, **options):
         """As `varve.salvage` of this store."""
-        return salvage(self.path, target, format=self.format, **options)
+        return salvage(self._source.path, target, format=self.format, **options)
 
 
 class Writer:

@@ -101,6 +101,19 @@ def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:
     return scan
 
 
+def _interruptible(frames: Iterator[polars.DataFrame]) -> Iterator[polars.DataFrame]:
+    """Polars takes each frame on one of its threads, and ignores Ctrl-C until there are no more."""
+    while True:
+        _varve.read_for_consumer(True)
+        try:
+            frame = next(frames, None)
+        finally:
+            _varve.read_for_consumer(False)
+        if frame is None:
+            return
+        yield frame
+
+
 def lazy_frame(scan: Scan) -> polars.LazyFrame:
     schema = polars.DataFrame(scan._with(schema_only=True)).schema
 
@@ -126,4 +139,4 @@ def lazy_frame(scan: Scan) -> polars.LazyFrame:
             frame = frame if predicate is None else frame.filter(predicate)
             yield frame.select(wanted) if wanted else frame
 
-    return register_io_source(frames, schema=schema)
+    return register_io_source(lambda *asked: _interruptible(frames(*asked)), schema=schema)

@@ -13,6 +13,7 @@ class Error(Exception):
     offset: int
     reason: str
 
+def read_for_consumer(on: bool) -> None: ...
 def ask_job_owner(path: bytes, type: str, members: dict[str, str], timeout_ms: int) -> str: ...
 
 class JobStore:

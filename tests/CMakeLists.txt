@@ -49,6 +49,27 @@ function(varve_keep_threaded_tests list)
   set(${list} ${kept} PARENT_SCOPE)
 endfunction()
 
+function(varve_test_program target)
+  add_executable(${target} ${ARGN})
+  target_link_libraries(${target} PRIVATE test_settings)
+  set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
+  target_compile_options(${target} PRIVATE -O0)
+  if(VARVE_PCH)
+    target_precompile_headers(${target} REUSE_FROM test_precompiled)
+  endif()
+endfunction()
+
+# All that `scripts/race-check --quick` compiles besides the program: one file per kind of thread.
+if(VARVE_THREADED_TESTS_ONLY AND TARGET varve_tool)
+  varve_test_program(test_races
+    base/pipeline_test.cpp io/group_commit_test.cpp store/row_stream_test.cpp
+    store/view_pool_test.cpp arena/write/compaction_live_test.cpp kladde/read/ahead_test.cpp
+    tay/write/job_store_test.cpp serve/stream_live_test.cpp cli/append_pipeline_test.cpp
+    cli/fake_format.cpp process/exports_test.cpp process/failing_allocations.cpp)
+  target_link_libraries(test_races PRIVATE varve_serve varve_cli)
+  add_dependencies(test_races varve_tool)
+endif()
+
 set(also_in_io sim)
 set(also_in_model engine)
 set(also_in_store output query)
@@ -59,6 +80,9 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
   list(TRANSFORM patterns APPEND "/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
   list(REMOVE_ITEM sources ${varve_sim_sources})
+  if(folder STREQUAL "process")
+    list(APPEND sources "${CMAKE_CURRENT_SOURCE_DIR}/remote/archive_server.cpp")
+  endif()
   if(VARVE_THREADED_TESTS_ONLY)
     varve_keep_threaded_tests(sources)
   endif()
@@ -66,14 +90,8 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
     continue()
   endif()
   set(target test_${folder})
-  add_executable(${target} ${sources})
-  target_link_libraries(${target} PRIVATE test_settings)
-  set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
+  varve_test_program(${target} ${sources})
   varve_batch(${target} LARGE)
-  target_compile_options(${target} PRIVATE -O0)
-  if(VARVE_PCH)
-    target_precompile_headers(${target} REUSE_FROM test_precompiled)
-  endif()
   if(NOT CMAKE_CXX_FLAGS MATCHES "-O0")
     target_link_options(${target} PRIVATE "${varve_library_first}")
   endif()

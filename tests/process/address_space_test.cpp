@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Under `ulimit -v`, a reading command gives its result or says what it lacked.
+#include <map>
+
 #include "tests/process/writers.hpp"
 #include "tests/store/probe_stores.hpp"
 
@@ -32,8 +34,11 @@ TEST_P(AddressSpaceLimit, EndsInAResultOrAMessage) {
   }
   ASSERT_TRUE(appender->end_of_input() && appender->sync() && appender->close());
 
-  const std::vector<std::pair<std::string, bool>> commands = {
+  std::ignore = format.seal(io::posix_file_system(), scratch / "store", {});
+
+  std::vector<std::pair<std::string, bool>> commands = {
       // and whether the output repeats
+      {"follow store --idle-exit 0", true},
       {"cat store", true},
       {"state store", true},
       {"diff store store", true},
@@ -45,8 +50,22 @@ TEST_P(AddressSpaceLimit, EndsInAResultOrAMessage) {
       {"verify store", false},
       {"export store -o out.csv", false},
       {"export store -o out.arrow", false},
-      {"export store -o out.sqlite", false}};
-  const unsigned stride = small_run() ? 80 : 16;
+      {"export store -o out.sqlite", false},
+      {"backup store -o out.backup", false},
+      {"salvage store", false}};
+  const std::map<std::string, std::vector<std::string>> of_format = {
+      {"arena", {"get store @0"}},
+      {"kladde", {"get store 1"}},
+      {"tay", {"get store 5", "job list store"}},
+      {"jss", {"get store 5", "plan store", "export store --table posts --to jsonl"}}};
+  for (const std::string& words : of_format.at(GetParam())) {
+    commands.emplace_back(words, true);
+  }
+  if (fs::exists(fs::path(VARVE_TEST_TOOL).parent_path() / "../lib/varve/libduckdb.so")) {
+    commands.emplace_back("export store -o out.parquet", false);
+    commands.emplace_back("sql --engine duckdb store 'select count(*) from log'", true);
+  }
+  const unsigned stride = small_run() ? 80 : 23;
   unsigned shift = 0;
   unsigned results = 0;
   for (const auto& [words, repeats] : commands) {

@@ -3,9 +3,12 @@
 
 #include "base/interrupt.hpp"
 #include "tests/process/writers.hpp"
+#include "tests/remote/archive_server.hpp"
 #include "tests/store/probe_stores.hpp"
+#include "varve.h"
 #include "varve/arena_reader.hpp"
 #include "varve/arrow.hpp"
+#include "varve/jss_plan.hpp"
 #include "varve/kladde_document.hpp"
 
 namespace varve::test {
@@ -17,18 +20,128 @@ struct ReaderKind {
   std::string name;
   std::string writer;  // of writer_kinds()
   std::function<Reading(const std::string& path)> open;
+  bool has_thread = false;
 
   friend std::ostream& operator<<(std::ostream& out, const ReaderKind& kind) {
     return out << kind.name;
   }
 };
 
-Reading open_view_reading(const std::string& path) {
-  return [view = std::shared_ptr(open_store(path).value())] {
+Reading reading_of(std::shared_ptr<StoreView> opened) {
+  return [view = std::move(opened)] {
     FindingList findings;
     const VerifyReport report = view->verify({}, findings).value();
     return rendered_rows(*view, Face::log).value() + rendered_rows(*view, Face::state).value() +
            std::string(to_text(report.verdict)) + std::to_string(view->info().value().bytes);
+  };
+}
+
+Reading open_view_reading(const std::string& path) { return reading_of(open_store(path).value()); }
+
+// The lexicon lies beside the store, and is named as the store is: relatively or not.
+std::string write_lexicon(const std::string& store) {
+  write_file(store + ".json", R"({"lexicon":1,"id":"org.example.probe","defs":{"main":{
+      "type":"record","record":{"type":"object","properties":{"text":{"type":"string"}}}}}})");
+  return store + ".json";
+}
+
+Reading open_table_reading(const std::string& path) {
+  OpenOptions options;
+  options.options = {{"lexicon", write_lexicon(path)}, {"table", "probe"}};
+  return reading_of(open_store(path, options).value());
+}
+
+// The server runs in the test's own process, where a child can reach it but must not destroy it.
+Reading open_served_reading(const fs::path& directory, const std::string& below) {
+  const auto stop = [owner = ::getpid()](serve::test::ArchiveServer* server) {
+    if (::getpid() == owner) {
+      delete server;
+    }
+  };
+  const std::shared_ptr<serve::test::ArchiveServer> server(
+      new serve::test::ArchiveServer(directory), stop);
+  return [server, read = open_view_reading(server->url() + below)] { return read(); };
+}
+
+Reading open_remote_archive_reading(const std::string& path) {
+  std::ignore = find_format("jss")->seal(io::posix_file_system(), path, {});
+  return open_served_reading(fs::absolute(path), "");
+}
+
+Reading open_remote_file_reading(const std::string& path) {
+  return open_served_reading(fs::absolute(path).parent_path(), "/files/store");
+}
+
+Reading open_planner_reading(const std::string& path) {
+  std::ignore = find_format("jss")->seal(io::posix_file_system(), path, {});
+  auto opened = jss::SnapshotPlanner::open(io::posix_file_system(), path);
+  return [planner = std::make_shared<jss::SnapshotPlanner>(std::move(opened).value())] {
+    EXPECT_TRUE(planner->refresh());
+    return planner->plan({}).value().to_json().text();
+  };
+}
+
+// Reads the stream to its end, and releases it.
+std::size_t count_rows(ArrowArrayStream& stream) {
+  std::size_t count = 0;
+  ArrowArray array{};
+  while (stream.get_next(&stream, &array) == 0 && array.release != nullptr) {
+    count += static_cast<std::size_t>(array.length);
+    array.release(&array);
+  }
+  stream.release(&stream);
+  return count;
+}
+
+Reading open_c_store_reading(const std::string& path, std::span<const varve_setting> settings) {
+  varve_open_options options{};
+  options.size = sizeof options;
+  options.settings = settings.data();
+  options.setting_count = settings.size();
+  varve_store* opened = nullptr;
+  EXPECT_EQ(varve_open(path.c_str(), &options, &opened, nullptr), VARVE_OK);
+  return [store = std::shared_ptr<varve_store>(opened, varve_close)] {
+    const varve_record_fn fault = [](void*, const char*, std::size_t) -> int { throw HostFault(); };
+    EXPECT_EQ(varve_scan(store.get(), nullptr, fault, nullptr, nullptr, nullptr, nullptr),
+              VARVE_INTERNAL);
+    std::string text;
+    const varve_record_fn append = [](void* to, const char* json, std::size_t length) {
+      static_cast<std::string*>(to)->append(json, length);
+      return 0;
+    };
+    EXPECT_EQ(varve_scan(store.get(), nullptr, append, nullptr, &text, nullptr, nullptr), VARVE_OK);
+    ArrowArrayStream stream{};
+    const varve_code code =
+        varve_export_arrow(store.get(), nullptr, nullptr, nullptr, &stream, nullptr);
+    EXPECT_EQ(code, VARVE_OK);
+    return text + std::to_string(code == VARVE_OK ? count_rows(stream) : 0);
+  };
+}
+
+Reading open_c_table_reading(const std::string& path) {
+  const std::string lexicon = write_lexicon(path);
+  const std::array<varve_setting, 2> settings{{{"lexicon", lexicon.c_str()}, {"table", "probe"}}};
+  return open_c_store_reading(path, settings);
+}
+
+Reading open_c_log_reading(const std::string& path) {
+  varve_log_reader* opened = nullptr;
+  EXPECT_EQ(varve_log_reader_open(path.c_str(), &opened, nullptr), VARVE_OK);
+  return [log = std::shared_ptr<varve_log_reader>(opened, varve_log_reader_close)] {
+    varve_bytes payload{};
+    EXPECT_EQ(varve_log_reader_read_number(log.get(), 1, 0, &payload, nullptr), VARVE_OK);
+    return std::string(static_cast<const char*>(payload.data), payload.size);
+  };
+}
+
+Reading open_numbered_reading(const std::string& path) {
+  return [log = std::shared_ptr(arena::LogReader::open(io::posix_file_system(), path).value())] {
+    std::string text;
+    for (std::uint64_t number = log->first_number().value();
+         const auto record = log->read_number(number).value(); ++number) {
+      text += static_cast<char>(record->payload.front());
+    }
+    return text;
   };
 }
 
@@ -68,9 +181,19 @@ Reading open_document_reading(const std::string& path) {
 }
 
 std::vector<ReaderKind> reader_kinds() {
-  std::vector<ReaderKind> kinds = {{"LogReader", "Journal", open_log_reading},
-                                   {"kladde_Store", "kladde_Store", open_snapshot_reading},
-                                   {"Document", "Document", open_document_reading}};
+  std::vector<ReaderKind> kinds = {
+      {"LogReader", "Journal", open_log_reading},
+      {"LogReader_numbered", "Journal", open_numbered_reading},
+      {"SnapshotPlanner", "jss_Appender", open_planner_reading},
+      {"typed_table", "jss_Appender", open_table_reading},
+      {"remote_archive", "jss_Appender", open_remote_archive_reading, true},
+      {"remote_file", "kladde_Appender", open_remote_file_reading, true},
+      {"varve_store", "jss_Appender",
+       [](const std::string& path) { return open_c_store_reading(path, {}); }},
+      {"varve_store_table", "jss_Appender", open_c_table_reading},
+      {"varve_log_reader", "Journal", open_c_log_reading},
+      {"kladde_Store", "kladde_Store", open_snapshot_reading},
+      {"Document", "Document", open_document_reading}};
   for (const std::string& name : k_format_names) {
     kinds.push_back({name + "_View", name + "_Appender", open_view_reading});
   }
@@ -99,6 +222,7 @@ TEST_P(HostedReader, StaysWithItsStoreAfterChdir) {
   make_store(scratch / "other/store", {5, 6, 7});
   const std::string expected = GetParam().open(scratch / "store")();
   ASSERT_NE(GetParam().open(scratch / "other/store")(), expected);
+  write_file(scratch / "other/store.json", "not a lexicon");
 
   const InDirectory here(scratch.path());
   const Reading read = GetParam().open("store");
@@ -107,13 +231,23 @@ TEST_P(HostedReader, StaysWithItsStoreAfterChdir) {
 }
 
 TEST_P(HostedReader, KeepsWorkingInAForkedChild) {
+  if (GetParam().has_thread && !can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
+  }
   make_store(scratch / "store", {0, 1});
   Reading read = GetParam().open(scratch / "store");
   const std::string expected = read();
-  EXPECT_TRUE(passes_in_child([&] {
-    EXPECT_EQ(read(), expected);
+  const auto read_often = [&] {
+    for (int round = 0; round < 5; ++round) {
+      EXPECT_EQ(read(), expected);
+    }
+  };
+  const auto read_and_close = [&] {
+    read_often();
     read = nullptr;
-  }));
+  };
+  EXPECT_TRUE(passes_in_child(read_and_close, read_often));
+  EXPECT_TRUE(passes_in_child([&] { read = nullptr; }));
   EXPECT_EQ(read(), expected);
 }
 
@@ -194,8 +328,8 @@ TEST_P(HostedScan, AnInterruptionEndsTheCallAndIsNoDamage) {
 }
 
 TEST_P(HostedScan, AnArrowStreamFailsInAForkedChildAndContinuesInTheParent) {
-  if (address_sanitized() || thread_sanitized()) {
-    GTEST_SKIP() << "the sanitizers' allocators can deadlock in the child of a threaded process";
+  if (!can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
   }
   ArrowArrayStream stream{};
   ASSERT_TRUE(export_arrow_stream(view, request, std::make_shared<FindingList>(), &stream));
@@ -205,13 +339,7 @@ TEST_P(HostedScan, AnArrowStreamFailsInAForkedChildAndContinuesInTheParent) {
     EXPECT_TRUE(std::string_view(stream.get_last_error(&stream)).contains("start it again"));
     stream.release(&stream);
   }));
-  std::size_t count = 0;
-  while (stream.get_next(&stream, &array) == 0 && array.release != nullptr) {
-    count += static_cast<std::size_t>(array.length);
-    array.release(&array);
-  }
-  stream.release(&stream);
-  EXPECT_EQ(count, lines_of(rows).size());
+  EXPECT_EQ(count_rows(stream), lines_of(rows).size());
 }
 
 TEST(HostedArrowStream, AThrowingFindingSinkDoesNotCrossTheInterface) {

@@ -4,6 +4,9 @@
 #include <map>
 
 #include "base/bytes.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/write/job_client.hpp"
+#include "tests/process/c_writers.hpp"
 #include "tests/store/probe_stores.hpp"
 #include "varve/arena_reader.hpp"
 #include "varve/jss.hpp"
@@ -17,11 +20,6 @@ namespace {
 constexpr unsigned k_max_records = 16;
 
 io::FileSystem& system_files() { return io::posix_file_system(); }
-
-// Longer than a kladde page, so that half of it can be written.
-std::string text_of_record(unsigned number) {
-  return std::string(5000, static_cast<char>('a' + number));
-}
 
 template <class T>
 Result<void> without_value(Result<T> result) {
@@ -74,7 +72,7 @@ class OfAppender final : public AnyWriter {
   std::unique_ptr<Appender> appender_;
 };
 
-class OfJournal final : public AnyWriter {
+class OfJournal : public AnyWriter {
  public:
   Result<void> open(const std::string& path) {
     arena::JournalOptions options;
@@ -114,8 +112,25 @@ class OfJournal final : public AnyWriter {
     return numbers;
   }
 
+ protected:
+  arena::Journal& journal() { return *journal_; }
+
  private:
   std::unique_ptr<arena::Journal> journal_;
+};
+
+class OfNumberedJournal final : public OfJournal {
+ public:
+  Result<void> add(unsigned number) override {
+    const std::string text = text_of_record(number);
+    const base::ByteSpan payload = base::as_bytes(text);
+    return without_value(journal().append_numbered({&payload, 1}, arena::Durability::synced));
+  }
+  Result<void> upkeep() override {
+    VARVE_ASSIGN(const arena::RecordNumbers numbers, journal().numbers());
+    VARVE_TRY(journal().drop_before_number(numbers.first));
+    return journal().truncate_after(numbers.end - 1);
+  }
 };
 
 // A record is two allocations, written by one transaction.
@@ -196,9 +211,9 @@ class OfDocument final : public AnyWriter {
   std::optional<Texts> texts_;
 };
 
-class OfJobStore final : public AnyWriter {
+class OfJobStore : public AnyWriter {
  public:
-  Result<void> open(const std::string& path) {
+  virtual Result<void> open(const std::string& path) {
     tay::JobStoreOptions options;
     options.environment = &clock_;
     VARVE_ASSIGN(jobs_, tay::JobStore::open(system_files(), path, options));
@@ -222,18 +237,49 @@ class OfJobStore final : public AnyWriter {
   bool is_open() const override { return jobs_ != nullptr; }
 
   static RecordNumbers stored(const std::string& path) {
-    const auto jobs = tay::JobStore::open(system_files(), path).value()->jobs().value();
+    const auto all = tay::JobStore::open(system_files(), path).value()->jobs().value();
     RecordNumbers numbers;
-    for (const tay::JobInfo& job : jobs) {
+    for (const tay::JobInfo& job : all) {
       const auto number = static_cast<unsigned>(std::stoul(job.definition.worker_key));
       EXPECT_TRUE(numbers.insert(number).second);
     }
     return numbers;
   }
 
+ protected:
+  tay::JobStore& jobs() { return *jobs_; }
+
  private:
   FaultyClock clock_;
   std::unique_ptr<tay::JobStore> jobs_;
+};
+
+// A JobStore that listens. Its jobs come from a client, through the socket.
+class OfJobServer final : public OfJobStore {
+ public:
+  Result<void> open(const std::string& path) override {
+    path_ = path;
+    VARVE_TRY(OfJobStore::open(path));
+    tay::ListenOptions options;
+    options.socket_path = path + ".sock";
+    return without_value(jobs().listen(options));
+  }
+  Result<void> add(unsigned number) override {
+    VARVE_TRY(jobs().states());  // the client alone would also work in a child
+    tay::JobDefinition definition;
+    definition.worker_key = std::to_string(number);
+    const auto reply =
+        tay::ask_owner(files_, path_, "enqueue", tay::job_request_json(definition, jobs().new_id()),
+                       std::chrono::minutes(2));
+    if (reason_of(reply) == "no_listener" || reason_of(reply) == "unknown_outcome") {
+      return fail(ErrorCode::poisoned, "poisoned", "the listener has stopped");
+    }
+    return without_value(reply);
+  }
+
+ private:
+  io::FileSystem& files_ = system_files().anchored();
+  std::string path_;
 };
 
 class OfJssWriter final : public AnyWriter {
@@ -261,13 +307,6 @@ class OfJssWriter final : public AnyWriter {
  private:
   std::unique_ptr<jss::Writer> writer_;
 };
-
-template <class Concrete, class... Arguments>
-Result<std::unique_ptr<AnyWriter>> open_writer(const std::string& path, Arguments&... arguments) {
-  auto writer = std::make_unique<Concrete>(arguments...);
-  VARVE_TRY(writer->open(path));
-  return writer;
-}
 
 // The numbers whose mark appears in the rows.
 RecordNumbers marked_records(const std::string& path, Face face,
@@ -335,6 +374,20 @@ std::vector<WriterKind> writer_kinds() {
   for (const std::string& name : k_format_names) {
     kinds.push_back(appender_kind(*find_format(name)));
   }
+  // Other ways into the same stores.
+  const auto add_like = [&kinds](const char* like, const char* name, auto open,
+                                 bool takes_callback) -> WriterKind& {
+    WriterKind kind = *std::ranges::find(kinds, like, &WriterKind::name);
+    kind.name = name;
+    kind.open = open;
+    kind.takes_callback = takes_callback;
+    return kinds.emplace_back(std::move(kind));
+  };
+  add_like("Journal", "Journal_numbered", open_writer<OfNumberedJournal>, true);
+  add_like("JobStore", "JobStore_listening", open_writer<OfJobServer>, true).has_thread = true;
+  add_like("jss_Appender", "varve_writer", open_c_writer, false);
+  add_like("Journal", "varve_log", open_c_log, false);
+  add_like("JobStore", "varve_job_store", open_c_job_store, true);
   return kinds;
 }
 

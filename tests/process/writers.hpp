@@ -33,6 +33,18 @@ class AnyWriter {
   virtual bool is_open() const { return true; }
 };
 
+template <class Concrete, class... Arguments>
+Result<std::unique_ptr<AnyWriter>> open_writer(const std::string& path, Arguments&... arguments) {
+  auto writer = std::make_unique<Concrete>(arguments...);
+  VARVE_TRY(writer->open(path));
+  return writer;
+}
+
+// Longer than a kladde page, so that half of it can be written.
+inline std::string text_of_record(unsigned number) {
+  return std::string(5000, static_cast<char>('a' + number));
+}
+
 struct WriterKind {
   std::string name;
   std::function<Result<void>(const std::string& path)> create;
@@ -40,6 +52,7 @@ struct WriterKind {
   // The records of a store that no writer has open. Half a record fails the test.
   std::function<RecordNumbers(const std::string& path)> stored;
   bool takes_callback = false;
+  bool has_thread = false;  // for as long as it is open
 
   friend std::ostream& operator<<(std::ostream& out, const WriterKind& kind) {
     return out << kind.name;
@@ -67,8 +80,9 @@ class InDirectory {
 };
 
 // Runs `body` in a forked child, and returns whether the child ended in time with no failed
-// expectation.
-inline bool passes_in_child(const std::function<void()>& body) {
+// expectation. The parent runs `meanwhile`.
+inline bool passes_in_child(
+    const std::function<void()>& body, const std::function<void()>& meanwhile = [] {}) {
   std::fflush(nullptr);
   const pid_t child = ::fork();
   if (child == 0) {
@@ -77,9 +91,13 @@ inline bool passes_in_child(const std::function<void()>& body) {
     std::fflush(nullptr);
     ::_exit(::testing::Test::HasFailure() ? 1 : 0);
   }
+  meanwhile();
   int status = -1;
   return ::waitpid(child, &status, 0) == child && status == 0;
 }
+
+// The sanitizers' allocators can deadlock in the child of a threaded process.
+inline bool can_fork_with_threads() { return !address_sanitized() && !thread_sanitized(); }
 
 template <class T>
 std::string reason_of(const Result<T>& result) {

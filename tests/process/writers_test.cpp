@@ -42,8 +42,11 @@ TEST_P(HostedWriter, StaysWithItsStoreAfterChdir) {
 }
 
 TEST_P(HostedWriter, RefusesAForkedChildAndWritesNothingThere) {
+  if (kind.has_thread && !can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
+  }
   auto writer = open_with_record_0(path);
-  const std::string before = tree_snapshot(scratch.path());
+  const std::string before = tree_snapshot(path);
   EXPECT_TRUE(passes_in_child([&] {
     const auto added = writer->add(1);
     ASSERT_EQ(reason_of(added), "forked");
@@ -52,7 +55,7 @@ TEST_P(HostedWriter, RefusesAForkedChildAndWritesNothingThere) {
     EXPECT_TRUE(writer->close());
     writer.reset();
   }));
-  EXPECT_EQ(tree_snapshot(scratch.path()), before);
+  EXPECT_EQ(tree_snapshot(path), before);
   const auto second = kind.open(path);
   ASSERT_FALSE(second) << "the child released the parent's lock";
   EXPECT_EQ(second.error().code, ErrorCode::locked);
@@ -62,8 +65,8 @@ TEST_P(HostedWriter, RefusesAForkedChildAndWritesNothingThere) {
 }
 
 TEST_P(HostedWriter, AChildDoesNotBlockOnAThreadThatWasInsideTheWriter) {
-  if (address_sanitized() || thread_sanitized()) {
-    GTEST_SKIP() << "the sanitizers' allocators can deadlock in the child of a threaded process";
+  if (!can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
   }
   auto writer = open_with_record_0(path);
   std::atomic<bool> inside = false;
@@ -86,6 +89,9 @@ TEST_P(HostedWriter, AChildDoesNotBlockOnAThreadThatWasInsideTheWriter) {
 
 // As a daemon does: the owner forks and exits without closing, and the child takes over.
 TEST_P(HostedWriter, TheLockEndsWithItsOwnerWhileAChildLives) {
+  if (kind.has_thread && !can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
+  }
   detail::Pipe owner_gone;
   detail::Pipe answer;
   EXPECT_TRUE(passes_in_child([&] {
@@ -144,6 +150,13 @@ TEST_P(HostedWriter, AThrowingCallbackReachesTheCallerAndLeavesNoHalfChange) {
 
 TEST_P(HostedWriter, WorksWhereNoThreadCanStart) {
   const NoThreads limit;
+  if (kind.has_thread) {
+    const auto refused = kind.open(path);
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().system_errno, EAGAIN);
+    EXPECT_EQ(kind.stored(path), RecordNumbers{});
+    return;
+  }
   const auto writer = open_with_record_0(path);
   EXPECT_EQ(reason_of(writer->upkeep()), "(success)");
   EXPECT_TRUE(writer->close());

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tests/process/c_writers.hpp"
+
+#include "tests/store/probe_stores.hpp"
+#include "varve.h"
+#include "varve/tay_jobs.h"
+
+namespace varve::test {
+
+namespace {
+
+// Calls a C function, whose last parameter takes the error. An exception that left it would end the
+// test program.
+template <class Function, class... Arguments>
+Result<void> call_c(Function function, Arguments... arguments) {
+  varve_error* error = nullptr;
+  const varve_code code = [&]() noexcept { return function(arguments..., &error); }();
+  const std::unique_ptr<varve_error, decltype(&varve_error_free)> owned(error, varve_error_free);
+  switch (code) {
+    case VARVE_OK:
+      return {};
+    case VARVE_NO_MEMORY:
+      throw std::bad_alloc();
+    case VARVE_INTERNAL:
+      throw HostFault();
+    default:  // the two enumerations have the same order
+      return fail(static_cast<ErrorCode>(code - VARVE_IO), error->reason, error->text);
+  }
+}
+
+class OfCWriter final : public AnyWriter {
+ public:
+  ~OfCWriter() override { varve_writer_abandon(writer_); }
+  Result<void> open(const std::string& path) {
+    return call_c(varve_writer_open, path.c_str(), nullptr, &writer_);
+  }
+  Result<void> add(unsigned number) override {
+    const std::string line = probe_line(*find_format("jss"), number);
+    VARVE_TRY(call_c(varve_writer_append, writer_, line.data(), line.size()));
+    return upkeep();
+  }
+  Result<void> upkeep() override { return call_c(varve_writer_sync, writer_, nullptr); }
+  Result<void> close() override {
+    return call_c(varve_writer_close, std::exchange(writer_, nullptr));
+  }
+  bool is_open() const override { return writer_ != nullptr; }
+
+ private:
+  varve_writer* writer_ = nullptr;
+};
+
+class OfCLog final : public AnyWriter {
+ public:
+  ~OfCLog() override { varve_log_close(log_, nullptr); }
+  Result<void> open(const std::string& path) { return call_c(varve_log_open, path.c_str(), &log_); }
+  Result<void> add(unsigned number) override {
+    const std::string text = text_of_record(number);
+    const varve_bytes record{text.data(), text.size()};
+    return call_c(varve_log_append, log_, &record, std::size_t{1}, 1, nullptr);
+  }
+  Result<void> upkeep() override {
+    varve_position end{};
+    VARVE_TRY(call_c(varve_log_end, log_, &end));
+    return call_c(varve_log_drop_before, log_, varve_position{end.generation, 0}, nullptr);
+  }
+  Result<void> close() override { return call_c(varve_log_close, std::exchange(log_, nullptr)); }
+  bool is_open() const override { return log_ != nullptr; }
+
+ private:
+  varve_log* log_ = nullptr;
+};
+
+class OfCJobStore final : public AnyWriter {
+ public:
+  ~OfCJobStore() override { varve_job_store_close(jobs_); }
+  Result<void> open(const std::string& path) {
+    return call_c(varve_job_store_open, path.c_str(), nullptr, &jobs_);
+  }
+  Result<void> add(unsigned number) override {
+    const std::string worker = std::to_string(number);
+    varve_job_definition definition{};
+    definition.size = sizeof definition;
+    definition.worker = worker.c_str();
+    return call_c(varve_job_insert, jobs_, nullptr, &definition, nullptr);
+  }
+  Result<void> upkeep() override { return call_c(varve_job_store_compact, jobs_, nullptr); }
+  Result<void> close() override {
+    varve_job_store_stop(jobs_);
+    varve_job_store_close(std::exchange(jobs_, nullptr));
+    return {};
+  }
+  void call_throwing_callback() override {
+    const varve_job_fn take = [](void*, const varve_job*) -> int { throw HostFault(); };
+    std::ignore = call_c(varve_job_list, jobs_, take, nullptr);
+  }
+  bool is_open() const override { return jobs_ != nullptr; }
+
+ private:
+  varve_job_store* jobs_ = nullptr;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<AnyWriter>> open_c_writer(const std::string& path) {
+  return open_writer<OfCWriter>(path);
+}
+
+Result<std::unique_ptr<AnyWriter>> open_c_log(const std::string& path) {
+  return open_writer<OfCLog>(path);
+}
+
+Result<std::unique_ptr<AnyWriter>> open_c_job_store(const std::string& path) {
+  return open_writer<OfCJobStore>(path);
+}
+
+}  // namespace varve::test

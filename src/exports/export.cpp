@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "exports/export_file.hpp"
+#include "output/sqlite/sqlite_file.hpp"
 
 namespace varve::exports {
 
@@ -14,11 +15,15 @@ namespace {
 struct NamedForm {
   std::string_view name;
   MadeExporter (*make)(const ExportJob& job);  // null for one that writes no file
+  ReadBack read_back = nullptr;
 };
-constexpr NamedForm k_forms[] = {
-    {"arrow", make_arrow_stream}, {"clickhouse", nullptr},    {"csv", make_csv},
-    {"feather", make_feather},    {"jsonl", make_json_lines}, {"parquet", make_parquet},
-    {"sqlite", make_sqlite}};
+constexpr NamedForm k_forms[] = {{"arrow", make_arrow_stream},
+                                 {"clickhouse", nullptr},
+                                 {"csv", make_csv},
+                                 {"feather", make_feather},
+                                 {"jsonl", make_json_lines},
+                                 {"parquet", make_parquet},
+                                 {"sqlite", make_sqlite, output::SqliteFile::read_back}};
 
 // The value of --to, or else the form that the other options imply; empty if there is none.
 std::string requested_form(const ExportOptions& options) {
@@ -75,13 +80,13 @@ std::expected<ExportReport, output::OutputError> run_export(
   VARVE_ASSIGN(report.form, export_form(options));
   const ExportJob job{source.format, source.view, source.path, request.face, options,
                       observer,      files,       environment, report,       stream};
-  const auto make = std::ranges::find(k_forms, report.form, &NamedForm::name)->make;
+  const NamedForm& form = *std::ranges::find(k_forms, report.form, &NamedForm::name);
   if (options.partition_by) {
     VARVE_TRY(export_dataset(job, request));
-  } else if (make == nullptr) {
+  } else if (form.make == nullptr) {
     VARVE_TRY(load_clickhouse(job, request));
   } else {
-    VARVE_TRY(export_file(job, make, request));
+    VARVE_TRY(export_file(job, form.make, request, form.read_back));
   }
   return report;
 }

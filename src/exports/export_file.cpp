@@ -190,7 +190,8 @@ std::expected<void, output::OutputError> write_gaps(const ExportJob& job) {
 
 std::expected<void, output::OutputError> export_file(const ExportJob& job,
                                                      MadeExporter (*make)(const ExportJob&),
-                                                     const ScanRequest& request) {
+                                                     const ScanRequest& request,
+                                                     ReadBack read_back) {
   const ExportOptions& options = job.options;
   if (options.output.empty() && (options.resume || job.out == nullptr)) {
     return usage_error(options.resume ? "--resume needs a file: -o FILE"
@@ -207,15 +208,32 @@ std::expected<void, output::OutputError> export_file(const ExportJob& job,
   }
   ExportJob staged = job;
   staged.out = staged.file = file.get();
-  auto pushed = push_rows(staged, make, request);
-  if (!pushed && options.force && pushed.error().reason == k_changed) {
-    VARVE_TRY(file->begin_anew());
-    pushed = push_rows(staged, make, request);
-  }
-  VARVE_TRY(pushed);
-  if (job.report.complete) {
-    VARVE_TRY(write_gaps(job));
-    VARVE_TRY(file->publish());
+  model::SafeChange change;
+  change.build = [&]() -> Result<void> {
+    auto pushed = push_rows(staged, make, request);
+    if (!pushed && options.force && pushed.error().reason == k_changed) {
+      VARVE_TRY(file->begin_anew());
+      pushed = push_rows(staged, make, request);
+    }
+    return pushed && job.report.complete ? file->flush() : pushed;
+  };
+  change.verify = [&]() -> Result<void> {
+    if (!job.report.complete || !file->replaces()) {
+      return {};
+    }
+    return read_back != nullptr ? read_back(file->path()) : file->read_back();
+  };
+  change.swap = [&]() -> Result<void> {
+    if (!job.report.complete) {
+      return {};  // --resume continues it
+    }
+    if (const auto noted = write_gaps(job); !noted) {
+      return std::unexpected(noted.error().error);
+    }
+    return file->publish();
+  };
+  if (auto done = model::apply_change(change, false); !done) {
+    return std::unexpected(file->explain(std::move(done).error(), options.output));
   }
   return {};
 }

@@ -5,13 +5,14 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <cerrno>
 #include <charconv>
 #include <span>
-#include <tuple>
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::exports {
 
@@ -19,6 +20,8 @@ namespace {
 
 constexpr std::size_t k_buffer_bytes = std::size_t{1} << 20;
 constexpr std::size_t k_most_mark_bytes = std::size_t{256} << 20;
+// How much more of an export is produced on a full disk, only to learn its size.
+constexpr std::uint64_t k_max_unwritten_bytes = std::uint64_t{1} << 30;
 constexpr std::string_view k_mark_magic = "varve export 1";
 
 // The directory of a new file.
@@ -37,24 +40,6 @@ std::expected<std::unique_ptr<io::Directory>, output::OutputError> directory_for
     return std::unexpected(replaceable.error());
   }
   return std::move(*directory);
-}
-
-// Removes the staging files of killed runs. A live run holds the lock of its own.
-void remove_abandoned_outputs(io::Directory& directory, const std::string& prefix) {
-  constexpr std::string_view k_suffix = ".tmp";
-  constexpr std::size_t k_random_digits = 16;
-  for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
-    const std::string_view name = entry.name;
-    if (name.size() != prefix.size() + k_random_digits + k_suffix.size() ||
-        !name.starts_with(prefix) || !name.ends_with(k_suffix) ||
-        !base::from_hex(name.substr(prefix.size(), k_random_digits))) {
-      continue;
-    }
-    const auto file = directory.open_file(name, io::OpenMode::read_write);
-    if (file && (*file)->lock(io::LockKind::exclusive)) {
-      std::ignore = directory.remove_file(name);
-    }
-  }
 }
 
 // The content of a file, empty if there is none or if it is far too large.
@@ -116,14 +101,10 @@ std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::
   if (!directory) {
     return std::unexpected(directory.error());
   }
-  const std::string prefix = "." + split.name + ".";
-  remove_abandoned_outputs(**directory, prefix);
-  auto file = io::StagedFile::create(**directory, io::staging_name(environment, prefix));
+  auto file = output::stage_output(**directory, environment, split.name);
   if (!file) {
     return std::unexpected(output::OutputError{file.error(), output::k_cannot_create});
   }
-  // Where locks do not work, no other run can take this one either.
-  std::ignore = file->file().lock(io::LockKind::exclusive);
   return std::unique_ptr<StagedOutput>(
       new StagedOutput(environment, std::move(*directory), std::move(*file), split, force));
 }
@@ -165,7 +146,7 @@ Result<ExportMark> StagedOutput::read_mark(const std::string& identity) {
     kept = {};
   }
   VARVE_TRY(file_.file().truncate(kept.bytes));
-  written_ = kept.bytes;
+  writer_ = model::CheckedWriter(kept.bytes);
   return kept.mark;
 }
 
@@ -173,7 +154,7 @@ Result<void> StagedOutput::begin_anew() {
   VARVE_TRY(remove_mark());
   VARVE_TRY(file_.file().truncate(0));
   buffer_.clear();
-  written_ = 0;
+  writer_ = model::CheckedWriter();
   return {};
 }
 
@@ -186,7 +167,7 @@ Result<void> StagedOutput::keep(const ExportMark& mark, const std::string& ident
   VARVE_TRY(flush());
   VARVE_TRY(file_.file().sync());
   const std::string text =
-      fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n", k_mark_magic, mark.rows, written_, mark.digest,
+      fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n", k_mark_magic, mark.rows, writer_.end(), mark.digest,
                   identity, base::to_base64(base::as_bytes(mark.state)));
   return io::publish_bytes(*directory_, mark_name(), base::as_bytes(text), io::Replace::yes,
                            environment_);
@@ -194,24 +175,44 @@ Result<void> StagedOutput::keep(const ExportMark& mark, const std::string& ident
 
 Result<bool> StagedOutput::write(std::string_view bytes) {
   buffer_ += bytes;
-  if (buffer_.size() >= k_buffer_bytes) {
-    VARVE_TRY(flush());
+  if (buffer_.size() < k_buffer_bytes) {
+    return true;
+  }
+  if (auto flushed = flush();
+      !flushed && (!full_disk_ || taken_up_ || unwritten_bytes_ > k_max_unwritten_bytes)) {
+    return std::unexpected(std::move(flushed).error());
   }
   return true;
 }
 
 Result<void> StagedOutput::flush() {
-  if (buffer_.empty()) {
-    return {};
+  if (!full_disk_ && !buffer_.empty()) {
+    if (auto written = writer_.append(file_.file(), base::as_bytes(buffer_)); !written) {
+      if (!io::is_out_of_space(written.error())) {
+        return written;
+      }
+      full_disk_ = std::move(written).error();
+    }
   }
-  VARVE_TRY(file_.file().write_at(base::as_bytes(buffer_), written_));
-  written_ += buffer_.size();
+  unwritten_bytes_ += full_disk_ ? buffer_.size() : 0;
   buffer_.clear();
-  return {};
+  return full_disk_ ? Result<void>(std::unexpected(*full_disk_)) : Result<void>();
+}
+
+Result<void> StagedOutput::read_back() { return writer_.read_back(file_.file()); }
+
+bool StagedOutput::replaces() const { return force_ && directory_->identity_of(name_); }
+
+Error StagedOutput::explain(Error error, const std::string& output) {
+  // Of a file that its exporter writes itself, only the size so far is known.
+  const std::uint64_t size = file_.file().identity().value_or(io::FileIdentity()).size_bytes;
+  const std::uint64_t total =
+      full_disk_ ? writer_.end() + unwritten_bytes_ : size + std::max(size, k_buffer_bytes);
+  return output::explain_full_output(std::move(error), *directory_, file_.file(), output, total);
 }
 
 Result<void> StagedOutput::publish() {
-  VARVE_TRY(flush());
+  assert(buffer_.empty() && !full_disk_);
   VARVE_TRY(file_.publish(name_, force_ ? io::Replace::yes : io::Replace::no));
   // A mark without its file is of no use to anybody.
   return taken_up_ ? remove_mark() : Result<void>();

@@ -3,10 +3,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "engine/replace_file.hpp"
 #include "exports/export_mark.hpp"
-#include "io/publish.hpp"
 #include "output/byte_sink.hpp"
 #include "output/output_file.hpp"
 
@@ -34,7 +35,15 @@ class StagedOutput final : public output::ByteSink {
   // For those who write the file themselves, under the name that it has until it is published.
   const std::string& path() const { return path_; }
   io::File& file() { return file_.file(); }
-  // Writes the rest, syncs and gives the file its name.
+  // Writes the rest. A full disk may be reported only now, when the size of the file is known.
+  Result<void> flush();
+  // Whether publish() would take the place of an old file.
+  bool replaces() const;
+  // Compares the file with what write() was given in this run. Call flush() first.
+  Result<void> read_back();
+  // Adds to an out-of-space error how many bytes to free for `output`.
+  Error explain(Error error, const std::string& output);
+  // Syncs the file and gives it its name. Call flush() first.
   Result<void> publish();
 
  private:
@@ -47,7 +56,6 @@ class StagedOutput final : public output::ByteSink {
         name_(to.name),
         force_(force) {}
   std::string mark_name() const { return file_.name() + ".mark"; }
-  Result<void> flush();
   Result<void> remove_mark();
 
   io::Environment& environment_;
@@ -57,7 +65,9 @@ class StagedOutput final : public output::ByteSink {
   std::string name_;
   bool force_;
   std::string buffer_;
-  std::uint64_t written_ = 0;  // bytes in the file
+  model::CheckedWriter writer_;
+  std::optional<Error> full_disk_;
+  std::uint64_t unwritten_bytes_ = 0;  // since the disk was full
   bool taken_up_ = false;
 };
 

@@ -16,6 +16,7 @@ namespace varve::io {
 namespace {
 
 constexpr std::string_view k_free_at_least = "; free at least ";
+constexpr std::uint64_t k_disk_block_bytes = 4096;
 
 }  // namespace
 
@@ -84,6 +85,8 @@ Error explain_full_disk(Error error, const Directory& home, std::uint64_t needed
   if (!is_out_of_space(error) || error.message.contains(k_free_at_least)) {
     return error;
   }
+  // Space is allocated in blocks.
+  needed_bytes = (needed_bytes + k_disk_block_bytes - 1) / k_disk_block_bytes * k_disk_block_bytes;
   // More free space than is needed means a quota, a lack of inodes, or a low estimate.
   const std::uint64_t free = free_bytes(home).value_or(0);
   error.message += fmt::format("{}{} bytes on this file system and try again", k_free_at_least,

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "output/output_file.hpp"
 
+#include <algorithm>
 #include <cerrno>
+#include <tuple>
 
 #include "base/bytes.hpp"
-#include "io/publish.hpp"
+#include "base/text_coding.hpp"
+#include "engine/replace_file.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::output {
 
@@ -25,6 +29,24 @@ Error already_there(const std::string& path) {
   return error;
 }
 
+// Removes the staging files of killed runs. A live run holds the lock of its own.
+void remove_abandoned_outputs(io::Directory& directory, const std::string& prefix) {
+  constexpr std::string_view k_suffix = ".tmp";
+  constexpr std::size_t k_random_digits = 16;
+  for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
+    const std::string_view name = entry.name;
+    if (name.size() != prefix.size() + k_random_digits + k_suffix.size() ||
+        !name.starts_with(prefix) || !name.ends_with(k_suffix) ||
+        !base::from_hex(name.substr(prefix.size(), k_random_digits))) {
+      continue;
+    }
+    const auto file = directory.open_file(name, io::OpenMode::read_write);
+    if (file && (*file)->lock(io::LockKind::exclusive)) {
+      std::ignore = directory.remove_file(name);
+    }
+  }
+}
+
 }  // namespace
 
 std::expected<void, OutputError> write_output_file(io::FileSystem& files,
@@ -42,12 +64,42 @@ std::expected<void, OutputError> write_output_file(io::FileSystem& files,
   if (const auto replaceable = check_replaceable(**directory, path); !replaceable) {
     return replaceable;
   }
-  const auto published = io::publish_bytes(**directory, split.name, base::as_bytes(bytes),
-                                           force ? io::Replace::yes : io::Replace::no, environment);
+  auto staged = stage_output(**directory, environment, split.name);
+  if (!staged) {
+    return cannot_create(staged.error());
+  }
+  model::CheckedWriter writer;
+  const auto published = model::replace_file(
+      *staged, split.name, force ? io::Replace::yes : io::Replace::no,
+      [&] { return writer.append(staged->file(), base::as_bytes(bytes)); },
+      [&] { return writer.read_back(staged->file()); });
   if (!published) {
-    return cannot_create(published.error());
+    return cannot_create(
+        explain_full_output(published.error(), **directory, staged->file(), path, bytes.size()));
   }
   return {};
+}
+
+Result<io::StagedFile> stage_output(io::Directory& directory, io::Environment& environment,
+                                    const std::string& name) {
+  const std::string prefix = "." + name + ".";
+  remove_abandoned_outputs(directory, prefix);
+  VARVE_ASSIGN(auto staged,
+               io::StagedFile::create(directory, io::staging_name(environment, prefix)));
+  // Where locks do not work, no other run can take this one either.
+  std::ignore = staged.file().lock(io::LockKind::exclusive);
+  return staged;
+}
+
+Error explain_full_output(Error error, const io::Directory& directory, const io::File& staged,
+                          const std::string& path, std::uint64_t total_bytes) {
+  if (!io::is_out_of_space(error)) {
+    return error;
+  }
+  const std::uint64_t written = staged.identity().value_or(io::FileIdentity()).size_bytes;
+  const std::uint64_t missing = total_bytes - std::min(total_bytes, written);
+  error.path = path;
+  return io::explain_full_disk(std::move(error), directory, std::max<std::uint64_t>(missing, 1));
 }
 
 std::expected<void, OutputError> check_replaceable(const io::Directory& directory,

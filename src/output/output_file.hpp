@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "varve/file_system.hpp"
+#include "io/publish.hpp"
 
 namespace varve::output {
 
@@ -26,6 +26,15 @@ std::expected<void, OutputError> write_output_file(io::FileSystem& files,
                                                    io::Environment& environment,
                                                    const std::string& path, std::string_view bytes,
                                                    bool force);
+
+// A locked staging file for the output `name`. Removes those that killed runs have left.
+Result<io::StagedFile> stage_output(io::Directory& directory, io::Environment& environment,
+                                    const std::string& name);
+
+// Makes an out-of-space error name the output `path`, and the bytes to free so that `staged` can
+// reach `total_bytes`. Returns other errors unchanged.
+Error explain_full_output(Error error, const io::Directory& directory, const io::File& staged,
+                          const std::string& path, std::uint64_t total_bytes);
 
 // 73 if what a forced write would replace is no regular file: as root, renaming a file over a
 // device or a link such as /dev/stdout takes it from every program. Nothing being there is fine.

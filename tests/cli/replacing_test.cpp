@@ -7,6 +7,7 @@
 
 #include <regex>
 #include <set>
+#include <sstream>
 
 #include "base/bytes.hpp"
 #include "base/words.hpp"
@@ -15,6 +16,7 @@
 #include "tests/sim/crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/store/probe_stores.hpp"
+#include "varve/kladde_store.hpp"
 
 namespace varve::test {
 namespace {
@@ -46,7 +48,7 @@ std::string first_log_file(io::SimulatedFileSystem& files, const std::string& pa
 void corrupt_first_record(io::SimulatedFileSystem& files, const std::string& path) {
   const std::string log = first_log_file(files, path);
   base::Bytes bytes = files.get(log).value();
-  const bool is_one_file = log == path;
+  const bool is_one_file = log == path && !log.ends_with(".jss");
   // A single file keeps older copies of the record too.
   for (std::size_t at = 0; is_one_file && at < bytes.size(); ++at) {
     if (base::as_text(bytes).substr(at).starts_with("1000-probe")) {
@@ -65,7 +67,7 @@ struct Replacing {
   std::string command;
   std::string bad_argument;         // added to the command
   std::string source = "/d/store";  // what "a damaged source" damages
-  std::string before = {};          // a command that makes the old data
+  std::string before = {};          // commands that make the old data, separated by ';'
   std::string read = "state --partial /d/store";
 
   friend void PrintTo(const Replacing& row, std::ostream* out) { *out << row.command; }
@@ -88,8 +90,11 @@ std::vector<Replacing> replacing_commands() {
   const std::string dataset = "export /d/store --partition-by kind -o /d/lake/";
   rows.push_back({"jss", "dataset", dataset + " --force", "--did alice.example.com", "/d/store",
                   dataset, "/d/lake"});
-  rows.push_back({"jss", "prune", "mirror URL /d/copy --prune", "--segments x", "",
+  rows.push_back({"jss", "prune", "mirror URL /d/copy --prune", "--segments x", "SERVER",
                   "mirror URL /d/copy", "cat /d/copy"});
+  const std::string record = "record URL /d/copy --seal-size 1M --limit ";
+  rows.push_back({"jss", "keep", record + "1 --keep 1K", "--keep 7", "/d/copy/seg_0000000001.jss",
+                  record + "3 --from 1;seal /d/copy;" + record + "3", "cat /d/copy --seq ..6"});
   rows.push_back({"tay", "convert", "convert /d/store -o /d/new", "--retention never", "/d/store",
                   "", "state /d/new"});
   return rows;
@@ -113,11 +118,12 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
       }
     };
     append(0, 2);
-    if (row_.name == "prune") {
+    if (row_.command.contains("URL")) {
       ASSERT_NO_FATAL_FAILURE(start_server());
     }
-    if (!row_.before.empty()) {
-      const RunResult made = run_simulated(files, row_.before);
+    std::istringstream commands(row_.before);
+    for (std::string command; std::getline(commands, command, ';');) {
+      const RunResult made = run_simulated(files, command);
       if (row_.name == "dataset" && made.err.contains("DuckDB")) {
         GTEST_SKIP() << made.err;
       }
@@ -170,8 +176,17 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
       return std::regex_search(log, address, std::regex(R"((http://127\.0\.0\.1:\d+)\D)"));
     }));
     for (std::string* line : {&row_.command, &row_.before}) {
-      line->replace(line->find("URL"), 3, address[1].str());
+      *line = std::regex_replace(*line, std::regex("URL"), address[1].str());
     }
+  }
+
+  // The server gets a new segment, which may have the rows of the one that it has lost.
+  void corrupt_served_segment() {
+    const fs::path served = scratch_ / "served";
+    ASSERT_TRUE(find_format("jss")->seal(io::posix_file_system(), served, {}));
+    std::string bytes = read_file(served / "seg_0000000002.jss");
+    bytes.at(290) ^= 0x55;
+    write_file(served / "seg_0000000002.jss", bytes);
   }
 
   // The verdict and the rows, or the bytes of a file or of a dataset's files.
@@ -187,9 +202,11 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
       return data;
     }
     const RunResult read = run_simulated(files, row_.read);
-    // A jss compaction seals in place first. Half a footer is a torn tail after intact rows.
-    const bool half_sealed = row_.format == "jss" && row_.name == "compact" && read.exit_code == 1;
-    return std::to_string(half_sealed ? 0 : read.exit_code) + ' ' + read.out;
+    // A jss compaction seals in place first, and a recorder appends. Half of either is a torn tail
+    // after intact rows.
+    const bool torn = row_.format == "jss" && (row_.name == "compact" || row_.name == "keep") &&
+                      read.exit_code == 1;
+    return std::to_string(torn ? 0 : read.exit_code) + ' ' + read.out;
   }
 
   // All paths, without the hexadecimal digits that differ from run to run.
@@ -229,9 +246,13 @@ TEST_P(ReplacingCommand, RefusesABadArgumentOrADamagedSource) {
   EXPECT_NE(run_simulated(files, row_.command + ' ' + row_.bad_argument, 1).exit_code, 0);
   EXPECT_EQ(files.hash(), untouched);
   if (row_.source.empty()) {
-    return;  // a salvage has one in every test, and a mirror has tests of its own
+    return;  // a salvage has one in every test
   }
-  corrupt_first_record(files, row_.source);
+  if (row_.source == "SERVER") {
+    corrupt_served_segment();
+  } else {
+    corrupt_first_record(files, row_.source);
+  }
   const std::string before = data_in(files);
   const auto paths = files.paths("/d");
   const RunResult refused = run_simulated(files, row_.command, 1);
@@ -270,6 +291,110 @@ TEST_P(ReplacingCommand, SurvivesAKillAtEveryStep) {
   EXPECT_GT(report.states, 2U);
 }
 
+TEST_P(ReplacingCommand, IsDurableWhenItEnds) {
+  const auto report = for_each_crash(recording_, {.max_candidates = 40, .only_last_point = true},
+                                     [&](const io::CrashState& state) {
+                                       EXPECT_EQ(data_in(*state.restart()), new_)
+                                           << to_text(state.selection);
+                                       return !HasFailure();
+                                     });
+  EXPECT_GT(report.states, 0U);
+}
+
+// Flips a bit in the middle one of the bytes that differ from `before`, if there are any.
+bool corrupt_change(io::SimulatedFileSystem& files, const std::string& path, base::Bytes before) {
+  base::Bytes now = files.get(path).value_or(base::Bytes());
+  before.resize(now.size());
+  std::vector<std::size_t> changed;
+  for (std::size_t at = 0; at < now.size(); ++at) {
+    if (now[at] != before[at]) {
+      changed.push_back(at);
+    }
+  }
+  if (changed.empty()) {
+    return false;
+  }
+  now[changed[changed.size() / 2]] ^= std::byte{1};
+  return files.put(path, now).has_value();
+}
+
+// The rows that build a new file with checksums, or compare its bytes.
+class RebuildingCommand : public ReplacingCommand {};
+
+std::vector<Replacing> rebuilding_commands() {
+  auto rows = replacing_commands();
+  std::erase_if(rows, [](const Replacing& row) {
+    return row.command.contains("URL") || row.name == "dataset" ||
+           (row.format == "kladde" && row.name == "compact");
+  });
+  return rows;
+}
+
+TEST_P(RebuildingCommand, KeepsTheOldDataIfTheNewReadsBackWrong) {
+  io::SimulatedFileSystem files(image_, {});
+  io::SimulatedFileSystem old_files(image_, {});
+  std::set<std::string> made;
+  bool corrupted = false;
+  files.set_hook([&](const io::Call& call) {
+    if (call.kind == io::CallKind::write && !old_files.identity_of(call.path)) {
+      made.insert(call.path);
+    } else if (call.kind == io::CallKind::read && made.contains(call.path) && !corrupted) {
+      corrupted = corrupt_change(files, call.path, {});
+    }
+  });
+  const RunResult run = run_simulated(files, row_.command, 1);
+  files.set_hook(nullptr);
+  EXPECT_TRUE(corrupted);
+  EXPECT_NE(run.exit_code, 0);
+  EXPECT_EQ(data_in(files), old_) << run.err;
+  expect_old_or_new_then_tidy(files, run.err);
+}
+
+TEST(Restore, KeepsAStoreThatChangesWhileTheBackupIsCopied) {
+  io::SimulatedFileSystem files;
+  make_probe_store(*find_format("jss"), files, "/d/store");
+  ASSERT_EQ(run_simulated(files, "backup /d/store -o /d/copy").exit_code, 0);
+  files.set_hook([&](const io::Call& call) {
+    if (call.kind == io::CallKind::write) {
+      ASSERT_TRUE(files.put("/d/store/late", {}));
+    }
+  });
+  EXPECT_EQ(run_simulated(files, "restore /d/copy -o /d/store --replace", 1).exit_code, 75);
+}
+
+// It writes into free pages of the same file.
+TEST(KladdeCompaction, KeepsTheOldPagesIfTheNewReadBackWrong) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(kladde::Store::create(files, "/store"));
+  kladde::StoreOptions options;
+  options.consolidate = false;
+  auto store = kladde::Store::open(files, "/store", options).value();
+  kladde::Transaction fill;
+  kladde::Transaction thin_out;
+  for (std::uint32_t id = 1; id <= 40; ++id) {
+    fill.write(id, 0, base::Bytes(1000, static_cast<std::byte>(id)));
+    if (id % 4 != 0) {
+      thin_out.free(id);
+    }
+  }
+  ASSERT_TRUE(store->commit(fill) && store->flush() && store->commit(thin_out) && store->flush());
+  const std::string old = run_simulated(files, "state /store").out;
+  const base::Bytes before = files.get("/store").value();
+  bool corrupted = false;
+  files.set_hook([&](const io::Call& call) {
+    corrupted =
+        corrupted || (call.kind == io::CallKind::sync && corrupt_change(files, "/store", before));
+  });
+  const auto compacted = store->compact();
+  ASSERT_FALSE(compacted);
+  EXPECT_EQ(compacted.error().reason, "read-back");
+  store.reset();
+  EXPECT_EQ(run_simulated(files, "state /store").out, old);
+  EXPECT_EQ(run_simulated(files, "verify /store").exit_code, 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, RebuildingCommand, ::testing::ValuesIn(rebuilding_commands()),
+                         [](const auto& row) { return row.param.format + '_' + row.param.name; });
 INSTANTIATE_TEST_SUITE_P(All, ReplacingCommand, ::testing::ValuesIn(replacing_commands()),
                          [](const auto& row) { return row.param.format + '_' + row.param.name; });
 

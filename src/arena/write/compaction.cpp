@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
+#include "engine/safe_change.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 
@@ -56,18 +58,24 @@ class Compactor {
   Compactor& operator=(const Compactor&) = delete;
 
   Result<CompactionReport> run() {
-    VARVE_TRY(look_behind_ends());
-    VARVE_TRY(freeze());
-    if (trim_) {
-      carried_ = trim_->from;
-    }
-    VARVE_TRY(make_generation());
-    VARVE_TRY(write_state());
-    VARVE_TRY(catch_up());
-    VARVE_TRY(save_remains());
-    VARVE_TRY(take_over());
-    const base::Interruptible never(false);
-    remove_old();
+    std::optional<base::Interruptible> never;
+    model::SafeChange change;  // the destructor discards, since a source may throw
+    change.check = [this] { return check(); };
+    change.build = [this] { return build(); };
+    change.verify = [this] { return verify(); };
+    change.swap = [&]() -> Result<void> {
+      VARVE_TRY(save_remains());
+      VARVE_TRY(take_over());
+      never.emplace(false);
+      return {};
+    };
+    change.remove = [this](const model::Removal&) -> Result<void> {
+      remove_next();  // one entry that cannot be removed must not keep the others
+      return {};
+    };
+    VARVE_TRY(model::apply_change(change, false));
+    journal_.map.abandoned.clear();
+    warn_if_failed(arena().sync());
     return std::move(report_);
   }
 
@@ -78,6 +86,34 @@ class Compactor {
     return geometry().global_offset(place.segment, place.offset);
   }
   std::string in_store(const std::string& name) const { return journal_.map.arena_prefix + name; }
+
+  Result<std::vector<model::Removal>> check() {
+    VARVE_TRY(look_behind_ends());
+    VARVE_TRY(freeze());
+    VARVE_ASSIGN(superseded_, superseded(journal_.map, report_.old_generation));
+    report_.warning = superseded_.warning;
+    std::vector<model::Removal> removals;
+    for (const Superseded::Entry& entry : superseded_.removable) {
+      removals.push_back({Superseded::path_of(journal_.map, entry)});
+    }
+    return removals;
+  }
+
+  Result<void> build() {
+    VARVE_TRY(make_generation());
+    if (!trim_) {
+      return write_state();
+    }
+    const LogPlace frozen = std::exchange(carried_, trim_->from);
+    VARVE_TRY(carry_to(trim_->to.value_or(frozen)));
+    return {};
+  }
+
+  Result<void> verify() {
+    VARVE_TRY(read_back([&](const StoredFrame& frame) { return source_.confirm(frame.payload); }));
+    VARVE_TRY(source_.confirmed());
+    return catch_up();
+  }
 
   // The old segments will be removed, with what stands behind their ends. Segments that the caller
   // drops entirely are not read.
@@ -193,7 +229,7 @@ class Compactor {
   // How far to carry over; the caller holds tail_mutex.
   LogPlace end_to_carry() const { return trim_ && trim_->to ? *trim_->to : journal_.writer->end(); }
 
-  // Steps 2 and 3, and the check of what was written.
+  // Steps 2 and 3.
   Result<void> write_state() {
     class Sink final : public PayloadSink {
      public:
@@ -214,13 +250,7 @@ class Compactor {
       base::Bytes frame_;
     };
     Sink sink(*this);
-    VARVE_TRY(source_.write(sink));
-    VARVE_TRY(writer_->sync());
-    VARVE_TRY(each_frame(*new_, geometry(), verified_, writer_->end(),
-                         [&](const StoredFrame& frame) { return source_.confirm(frame.payload); }));
-    VARVE_TRY(source_.confirmed());
-    verified_ = writer_->end();
-    return {};
+    return source_.write(sink);
   }
 
   // Step 4: frames of the live log up to `to`, under new seqs.
@@ -246,12 +276,14 @@ class Compactor {
   }
 
   // Step 5 for what was written since.
-  Result<void> verify_new() {
+  Result<void> read_back(const std::function<Result<void>(const StoredFrame&)>& confirm) {
     VARVE_TRY(writer_->sync());
-    VARVE_TRY(each_frame(*new_, geometry(), verified_, writer_->end(),
-                         [](const StoredFrame&) { return Result<void>(); }));
+    VARVE_TRY(each_frame(*new_, geometry(), verified_, writer_->end(), confirm));
     verified_ = writer_->end();
     return {};
+  }
+  Result<void> verify_new() {
+    return read_back([](const StoredFrame&) { return Result<void>(); });
   }
 
   // Carries over in rounds while appends go on, until little is left.
@@ -299,6 +331,7 @@ class Compactor {
     }
     report_.bytes_after = global(writer_->end());
     writer_->set_zero_ahead(journal_.zero_ahead_bytes());
+    old_last_segment_ = journal_.writer->end().segment;
     journal_.writer = std::move(writer_);
     journal_.set_generation(name_);
     journal_.records = records_;
@@ -311,31 +344,34 @@ class Compactor {
     return {};
   }
 
-  void removed(const std::string& file, const Result<void>& outcome) {
-    if (outcome) {
-      report_.written.actions.push_back({file, "remove", 0, 0});
-    } else if (report_.warning.empty()) {
+  void warn_if_failed(const Result<void>& outcome) {
+    if (!outcome && report_.warning.empty()) {
       report_.warning = outcome.error().text();
     }
   }
 
+  void remove(const Superseded::Entry& entry) {
+    io::Directory& parent = entry.in_store ? *journal_.map.store : arena();
+    const Result<void> outcome = entry.is_directory ? remove_log_directory(parent, entry.name)
+                                                    : parent.remove_file(entry.name);
+    if (outcome) {
+      report_.written.actions.push_back({Superseded::path_of(journal_.map, entry), "remove", 0, 0});
+    }
+    warn_if_failed(outcome);
+  }
+
   // Step 8, and leftovers of interrupted runs. A failure is a warning.
-  void remove_old() {
-    const auto old = superseded(journal_.map, name_);
-    if (!old) {
-      report_.warning = old.error().text();
+  void remove_next() {
+    const auto& listed = superseded_.removable;
+    remove(listed[next_removal_++]);
+    if (next_removal_ < listed.size() || report_.old_generation != k_arena_directory) {
       return;
     }
-    report_.warning = old->warning;
-    for (const Superseded::Entry& entry : old->removable) {
-      io::Directory& parent = entry.in_store ? *journal_.map.store : arena();
-      removed(Superseded::path_of(journal_.map, entry),
-              entry.is_directory ? remove_log_directory(parent, entry.name)
-                                 : parent.remove_file(entry.name));
-    }
-    journal_.map.abandoned.clear();
-    if (const auto synced = arena().sync(); !synced && report_.warning.empty()) {
-      report_.warning = synced.error().text();
+    // A log without a directory of its own may have gained segments since the list was made.
+    for (std::uint32_t number = 0; number <= old_last_segment_; ++number) {
+      if (std::ranges::count(listed, segment_name(number), &Superseded::Entry::name) == 0) {
+        remove({false, segment_name(number), false});
+      }
     }
   }
 
@@ -345,6 +381,9 @@ class Compactor {
   std::optional<std::uint64_t> end_number_;  // of the old log when it was frozen
   CompactionReport report_;
   std::vector<EarlierRemains> remains_;
+  Superseded superseded_;
+  std::size_t next_removal_ = 0;
+  std::uint32_t old_last_segment_ = 0;
   std::unique_ptr<io::Directory> old_;
   std::unique_ptr<io::Directory> new_;
   std::string name_;

@@ -78,8 +78,7 @@ Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
     } else if (entry.identity.type == io::FileType::regular &&
                is_staging_name(name, k_pointer_name)) {
       staged_pointers.push_back({false, name, false});
-    } else if (entry.identity.type == io::FileType::directory && valid_generation_name(name) &&
-               name != live) {
+    } else if (entry.identity.type == io::FileType::directory && valid_generation_name(name)) {
       VARVE_TRY(add_old_directory(map, {false, name, true}, out));
     } else if (entry.identity.type == io::FileType::regular &&
                (segment_number(name) || name == k_committed_end_name)) {

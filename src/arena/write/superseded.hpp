@@ -31,8 +31,9 @@ struct Superseded {
   }
 };
 
-// The generations other than `live`, the log from before the first generation, and the leftovers of
-// interrupted compactions. Later generations stay.
+// What a successor of the generation `live` supersedes: that one, the earlier ones, the log from
+// before the first generation, and the leftovers of interrupted compactions. Later generations
+// stay.
 Result<Superseded> superseded(const StoreMap& map, std::string_view live);
 
 // Durably marks the generations that are later than `live`, before a new one makes them look old.

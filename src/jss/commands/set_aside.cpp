@@ -15,7 +15,7 @@
 #include "base/checksum.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
-#include "io/publish.hpp"
+#include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -160,17 +160,18 @@ Result<std::uint64_t> remove_lines(io::Directory& directory, const LineHashes& d
   (void)directory.remove_file(staging);  // of a killed run; if it stays, the creation fails
   VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
   VARVE_TRY(io::take_after(staged.file(), directory, k_set_aside_name, io::MadeFor::writing));
-  std::uint64_t size = 0;
+  model::CheckedWriter writer;
   std::uint64_t removed = 0;
-  VARVE_TRY(read_set_aside(directory, [&](std::string_view line) -> Result<void> {
+  const auto copy = [&](std::string_view line) -> Result<void> {
     if (doomed.contains(hash_of_line(line))) {
       ++removed;
       return {};
     }
-    const std::string text = std::string(line) + '\n';
-    return staged.file().write_at(base::as_bytes(text), std::exchange(size, size + text.size()));
-  }));
-  VARVE_TRY(staged.publish(k_set_aside_name, io::Replace::yes));
+    return writer.append(staged.file(), base::as_bytes(std::string(line) + '\n'));
+  };
+  VARVE_TRY(model::replace_file(
+      staged, k_set_aside_name, io::Replace::yes, [&] { return read_set_aside(directory, copy); },
+      [&] { return writer.read_back(staged.file()); }));
   return removed;
 }
 

@@ -195,7 +195,7 @@ class Pass {
       }
     }
     VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *place_.directory, false));
-    std::vector<std::uint32_t> blocks = all_blocks(held);
+    std::vector<std::uint32_t> blocks = all_blocks(*held.segment);
     std::erase_if(blocks, [&](std::uint32_t block) {
       const IndexEntry& entry = held.segment->entry(block);
       return entry.event_count == 0 || entry.max_seq <= report_.watermark_before;
@@ -255,7 +255,7 @@ class Pass {
   // The blocks of a segment that may hold rows of the accounts concerned.
   static Result<std::vector<std::uint32_t>> candidates(const HeldSegment& held,
                                                        const std::vector<BloomKey>& accounts) {
-    std::vector<std::uint32_t> blocks = all_blocks(held);
+    std::vector<std::uint32_t> blocks = all_blocks(*held.segment);
     std::erase_if(blocks, [&](std::uint32_t b) { return held.segment->entry(b).event_count == 0; });
     if (accounts.empty()) {
       return blocks;
@@ -332,8 +332,12 @@ class Pass {
     VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *home.directory, options_.dry_run));
     if (!options_.dry_run) {
       report.blocks_changed = report.blocks_emptied = report.rows_dropped = 0;
+      const SegmentRewrite rewrite{
+          .build = [&](StagedSegment& staged) { return write_anew(held, staged, report); },
+          .rows = [&] { return held.header().event_count - report.rows_dropped; },
+          .threads = threads_a_segment_};
       VARVE_ASSIGN(report.bytes_after,
-                   write_anew(held, *home.directory, archive_->members()[member].label, report));
+                   replace_segment(*home.directory, archive_->members()[member].label, rewrite));
     }
     return std::optional(std::move(report));
   }
@@ -346,12 +350,11 @@ class Pass {
     }
   }
 
-  Result<std::uint64_t> write_anew(const HeldSegment& held, io::Directory& home,
-                                   const std::string& name, RewrittenSegment& report) const {
-    VARVE_ASSIGN(auto staged, StagedSegment::create(home, name));
+  Result<void> write_anew(const HeldSegment& held, StagedSegment& staged,
+                          RewrittenSegment& report) const {
     SegmentSummary summary;
     auto moved = each_block(
-        *held.segment, all_blocks(held), threads_a_segment_,
+        *held.segment, all_blocks(*held.segment), threads_a_segment_,
         [&](BlockWork& work, base::ZstdEncoder& encoder) {
           drop_rows(work, encoder);
           if (!work.changed) {
@@ -376,7 +379,7 @@ class Pass {
     const Envelope envelope{old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at};
     base::ZstdEncoder encoder(k_compression_level);
     VARVE_ASSIGN(const SealedParts parts, encode_footer(summary, staged.end(), envelope, encoder));
-    return staged.publish(parts.footer, parts.header_bytes);
+    return staged.seal(parts.footer, parts.header_bytes);
   }
 
   io::FileSystem& files_;

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 #include "jss/write/cut_tail.hpp"
@@ -62,14 +61,10 @@ IndexEntry merged_bounds(std::span<const IndexEntry> parts) {
   return out;
 }
 
-// Returns the size of the new file.
-Result<std::uint64_t> replace_with_merged(const OpenSegment& segment, const Envelope& envelope,
-                                          const std::vector<std::size_t>& ends, io::Directory& home,
-                                          const std::string& name, unsigned threads) {
+Result<void> write_merged(const OpenSegment& segment, const Envelope& envelope,
+                          const std::vector<std::size_t>& ends, StagedSegment& staged,
+                          unsigned threads) {
   const std::vector<IndexEntry>& index = *segment.footer->index;
-  std::vector<std::uint32_t> blocks(index.size());
-  std::iota(blocks.begin(), blocks.end(), 0U);
-  VARVE_ASSIGN(auto staged, StagedSegment::create(home, name));
   base::ZstdEncoder encoder(k_compression_level);
   SegmentSummary summary;
   BlockBuilder rows;
@@ -106,9 +101,24 @@ Result<std::uint64_t> replace_with_merged(const OpenSegment& segment, const Enve
     }
     return true;
   };
-  VARVE_TRY(each_block(segment, blocks, threads, [](BlockWork&, base::ZstdEncoder&) {}, collect));
+  VARVE_TRY(each_block(
+      segment, all_blocks(segment), threads, [](BlockWork&, base::ZstdEncoder&) {}, collect));
   VARVE_ASSIGN(const SealedParts sealed, encode_footer(summary, staged.end(), envelope, encoder));
-  return staged.publish(sealed.footer, sealed.header_bytes);
+  return staged.seal(sealed.footer, sealed.header_bytes);
+}
+
+// Returns the size of the new file.
+Result<std::uint64_t> replace_with_merged(const OpenSegment& segment, const Envelope& envelope,
+                                          const std::vector<std::size_t>& ends, io::Directory& home,
+                                          const std::string& name, unsigned threads) {
+  const auto build = [&](StagedSegment& staged) {
+    return write_merged(segment, envelope, ends, staged, threads);
+  };
+  std::uint64_t rows = 0;
+  for (const IndexEntry& entry : *segment.footer->index) {
+    rows += entry.event_count;
+  }
+  return replace_segment(home, name, {build, [rows] { return rows; }, threads});
 }
 
 }  // namespace

@@ -105,7 +105,7 @@ class Patcher {
       return std::unexpected(std::move(error));
     }
     // First only find out. Rows that have their value already are counted here.
-    std::vector<std::uint32_t> blocks = all_blocks(held);
+    std::vector<std::uint32_t> blocks = all_blocks(*held.segment);
     std::erase_if(blocks, [&](std::uint32_t block) {
       const IndexEntry& entry = held.segment->entry(block);
       return entry.event_count == 0 || within(patches_, entry.min_seq, entry.max_seq).empty();
@@ -131,15 +131,20 @@ class Patcher {
     report.bytes_before = held.segment->file->size();
     report.blocks_changed = changed.size();
     VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *place_.directory, false));
-    VARVE_ASSIGN(report.bytes_after, write_anew(held, archive_->members()[member].label, changed));
+    const SegmentRewrite rewrite{
+        .build = [&](StagedSegment& staged) { return write_anew(held, staged, changed); },
+        .rows = [&] { return held.header().event_count; },
+        .threads = threads_,
+        .blocks = &changed};
+    VARVE_ASSIGN(report.bytes_after,
+                 replace_segment(*place_.directory, archive_->members()[member].label, rewrite));
     report_.rows_changed += rows;
     report_.rewritten.push_back(std::move(report));
     return {};
   }
 
-  Result<std::uint64_t> write_anew(const HeldSegment& held, const std::string& name,
-                                   const std::vector<std::uint32_t>& changed) {
-    VARVE_ASSIGN(auto staged, StagedSegment::create(*place_.directory, name));
+  Result<void> write_anew(const HeldSegment& held, StagedSegment& staged,
+                          const std::vector<std::uint32_t>& changed) {
     std::vector<IndexEntry> entries = *held.segment->footer->index;
     std::size_t next = 0;  // first block that is not in the new file yet
     const auto copy_until = [&](std::size_t end) -> Result<void> {
@@ -165,7 +170,7 @@ class Patcher {
         });
     VARVE_TRY(moved);
     VARVE_TRY(copy_until(entries.size()));
-    return publish(held, staged, entries);
+    return seal(held, staged, entries);
   }
 
   // Copies a frame unchanged, behind a length prefix that is right.
@@ -178,8 +183,8 @@ class Patcher {
     return staged.add(bytes);
   }
 
-  static Result<std::uint64_t> publish(const HeldSegment& held, StagedSegment& staged,
-                                       const std::vector<IndexEntry>& entries) {
+  static Result<void> seal(const HeldSegment& held, StagedSegment& staged,
+                           const std::vector<IndexEntry>& entries) {
     VARVE_ASSIGN(const base::Bytes behind, sections_behind_index(held));
     base::Bytes footer;
     for (const IndexEntry& entry : entries) {
@@ -194,7 +199,7 @@ class Patcher {
       *offset = *offset - old_footer + staged.end();
     }
     header.checksum = metadata_checksum(encode_header(header), footer);
-    return staged.publish(footer, encode_header(header));
+    return staged.seal(footer, encode_header(header));
   }
 
   io::FileSystem& files_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -53,6 +54,27 @@ Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& wor
                                           std::to_string(entry.event_count));
   }
   return {};
+}
+
+// ErrorCode::damaged unless the file opens, has the expected rows, and its blocks decode.
+Result<void> read_back_segment(const io::Directory& home, const std::string& name,
+                               const SegmentRewrite& rewrite) {
+  OpenSegment made;
+  VARVE_ASSIGN(auto file, home.open_file(name, io::OpenMode::read));
+  VARVE_ASSIGN(made.file, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(made.head, read_head(*made.file));
+  if (made.head.state == SegmentState::sealed) {
+    VARVE_ASSIGN(
+        made.footer,
+        load_footer(*made.file, made.head,
+                    {.first_only = true, .max_memory_bytes = k_max_body_bytes}, made.findings));
+  }
+  if (!made.trusted() || made.head.header.event_count != rewrite.rows()) {
+    return refused(*made.file, k_corrupt_segment, 0, 0, "header", "its header or footer is wrong");
+  }
+  return each_block(
+      made, rewrite.blocks != nullptr ? *rewrite.blocks : all_blocks(made), rewrite.threads,
+      [](BlockWork&, base::ZstdEncoder&) {}, [](BlockWork&) -> Result<bool> { return true; });
 }
 
 }  // namespace
@@ -114,7 +136,31 @@ Result<std::vector<RewrittenSegment::Range>> save_unknown_bytes(const HeldSegmen
   return ranges;
 }
 
-Result<StagedSegment> StagedSegment::create(io::Directory& home, const std::string& name) {
+StagedSegment::StagedSegment(io::File& file) : file_(file) {
+  const HeaderBytes placeholder = active_header();
+  pending_.assign(placeholder.begin(), placeholder.end());
+}
+
+Result<void> StagedSegment::write() {
+  VARVE_TRY(file_.write_at(pending_, written_));
+  written_ += pending_.size();
+  pending_.clear();
+  return {};
+}
+
+Result<void> StagedSegment::add(base::ByteSpan prefix_and_frame) {
+  pending_.insert(pending_.end(), prefix_and_frame.begin(), prefix_and_frame.end());
+  return pending_.size() >= k_rewrite_bytes ? write() : Result<void>();
+}
+
+Result<void> StagedSegment::seal(base::ByteSpan footer, const HeaderBytes& header) {
+  pending_.insert(pending_.end(), footer.begin(), footer.end());
+  VARVE_TRY(write());
+  return file_.write_at(header, 0);
+}
+
+Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& name,
+                                      const SegmentRewrite& rewrite) {
   const std::string staging = name + std::string(k_temporary_suffix);
   if (auto removed = home.remove_file(staging);
       !removed && removed.error().system_errno != ENOENT) {
@@ -124,33 +170,17 @@ Result<StagedSegment> StagedSegment::create(io::Directory& home, const std::stri
   // So that nobody who cleans up takes it for a leftover.
   VARVE_TRY(staged.file().lock(io::LockKind::exclusive));
   VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
-  StagedSegment out(name, std::move(staged));
-  const HeaderBytes placeholder = active_header();
-  out.pending_.assign(placeholder.begin(), placeholder.end());
-  return out;
-}
-
-Result<void> StagedSegment::write() {
-  if (!pending_.empty()) {
-    VARVE_TRY(staged_.file().write_at(pending_, written_));
-    written_ += pending_.size();
-    pending_.clear();
-  }
-  return {};
-}
-
-Result<void> StagedSegment::add(base::ByteSpan prefix_and_frame) {
-  pending_.insert(pending_.end(), prefix_and_frame.begin(), prefix_and_frame.end());
-  end_ += prefix_and_frame.size();
-  return pending_.size() >= k_rewrite_bytes ? write() : Result<void>();
-}
-
-Result<std::uint64_t> StagedSegment::publish(base::ByteSpan footer, const HeaderBytes& header) {
-  pending_.insert(pending_.end(), footer.begin(), footer.end());
-  VARVE_TRY(write());
-  VARVE_TRY(staged_.file().write_at(header, 0));
-  VARVE_TRY(staged_.publish(name_, io::Replace::yes));
-  return written_;
+  StagedSegment segment(staged.file());
+  const auto verify = [&]() -> Result<void> {
+    auto read = read_back_segment(home, staging, rewrite);
+    if (!read && read.error().code == ErrorCode::damaged) {
+      return model::reads_back_wrong(staged.file().path(), read.error().message);
+    }
+    return read;
+  };
+  VARVE_TRY(model::replace_file(
+      staged, name, io::Replace::yes, [&] { return rewrite.build(segment); }, verify));
+  return segment.end();
 }
 
 Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint32_t>& blocks,
@@ -209,8 +239,8 @@ Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint3
   return outcome;
 }
 
-std::vector<std::uint32_t> all_blocks(const HeldSegment& held) {
-  std::vector<std::uint32_t> out(held.blocks());
+std::vector<std::uint32_t> all_blocks(const OpenSegment& segment) {
+  std::vector<std::uint32_t> out(segment.footer->index->size());
   std::iota(out.begin(), out.end(), 0U);
   return out;
 }

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "io/publish.hpp"
 #include "jss/codec/block.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/codec/press.hpp"
@@ -38,31 +37,38 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
 Result<std::vector<RewrittenSegment::Range>> save_unknown_bytes(const HeldSegment& held,
                                                                 io::Directory& home, bool dry_run);
 
-// The new file under its temporary name. Frames are appended; the footer ends it.
+// The frames of a new segment, which has a temporary name meanwhile.
 class StagedSegment {
  public:
-  // Removes a stale temporary file of that name first. `home` outlives the object.
-  static Result<StagedSegment> create(io::Directory& home, const std::string& name);
+  explicit StagedSegment(io::File& file);
 
   // Where the next frame's length prefix goes.
-  std::uint64_t end() const { return end_; }
+  std::uint64_t end() const { return written_ + pending_.size(); }
   // A length prefix and its frame.
   Result<void> add(base::ByteSpan prefix_and_frame);
-  // Writes footer and header, and puts the file in the place of the old one, durably. Gives its
-  // size.
-  Result<std::uint64_t> publish(base::ByteSpan footer, const HeaderBytes& header);
+  // Writes the rest, and the header last.
+  Result<void> seal(base::ByteSpan footer, const HeaderBytes& header);
 
  private:
-  StagedSegment(std::string name, io::StagedFile staged)
-      : name_(std::move(name)), staged_(std::move(staged)) {}
   Result<void> write();
 
-  std::string name_;
-  io::StagedFile staged_;
+  io::File& file_;
   std::uint64_t written_ = 0;
-  std::uint64_t end_ = k_first_frame_offset;
   base::Bytes pending_;
 };
+
+struct SegmentRewrite {
+  std::function<Result<void>(StagedSegment&)> build;  // ends with seal()
+  std::function<std::uint64_t()> rows;                // that the segment must have after `build`
+  unsigned threads = 1;
+  // The blocks to decode again; null means all.
+  const std::vector<std::uint32_t>* blocks = nullptr;
+};
+
+// Builds a sealed segment, reads it back, and durably puts it in the place of `name`. Returns its
+// size. Removes a stale temporary file first.
+Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& name,
+                                      const SegmentRewrite& rewrite);
 
 // One block on its way from the old file to the new one. The objects are used again.
 struct BlockWork {
@@ -89,6 +95,6 @@ Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint3
                         unsigned threads, const Transform& transform, const Collect& collect);
 
 // All blocks of a segment.
-std::vector<std::uint32_t> all_blocks(const HeldSegment& held);
+std::vector<std::uint32_t> all_blocks(const OpenSegment& segment);
 
 }  // namespace varve::jss

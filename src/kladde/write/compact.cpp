@@ -39,7 +39,7 @@ Result<void> StoreCore::compact() {
     if (step.empty() && ledger.dead_tables().empty()) {
       return {};
     }
-    VARVE_TRY(Flush(*this, std::move(step)).run());
+    VARVE_TRY(Flush(*this, std::move(step)).run(Flush::Check::read_back));
   }
   return {};
 }

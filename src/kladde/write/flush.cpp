@@ -5,6 +5,8 @@
 #include <array>
 #include <cstring>
 
+#include "engine/replace_file.hpp"
+
 namespace varve::kladde {
 
 namespace {
@@ -68,12 +70,19 @@ Flush::Flush(StoreCore& store, Consolidation consolidation)
       slot_(static_cast<PageNumber>(epoch_ % 2)),
       old_slot_(1 - slot_) {}
 
-Result<void> Flush::run() {
+Result<void> Flush::run(Check check) {
   if (auto prepared = prepare(); !prepared) {
     store_.space.give_back(taken_);
     return prepared;
   }
-  VARVE_TRY(store_.poison_on_error(write()));
+  model::SafeChange change{.build = [this] { return write_pages(); },
+                           .swap = [this] { return write_slot(); }};
+  if (check == Check::read_back) {
+    change.verify = [this] { return read_back(); };
+  }
+  if (auto applied = model::apply_change(change, false); !applied) {
+    return store_.poison_on_error(std::unexpected(std::move(applied).error()));
+  }
   commit();
   return {};
 }
@@ -288,7 +297,7 @@ void Flush::add_size(const PlannedId& plan) {
   statements_.push_back(out);
 }
 
-Result<void> Flush::write() {
+Result<void> Flush::write_pages() {
   VARVE_TRY(write_data());
   VARVE_TRY(write_tables());
   if (store_.first_flush && next_journal_ < store_.space.page_count()) {
@@ -296,8 +305,27 @@ Result<void> Flush::write() {
     const std::array<std::byte, k_page_bytes> zeros{};
     VARVE_TRY(store_.write_page(next_journal_, zeros));
   }
-  VARVE_TRY(store_.file->data_sync());
-  return write_slot();
+  return store_.file->data_sync();
+}
+
+Result<void> Flush::read_back() const {
+  std::array<std::byte, k_page_bytes> bytes;
+  const auto read = [&](PageNumber page, std::uint8_t kind) -> Result<void> {
+    VARVE_ASSIGN(const std::size_t size,
+                 store_.file->read_at(bytes, std::uint64_t{page} * k_page_bytes));
+    const auto found = expect_page(bytes, kind, epoch_);
+    if (size != bytes.size() || !found || found->epoch != epoch_) {
+      return model::reads_back_wrong(store_.path, "page " + std::to_string(page));
+    }
+    return {};
+  };
+  for (const PageNumber page : data_pages_) {
+    VARVE_TRY(read(page, k_kind_data));
+  }
+  for (const NewTable& table : layout_.pages) {
+    VARVE_TRY(read(table.page, k_kind_table));
+  }
+  return {};
 }
 
 Result<void> Flush::write_data() {

@@ -13,7 +13,9 @@ class Flush {
  public:
   // `consolidation` is what rides along.
   Flush(StoreCore& store, Consolidation consolidation);
-  Result<void> run();
+  // A compaction reads its pages back before the header names them: no journal has their content.
+  enum class Check : std::uint8_t { none, read_back };
+  Result<void> run(Check check = Check::none);
 
  private:
   // A part of a content statement's bytes, in a data page of this flush.
@@ -39,9 +41,10 @@ class Flush {
   Result<std::vector<PageNumber>> take(std::size_t count);
 
   // Steps 3 to 5, 7 and 8.
-  Result<void> write();
+  Result<void> write_pages();
   Result<void> write_data();
   Result<void> write_tables();
+  Result<void> read_back() const;
   Result<void> write_slot();
 
   // What was written is the committed state now.

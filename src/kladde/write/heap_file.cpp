@@ -3,14 +3,15 @@
 //
 // A migration and a purge replace the file in the same steps, under the old file's lock:
 // 1. Write every allocation into a new store under a staging name, and fold and close it.
-// 2. Rename it over the old file, and sync the directory.
+// 2. Load it, which verifies every page.
+// 3. Rename it over the old file, and sync the directory.
 // A crash leaves the old or the new file, and perhaps the staging file, which the next run reuses.
 #include <algorithm>
 #include <array>
 #include <numeric>
 
 #include "base/text_coding.hpp"
-#include "io/publish.hpp"
+#include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "kladde/write/heap.hpp"
 #include "kladde/write/store_core.hpp"
@@ -209,23 +210,39 @@ Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector
   VARVE_ASSIGN(auto staged, stage_store(*directory, split.name, header));
   VARVE_TRY(io::take_after(staged.file(), *directory, split.name, io::MadeFor::writing));
   VARVE_TRY(staged.file().unlock());
-  VARVE_ASSIGN(const auto store, Store::open(files_, split.parent + "/" + staged.name(), options_));
-  StoreFiller filler(*store, options_.max_memory_bytes);
-  for (const Id id : images.ids()) {
-    VARVE_TRY(filler.add(id, images.bytes(id)));
-  }
-  for (const Id id : carried) {
-    base::Bytes content(store_->size(id));
-    VARVE_TRY(store_->read(id, 0, content));
-    VARVE_TRY(filler.add(id, content));
-  }
-  VARVE_TRY(filler.commit());
-  store->set_roots(roots);
-  VARVE_TRY(store->compact());
-  VARVE_TRY(store->close());
-  const std::uint64_t epoch = store->status().epoch;
-  StoreCore::of(*store_).poisoned = true;  // from here on, its file may have lost its name
-  VARVE_TRY(staged.publish(split.name, io::Replace::yes));
+  const std::string staged_path = split.parent + "/" + staged.name();
+  std::uint64_t epoch = 0;
+  const auto build = [&]() -> Result<void> {
+    VARVE_ASSIGN(const auto store, Store::open(files_, staged_path, options_));
+    StoreFiller filler(*store, options_.max_memory_bytes);
+    for (const Id id : images.ids()) {
+      VARVE_TRY(filler.add(id, images.bytes(id)));
+    }
+    for (const Id id : carried) {
+      base::Bytes content(store_->size(id));
+      VARVE_TRY(store_->read(id, 0, content));
+      VARVE_TRY(filler.add(id, content));
+    }
+    VARVE_TRY(filler.commit());
+    store->set_roots(roots);
+    VARVE_TRY(store->compact());
+    VARVE_TRY(store->close());
+    epoch = store->status().epoch;
+    return {};
+  };
+  const auto verify = [&]() -> Result<void> {
+    const auto world =
+        load_world(staged.file(), load_request_for(options_), Policy::strict(staged_path));
+    if (!world && world.error().code != ErrorCode::damaged) {
+      return std::unexpected(world.error());
+    }
+    if (!world || !*world || (*world)->header.epoch != epoch) {
+      return model::reads_back_wrong(staged_path);
+    }
+    StoreCore::of(*store_).poisoned = true;  // from here on, its file may have lost its name
+    return {};
+  };
+  VARVE_TRY(model::replace_file(staged, split.name, io::Replace::yes, build, verify));
   return epoch;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/bytes.hpp"
 #include "base/whole_number.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
 
 namespace varve::output {
@@ -279,8 +280,13 @@ Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view
     }
     stage_inside();  // the parent is read-only, full or on another file system
   }
-  return io::publish_bytes(*directory, file.name, base::as_bytes(content),
-                           replaces ? io::Replace::yes : io::Replace::no_under_lock, *environment_);
+  auto published =
+      io::publish_bytes(*directory, file.name, base::as_bytes(content),
+                        replaces ? io::Replace::yes : io::Replace::no_under_lock, *environment_);
+  if (!published) {
+    published.error() = io::explain_full_disk(published.error(), *directory, content.size());
+  }
+  return published;
 }
 
 Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content) {

@@ -4,12 +4,14 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <limits>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
+#include "engine/replace_file.hpp"
 #include "model/column_types.hpp"
 
 namespace varve::output {
@@ -100,8 +102,13 @@ struct SqliteFile::Impl {
   }
 
   std::unexpected<Error> error() const {
-    return fail(ErrorCode::io, "sqlite",
-                connection == nullptr ? "out of memory" : sqlite3_errmsg(connection), request.path);
+    auto out =
+        fail(ErrorCode::io, "sqlite",
+             connection == nullptr ? "out of memory" : sqlite3_errmsg(connection), request.path);
+    if (connection != nullptr && sqlite3_errcode(connection) == SQLITE_FULL) {
+      out.error().system_errno = ENOSPC;
+    }
+    return out;
   }
   Result<void> execute(const std::string& text) {
     if (sqlite3_exec(connection, text.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) {
@@ -243,6 +250,22 @@ Result<void> SqliteFile::finish(const std::map<std::string, std::string>& notes)
   VARVE_TRY(impl_->write_notes(notes));
   VARVE_TRY(impl_->commit());
   impl_->close();
+  return {};
+}
+
+Result<void> SqliteFile::read_back(const std::string& path) {
+  Impl reader;
+  reader.request.path = path;
+  // Without locks, because on NFS they would collide with the caller's own.
+  if (sqlite3_open_v2(path.c_str(), &reader.connection, SQLITE_OPEN_READONLY, "unix-none") !=
+      SQLITE_OK) {
+    return reader.error();
+  }
+  VARVE_ASSIGN(const Statement check,
+               reader.prepare("select quick_check = 'ok' from pragma_quick_check"));
+  if (sqlite3_step(check.get()) != SQLITE_ROW || sqlite3_column_int(check.get(), 0) != 1) {
+    return model::reads_back_wrong(path);
+  }
   return {};
 }
 

@@ -29,6 +29,8 @@ struct SqliteFileRequest {
 class SqliteFile final : public BatchSink {
  public:
   static Result<std::unique_ptr<SqliteFile>> open(SqliteFileRequest request);
+  // Reads every page of a finished file, which no other process may be writing.
+  static Result<void> read_back(const std::string& path);
   SqliteFile(const SqliteFile&) = delete;
   SqliteFile& operator=(const SqliteFile&) = delete;
   ~SqliteFile() override;

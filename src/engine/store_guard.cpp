@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "io/join.hpp"
+#include "io/range_lock.hpp"
 #include "io/take_after.hpp"
 #include "model/descriptor.hpp"
 
@@ -44,11 +45,13 @@ bool is_unchanged_entry(const TreeEntry& before, const TreeEntry& now) {
                                     before.identity.modified_ns == now.identity.modified_ns));
 }
 
+constexpr const char* k_store_in_use =
+    "another process is using the store; stop it before replacing the store";
+
 Result<void> lock_against_writers(io::File& file, io::LockKind kind) {
   auto taken = file.lock(kind);
   if (!taken && taken.error().code == ErrorCode::locked) {
-    taken.error().message =
-        "another process is using the store; stop it before replacing the store";
+    taken.error().message = k_store_in_use;
   }
   return taken;
 }
@@ -118,7 +121,22 @@ Result<StoreGuard> StoreGuard::take(const Format& format, io::FileSystem& files,
   VARVE_ASSIGN(guard.parent_, files.open_directory(io::split_path(path).parent));
   VARVE_ASSIGN(guard.entries_, list_with_root(*guard.parent_, guard.name_));
   VARVE_TRY(guard.lock_files());
+  VARVE_TRY(guard.refuse_idle_writer());
   return guard;
+}
+
+Result<void> StoreGuard::refuse_idle_writer() const {
+  constexpr std::uint64_t k_signal = io::k_directory_writer_signal;
+  for (const TreeEntry& entry : entries_) {
+    if (!entry.is_directory()) {
+      continue;
+    }
+    const auto directory = open_directory_below(*parent_, entry.path);
+    if (directory && io::RangeLocks(**directory).held_elsewhere(k_signal, k_signal + 1)) {
+      return fail(ErrorCode::locked, "locked", k_store_in_use, path_);
+    }
+  }
+  return {};
 }
 
 Result<void> StoreGuard::lock_files() {
@@ -206,7 +224,7 @@ Result<void> StoreGuard::confirm_unchanged() {
                 "try again",
                 path_);
   }
-  return {};
+  return refuse_idle_writer();
 }
 
 }  // namespace varve::model

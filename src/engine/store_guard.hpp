@@ -40,6 +40,7 @@ class StoreGuard {
   explicit StoreGuard(io::FileSystem& files, std::string path)
       : files_(&files), path_(std::move(path)), name_(io::split_path(path_).name) {}
   Result<void> lock_files();
+  Result<void> refuse_idle_writer() const;
   const TreeEntry* entry_at(const std::string& path) const;
 
   io::FileSystem* files_;

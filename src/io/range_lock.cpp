@@ -24,6 +24,7 @@ struct flock signal_range(short type, std::uint64_t from, std::uint64_t length) 
 }  // namespace
 
 RangeLocks::RangeLocks(const File& file) : descriptor_(descriptor_of(file)) {}
+RangeLocks::RangeLocks(const Directory& directory) : descriptor_(descriptor_of(directory)) {}
 
 bool RangeLocks::hold(std::uint64_t signal) const {
   auto range = signal_range(F_RDLCK, signal, 1);

@@ -10,12 +10,17 @@
 
 namespace varve::io {
 
+// A writer holds this on its store's directory if it may have no file locked.
+inline constexpr std::uint64_t k_directory_writer_signal = 0;
+
 // The file must outlive this. For a file that is not the operating system's, or a file system
 // without such locks, nothing can be held and nothing is seen.
 class RangeLocks {
  public:
   RangeLocks() = default;
   explicit RangeLocks(const File& file);
+  // Signals on a directory are seen only on this machine.
+  explicit RangeLocks(const Directory& directory);
 
   // Returns whether the signal is now held. A handle must not hold adjacent signals.
   bool hold(std::uint64_t signal) const;

@@ -5,11 +5,13 @@
 
 #include "base/bytes.hpp"
 #include "engine/staging_directory.hpp"
+#include "engine/store_guard.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
 #include "tests/sim/crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/small_disk.hpp"
+#include "tests/store/probe_stores.hpp"
 
 namespace varve::model {
 namespace {
@@ -40,6 +42,14 @@ std::string versions_in(io::SimulatedFileSystem& files) {
   return out;
 }
 
+// No power cut after the run brings the old content back.
+void expect_durable(const io::SimulatedFileSystem& files) {
+  for_each_crash(files.recording(), {.only_last_point = true}, [](const auto& state) {
+    EXPECT_THAT(versions_in(*state.restart()), ::testing::HasSubstr("s=new "));
+    return !::testing::Test::HasFailure();
+  });
+}
+
 TEST(ReplaceWhole, AfterAnyCrashTheNextRunLeavesOnlyTheOldOrTheNew) {
   for (const io::Mount mount : {io::Mount::local, io::Mount::nfs}) {
     for (const OldTarget old : {OldTarget::keep, OldTarget::remove}) {
@@ -64,8 +74,83 @@ TEST(ReplaceWhole, AfterAnyCrashTheNextRunLeavesOnlyTheOldOrTheNew) {
         return !::testing::Test::HasFailure();
       });
       EXPECT_GT(report.states, 20U);
+      expect_durable(files);
     }
   }
+}
+
+TEST(ReplaceWhole, ANewTargetIsDurable) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  ASSERT_TRUE(files.add_directory("/d"));
+  files.settle();
+  ASSERT_TRUE(replace_whole(files, environment, new_version(files, "/d/s", OldTarget::refuse)));
+  expect_durable(files);
+}
+
+TEST(ReplaceWhole, ASecondRunLeavesTheStagingOfALiveOneAlone) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  ASSERT_TRUE(write_version(files, "/d/s", "old"));
+  Replacement replacement = new_version(files, "/d/s", OldTarget::remove);
+  replacement.verify = [&](const std::string&) {
+    StagingDirectory::clear_abandoned(files, "/d/s");
+    return Result<void>();
+  };
+  EXPECT_TRUE(replace_whole(files, environment, replacement));
+  EXPECT_EQ(versions_in(files), "s=new ");
+}
+
+TEST(ReplaceWhole, AMountPointIsRefusedBeforeAnythingIsBuilt) {
+  VARVE_ON_SMALL_DISK(1 << 20);
+  io::FileSystem& files = io::posix_file_system();
+  const auto replaced = replace_whole(files, io::system_environment(),
+                                      new_version(files, test::small_disk(), OldTarget::keep));
+  EXPECT_THAT(replaced.error().message, ::testing::HasSubstr("mount point"));
+}
+
+TEST(SafeChange, StopsAtTheFirstStepThatFails) {
+  const std::pair<char, std::string_view> runs[] = {{'-', "cbvs12"}, {'c', "c"},    {'b', "cbd"},
+                                                    {'v', "cbvd"},   {'s', "cbvs"}, {'1', "cbvs1"}};
+  for (const auto& run : runs) {
+    std::string ran;
+    const auto step = [&](char name) -> Result<void> {
+      ran += name;
+      return name == run.first ? Result<void>(fail(ErrorCode::io, "step", "failed"))
+                               : Result<void>();
+    };
+    const SafeChange change{.check = [&]() -> Result<std::vector<Removal>> {
+                              VARVE_TRY(step('c'));
+                              return std::vector<Removal>{{"1"}, {"2"}};
+                            },
+                            .build = [&] { return step('b'); },
+                            .verify = [&] { return step('v'); },
+                            .swap = [&] { return step('s'); },
+                            .discard = [&] { ran += 'd'; },
+                            .remove = [&](const Removal& one) { return step(one.file[0]); }};
+    const auto outcome = apply_change(change, false);
+    EXPECT_EQ(ran, run.second);
+    EXPECT_EQ(outcome && outcome->removal, run.first == '-');
+    ran.clear();
+    EXPECT_EQ(apply_change(change, true).has_value(), run.first != 'c');
+    EXPECT_EQ(ran, "c");
+  }
+}
+
+TEST(StoreGuard, NoticesAChangeOrAWriterAfterItWasTaken) {
+  const test::ScratchDirectory scratch;
+  io::FileSystem& files = io::posix_file_system();
+  const Format& format = *find_format("jss");
+  test::make_probe_store(format, files, scratch / "s");
+  ASSERT_TRUE(format.seal(files, scratch / "s", {}));
+  {
+    StoreGuard guard = StoreGuard::take(format, files, scratch / "s", {}).value();
+    const auto writer = format.open_appender(files, scratch / "s", {}).value();
+    EXPECT_FALSE(guard.confirm_unchanged());
+  }
+  StoreGuard guard = StoreGuard::take(format, files, scratch / "s", {}).value();
+  test::write_file(scratch / "s/new", "");
+  EXPECT_FALSE(guard.confirm_unchanged());
 }
 
 TEST(ReplaceWhole, AFailedVerificationKeepsTheOldAndADryRunNamesWhatGoes) {

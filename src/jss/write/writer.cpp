@@ -10,6 +10,7 @@
 
 #include "base/pipeline.hpp"
 #include "io/create_or_undo.hpp"
+#include "io/range_lock.hpp"
 #include "io/sync_ancestors.hpp"
 #include "io/writer_guard.hpp"
 #include "jss/codec/names.hpp"
@@ -95,9 +96,13 @@ Result<void> create_empty_store(io::FileSystem& files, const std::string& path) 
 
 struct Writer::Impl {
   explicit Impl(const std::string& path) : guard(path) {}
+  ~Impl() { signals.release_all(); }  // a forked child may share the directory's handle
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
 
   io::WriterGuard guard;
   StorePlace place;
+  io::RangeLocks signals;  // on an archive: without an active segment, nothing else shows a writer
   WriterOptions options;
   std::unique_ptr<ActiveSegment> active;  // null until there is something to put into a new one
   std::uint64_t next_number = 0;          // of the next segment of an archive
@@ -145,6 +150,8 @@ struct Writer::Impl {
 };
 
 Result<void> Writer::Impl::open_archive() {
+  signals = io::RangeLocks(*place.directory);
+  signals.hold(io::k_directory_writer_signal);
   VARVE_ASSIGN(const auto removed, remove_temporaries(*place.directory, false));
   for (const std::string& name : removed) {
     opening.push_back({place.prefix + name, "remove", 0, 0});
@@ -417,6 +424,7 @@ Result<void> Writer::close() {
   }
   impl_->active.reset();
   impl_->place.server_lock.reset();
+  impl_->signals.release_all();
   return synced;
 }
 

@@ -2,6 +2,7 @@
 #include "engine/salvage_in_place.hpp"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "engine/store_guard.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
+#include "model/beyond_salvage.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::model {
@@ -27,26 +29,31 @@ bool needs_no_salvage(const SalvageReport& report) {
   return report.verdict == Verdict::clean && report.missing_bytes() == 0;
 }
 
-// Passes findings on, and notices errors about anything but a key that may be kept elsewhere.
-class KeyFaults final : public FindingSink {
+// Passes findings on, and sorts the errors by what repairs them.
+class SortedFaults final : public FindingSink {
  public:
-  KeyFaults(FindingSink* next, std::string_view key_file) : next_(next), key_file_(key_file) {}
+  SortedFaults(FindingSink* next, std::string_view key_file) : next_(next), key_file_(key_file) {}
   void add(Finding finding) override {
-    if (finding.severity == Severity::error) {
-      (!key_file_.empty() && finding.file == key_file_ ? of_key_ : of_others_) = true;
+    if (is_beyond_salvage(finding)) {
+      beyond_salvage.try_emplace(finding.code, finding.message);
+    } else if (finding.severity == Severity::error) {
+      (!key_file_.empty() && finding.file == key_file_ ? of_key : of_others_) = true;
     }
     if (next_ != nullptr) {
       next_->add(std::move(finding));
     }
   }
-  bool are_all_that_is_wrong(const SalvageReport& report) const {
-    return of_key_ && !of_others_ && report.missing_bytes() == 0;
+  // Whether the faults below are all that is wrong.
+  bool explain(const SalvageReport& report) const {
+    return (of_key || !beyond_salvage.empty()) && !of_others_ && report.missing_bytes() == 0;
   }
+
+  bool of_key = false;                                // which may be kept elsewhere
+  std::map<std::string, std::string> beyond_salvage;  // the first message of each code
 
  private:
   FindingSink* next_;
   std::string_view key_file_;
-  bool of_key_ = false;
   bool of_others_ = false;
 };
 
@@ -64,7 +71,7 @@ class InPlaceSalvage {
                  StoreGuard::take(format_, files_, path_,
                                   {request_.environment, request_.threads,
                                    request_.max_memory_bytes, true, request_.options}));
-    KeyFaults faults(&findings, format_.descriptor().outside_key.file);
+    SortedFaults faults(&findings, format_.descriptor().outside_key.file);
     VARVE_ASSIGN(report_, format_.salvage(files_, path_, request_, faults));
     if (needs_no_salvage(report_)) {
       return std::move(report_);
@@ -76,7 +83,7 @@ class InPlaceSalvage {
     }
     Replacement replacement{.target = path_, .old = OldTarget::keep, .verb = "salvage"};
     replacement.build = [this](const std::string& staged) { return build(staged); };
-    replacement.verify = [this](const std::string& staged) { return verify(staged); };
+    replacement.verify = [&](const std::string& staged) { return verify(staged, faults); };
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
@@ -113,14 +120,20 @@ class InPlaceSalvage {
   }
 
   // Refuses a store that may only look damaged because of how it was read.
-  Result<void> check_damage(const KeyFaults& faults) const {
+  Result<void> check_damage(const SortedFaults& faults) const {
     if (report_.verdict == Verdict::unknown) {
       return fail(ErrorCode::unsupported, "replace",
                   "the store holds data that this build does not understand, so it is not "
                   "replaced; salvage it into a new store with -o",
                   path_);
     }
-    if (faults.are_all_that_is_wrong(report_)) {
+    if (faults.explain(report_) && !faults.of_key) {
+      return fail(ErrorCode::damaged, "replace",
+                  "nothing was replaced, because a copy would have the same fault: " +
+                      faults.beyond_salvage.begin()->second,
+                  path_);
+    }
+    if (faults.explain(report_)) {
       const OutsideKey& key = format_.descriptor().outside_key;
       return cannot_replace(path_, "its records are intact, and only " + std::string(key.file) +
                                        " is missing or wrong; restore that file, or pass --" +
@@ -180,7 +193,7 @@ class InPlaceSalvage {
     return out;
   }
 
-  Result<void> verify(const std::string& staged) const {
+  Result<void> verify(const std::string& staged, const SortedFaults& before) const {
     // A program that opens the store must find the log where it was.
     std::set<std::string> tops;
     for (const SalvageRange& range : report_.ranges) {
@@ -206,9 +219,12 @@ class InPlaceSalvage {
         reading.options.erase(std::string(other.option));
       }
     }
-    KeyFaults faults(nullptr, format_.descriptor().outside_key.file);
+    SortedFaults faults(nullptr, format_.descriptor().outside_key.file);
     VARVE_ASSIGN(const SalvageReport copy, format_.salvage(files_, staged, reading, faults));
-    if (!needs_no_salvage(copy) && !faults.are_all_that_is_wrong(copy)) {
+    const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& fault) {
+      return before.beyond_salvage.contains(fault.first);
+    });
+    if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",
                   "the salvaged store would not be clean either, so nothing was replaced; `varve "
                   "restore` a backup, or salvage into a new store with -o",

@@ -17,6 +17,7 @@
 #include "arena/write/log_writer.hpp"
 #include "engine/salvage_output.hpp"
 #include "io/publish.hpp"
+#include "model/beyond_salvage.hpp"
 
 namespace varve::arena {
 
@@ -163,7 +164,7 @@ class SalvageWalk {
       bool bad = false;
       if (fault) {
         Finding finding = payload_finding(*context_, frames[i].offset, index_ + i, *fault);
-        bad = finding.severity == Severity::error;
+        bad = finding.severity == Severity::error && !model::is_beyond_salvage(finding);
         tell(std::move(finding));
       }
       at_ = frames[i].offset;
@@ -424,6 +425,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.
   const std::vector<Finding> for_engine = check_engine_files(map, false);
   const auto unusable = std::ranges::find(for_engine, "unsupported-schema", &Finding::code);
+  std::ranges::copy_if(for_engine, std::back_inserter(map.findings), model::is_beyond_salvage);
   if (unusable != for_engine.end()) {
     map.findings.push_back(*unusable);
   }
@@ -432,7 +434,8 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*map.store, rule));
-  const PayloadContext payloads = PayloadContext::of(map.schema, map.key);
+  PayloadContext payloads = PayloadContext::of(map.schema, map.key);
+  payloads.engine_rules = true;
   WalkOptions walk;
   walk.policy = Policy::salvage;
   walk.threads = request.threads;

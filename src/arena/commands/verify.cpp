@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "arena/commands/view.hpp"
-#include "arena/payload/engine_rules.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
@@ -109,14 +108,7 @@ class Verifier {
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     for (const Issue& issue : output.issues) {
-      Finding finding = payload_finding(*context_, issue.offset, index_ + issue.frame, issue.fault);
-      if (finding.code == k_engine_refuses) {
-        finding.message = fmt::format(
-            "the record is intact, but the engine refuses a store with {}; replace or delete "
-            "what it stores, then run `varve compact`",
-            issue.fault.what);
-      }
-      add(std::move(finding));
+      add(payload_finding(*context_, issue.offset, index_ + issue.frame, issue.fault));
     }
     for (std::size_t i = 0; i < k_payload_classes; ++i) {
       classes_[i] += output.classes[i];

@@ -10,6 +10,7 @@
 #include "arena/payload/transaction.hpp"
 #include "arena/read/findings.hpp"
 #include "base/text_coding.hpp"
+#include "model/beyond_salvage.hpp"
 
 namespace varve::arena {
 
@@ -179,7 +180,7 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
           "segments-missing", map.live_prefix,
           "there is no segment, so the engine would start an empty log; restore it from a backup");
       finding.verdict = Verdict::damaged;
-      out.push_back(std::move(finding));
+      out.push_back(model::beyond_salvage(std::move(finding)));
     }
   } else if (map.schema_present) {
     out.push_back(engine_warning("log-outside-arena", std::string(k_schema_name),

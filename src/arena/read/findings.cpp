@@ -5,6 +5,9 @@
 
 #include <algorithm>
 
+#include "arena/payload/engine_rules.hpp"
+#include "model/beyond_salvage.hpp"
+
 namespace varve::arena {
 
 Finding damage_finding(const SegmentContext& segment, const Damage& damage, std::uint64_t index) {
@@ -166,6 +169,13 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
   finding.offset = frame_offset;
   finding.unit = "payload";
   finding.index = index;
+  if (finding.code == k_engine_refuses) {
+    finding.message = fmt::format(
+        "the record is intact, but the engine refuses a store with {}; replace or delete what it "
+        "stores, then run `varve compact`",
+        fault.what);
+    return model::beyond_salvage(std::move(finding));
+  }
   finding.message = fmt::format("{} (byte {} of the payload)", fault.what, fault.offset);
   return finding;
 }
@@ -190,9 +200,11 @@ std::string damage_text(const Damage& damage) {
           "format's own engine opens the store without it",
           word);
     case Damage::Kind::committed:
-      return fmt::format("committed damage (corrupt-committed), reason {}, proof: {} at {}", word,
-                         damage.proof->kind == UnitKind::marker ? "marker" : "frame",
-                         damage.proof->offset);
+      return fmt::format(
+          "a committed frame fails its {} check; the intact {} at byte {} shows that this is not a "
+          "torn tail",
+          word, damage.proof->kind == UnitKind::marker ? "end marker" : "frame",
+          damage.proof->offset);
     case Damage::Kind::earlier:
       return fmt::format("bad frame in a segment that is not the last (corrupt-frame), reason {}",
                          word);

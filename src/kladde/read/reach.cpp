@@ -6,6 +6,7 @@
 #include "base/text_coding.hpp"
 #include "kladde/payload/value.hpp"
 #include "kladde/read/policy.hpp"
+#include "model/beyond_salvage.hpp"
 
 namespace varve::kladde {
 
@@ -87,7 +88,7 @@ class ReachCheck {
     finding.unit = "types";
     finding.message = std::move(message) +
                       "; the pages are intact, and `varve get --root` shows what can be read";
-    findings_.add(std::move(finding));
+    findings_.add(model::beyond_salvage(std::move(finding)));
   }
 
   Result<void> walk(const TypeTable& table) {

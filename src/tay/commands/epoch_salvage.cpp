@@ -66,6 +66,11 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
       out.faults.try_emplace({refusal.file, refusal.offset.value_or(0)}, refusal.word);
     }
   };
+  examine_with.warned = [&](const Finding& finding) {
+    if (finding.severity == Severity::error) {
+      findings.add(finding);
+    }
+  };
   examine_with.applied = [&out](std::size_t segment, std::uint64_t offset) {
     out.applied.push_back(
         {static_cast<std::uint32_t>(segment), static_cast<std::uint32_t>(offset)});

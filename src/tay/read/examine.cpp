@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "model/beyond_salvage.hpp"
 #include "tay/read/checkpoint.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
@@ -44,7 +45,7 @@ const char* exceeded_engine_budget(const Snapshot& snapshot, const Examination& 
 void judge_for_engine(const Snapshot& snapshot, const ExamineRequest& request, Examination& out) {
   const auto report = [&](const Refusal& refusal) {
     out.engine_refuses = true;
-    request.warned(to_finding(refusal));
+    request.warned(model::beyond_salvage(to_finding(refusal)));
   };
   const std::string adoption(k_adoption_name);
   if (snapshot.v2 && snapshot.marker(k_current_name) != nullptr &&

@@ -72,6 +72,9 @@ TEST_F(TypedFile, VerifyIsNotCleanWhereTheDocumentDoesNotOpen) {
     const auto verified = run_tool({"verify", path});
     EXPECT_EQ(verified.exit_code, 2) << code;
     EXPECT_THAT(verified.out.substr(verified.out.find('\n')), HasSubstr(std::string(" ") + code));
+    EXPECT_THAT(verified.out, testing::Not(HasSubstr("varve salvage")));
+    EXPECT_EQ(run_tool({"salvage", path}).exit_code, 2) << code;
+    EXPECT_THAT(run_tool({"salvage", path, "--replace"}).err, HasSubstr("the same fault"));
   }
 }
 

@@ -91,6 +91,7 @@ TEST_F(QueueCommands, WhatTheEngineRefusesIsNeitherWrittenNorClean) {
     const RunResult verified = run_tool({"verify", store});
     EXPECT_EQ(verified.exit_code, 2);
     EXPECT_THAT(verified.out, HasSubstr(code));
+    EXPECT_EQ(run_tool({"salvage", store}).exit_code, 2);
     tool({"state", "--schedules", store});
   };
   expect_reported("invalid_schedule_member");

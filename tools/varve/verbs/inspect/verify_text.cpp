@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "cli/store_entries.hpp"
+#include "model/beyond_salvage.hpp"
 #include "output/report_json.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
@@ -127,6 +128,11 @@ bool names_salvage(const FindingList& findings) {
   });
 }
 
+bool may_salvage_help(const FindingList& findings) {
+  const auto beyond = std::ranges::count_if(findings.findings(), model::is_beyond_salvage);
+  return beyond == 0 || static_cast<std::uint64_t>(beyond) < findings.errors();
+}
+
 struct Step {
   std::string command;
   std::string says;
@@ -175,7 +181,9 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     const Finding* first = first_error(findings);
     suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
             "show the first fault field by field");
-    suggest("salvage", "", "dry run: show what can be recovered and what is lost");
+    if (may_salvage_help(findings)) {
+      suggest("salvage", "", "dry run: show what can be recovered and what is lost");
+    }
     if (report.intact_records != 0) {
       suggest("cat", " > intact.jsonl", "print every intact record");
     }

@@ -159,7 +159,7 @@ class ArenaFormat final
  public:
   std::string_view name() const override { return "arena"; }
   std::string_view summary() const override {
-    return "transaction journal of the HMS store (vectors_data.bin/seg_*.bin)";
+    return "transaction journal of the Warm store (vectors_data.bin/seg_*.bin)";
   }
   std::span<const FilterSpec> filters() const override { return k_filters; }
   std::span<const OptionSpec> options() const override { return k_options; }

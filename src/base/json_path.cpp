@@ -3,6 +3,8 @@
 
 #include <vector>
 
+#include "base/json_parsed.hpp"
+
 namespace varve::base {
 
 std::string json_path_at(std::string_view text, std::size_t offset) {
@@ -44,6 +46,29 @@ std::string json_path_at(std::string_view text, std::size_t offset) {
     }
   }
   return path;
+}
+
+std::string place_of_invalid_scalar(std::string_view text) {
+  constexpr std::string_view k_between = "[]{}:, \t\r\n";
+  simdjson::dom::parser parser;
+  std::size_t end = 0;
+  for (std::size_t at = 0; (at = text.find_first_not_of(k_between, end)) != text.npos;) {
+    end = at + 1;
+    if (text[at] == '"') {
+      while (end < text.size() && text[end] != '"') {
+        end += text[end] == '\\' ? 2U : 1U;
+      }
+      ++end;
+    } else {
+      end = text.find_first_of(k_between, at);
+    }
+    const std::string_view token = text.substr(at, end - at);
+    if (parsed(parser.parse(token.data(), token.size()).error()) != simdjson::SUCCESS) {
+      const std::string path = json_path_at(text, at);
+      return path.empty() ? path : " (at " + path + ')';
+    }
+  }
+  return {};
 }
 
 }  // namespace varve::base

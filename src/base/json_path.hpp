@@ -12,4 +12,8 @@ namespace varve::base {
 // outermost value. Keys keep their escapes. Malformed text gives some path.
 std::string json_path_at(std::string_view text, std::size_t offset);
 
+// As in " (at .a[1])": where the first string, number or literal is that is not valid JSON. Empty
+// if there is none, or if it is the outermost value.
+std::string place_of_invalid_scalar(std::string_view text);
+
 }  // namespace varve::base

@@ -91,7 +91,11 @@ Result<void> StoreExplainer::explain_directory(const ExplainRequest& where) {
       is_member(where.file)) {
     return explain_member(where.file, where.offset);
   }
-  return std::unexpected(summary.error());
+  Error error = summary.error();
+  if (error.code == ErrorCode::invalid_argument && !where.file.empty() && !where.offset) {
+    error.message += "; write a position as FILE@OFFSET";
+  }
+  return std::unexpected(std::move(error));
 }
 
 Result<void> StoreExplainer::explain_member(const std::string& file,

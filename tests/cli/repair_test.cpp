@@ -2,6 +2,8 @@
 // What `restore`, `salvage --replace` and `compact` refuse or keep, and what refusals say.
 #include <gmock/gmock.h>
 
+#include <regex>
+
 #include "tests/small_disk.hpp"
 #include "tests/store/probe_stores.hpp"
 
@@ -88,6 +90,48 @@ TEST_F(Repair, RestoreReplacesAWreckButNoHealthyStoreByADamagedOne) {
   refuses("varve restore bj -o j --replace", 2, "the store is not");
 }
 
+TEST_F(Repair, RestoreChecksTheBackupAndTheTarget) {
+  make("jss", "j");
+  make("tay", "t");
+  must("varve backup j -o copy; ln -s j link; cp -a j holder; cp -a copy holder/copy; : >file");
+  refuses("varve restore copy -o t/inner", 73, "store");
+  refuses("varve restore copy -o file --replace", 73, "is not a store like");
+  refuses("varve restore copy -o link --replace", 64, "own name");
+  refuses("varve restore holder/copy -o holder --replace", 64, "move it out");
+  corrupt("copy/j/seg_0000000000.jss", 290);
+  refuses("varve restore copy -o new --dry-run", 2, "nothing was restored");
+}
+
+TEST_F(Repair, AWriterWithoutAnActiveSegmentStillHoldsItsArchive) {
+  make("jss", "j");
+  must("varve seal j; varve backup j -o copy");
+  const auto writer =
+      find_format("jss")->open_appender(io::posix_file_system(), scratch_ / "j", {}).value();
+  refuses("varve restore copy -o j --replace", 75, "another process");
+  refuses("varve salvage j --replace", 75, "another process");
+  must("varve compact j --merge-blocks all");
+  ASSERT_TRUE(writer->close());
+  must("varve restore copy -o j --replace");
+}
+
+TEST_F(Repair, SalvageKeepsAndReportsARecordThatOnlyTheEngineRefuses) {
+  make("arena", "a");
+  const std::string append =
+      R"(echo '{"payload":{"mutations":[{"Delete":{"id":"x"}},)"
+      R"({"Derived":{"id":"hms:chunk:d","children":[]}}]}}' | varve append a)";
+  EXPECT_THAT(shell(append).err, HasSubstr("mutations[1].Derived: "));
+  must(append + " --skip-engine-checks");
+  const RunResult verified = shell("varve verify a");
+  EXPECT_EQ(verified.exit_code, 2);
+  EXPECT_THAT(verified.out, Not(HasSubstr("varve salvage")));
+  refuses("varve salvage a", 2, "`varve compact`");
+  refuses("varve salvage a --replace", 2, "nothing was replaced");
+  corrupt("a/vectors_data.bin/seg_0.bin", 30);
+  EXPECT_THAT(shell("varve verify a").out, HasSubstr("varve salvage"));
+  EXPECT_THAT(shell("varve salvage a --replace").out, HasSubstr("replaced: a"));
+  EXPECT_EQ(must("varve cat a | grep -c Derived"), "1\n");
+}
+
 TEST_F(Repair, AForcedExportOverwritesNoStore) {
   make("kladde", "k");
   make("jss", "j");
@@ -108,6 +152,32 @@ TEST_F(Repair, AFullDiskIsReportedWithTheBytesToFree) {
     EXPECT_THAT(run.err, ::testing::ContainsRegex("free (at least|up to) [0-9]+ bytes"));
     EXPECT_EQ(must("ls -A $VARVE_SMALL_DISK"), "bad\nballast\ns\n");
   }
+}
+
+TEST_F(Repair, AnExportSucceedsOnceTheBytesThatItNamesAreFree) {
+  VARVE_ON_SMALL_DISK(8 << 20);
+  must(R"(varve init --format jss s.jss; text=$(printf %0100000d 0)
+          for i in {1..30}; do
+            echo '{"kind":"create","did":"did:plc:a","record":{"a":"'$text'"}}'
+          done | varve append s.jss; echo old >$VARVE_SMALL_DISK/out)");
+  const std::string command = "varve export s.jss --force -o $VARVE_SMALL_DISK/out --to ";
+  constexpr std::uint64_t k_free_bytes = 64 << 10;
+  fill_small_disk(k_free_bytes);
+  std::uint64_t named = 0;
+  for (const char* form : {"sqlite", "jsonl"}) {
+    const RunResult run = shell(command + form);
+    EXPECT_EQ(run.exit_code, 74);
+    std::smatch bytes;
+    ASSERT_TRUE(std::regex_search(run.err, bytes, std::regex(R"(/out: .*free at least (\d+) )")))
+        << run.err;
+    named = std::stoull(bytes[1]);
+    EXPECT_EQ(must("cd $VARVE_SMALL_DISK; ls -A; cat out"), "ballast\nout\nold\n");
+  }
+  fill_small_disk(k_free_bytes + named);
+  must(command + "jsonl");
+  fill_small_disk();
+  EXPECT_THAT(shell("varve map s.jss --html $VARVE_SMALL_DISK/map").err,
+              HasSubstr("free at least"));
 }
 
 TEST_F(Repair, APartOfAStoreIsNotReplaced) {
@@ -136,6 +206,9 @@ TEST_F(Repair, AFileOfTheOtherDialectIsNotReplaced) {
   copy_tree(shared_path("fixtures/kladde/dialect-b/06-many-epochs.kladde"), scratch_ / "b");
   refuses("varve salvage b --replace", 64, "clean with --dialect b");
   refuses("varve salvage b --replace --dialect a", 64, "clean with --dialect b");
+  for (const std::string verb : {"compact", "recover"}) {
+    refuses("varve " + verb + " b", 2, "clean with --dialect b");
+  }
 }
 
 TEST_F(Repair, CompactionKeepsWhatARestoreByCopyingLeftBehind) {
@@ -182,7 +255,7 @@ TEST_F(Repair, SecretsMayComeFromLinksPipesAndDescriptors) {
 }
 
 TEST_F(Repair, ARefusedLineNamesItsNestedField) {
-  must("varve init --format arena a; varve init --format jss j");
+  must("varve init --format arena a; varve init --format jss j; varve init --format tay t");
   const auto said = [this](const std::string& store, const std::string& line) {
     return shell("echo '" + line + "' | varve append " + store).err;
   };
@@ -192,6 +265,16 @@ TEST_F(Repair, ARefusedLineNamesItsNestedField) {
               HasSubstr("mutations[1].Atom.vector.indices[1]: "));
   EXPECT_THAT(said("a", atom + R"({"dim":7,"indices":[1]}}}]}})"),
               HasSubstr("mutations[1].Atom.vector"));
+  EXPECT_THAT(said("a", atom + R"({"dim":7,"indices":[1]}}}],"txn":3}})"),
+              HasSubstr("mutations[1].Atom.vector"));
+  for (const auto& [args, says] : {std::pair(R"({"a":[1,{"b":1,"b":2}]})", "(at .a[1])"),
+                                   {R"({"a":["\"",{"b":1e999}]})", "(at .a[1].b)"},
+                                   {R"({"a":{"b":"\ud800"}})", "(at .a.b)"},
+                                   {R"({"a":"b)", "invalid JSON"},
+                                   {"[]", "args must be an object\n"}}) {
+    EXPECT_THAT(shell(std::string("varve job add t --worker w --args '") + args + "'").err,
+                HasSubstr(says));
+  }
   EXPECT_THAT(said("j", R"({"kind":"create","did":"did:plc:a","record":{"a":[1,{"b":0.5}]}})"),
               HasSubstr(R"("record".a[1].b)"));
 }
@@ -209,6 +292,8 @@ TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {
     EXPECT_THAT(said, HasSubstr("`varve salvage " + store + '`'));
     const auto lines = lines_of(shell("varve state " + store).err);
     EXPECT_THAT(lines.back(), HasSubstr("--partial"));
+    EXPECT_TRUE(lines.size() == 1 || lines.back().contains("the fault above")) << lines.back();
+    refuses("varve explain " + store + " 256", 64, "FILE@OFFSET");
   }
   for (const std::string verb : {"backup", "salvage", "export", "restore", "convert"}) {
     refuses("varve " + verb + " my-jss other", 64, "did you mean -o other?");
@@ -218,7 +303,10 @@ TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {
   refuses("varve serve my-jss --port 1", 64, "did you mean --listen?");
   refuses("varve serve my-jss --listen 9000x", 64, "ADDR:PORT");
   refuses("varve append absent </dev/null", 66, "`varve init");
-  refuses("varve explain my-jss 256", 64, "FILE@OFFSET");
+  refuses("varve sql my-jss 'select * from events'", 64, "the tables are log, state");
+  refuses("varve cat my-jss --did x", 64, "varve: --did: not a DID");
+  EXPECT_THAT(must("varve --help"),
+              ::testing::AllOf(HasSubstr("Varve verifies"), HasSubstr("Warm")));
   refuses("varve cat my-jss --from 5", 64, "--seq");
   EXPECT_THAT(shell("varve cat my-jss --seq x").err, Not(HasSubstr("my-jss")));
 }

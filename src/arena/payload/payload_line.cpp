@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/payload/payload_line.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
 
+#include "arena/payload/engine_rules.hpp"
 #include "arena/payload/integral_values.hpp"
 #include "arena/payload/json_text.hpp"
-#include "arena/payload/payload.hpp"
 #include "base/integral_number.hpp"
 #include "base/json_path.hpp"
 #include "base/text_coding.hpp"
@@ -56,10 +58,33 @@ Result<base::Bytes> bytes_of(std::string_view token,
   return bad_line("\"$bytes\" must be a base64 string, and \"hex\" a hexadecimal one");
 }
 
-}  // namespace
-
 std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault) {
   return "mutations" + base::json_path_at(transaction, fault.offset) + ": " + fault.what;
+}
+
+}  // namespace
+
+std::string refusal_text(const PayloadView& view, const PayloadRules& rules) {
+  const PayloadFault& fault = view.fault.value();
+  const TransactionForm form = form_of(view.text);
+  const bool by_engine = fault.word == std::string_view(k_engine_refuses);
+  if (form == TransactionForm::txn2 && !by_engine) {
+    return fault_in_mutations(base::as_text(view.text), fault);
+  }
+  PayloadScratch scratch;
+  look_at_payload({}, view.text, scratch);
+  const std::span<const Mutation> mutations = scratch.mutations;
+  for (std::size_t i = 0; by_engine && i < mutations.size(); ++i) {
+    if (engine_fault(mutations.subspan(i, 1), form, rules) != nullptr) {
+      return fmt::format("mutations[{}].{}: {}", i, to_text(mutations[i].kind), fault.what);
+    }
+  }
+  // An offset in binary records names no field, but the same mutations in JSON break the same rule.
+  std::string json;
+  encode_transaction(mutations, json);
+  std::vector<Mutation> again;
+  const auto in_json = decode_transaction(base::as_bytes(json), rules, again);
+  return in_json && !mutations.empty() ? fault_in_mutations(json, *in_json) : fault.what;
 }
 
 Result<void> PayloadLineParser::decode_mutations(std::string_view array_token) {

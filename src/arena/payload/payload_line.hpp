@@ -6,14 +6,15 @@
 #include <string_view>
 #include <vector>
 
+#include "arena/payload/payload.hpp"
 #include "arena/payload/transaction.hpp"
 #include "base/bytes.hpp"
 #include "varve/result.hpp"
 
 namespace varve::arena {
 
-// Names the field, as in "mutations[1].Atom.id: not a string", of a transaction of form txn2.
-std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault);
+// The fault of `view` with its field, as in "mutations[1].Atom.id: not a string".
+std::string refusal_text(const PayloadView& view, const PayloadRules& rules);
 
 // Parses line after line into memory that is used again. One a thread.
 class PayloadLineParser {

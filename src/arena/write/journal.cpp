@@ -228,10 +228,7 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
   thread_local PayloadScratch scratch;
   const PayloadView view = look_at_payload(payloads, payload, scratch);
   if (view.fault) {
-    auto error = refuse(view.fault->word, view.fault->what);
-    if (form_of(view.text) == TransactionForm::txn2) {
-      error.error().message = fault_in_mutations(base::as_text(view.text), *view.fault);
-    }
+    auto error = refuse(view.fault->word, refusal_text(view, payloads.rules));
     error.error().offset = view.fault->offset;
     return error;
   }

@@ -296,8 +296,7 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
     summary.verdict = worse(summary.verdict, verdict);
   }
   if (longest == nullptr) {
-    return fail(ErrorCode::invalid_argument, "file",
-                "the store has no member " + request.file + "; write a position as FILE@OFFSET",
+    return fail(ErrorCode::invalid_argument, "file", "the store has no member " + request.file,
                 archive_->path());
   }
   VARVE_TRY(model::check_offset(request, longest->identity.size_bytes, longest->label));

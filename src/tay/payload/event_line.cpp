@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/json_parsed.hpp"
+#include "base/json_path.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/payload/event.hpp"
@@ -146,7 +147,8 @@ Result<EventLine> EventLineParser::parse(std::string_view json) {
   simdjson::dom::object members;
   element root;
   if (const auto error = base::parsed(parser_.parse(json.data(), json.size()).get(root))) {
-    return bad_line(std::string("invalid JSON: ") + simdjson::error_message(error));
+    return bad_line(std::string("invalid JSON: ") + simdjson::error_message(error) +
+                    base::place_of_invalid_scalar(json));
   }
   if (root.get_object().get(members) != simdjson::SUCCESS) {
     return bad_line("not a JSON object");

@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <utility>
 #include <vector>
 
 #include "base/json_parsed.hpp"
+#include "base/json_path.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
@@ -137,6 +139,14 @@ const std::byte* append_value_json(std::string& out, const std::byte* value, boo
 }
 
 Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) {
+  auto encoded = encode(element, with_id);
+  if (!encoded && !fault_path_.empty()) {
+    encoded.error().message += " (at " + std::exchange(fault_path_, {}) + ')';
+  }
+  return encoded;
+}
+
+Result<void> JsonEncoder::encode(simdjson::dom::element element, bool with_id) {
   using simdjson::dom::element_type;
   switch (element.type()) {
     case element_type::NULL_VALUE:
@@ -165,7 +175,10 @@ Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) 
       const std::size_t count_at = out_.size() + 1;
       writer_.list(0);
       for (const simdjson::dom::element item : array) {
-        VARVE_TRY(this->element(item, false));
+        if (auto encoded = encode(item, false); !encoded) {
+          fault_path_.insert(0, '[' + std::to_string(count) + ']');
+          return encoded;
+        }
         ++count;
       }
       base::store_be(out_.data() + count_at, count);
@@ -179,7 +192,7 @@ Result<void> JsonEncoder::element(simdjson::dom::element element, bool with_id) 
 
 Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element value) {
   if (!in_event_ || in_args_) {
-    return element(value, false);
+    return encode(value, false);
   }
   using simdjson::dom::element_type;
   const element_type type = value.type();
@@ -202,7 +215,7 @@ Result<void> JsonEncoder::member(std::string_view key, simdjson::dom::element va
     }
   }
   in_args_ = key == "args" || key == "result" || key == "options";
-  auto encoded = element(value, false);
+  auto encoded = encode(value, false);
   in_args_ = false;
   return encoded;
 }
@@ -223,8 +236,9 @@ Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
     writer_.text(key);
     if (with_id && key == "job_id") {
       VARVE_TRY(id(value));
-    } else {
-      VARVE_TRY(member(key, value));
+    } else if (auto encoded = member(key, value); !encoded) {
+      fault_path_.insert(0, key).insert(0, 1, '.');
+      return encoded;
     }
     sorted = sorted && (pairs.empty() || pairs.back().key < key);
     pairs.push_back({key, at, out_.size()});
@@ -272,7 +286,8 @@ Result<void> encode_json(std::string_view json, bool with_id, base::Bytes& out) 
   }
   simdjson::dom::element element;
   if (const auto error = base::parsed(parser.parse(json.data(), json.size()).get(element))) {
-    return bad_json(std::string("invalid JSON: ") + simdjson::error_message(error));
+    return bad_json(std::string("invalid JSON: ") + simdjson::error_message(error) +
+                    base::place_of_invalid_scalar(json));
   }
   return JsonEncoder(out).element(element, with_id);
 }

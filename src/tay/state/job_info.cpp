@@ -29,6 +29,9 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
   if (auto encoded = encode_json(definition.args_json, false, args); !encoded) {
     return bad_definition("args: " + encoded.error().message);
   }
+  if (base::u8(args.front()) != k_tag_map) {
+    return bad_definition("args must be an object");
+  }
   if (!is_key(definition.worker_key) || !is_key(definition.queue_key)) {
     return bad_definition("a worker or queue key must be 1 to 255 bytes of UTF-8 without U+0000");
   }
@@ -43,8 +46,7 @@ Result<Bytes> encode_job_definition(const JobDefinition& definition) {
   encode_definition(fields, out);
   if (!decode_definition(out, {k_u64_max, k_u64_max, k_u64_max})) {
     return bad_definition(
-        "args must be an object, max_attempts 1..65535, timeout_ms 1..86400000, scheduled_at at "
-        "most 2^63-1");
+        "max_attempts must be 1..65535, timeout_ms 1..86400000, and scheduled_at at most 2^63-1");
   }
   return out;
 }

@@ -280,8 +280,9 @@ Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
   const EventBudget budget{std::min(limits_.depth, replay.depth),
                            std::min(limits_.nodes, replay.nodes), replay.bytes};
   if (const auto fault = decode_event(EventType::inserted, out.payload, budget, out.event)) {
-    return fault->limit ? fail(ErrorCode::limit, fault->word, "the arguments are too large")
-                        : bad_call("invalid_definition", fault->word);
+    return fault->limit
+               ? fail(ErrorCode::limit, fault->word, "the arguments are too large or too deep")
+               : bad_call("invalid_definition", fault->word);
   }
   return {};
 }

@@ -100,13 +100,21 @@ Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
   const LiveCharge& live = jobs_->live();
   const std::uint64_t steps =
       2 + (live.definition_bytes + live.jobs * k_snapshot_frame_bytes) / k_reserve_step_bytes;
+  const std::uint64_t headroom =
+      std::min((live.jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes);
   if (const std::uint64_t wanted = std::min(steps * k_reserve_step_bytes, k_max_reserve_bytes);
       wanted > reserve_bytes_) {
-    VARVE_TRY(io::hold_reserve(writer_.owner().root(), wanted));
+    io::Directory& root = writer_.owner().root();
+    if (auto held = io::hold_reserve(root, wanted); !held) {
+      const auto had = root.identity_of(io::k_reserve_name).value_or(io::FileIdentity());
+      const std::uint64_t missing = wanted - std::min(wanted, had.allocated_bytes);
+      held.error().message += "; the job was not added";
+      return std::unexpected(io::explain_full_disk(std::move(held).error(), root,
+                                                   missing + headroom + place.frame_bytes));
+    }
     reserve_bytes_ = wanted;
   }
-  return writer_.claim(place,
-                       std::min((live.jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes));
+  return writer_.claim(place, headroom);
 }
 
 Result<Compaction> JobEngine::compact(std::optional<std::chrono::minutes> retention) {

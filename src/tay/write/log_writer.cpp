@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/group_commit.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/read/refusal.hpp"
@@ -170,9 +171,9 @@ Result<void> LogWriter::reserve(std::uint64_t end) {
     reserved = active_->reserve(size_, wanted - size_);
   }
   if (!reserved) {
-    reserved.error().message += "; cannot reserve " + std::to_string(end - size_) +
-                                " bytes, so the log was left intact; free some disk space";
-    return reserved;
+    reserved.error().message += "; the log was left intact";
+    return std::unexpected(
+        io::explain_full_disk(std::move(reserved).error(), owner_.root(), end - size_));
   }
   reserved_end_ = wanted;
   return {};

@@ -334,6 +334,8 @@ TEST(UpkeepOnDisk, FillsASmallDiskTenTimesAndContinues) {
       accepted.push_back(inserted->job.id);
     }
     ASSERT_EQ(inserted.error().system_errno, ENOSPC) << inserted.error().text();
+    ASSERT_THAT(inserted.error().message,
+                testing::ContainsRegex("free at least [1-9][0-9]+ bytes"));
     ASSERT_FALSE(store->poisoned());
     ASSERT_GT(accepted.size(), 20U) << round;
     if (round % 2 == 1) {

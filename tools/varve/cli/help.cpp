@@ -98,6 +98,7 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
   std::string out = example_lines(first_steps(), style);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(
+      "Varve verifies, reads, repairs, writes, queries and serves append-only stores. "
       "A STORE is a file or a directory; its format is detected from its content. Verbs that read "
       "a store never modify it.",
       width);

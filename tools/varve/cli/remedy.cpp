@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "io/disk_reserve.hpp"
+#include "model/descriptor.hpp"
 #include "remote/remote_http.hpp"
 #include "store/open.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -33,6 +34,31 @@ std::string space_remedy(const Session& session, const std::string& store) {
   return {};
 }
 
+// A store that a writer refuses may be intact in another dialect. Readers say that themselves.
+std::string other_reading_remedy(const Session& session, const std::string& store) {
+  const Context& context = session.context();
+  const auto found = store::locate(context.formats, context.files, store);
+  if (!found) {
+    return {};
+  }
+  for (const model::OtherReading& reading : found->format->descriptor().other_readings) {
+    if (reading.value.empty()) {
+      continue;
+    }
+    OpenOptions options;
+    options.options.emplace(reading.option, reading.value);
+    const auto view = found->format->open(context.files, found->path, options);
+    FindingList ignored(0);
+    if (view && session.arguments().value(std::string(reading.option)) != reading.value) {
+      if (const auto report = (*view)->verify({}, ignored);
+          report && report->verdict == Verdict::clean) {
+        return fmt::format("it is clean with --{} {}", reading.option, reading.value);
+      }
+    }
+  }
+  return {};
+}
+
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
@@ -45,6 +71,9 @@ std::string next_step(const Session& session, const Error& error, const std::str
     return {};
   }
   if (broken && verb.group == Group::write && verb.name != "salvage") {
+    if (std::string other = other_reading_remedy(session, store); !other.empty()) {
+      return other;
+    }
     return fmt::format("{} lists the faults, and {} shows what can be recovered",
                        command_on(session, "verify", store), command_on(session, "salvage", store));
   }
@@ -63,9 +92,12 @@ std::string next_step(const Session& session, const Error& error, const std::str
 std::string error_with_remedy(const Session& session, const Error& error,
                               const std::string& store) {
   // An error in an option has nothing to do with the store.
-  if (store.empty() || (error.path.empty() && error.code == ErrorCode::invalid_argument &&
-                        error.message.starts_with("--"))) {
+  const bool of_argument = error.path.empty() && error.code == ErrorCode::invalid_argument;
+  if (store.empty() || (of_argument && error.message.starts_with("--"))) {
     return error.text();
+  }
+  if (of_argument && session.has(error.reason)) {
+    return "--" + error.reason + ": " + error.text();
   }
   if (serve::is_remote(store)) {  // its query may be a secret, and no local command repairs it
     Error remote = error;

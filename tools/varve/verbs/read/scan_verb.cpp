@@ -39,6 +39,15 @@ void FindingPrinter::finish() {
   }
 }
 
+Error FindingPrinter::without_repetition(Error error) const {
+  const std::size_t at = error.message.find(first_error_);
+  if (!first_error_.empty() && at != std::string::npos) {
+    error.message.replace(at, first_error_.size(), "stopped at the fault above");
+    error.expected = error.actual = {};
+  }
+  return error;
+}
+
 Result<ScanRequest> scan_request(const Session& session, const Target& target, Face face) {
   ScanRequest request;
   request.face = face;
@@ -71,11 +80,8 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   session.out().flush();
   findings.finish();
   if (!summary) {
-    Error error = summary.error();
-    if (!session.json() && findings.has_printed(error)) {
-      error.message = "stopped at the fault above";
-    }
-    return std::unexpected(std::move(error));
+    return std::unexpected(session.json() ? summary.error()
+                                          : findings.without_repetition(summary.error()));
   }
   return exit_code(summary->verdict);
 }

@@ -36,9 +36,8 @@ class FindingPrinter final : public FindingSink {
   // The worst of what was found.
   Verdict verdict() const { return verdict_; }
 
-  bool has_printed(const Error& error) const {
-    return !first_error_.empty() && error.message == first_error_;
-  }
+  // Shortens an error that repeats a finding which was printed.
+  Error without_repetition(Error error) const;
 
  private:
   std::string first_error_;  // its message

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve record` against `varve serve` and scripted stream servers."""
 
+import fcntl
 import json
 import os
 import pathlib
@@ -15,8 +16,10 @@ import unittest.mock
 import urllib.request
 
 from recording import (
+    PATIENCE_S,
     START_US,
     V2_PATH,
+    VARVE,
     Mock,
     Proxy,
     RecordTest,
@@ -41,6 +44,27 @@ def stream_url(server, path):
 
 
 class FromServer(RecordTest):
+    def test_a_full_stderr_stops_neither_the_work_nor_the_exit(self):
+        def start(*words):
+            child = self.enterContext(subprocess.Popen([VARVE, *map(str, words)], stderr=full,
+                                                       stdout=subprocess.PIPE))
+            self.addCleanup(child.kill)
+            return child
+
+        unread, full = os.pipe()
+        self.addCleanup(os.close, unread)
+        self.addCleanup(os.close, full)
+        os.write(full, bytes(fcntl.fcntl(full, fcntl.F_GETPIPE_SZ)))
+        append(self.source, 1, 100)
+        recorder = start("record", self.serve(self.source).url, self.copy, "--from", 1,
+                         "--metrics", "127.0.0.1:0")
+        wait_until(lambda: last_seq(self.copy) == 100)
+        follower = start("follow", self.copy)
+        follower.stdout.readline()
+        recorder.terminate()
+        follower.terminate()
+        self.assertEqual((recorder.wait(PATIENCE_S), follower.wait(PATIENCE_S)), (0, 143))
+
     def test_backfills_then_follows_and_stops_on_sigterm(self):
         append(self.source, 1, 1000, *SMALL)
         recorder = self.start("record", self.serve(self.source).url, self.copy, "--from", 1)

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -74,7 +75,10 @@ void on_signal(int number) {
     remove_in_handler(AT_FDCWD, doomed);
   }
   constexpr char k_message[] = "\nvarve: interrupted\n";
-  [[maybe_unused]] const ssize_t ignored = ::write(2, k_message, sizeof k_message - 1);
+  // A write to a full pipe would block, with these signals masked.
+  if (pollfd error{STDERR_FILENO, POLLOUT, 0}; ::poll(&error, 1, 0) > 0) {
+    std::ignore = ::write(STDERR_FILENO, k_message, sizeof k_message - 1);
+  }
   ::_exit(128 + number);
 }
 

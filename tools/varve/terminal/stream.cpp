@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "terminal/log_relay.hpp"
+
 namespace varve::terminal {
 
 namespace {
@@ -20,8 +22,11 @@ constexpr std::size_t k_buffer_bytes = 64 * 1024;
 OutputStream::~OutputStream() { flush(); }
 
 void OutputStream::write_now(std::string_view bytes) {
+  if (bytes.empty() || LogRelay::take(descriptor_, bytes)) {
+    return;
+  }
   std::unique_lock<std::mutex> lock;
-  if (shared_ != nullptr && !bytes.empty()) {
+  if (shared_ != nullptr) {
     lock = std::unique_lock(shared_->mutex);
     shared_->erase_line();
     shared_->within_line = !bytes.ends_with('\n');

@@ -15,6 +15,7 @@
 #include "cli/session.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
+#include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 
@@ -202,6 +203,10 @@ Result<int> mirror(Session& session) {
 }
 
 int run_mirror(Session& session) {
+  std::optional<terminal::LogRelay> relay;
+  if (session.has("watch")) {
+    relay.emplace(session.err());
+  }
   const auto code = mirror(session);
   return code ? *code : session.report(code.error(), session.arguments().operands.front());
 }

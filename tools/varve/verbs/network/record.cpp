@@ -15,6 +15,7 @@
 #include "remote/record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
+#include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/network/listen_address.hpp"
 #include "verbs/network/record_service.hpp"
@@ -201,6 +202,7 @@ int run_record(Session& session) {
   // glibc would raise this after the first seal, and later segments would fragment the heap.
   ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
 #endif
+  const terminal::LogRelay relay(session.err());
   const auto code = record(session);
   return code ? *code : session.report(code.error());
 }

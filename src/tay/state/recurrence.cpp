@@ -232,6 +232,20 @@ std::optional<std::uint64_t> Recurrence::first(std::uint64_t now,
   return cron_ ? after(std::max<std::uint64_t>(*start, 1) - 1, 0) : start;
 }
 
+// A binary search: the result lies in [due, end].
+std::uint64_t Recurrence::latest(std::uint64_t time, std::uint64_t due) const {
+  for (std::uint64_t end = time;;) {
+    const std::uint64_t next = after(due, due).value_or(k_u64_max);
+    if (next > end) {
+      return due;
+    }
+    const std::uint64_t middle = next + (end - next) / 2;
+    const std::uint64_t later = after(middle, due).value_or(k_u64_max);
+    due = later <= end ? later : next;
+    end = later <= end ? end : middle;
+  }
+}
+
 std::optional<std::uint64_t> Recurrence::after(std::uint64_t time, std::uint64_t anchor) const {
   std::uint64_t next = k_u64_max;
   if (!cron_) {

@@ -27,6 +27,8 @@ class Recurrence {
   std::optional<std::uint64_t> first(std::uint64_t now, std::optional<std::uint64_t> start) const;
   // The first due time after `time`. `anchor` is any due time, earlier or later.
   std::optional<std::uint64_t> after(std::uint64_t time, std::uint64_t anchor) const;
+  // The last due time up to `time`. `due` is a due time that is not later.
+  std::uint64_t latest(std::uint64_t time, std::uint64_t due) const;
 
  private:
   std::uint64_t every_ms_ = 0;

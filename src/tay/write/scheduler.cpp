@@ -22,6 +22,10 @@ constexpr std::uint64_t k_redelivery_ms = 100;
 constexpr std::size_t k_max_schedule_members = 1000;
 // A clock that is set back by more than this was wrong before, and schedules follow the new time.
 constexpr std::uint64_t k_clock_correction_ms = std::uint64_t{2} * 86'400'000;
+// A smaller step back is not reported.
+constexpr std::uint64_t k_clock_jitter_ms = 60'000;
+constexpr const char* k_clock_was_ahead =
+    "the clock was set back, and due times that were already handled are not repeated";
 
 Json time_json(std::uint64_t time) { return time == k_nil ? Json() : Json(time); }
 
@@ -135,7 +139,7 @@ Result<ScheduleInfo> Scheduler::cancel(const std::string& id) {
 }
 
 // A refused write may compact the store, so no reference into the engine is kept across one.
-Result<bool> Scheduler::deliver(const std::string& id, const Entry& entry, std::uint64_t now) {
+Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64_t now) {
   const ScheduleDefinition& definition = entry.definition;
   const std::uint64_t due = stored(id).next_at;
   const bool each = definition.catch_up == CatchUp::all;
@@ -156,8 +160,13 @@ Result<bool> Scheduler::deliver(const std::string& id, const Entry& entry, std::
   if (!skips && live != 0 && definition.overlap != Overlap::allow) {
     return false;
   }
-  const JobId job_id = derived_job_id("schedule", std::to_string(due) + ':' + id);
-  if (!skips && engine_.jobs().find(job_id) == nullptr) {
+  const std::uint64_t slot = each ? due : entry.rule->latest(now, due);
+  const JobId job_id = derived_job_id("schedule", std::to_string(slot) + ':' + id);
+  if (const Job* const earlier = engine_.jobs().find(job_id)) {
+    if (earlier->inserted_at > now) {
+      entry.problem = k_clock_was_ahead;
+    }
+  } else if (!skips) {
     const NewJob job = engine_.prepare(job_id, entry.job);
     VARVE_TRY(engine_.with_space([&] { return engine_.insert(job); }));
   }
@@ -208,14 +217,33 @@ void Scheduler::run_due() {
     if (set_back) {
       std::ignore = rewind(id, entry, now);  // tried again at the next opening
     }
+    if (set_back || stored(id).next_at <= now) {
+      const std::uint64_t last = stored(id).last_at;
+      entry.problem = last != k_nil && last > now + k_clock_jitter_ms ? k_clock_was_ahead : "";
+    }
     Result<bool> delivered = true;
     for (int i = 0; i < k_max_deliveries && delivered.value_or(false) && stored(id).next_at <= now;
          ++i) {
       delivered = deliver(id, entry, now);
     }
-    entry.problem = delivered ? std::string() : delivered.error().message;
+    if (!delivered) {
+      entry.problem = delivered.error().message;
+    }
+    has_problems_to_report_ = has_problems_to_report_ || entry.problem != entry.reported;
     check_at_ =
         std::min(check_at_, delivered.value_or(false) ? stored(id).next_at : now + k_redelivery_ms);
+  }
+}
+
+void Scheduler::report_problems(std::vector<std::string>& sentences) {
+  if (!std::exchange(has_problems_to_report_, false)) {
+    return;
+  }
+  for (auto& [id, entry] : entries_) {
+    if (std::exchange(entry.reported, entry.problem) != entry.problem && !entry.problem.empty() &&
+        stored(id).cancelled_at == k_nil) {
+      sentences.push_back("the schedule '" + id + "' does not run: " + entry.problem);
+    }
   }
 }
 

@@ -4,6 +4,7 @@
 // A delivery is two records: the job, whose id derives from the schedule and the due time, and then
 // the schedule's next due time. After a crash between them the delivery is repeated, finds its job
 // and inserts no second one. The next due time is stored, so setting the clock back repeats none.
+// A job that catches up stands for the latest due time, and leaves the earlier ids unused.
 #pragma once
 
 #include <map>
@@ -30,6 +31,8 @@ class Scheduler {
   void run_due();
   // Milliseconds until run_due() may have work; unset if no schedule is active.
   std::optional<std::uint64_t> idle_ms() const;
+  // Appends a sentence for each schedule whose problem was not reported yet.
+  void report_problems(std::vector<std::string>& sentences);
 
  private:
   struct Entry {
@@ -37,6 +40,7 @@ class Scheduler {
     Bytes job;                       // the canonical definition of its jobs
     std::optional<Recurrence> rule;  // unset if this build or machine cannot run it
     std::string problem;
+    std::string reported;  // `problem` at the last report
   };
 
   static Result<void> prepare(Entry& entry);
@@ -44,13 +48,14 @@ class Scheduler {
   ScheduleInfo info(const std::string& id) const;
   Result<void> record(Schema2Type type, const std::string& id, std::uint64_t at, Json fields);
   // False if the due time has to wait for an earlier job.
-  Result<bool> deliver(const std::string& id, const Entry& entry, std::uint64_t now);
+  Result<bool> deliver(const std::string& id, Entry& entry, std::uint64_t now);
   Result<void> rewind(const std::string& id, const Entry& entry, std::uint64_t now);
 
   JobEngine& engine_;
   std::map<std::string, Entry> entries_;  // one for each schedule of the engine
   std::uint64_t checked_at_ = k_nil;      // the time of the last pass over all of them
   std::uint64_t check_at_ = 0;            // the time of the next; k_nil if none is active
+  bool has_problems_to_report_ = true;
 };
 
 }  // namespace varve::tay

@@ -46,6 +46,22 @@ TEST(Recurrence, FollowsCrontab) {
   EXPECT_EQ(cron_rule("0 0 30 2 *").value().first(0, std::nullopt), std::nullopt);
 }
 
+TEST(Recurrence, FindsTheLatestDueTime) {
+  ScheduleDefinition interval;
+  interval.every_ms = 7001;
+  for (const Recurrence& rule :
+       {cron_rule("*/25 2 * * 0,1", "Europe/Berlin").value(), Recurrence::of(interval).value()}) {
+    const std::uint64_t first = rule.first(1'783'166'400'000, std::nullopt).value();
+    std::uint64_t due = first;
+    for (int i = 0; i < 120; ++i) {
+      const std::uint64_t next = rule.after(due, first).value();
+      EXPECT_EQ(rule.latest(due, first), due);
+      EXPECT_EQ(rule.latest(next - 1, first), due);
+      due = next;
+    }
+  }
+}
+
 TEST(Recurrence, IsDueOnceWhereTheOffsetChanges) {
   const char* const zone = "Europe/Berlin";
   EXPECT_EQ(due_after("2026-03-28T00:00Z", "15,30 2 28-30 * *", zone),

@@ -68,6 +68,17 @@ tay::JobStoreOptions job_store_options(const std::map<std::string, std::uint64_t
   return out;
 }
 
+// Refuses what JobStore::insert would, in the same words and not in those of the protocol.
+void check_job(const std::optional<std::string>& id, const std::string& worker,
+               const std::string& queue, const std::string& args_json, std::uint32_t max_attempts,
+               std::uint32_t timeout_ms, std::optional<std::uint64_t> scheduled_at_ms) {
+  if (id && !tay::job_id_of(*id)) {
+    refuse("job_id", "a job id has 32 hex digits, not all zero");
+  }
+  unwrap(tay::encode_job_definition(
+      {worker, queue, args_json, max_attempts, timeout_ms, scheduled_at_ms}));
+}
+
 // `members`: the JSON text of each.
 std::string ask_job_owner(const std::string& path, const std::string& type,
                           const std::map<std::string, std::string>& members,
@@ -237,6 +248,7 @@ class SharedJobStore {
 void define_jobs(py::module_& module) {
   const py::call_guard<InHandle> without_gil;
   module.def("ask_job_owner", ask_job_owner, py::call_guard<WithoutGil>());
+  module.def("check_job", check_job);
   py::class_<SharedJobStore>(module, "JobStore")
       .def(py::init([](const std::string& path, bool create,
                        const std::map<std::string, std::uint64_t>& numbers) {

@@ -112,6 +112,16 @@ class Jobs(unittest.TestCase):
                 with self.assertRaises(varve.Error) as caught:
                     call(*arguments)
                 self.assertEqual(caught.exception.reason, reason)
+            for reason, words, options in [
+                    ("invalid_definition", "args: invalid JSON", {"args": {"x": "\ud800"}}),
+                    ("invalid_definition", "twice", {"args": {1: 0, "1": 0}}),
+                    ("invalid_definition", "max_attempts", {"max_attempts": 0}),
+                    ("job_id", "a job id has 32 hex digits", {"job_id": "order-1"})]:
+                with self.assertRaisesRegex(varve.Error, words) as caught:
+                    jobs.insert("mail", **options)
+                self.assertEqual(caught.exception.reason, reason)
+            with self.assertRaisesRegex(varve.Error, "invalid JSON"):
+                jobs.schedule("s", "mail", cron="\ud800")
             for args in (["us", "de"], [("a", 1)], [], ""):
                 self.assertRaises(TypeError, jobs.insert, "mail", args)
             with self.assertWarnsRegex(UserWarning, "seconds") as warned:

@@ -58,11 +58,12 @@ class JobClient(Schedules):
                scheduled_at: datetime.datetime | int | None = None) -> Job:
         """Inserts a job, and returns when it is durable. A request whose reply is lost is repeated
         with the same id, so one call never inserts two jobs."""
+        args, run_at = _arguments(args), _milliseconds("scheduled_at", scheduled_at)
+        _varve.check_job(job_id, worker, queue, json.dumps(args, allow_nan=False), max_attempts,
+                         timeout_ms, run_at)
         options = {"id": uuid.uuid4().hex if job_id is None else job_id, "queue": queue,
-                   "retries": max_attempts - 1, "timeout_ms": timeout_ms,
-                   "run_at": _milliseconds("scheduled_at", scheduled_at)}
-        return _job(self._ask("enqueue", task=worker, args=_arguments(args), options=options,
-                              full=True))
+                   "retries": max_attempts - 1, "timeout_ms": timeout_ms, "run_at": run_at}
+        return _job(self._ask("enqueue", task=worker, args=args, options=options, full=True))
 
     def cancel(self, job_id: str) -> Job:
         """Cancels a job that has not ended."""
@@ -83,7 +84,7 @@ class JobClient(Schedules):
 
     def result(self, job_id: str) -> Any:
         """The stored result of a completed job; see JobStore.result."""
-        return self._ask("result", job_id=job_id)["result"]
+        return self._ask("result", job_id=job_id, full=True)["result"]
 
     def counts(self) -> dict[str, int]:
         """The number of jobs in each state."""

@@ -114,8 +114,11 @@ class Schedules(abc.ABC):
         nothing. See docs/guide/job-queue.md for `catch_up` and `overlap`."""
         if every is not None and not isinstance(every, datetime.timedelta):
             raise TypeError("every must be a timedelta")
+        args = _arguments(args)
+        _varve.check_job(None, worker, queue, json.dumps(args, allow_nan=False), max_attempts,
+                         timeout_ms, None)
         return self._put_schedule(schedule_id, {
-            "task": worker, "args": _arguments(args), "cron": cron, "timezone": timezone,
+            "task": worker, "args": args, "cron": cron, "timezone": timezone,
             "every": None if every is None else {"seconds": every.total_seconds()},
             "catch_up": catch_up, "overlap": overlap,
             "start_at": _milliseconds("start_at", start_at),

@@ -72,6 +72,9 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
   if (append_frame(request, type, "request", std::move(fields)) > k_max_frame_bytes) {
     return fail(ErrorCode::limit, "frame_bytes", "the request exceeds 1 MiB of JSON", store_path);
   }
+  // The owner would close the connection, which looks like a lost reply.
+  std::string_view frame = request;
+  VARVE_TRY(decode_message(take_frame(frame, k_max_frame_bytes).value().value()));
   const auto no_listener = [&store_path](const std::string& detail) {
     return fail(ErrorCode::locked, "no_listener",
                 "no process serves this store" + detail +

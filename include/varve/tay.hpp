@@ -72,8 +72,7 @@ struct JobStoreOptions {
 // state does not allow it, or the execution is not its current one), `conflict` (the id is taken by
 // a job of another definition), `invalid_definition`, `job_id`; limit with the word of the budget
 // that is reached (retained_jobs, payload_bytes, sequence_exhausted...). None of these changes
-// anything. Nor does ErrorCode::io with ENOSPC in a store that applies a retention automatically,
-// unless poisoned() is true.
+// anything. Nor does ErrorCode::io from a lack of disk space, unless poisoned() is true.
 class JobStore {
  public:
   // Makes a new store in a directory that must not exist, and opens it. With `finish_existing` it

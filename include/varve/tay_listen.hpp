@@ -18,8 +18,9 @@ struct ListenOptions {
   std::uint32_t socket_mode = 0600;
   // Further connections are closed at once. At most half of the process's descriptors are used.
   std::uint32_t max_connections = 1024;
-  // Receives one sentence for each failed run, dropped connection and failed compaction, on the
-  // listener's thread and without a lock held. It must not close the store. Exceptions are ignored.
+  // Receives one sentence for each failed run, dropped connection, failed compaction, stalled
+  // schedule and full disk, on the listener's thread and without a lock held. No peer is served
+  // until it returns. It must not close the store. Exceptions are ignored.
   std::function<void(std::string_view)> log;
 };
 

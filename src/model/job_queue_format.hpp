@@ -28,6 +28,7 @@ struct JobChange {
   std::optional<std::uint64_t> max_attempts;
   std::optional<std::uint64_t> timeout_ms;
   std::optional<std::uint64_t> scheduled_at_ms;
+  bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
 };
 
 // How to serve a store's jobs to other processes.

@@ -40,15 +40,18 @@ class Served(unittest.TestCase):
     def lines(self, *arguments):
         return [json.loads(line) for line in self.varve(*arguments, self.store).splitlines()]
 
+    def await_log(self, text):
+        until(lambda: text in self.log.read_text())
+
     def start(self, *command, **options):
         with self.log.open("a") as log:
-            process = subprocess.Popen(command, stderr=log, **options)
+            process = subprocess.Popen(command, **{"stderr": log, **options})
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process
 
-    def serve(self, *options):
+    def serve(self, *options, **streams):
         server = self.start(VARVE, "job", "serve", self.store, "--socket", self.socket, *options,
-                            stdout=subprocess.PIPE, text=True)
+                            stdout=subprocess.PIPE, text=True, **streams)
         self.assertIn(self.socket, server.stdout.readline(), self.log.read_text())
         return server

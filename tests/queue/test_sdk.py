@@ -112,7 +112,7 @@ class Sdk(Served):
                 self.assertTrue((await daily.cancel())["cancelled"])
 
         asyncio.run(asyncio.wait_for(scenario(), PATIENCE_S))
-        self.assertIn("ZeroDivisionError", self.log.read_text())
+        self.await_log("ZeroDivisionError")
 
     def test_the_example_of_the_manual(self):
         program = pages.block("docs/job-server.md", "Serve a job queue", "python")

@@ -3,11 +3,13 @@
 """`varve job serve` with hand-written frames, and the commands that go through it."""
 import json
 import os
+import pathlib
 import shutil
 import socket
 import stat
 import struct
 import subprocess
+import sys
 import unittest
 
 from served import PATIENCE_S, VARVE, Served, until
@@ -68,7 +70,7 @@ class Server(Served):
         self.assertEqual(worker.receive()["type"], "cancel_execution")
         self.assertTrue(worker.report("succeeded", run, result=1)["stale"])
         self.assertIn("is cancelled", self.varve("job", "retry", self.store, job, code=64))
-        self.assertIn("Oops", self.log.read_text())
+        self.await_log("Oops")
         self.assertNotIn("\x1b", self.log.read_text())
         self.assertNotIn(".varve", self.varve("verify", self.store))
 
@@ -151,8 +153,91 @@ class Server(Served):
         os.truncate(segment, segment.stat().st_size - 5)
         self.varve("job", "serve", self.store, "--socket", self.socket, "--no-salvage", code=1)
         self.serve()
-        self.assertIn("the original is", self.log.read_text())
+        self.await_log("the original is")
         self.assertEqual([one["job_id"] for one in self.lines("state")], [job])
+
+    def stop(self):
+        self.server.terminate()
+        self.assertEqual(self.server.wait(PATIENCE_S), 0)
+
+    def test_an_unread_stderr_stops_neither_the_server_nor_its_exit(self):
+        def fail(jobs):
+            for _ in range(jobs):
+                client.ask("enqueue", task="w", options={"retries": 0})
+                worker.report("failed", worker.receive(),
+                              error={"message": "m" * 8000, "traceback": "t" * 8000})
+
+        self.stop()
+        self.server = self.serve(stderr=subprocess.PIPE)
+        client, worker = Peer(self), Peer(self, 1, ["w"])
+        fail(90)
+        self.assertRegex(next(line for line in self.server.stderr if "dropped" in line),
+                         r"dropped \d+ messages because stderr was not read")
+        fail(10)
+        self.assertEqual(client.ask("counts")["counts"]["discarded"], 100)
+        self.stop()
+
+    def test_a_removed_socket_or_note_is_created_again(self):
+        note = pathlib.Path(self.store, ".varve-socket")
+        os.remove(self.socket)
+        self.await_log("created again")
+        self.assertEqual(stat.S_IMODE(os.stat(self.socket).st_mode), 0o600)
+        note.unlink()
+        until(lambda: note.exists() and note.read_text() == self.socket)
+        self.add()
+        other = self.directory / "other"
+        other.write_text("kept")
+        other.replace(self.socket)
+        self.await_log("new clients cannot connect")
+        self.stop()
+        self.assertEqual(pathlib.Path(self.socket).read_text(), "kept")
+
+    def test_a_relative_time_can_be_repeated_with_and_without_the_server(self):
+        job = self.add("--at", "+1h")
+        self.assertIn("compacts by itself", self.varve("compact", self.store, code=75))
+        for _ in range(2):
+            self.assertEqual(self.add("--id", job, "--at", "+1h"), job)
+            self.varve("job", "add", self.store, "--worker", "w", "--id", job, "--at",
+                       "2100-01-01T00:00Z", code=64)
+            self.assertEqual(self.add("--id", "2" * 32, "--at", "+1h"), "2" * 32)
+            self.stop()
+        self.assertEqual(len(self.lines("cat")), 2)
+
+    def test_a_result_that_the_sdk_would_refuse_is_an_error(self):
+        client, worker = Peer(self), Peer(self, 1, ["w"])
+        for items in (10_000, 10_001):
+            job = self.add()
+            result = ["text", -1, 0.5, None, {"items": [0] * items}]
+            worker.report("succeeded", worker.receive(), result=result)
+            self.assertEqual(client.ask("result", job_id=job)["type"],
+                             "result" if items == 10_000 else "error")
+            self.assertEqual(client.ask("result", job_id=job, full=True)["result"], result)
+
+    def test_a_full_disk_is_reported_and_outlasted(self):
+        disk = os.environ.get("VARVE_SMALL_DISK")
+        if disk is None:
+            inner = subprocess.run([pathlib.Path(__file__).parents[1] / "on-small-disk",
+                                    str(1 << 20), sys.executable, "-B", __file__,
+                                    self.id().removeprefix("__main__.")],
+                                   capture_output=True, text=True, check=False)
+            if inner.returncode == 77:
+                self.skipTest(inner.stderr)
+            self.assertEqual(inner.returncode, 0, inner.stderr)
+            return
+        self.stop()
+        self.store = disk + "/jobs"
+        self.varve("init", "--format", "tay", "--format-version", "2", self.store)
+        self.server = self.serve()
+        job = self.add("--timeout-ms", "3600000")
+        ballast = pathlib.Path(disk, "ballast")
+        ballast.write_bytes(bytes(shutil.disk_usage(disk).free))
+        client, worker = Peer(self), Peer(self, 1, ["w"])
+        worker.report("succeeded", worker.receive(), result="x" * 100_000)
+        self.await_log("the disk is full")
+        self.assertIn("error", client.ask("enqueue", task="w", args={"text": "x" * 100_000}))
+        ballast.unlink()
+        self.await_log("jobs start and end again")
+        self.assertEqual(client.ask("result", job_id=job)["result"], "x" * 100_000)
 
     def test_the_server_exits_when_it_cannot_write(self):
         client = Peer(self)

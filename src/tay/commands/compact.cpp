@@ -17,7 +17,13 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
       files.identity_of(path + '/' + std::string(k_segments_name))) {
     return needs_store_v2(path);
   }
-  VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, Replayed::jobs_and_values));
+  auto opened = recovered(files, path, options, Replayed::jobs_and_values);
+  if (!opened && opened.error().reason == "store_busy") {
+    opened.error().message +=
+        "; stop that process first. A job server or JobStore compacts by itself if the store has a "
+        "finite retention";
+  }
+  VARVE_ASSIGN(Candidate candidate, std::move(opened));
   if (!candidate.facts.manifest) {
     return needs_store_v2(path);
   }

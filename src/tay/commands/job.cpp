@@ -61,9 +61,21 @@ JobDefinition definition_for(const model::JobChange& change) {
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
                                          const model::JobChange& change, const Id& id) {
   const bool adds = change.action == JobAction::add;
-  Json fields = adds ? job_request_json(definition_for(change), id)
-                     : Json::object().set("job_id", base::to_hex(id));
-  fields.set("full", true);
+  JobDefinition definition = definition_for(change);
+  Json fields = Json::object().set("job_id", base::to_hex(id)).set("full", true);
+  if (change.is_time_relative && !change.id.empty()) {
+    if (const auto first = ask_owner(files, path, "status", fields, k_owner_reply_timeout)) {
+      MapFields job(MapFields(*first).map("job"));
+      if (is_given(job, "scheduled_at")) {
+        definition.scheduled_at_ms = job.time("scheduled_at");
+      }
+    } else if (first.error().reason != "unknown_job") {
+      return std::unexpected(first.error());
+    }
+  }
+  if (adds) {
+    fields = job_request_json(definition, id).set("full", true);
+  }
   const char* const type = adds                                ? "enqueue"
                            : change.action == JobAction::retry ? "retry"
                                                                : "cancel";
@@ -86,7 +98,7 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
 
 Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& path,
                                     const model::JobChange& change, const Id& id,
-                                    ByteSpan definition, const LogWriterOptions& options) {
+                                    const LogWriterOptions& options) {
   const bool adds = change.action == JobAction::add;
   // Adding a given id again compares the definitions.
   const bool compares = adds && !change.id.empty();
@@ -101,6 +113,11 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   VARVE_ASSIGN(JobEngine engine, activated_engine(*candidate, options));
   JobEngine::Insertion job;
   if (adds) {
+    JobDefinition wanted = definition_for(change);
+    if (const auto kept = engine.scheduled_at_ms(id); kept && change.is_time_relative) {
+      wanted.scheduled_at_ms = kept;
+    }
+    VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted));
     VARVE_ASSIGN(job, engine.insert(engine.prepare(id, definition)));
   } else {
     VARVE_ASSIGN(job.job, engine.require(id));
@@ -129,13 +146,12 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
   }
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(const Id id, job_id_for(change, *options.environment));
-  Bytes definition;
   if (change.action == JobAction::add) {
-    VARVE_ASSIGN(definition, encode_job_definition(definition_for(change)));
+    VARVE_TRY(encode_job_definition(definition_for(change)));  // before the store is opened
   }
   const auto deadline = std::chrono::steady_clock::now() + k_lock_wait;
   for (;;) {
-    auto direct = change_as_owner(files, path, change, id, definition, options);
+    auto direct = change_as_owner(files, path, change, id, options);
     // A user who may not write to the store may still be admitted to its socket.
     const bool denied =
         !direct && direct.error().path.ends_with(k_lock_name) &&
@@ -184,12 +200,6 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         "the log ended in an incomplete record; the store is now a copy without it, and "
         "the original is " +
         jobs.original_path());
-  }
-  VARVE_ASSIGN(const auto schedules, jobs.schedules());
-  for (const ScheduleInfo& schedule : schedules) {
-    if (!schedule.cancelled && !schedule.problem.empty()) {
-      service.log("the schedule '" + schedule.id + "' does not run: " + schedule.problem);
-    }
   }
   ListenOptions socket;
   socket.socket_path = service.socket_path;

@@ -8,7 +8,6 @@
 
 #include "base/text_coding.hpp"
 #include "tay/payload/v2_records.hpp"
-#include "tay/payload/value_json.hpp"
 
 namespace varve::tay {
 
@@ -16,8 +15,6 @@ namespace {
 
 // Waiting bytes after which a long run of events is written before it goes on.
 constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
-// Of a result's JSON text, so that a reply with it fits in a frame.
-constexpr std::size_t k_max_result_bytes = std::size_t{512} << 10;
 
 std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
@@ -31,6 +28,17 @@ std::unexpected<Error> illegal(const Event& event, const Job* job) {
                                       : "is " + std::string(to_text(job->state)) +
                                             ", or the event does not name its current revision, "
                                             "attempt, run or time"));
+}
+
+// The budget is for the whole event, in which the arguments are at the third level.
+std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) {
+  if (limit == "depth") {
+    return "the arguments are too deep: the limit is " +
+           std::to_string(std::max<std::uint64_t>(budget.depth, 2) - 2) + " levels";
+  }
+  return "the arguments are too large: the limit for a job is " +
+         (limit == "output_nodes" ? std::to_string(budget.nodes) + " values and keys"
+                                  : std::to_string(budget.bytes) + " bytes of text");
 }
 
 std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
@@ -94,6 +102,16 @@ bool JobEngine::is_current_run(Index index, std::uint64_t execution) const {
   return one.state == JobState::executing && execution == run_name(one);
 }
 
+Result<void> JobEngine::check_run(Index index, std::uint64_t execution) const {
+  if (is_current_run(index, execution)) {
+    return {};
+  }
+  const JobState state = job(index).state;
+  return bad_call("invalid_transition",
+                  "this run has ended or never began: the job is " + std::string(to_text(state)) +
+                      (state == JobState::executing ? " in another run" : ""));
+}
+
 JobCopy JobEngine::copy(Index index) const {
   const Job& one = job(index);
   JobCopy out{one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
@@ -153,6 +171,11 @@ Result<JobEngine::Index> JobEngine::require(const Id& id) const {
     return bad_call("unknown_job", "the store has no job " + base::to_hex(id));
   }
   return *index;
+}
+
+std::optional<std::uint64_t> JobEngine::scheduled_at_ms(const Id& id) const {
+  const auto index = jobs_->index_of(id);
+  return index ? job_info(copy(*index)).definition.scheduled_at_ms : std::nullopt;
 }
 
 Result<void> JobEngine::require_store_v2(std::string_view what) const {
@@ -280,9 +303,8 @@ Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
   const EventBudget budget{std::min(limits_.depth, replay.depth),
                            std::min(limits_.nodes, replay.nodes), replay.bytes};
   if (const auto fault = decode_event(EventType::inserted, out.payload, budget, out.event)) {
-    return fault->limit
-               ? fail(ErrorCode::limit, fault->word, "the arguments are too large or too deep")
-               : bad_call("invalid_definition", fault->word);
+    return fault->limit ? fail(ErrorCode::limit, fault->word, exceeded_by_args(fault->word, budget))
+                        : bad_call("invalid_definition", fault->word);
   }
   return {};
 }
@@ -391,12 +413,10 @@ Result<void> JobEngine::start(Index index, bool timed) {
 
 Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome outcome,
                                Failure failure) {
+  VARVE_TRY(check_run(index, execution));
   const Job& now = job(index);
   Event event;
   event.type = EventType::finished;
-  if (!is_current_run(index, execution)) {
-    return illegal(event, &now);
-  }
   event.at = now_ms();
   event.token = now.execution;
   event.outcome = static_cast<std::uint8_t>(outcome);
@@ -415,46 +435,6 @@ Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome out
     return bad_call("outcome", "unknown outcome or failure");
   }
   return emit(event, now);
-}
-
-Result<void> JobEngine::complete(Index index, std::uint64_t execution, ByteSpan result) {
-  VARVE_TRY(require_store_v2("results"));
-  const Job& now = job(index);
-  if (!is_current_run(index, execution)) {
-    Event event;
-    event.type = EventType::finished;
-    return illegal(event, &now);
-  }
-  EventBudget budget = writer_.options().budgets.event;
-  budget.depth = std::min(budget.depth, limits_.depth + 1);
-  Bytes payload;
-  encode_job_result(now.id, now.revision, now_ms(), result, payload, now.execution);
-  Schema2Record record;
-  if (decode_schema2(Schema2Type::succeeded, payload, budget, record) ||
-      value_json(result).size() > k_max_result_bytes) {
-    return fail(ErrorCode::limit, "result_bytes",
-                "the result is too large: the limits are 512 KiB of JSON, " +
-                    std::to_string(budget.nodes) + " values and a depth of " +
-                    std::to_string(budget.depth - 1));
-  }
-  VARVE_TRY(take(record, payload));
-  return {};
-}
-
-Result<std::string> JobEngine::result_json(Index index) const {
-  switch (const JobState state = job(index).state) {
-    case JobState::completed:
-      if (const ByteSpan value = epoch_.result_value(index); !value.empty()) {
-        return value_json(value);
-      }
-      return bad_call("result_missing", "the job completed without a stored result");
-    case JobState::discarded:
-      return bad_call("task_failed", "the job failed its last attempt");
-    case JobState::cancelled:
-      return bad_call("task_cancelled", "the job was cancelled");
-    default:
-      return bad_call("result_not_ready", "the job is " + std::string(to_text(state)));
-  }
 }
 
 Result<void> JobEngine::cancel(Index index) {

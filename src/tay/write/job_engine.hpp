@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -79,6 +80,8 @@ class JobEngine {
   Result<void> complete(Index job, std::uint64_t execution, ByteSpan result);
   // See JobStore::result().
   Result<std::string> result_json(Index job) const;
+  // result_json() adds this to its error, for the latest failures and until the store is closed.
+  void remember_failure(const Id& id, std::string reason);
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
   Result<std::uint64_t> make_due_available();
@@ -99,8 +102,14 @@ class JobEngine {
   std::uint64_t elapsed_ms();
 
   // From now on a change for which the disk has no space is refused without a trace, instead of
-  // failing its commit. `free_space` may compact the store, and returns whether it did.
-  void on_full_disk(std::function<bool()> free_space) { free_space_ = std::move(free_space); }
+  // failing its commit. `free_space` may compact the store, and returns whether it did; it is empty
+  // if no job can expire.
+  void on_full_disk(std::function<bool()> free_space) {
+    claims_space_ = true;
+    free_space_ = std::move(free_space);
+  }
+  // As LogWriter::rotate(), but a full disk is a refusal that leaves the segment active.
+  Result<std::uint64_t> rotate();
   // Runs `step`, and again if it lacked disk space and some could be freed. `step` returns a
   // Result and looks its jobs up itself.
   template <class Step>
@@ -129,6 +138,8 @@ class JobEngine {
   Result<std::optional<Index>> find(const Id& id) const;
   // The same, but a missing job is the error `unknown_job`.
   Result<Index> require(const Id& id) const;
+  // Of the job's definition; unset if it has none, or there is no such job.
+  std::optional<std::uint64_t> scheduled_at_ms(const Id& id) const;
   // ErrorCode::unsupported for a Store v1, which cannot store `what`.
   Result<void> require_store_v2(std::string_view what) const;
   const EpochState& epoch() const { return epoch_; }
@@ -142,6 +153,8 @@ class JobEngine {
  private:
   std::uint64_t run_name(const Job& job) const;
   Result<void> claim_space(const RecordPlace& place, bool is_new_job);
+  std::uint64_t compaction_reserve_bytes() const;
+  Result<void> check_run(Index job, std::uint64_t execution) const;
   std::uint64_t draw(std::uint64_t most) const;
   Result<void> emit(Event& event, const Job& job);
   Result<void> make_insertion(const Id& id, NewJob& out) const;
@@ -161,6 +174,8 @@ class JobEngine {
   bool enforce_timeouts_ = false;
   // The jobs whose id no earlier job can have had, sorted. Unset: all, since none has expired.
   std::optional<std::vector<Id>> first_uses_;
+  std::deque<std::pair<Id, std::string>> failure_reasons_;  // the latest first
+  bool claims_space_ = false;
   std::function<bool()> free_space_;
   std::uint64_t reserve_bytes_ = 0;  // the disk reserve has at least this size
   std::uint64_t first_end_ms_ = k_nil;

@@ -12,6 +12,7 @@
 
 #include "base/interrupt.hpp"
 #include "base/start_thread.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::tay {
 
@@ -21,14 +22,16 @@ constexpr std::size_t k_receive_bytes = 65'536;  // per connection and round
 // The time of day is read again this often, in case the clock was set.
 constexpr std::uint64_t k_max_poll_ms = 1000;
 constexpr std::chrono::seconds k_hello_timeout(10);
+constexpr std::chrono::milliseconds k_path_check_interval(500);
 constexpr std::chrono::milliseconds k_accept_pause(100);
 
 }  // namespace
 
 JobListener::JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact,
-                         ListenOptions options)
+                         io::Directory& root, ListenOptions options)
     : protocol_(std::move(protocol)),
       transact_(std::move(transact)),
+      root_(root),
       options_(std::move(options)),
       buffer_(k_receive_bytes) {
   // The store needs descriptors too: a rotation that cannot open a file poisons it.
@@ -46,7 +49,8 @@ JobListener::~JobListener() {
   }
 }
 
-Result<void> JobListener::open(const io::FileIdentity& store) {
+Result<void> JobListener::open() {
+  VARVE_ASSIGN(const io::FileIdentity store, root_.identity());
   wake_ = io::Descriptor(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
   if (!wake_.valid()) {
     return fail_errno(errno, "eventfd", "");
@@ -54,7 +58,8 @@ Result<void> JobListener::open(const io::FileIdentity& store) {
   ListeningSocket& socket = socket_.emplace();
   VARVE_TRY(socket.open(options_, store));
   path_ = socket.path();
-  return {};
+  // Workers must be able to drain a queue that has filled its disk.
+  return io::with_reserve(root_, path_.size(), [this] { return write_socket_note(root_, path_); });
 }
 
 Result<void> JobListener::start() {
@@ -167,6 +172,27 @@ void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
   }
 }
 
+// Cleaners of temporary directories remove sockets that are in use.
+void JobListener::stay_reachable() {
+  if (Clock::now() < check_path_at_) {
+    return;
+  }
+  check_path_at_ = Clock::now() + k_path_check_interval;
+  Result<void> reachable;
+  if (!socket_->is_reachable()) {
+    reachable = socket_->bind();
+    if (reachable) {
+      note("the socket " + path_ + " was removed, and has been created again");
+    }
+  }
+  if (reachable) {
+    reachable = write_socket_note(root_, path_);
+  }
+  if (!std::exchange(reported_unreachable_, !reachable) && !reachable) {
+    note("new clients cannot connect: " + reachable.error().text());
+  }
+}
+
 void JobListener::answer(Connection& connection) {
   std::string_view rest = connection.input;
   while (connection.peer.output.size() < k_max_unsent_bytes) {
@@ -209,6 +235,7 @@ Result<void> JobListener::serve(const std::stop_token& stop) {
   std::optional<std::uint64_t> idle_ms = 0;
   std::vector<JobPeer*> peers;
   const std::function<void()> round = [&] {
+    stay_reachable();
     peers.clear();
     for (Connection& connection : connections_) {
       answer(connection);

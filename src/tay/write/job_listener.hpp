@@ -28,14 +28,17 @@ class JobListener {
   // Runs a step with exclusive use of the engine, and commits what it changed.
   using Transact = std::function<Result<void>(const std::function<void()>& step)>;
 
-  JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact, ListenOptions options);
+  // `root` is the store's directory, and outlives the listener.
+  JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact, io::Directory& root,
+              ListenOptions options);
   // Ends the thread. The runs of connected workers are interrupted.
   ~JobListener();
   JobListener(const JobListener&) = delete;
   JobListener& operator=(const JobListener&) = delete;
 
-  // Opens the socket, and then starts the thread. Neither runs a transaction.
-  Result<void> open(const io::FileIdentity& store);
+  // Opens the socket and names it in the store, and then starts the thread. Neither runs a
+  // transaction.
+  Result<void> open();
   Result<void> start();
   const std::string& path() const { return path_; }
 
@@ -63,19 +66,23 @@ class JobListener {
   void shut_down(Result<void> served);
   void wait_and_read(std::optional<std::uint64_t> idle_ms);
   void accept_all();
+  void stay_reachable();
   void answer(Connection& connection);
   // True if the connection has work for another round.
   static bool send_output(Connection& connection);
   void write_log();
 
-  // Used by the thread alone once it runs; `protocol_` only within a transaction.
+  // Used by the thread alone once it runs; `protocol_` and `root_` only within a transaction.
   std::unique_ptr<JobProtocol> protocol_;
   Transact transact_;
+  io::Directory& root_;
   ListenOptions options_;
   std::optional<ListeningSocket> socket_;
   std::list<Connection> connections_;
   std::vector<char> buffer_;
   Clock::time_point accept_from_;
+  Clock::time_point check_path_at_;
+  bool reported_unreachable_ = false;
 
   std::string path_;     // constant after open()
   io::Descriptor wake_;  // an eventfd; constant after open()

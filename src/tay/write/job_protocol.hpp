@@ -9,7 +9,6 @@
 //   a closed connection       is interrupted, and runs again            is gone
 #pragma once
 
-#include <deque>
 #include <list>
 #include <map>
 #include <optional>
@@ -96,6 +95,7 @@ class JobProtocol {
   Result<void> record(const Ending& ending);
   void end(Ending ending);
   void revoke_stale_runs(JobPeer& peer);
+  void note_progress(const Result<void>& written);
   // False if the peer can take no ready job.
   Result<bool> start_one(JobPeer& peer);
 
@@ -106,8 +106,8 @@ class JobProtocol {
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
   std::uint64_t runs_started_ = 0;
   std::size_t next_peer_ = 0;
-  std::list<Ending> unrecorded_;                       // for lack of disk space
-  std::deque<std::pair<JobId, std::string>> reasons_;  // of the latest failures
+  std::list<Ending> unrecorded_;  // for lack of disk space
+  bool stalled_ = false;          // the last dispatch could not write everything
   std::vector<std::string> notes_;
 };
 

@@ -17,6 +17,7 @@ namespace {
 constexpr std::size_t k_max_tasks_per_peer = 4096;
 constexpr std::size_t k_max_schedule_id_bytes = 128;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
+constexpr std::uint32_t k_max_sdk_items = 10'000;
 // From here to a thousand times as much, a time is after 1973 in seconds and before in
 // milliseconds.
 constexpr std::uint64_t k_min_seconds_like = 100'000'000;
@@ -28,6 +29,23 @@ std::unexpected<Error> bad_request(std::string reason, std::string message) {
 template <class T>
 Json optional_json(const std::optional<T>& value) {
   return value ? Json(std::uint64_t{*value}) : Json();
+}
+
+// The most items in one list or map of a checked value.
+std::uint32_t longest_collection(ByteSpan value) {
+  std::uint32_t longest = 0;
+  for (std::size_t at = 0; at < value.size();) {
+    const std::uint8_t tag = base::u8(value[at++]);
+    if (tag >= k_tag_list) {
+      longest = std::max(longest, base::u32be(&value[at]));
+      at += sizeof(std::uint32_t);
+    } else if (tag >= k_tag_text) {
+      at += sizeof(std::uint32_t) + base::u32be(&value[at]);
+    } else if (tag >= k_tag_negative) {
+      at += sizeof(std::uint64_t);
+    }
+  }
+  return longest;
 }
 
 // The SDK allows longer ids than a record can store.
@@ -198,10 +216,8 @@ Result<Json> JobProtocol::enqueue(Request& request) {
   }
   if (wanted.delay_ms) {
     // A repeated submission keeps the time of the first, or its definition would differ.
-    const auto first = engine_.jobs().index_of(id);
-    const auto kept =
-        first ? job_info(engine_.copy(*first)).definition.scheduled_at_ms : std::nullopt;
-    wanted.definition.scheduled_at_ms = kept.value_or(engine_.now_ms() + *wanted.delay_ms);
+    wanted.definition.scheduled_at_ms =
+        engine_.scheduled_at_ms(id).value_or(engine_.now_ms() + *wanted.delay_ms);
   }
   VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted.definition));
   const NewJob job = engine_.prepare(id, definition);
@@ -216,15 +232,16 @@ Result<Json> JobProtocol::status(Request& request) {
 
 Result<Json> JobProtocol::result(Request& request) {
   VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
-  auto value = engine_.result_json(index);
-  if (!value && value.error().reason == "task_failed") {
-    const auto known =
-        std::ranges::find(reasons_, engine_.job(index).id, &decltype(reasons_)::value_type::first);
-    value.error().message += known != reasons_.end() ? ": " + known->second : "";
+  VARVE_ASSIGN(const std::string value, engine_.result_json(index));
+  // The SDK would close its connection, which interrupts its runs.
+  if (!request.in.has("full") &&
+      longest_collection(engine_.epoch().result_value(index)) > k_max_sdk_items) {
+    return fail(ErrorCode::limit, "result_items",
+                "the result has a list or object of more than 10000 items, which Tay's SDK "
+                "refuses; read it with varve.JobClient or `varve state`");
   }
-  VARVE_TRY(value);
   Json out = Json::object();
-  out.set("job_id", base::to_hex(engine_.job(index).id)).set("result", Json::raw(*value));
+  out.set("job_id", base::to_hex(engine_.job(index).id)).set("result", Json::raw(value));
   return out;
 }
 

@@ -14,7 +14,6 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::size_t k_max_kept_reasons = 256;
 constexpr std::size_t k_max_reported_bytes = 8192;
 // How long a worker that has no free slot gets no job, and a refused write waits.
 constexpr std::uint64_t k_dispatch_pause_ms = 500;
@@ -50,10 +49,7 @@ void JobProtocol::note_failure(const JobId& id, const std::string& summary,
   const std::string task(job != nullptr ? engine_.jobs().text(job->worker) : "expired");
   notes_.push_back("job " + base::to_hex(id) + " (" + task + "): " + summary +
                    (detail.empty() ? "" : '\n' + detail));
-  reasons_.emplace_front(id, base::is_utf8(summary) ? summary : "the worker failed");
-  if (reasons_.size() > k_max_kept_reasons) {
-    reasons_.pop_back();
-  }
+  engine_.remember_failure(id, base::is_utf8(summary) ? summary : "the worker failed");
 }
 
 Result<void> JobProtocol::record(const Ending& ending) {
@@ -187,11 +183,27 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
   return true;
 }
 
+void JobProtocol::note_progress(const Result<void>& written) {
+  const bool stalled = !written || !unrecorded_.empty();
+  if (std::exchange(stalled_, stalled) == stalled) {
+    return;
+  }
+  if (!stalled) {
+    notes_.emplace_back("jobs start and end again");
+  } else if (written || io::is_out_of_space(written.error())) {
+    notes_.emplace_back(
+        "the disk is full: jobs cannot start or end until space is freed or ended jobs expire");
+  } else {
+    notes_.push_back("jobs cannot start or end: " + written.error().text());
+  }
+}
+
 std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> peers) {
   for (Ending& ending : std::exchange(unrecorded_, {})) {
     end(std::move(ending));
   }
   scheduler_.run_due();
+  scheduler_.report_problems(notes_);
   Result<void> written = engine_.with_space([&]() -> Result<void> {
     VARVE_TRY(engine_.expire_overdue());
     VARVE_TRY(engine_.make_due_available());
@@ -218,7 +230,8 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
       idle = sooner(idle, peer->paused_until_ms - now);
     }
   }
-  return written && unrecorded_.empty() ? idle : k_dispatch_pause_ms;
+  note_progress(written);
+  return stalled_ ? k_dispatch_pause_ms : idle;
 }
 
 }  // namespace varve::tay

@@ -39,11 +39,7 @@ std::string variable(const char* name) {
   return value != nullptr ? value : "";
 }
 
-// Creates the last directory of the path, which must be private to this user.
-Result<std::string> default_socket_path() {
-  if (std::string given = variable("TAY_SOCKET_PATH"); !given.empty()) {
-    return given;
-  }
+std::string default_socket_directory() {
   const std::string own = "/tay-" + std::to_string(::getuid());
   const auto usable = [](const std::string& parent, const std::string& name) {
     return !parent.empty() && ::access((parent + "/.").c_str(), W_OK | X_OK) == 0 &&
@@ -55,6 +51,10 @@ Result<std::string> default_socket_path() {
   } else if (const std::string temporary = variable("TMPDIR"); usable(temporary, own)) {
     directory = temporary + own;
   }
+  return directory;
+}
+
+Result<void> make_private_directory(const std::string& directory) {
   struct stat found{};
   if ((::mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) ||
       ::lstat(directory.c_str(), &found) != 0) {
@@ -63,7 +63,7 @@ Result<std::string> default_socket_path() {
   if (!S_ISDIR(found.st_mode) || found.st_uid != ::geteuid() || (found.st_mode & 022U) != 0) {
     return socket_taken(directory, "this is not a directory that only this user can change");
   }
-  return directory + "/tay.sock";
+  return {};
 }
 
 // Calls bind or connect on a new socket.
@@ -123,9 +123,11 @@ Result<void> ListeningSocket::open(const ListenOptions& options, const io::FileI
   if (options.socket_mode != 0600 && options.socket_mode != 0660) {
     return fail(ErrorCode::invalid_argument, "socket_mode", "the socket's mode must be 600 or 660");
   }
-  path_ = options.socket_path;
-  if (path_.empty()) {
-    VARVE_ASSIGN(path_, default_socket_path());
+  mode_ = options.socket_mode;
+  path_ = options.socket_path.empty() ? variable("TAY_SOCKET_PATH") : options.socket_path;
+  owns_directory_ = path_.empty();
+  if (owns_directory_) {
+    path_ = default_socket_directory() + "/tay.sock";
   }
   std::error_code failure;
   path_ = std::filesystem::absolute(path_, failure).string();
@@ -135,21 +137,32 @@ Result<void> ListeningSocket::open(const ListenOptions& options, const io::FileI
   if (is_below(path_, store)) {
     return bad_socket(path_, "the format allows no socket inside a store; put it elsewhere");
   }
+  return bind();
+}
+
+Result<void> ListeningSocket::bind() {
+  if (owns_directory_) {
+    VARVE_TRY(make_private_directory(std::filesystem::path(path_).parent_path().string()));
+  }
   VARVE_TRY(remove_stale_socket(path_));
   VARVE_ASSIGN(io::Descriptor bound, addressed_socket(path_, "bind", ::bind));
   const int descriptor = socket_.emplace(std::move(bound)).get();
   VARVE_ASSIGN(identity_, io::posix_file_system().identity_of(path_));
   // Nobody can connect before listen(), so the mode applies to every connection.
-  if (::chmod(path_.c_str(), options.socket_mode) != 0 || ::listen(descriptor, SOMAXCONN) != 0) {
+  if (::chmod(path_.c_str(), mode_) != 0 || ::listen(descriptor, SOMAXCONN) != 0) {
     return fail_errno(errno, "listen", path_);
   }
   return {};
 }
 
-ListeningSocket::~ListeningSocket() {
+bool ListeningSocket::is_reachable() const {
   struct stat found{};
-  if (identity_ && ::lstat(path_.c_str(), &found) == 0 && found.st_dev == identity_->device &&
-      found.st_ino == identity_->inode) {
+  return identity_ && ::lstat(path_.c_str(), &found) == 0 && found.st_dev == identity_->device &&
+         found.st_ino == identity_->inode;
+}
+
+ListeningSocket::~ListeningSocket() {
+  if (is_reachable()) {
     ::unlink(path_.c_str());
   }
 }
@@ -160,6 +173,9 @@ Result<std::string> store_token(const io::Directory& root) {
 }
 
 Result<void> write_socket_note(io::Directory& root, std::string_view socket_path) {
+  if (read_socket_note(root) == socket_path) {
+    return {};
+  }
   VARVE_ASSIGN(const auto file, root.open_file(model::k_socket_note_name, io::OpenMode::create));
   VARVE_TRY(io::take_after(*file, root, std::string(k_lock_name), io::MadeFor::reading));
   VARVE_TRY(file->write_at(base::as_bytes(socket_path), 0));

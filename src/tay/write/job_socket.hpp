@@ -41,12 +41,18 @@ class ListeningSocket {
 
   // Replaces a socket on which nobody listens, and nothing else.
   Result<void> open(const ListenOptions& options, const io::FileIdentity& store);
+  // False if the socket's file was removed or replaced.
+  bool is_reachable() const;
+  // Makes a new socket at the path, as open() did.
+  Result<void> bind();
   int get() const { return socket_ ? socket_->get() : -1; }
   const std::string& path() const { return path_; }  // absolute
 
  private:
   std::optional<OwnSocket> socket_;
   std::string path_;
+  std::uint32_t mode_ = 0;
+  bool owns_directory_ = false;  // the default one, which is created and must be private
   std::optional<io::FileIdentity> identity_;
 };
 
@@ -55,6 +61,7 @@ Result<io::Descriptor> connect_socket(const std::string& path);
 
 // Distinguishes a store from all others on this machine, its copies included.
 Result<std::string> store_token(const io::Directory& root);
+// Writes nothing if the note is correct.
 Result<void> write_socket_note(io::Directory& root, std::string_view socket_path);
 Result<std::string> read_socket_note(const io::Directory& root);
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The budgets of a JobEngine: memory for its live jobs, and disk space.
 #include <algorithm>
+#include <cassert>
+#include <tuple>
 #include <utility>
 
 #include "io/disk_reserve.hpp"
@@ -27,6 +29,17 @@ std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_
   out.error().expected = Number::decimal(limit);
   out.error().actual = Number::decimal(wanted);
   return out;
+}
+
+// Gives all of the disk reserve above `bytes` back to the file system.
+Result<void> shrink_disk_reserve(io::Directory& root, std::uint64_t bytes) {
+  if (bytes == 0) {
+    VARVE_TRY(io::release_reserve(root));
+    return {};
+  }
+  VARVE_ASSIGN(const auto file, root.open_file(io::k_reserve_name, io::OpenMode::read_write));
+  VARVE_TRY(file->truncate(bytes));
+  return file->sync();  // a journalling file system reuses blocks only after that
 }
 
 }  // namespace
@@ -88,22 +101,60 @@ Result<void> JobEngine::check_size(const NewJob& wanted) const {
   return {};
 }
 
-// A new job is accepted only if the live jobs can still run and be compacted. Producers thus meet
-// a full disk first, while workers continue and their jobs expire.
-Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
-  if (!free_space_) {
-    return {};
-  }
-  if (!is_new_job) {
-    return writer_.claim(place, 0);
-  }
+std::uint64_t JobEngine::compaction_reserve_bytes() const {
   const LiveCharge& live = jobs_->live();
   const std::uint64_t steps =
       2 + (live.definition_bytes + live.jobs * k_snapshot_frame_bytes) / k_reserve_step_bytes;
+  return free_space_ ? std::min(steps * k_reserve_step_bytes, k_max_reserve_bytes) : 0;
+}
+
+// A sealed segment must get a successor, and a file that does not exist yet can reserve nothing.
+// The disk reserve therefore holds that space until the footer is written.
+Result<std::uint64_t> JobEngine::rotate() {
+  VARVE_TRY(writer_.commit());
+  const std::uint64_t sealed = writer_.segment_id();
+  if (!writer_.writable()) {
+    return writer_.rotate();  // for its refusal
+  }
+  VARVE_TRY(writer_.claim({0, sealed, writer_.segment_bytes(), k_footer_bytes}, 0));
+  io::Directory& root = writer_.owner().root();
+  const io::FileIdentity held = root.identity_of(io::k_reserve_name).value_or(io::FileIdentity());
+  const std::uint64_t kept = std::min(held.size_bytes, compaction_reserve_bytes());
+  if (auto grown = io::hold_reserve(root, kept + k_reserve_step_bytes); !grown) {
+    grown.error().message += "; the next segment was not begun";
+    return std::unexpected(
+        io::explain_full_disk(std::move(grown).error(), root, k_reserve_step_bytes));
+  }
+  reserve_bytes_ = 0;
+  Result<void> finished = writer_.seal();
+  std::ignore = shrink_disk_reserve(root, kept);
+  VARVE_TRY(finished);
+  VARVE_TRY(writer_.complete_rotation());
+  return sealed;
+}
+
+// A new job is accepted only if the live jobs can still run and be compacted. Producers thus meet
+// a full disk first, while workers continue and their jobs expire.
+Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
+  if (!claims_space_) {
+    return {};
+  }
+  if (place.segment_id != writer_.segment_id()) {
+    VARVE_TRY(rotate());
+  }
+  assert(place.segment_id == writer_.segment_id());
+  if (!is_new_job) {
+    return writer_.claim(place, 0);
+  }
   const std::uint64_t headroom =
-      std::min((live.jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes);
-  if (const std::uint64_t wanted = std::min(steps * k_reserve_step_bytes, k_max_reserve_bytes);
-      wanted > reserve_bytes_) {
+      std::min((jobs_->live().jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes);
+  std::uint64_t wanted = compaction_reserve_bytes();
+  // The part of the headroom that lies in the next segment, and that segment's beginning.
+  const std::uint64_t end = place.offset + place.frame_bytes + headroom + k_footer_bytes;
+  if (const std::uint64_t last = writer_.options().rotation_bytes; end > last) {
+    wanted += (2 + (end - last) / k_reserve_step_bytes) * k_reserve_step_bytes;
+  }
+  if (wanted > reserve_bytes_) {
     io::Directory& root = writer_.owner().root();
     if (auto held = io::hold_reserve(root, wanted); !held) {
       const auto had = root.identity_of(io::k_reserve_name).value_or(io::FileIdentity());

@@ -84,11 +84,16 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
 
 Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
   LogWriter& writer = engine.writer();
+  const bool was_poisoned = writer.poison().has_value();
   for (JobOperation* operation : batch) {
     operation->refusal = engine.with_space([&] { return perform(*operation); });
     if (writer.waiting_bytes() > k_part_bytes) {
       VARVE_TRY(writer.commit());
     }
+  }
+  // A rotation or compaction commits too. If that failed, earlier operations are not durable.
+  if (const std::optional<Error>& failure = writer.poison(); failure && !was_poisoned) {
+    return std::unexpected(*failure);
   }
   return writer.waiting_bytes() == 0 ? Result<void>() : writer.commit();
 }
@@ -340,7 +345,7 @@ Result<std::uint64_t> JobStore::make_due_available() {
 
 Result<std::uint64_t> JobStore::seal() {
   return impl_->change([this] {
-    auto sealed = impl_->engine.writer().rotate();
+    auto sealed = impl_->engine.rotate();
     impl_->changed.notify_all();  // a failure poisons the store
     return sealed;
   });

@@ -103,6 +103,7 @@ JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOpti
       crash_counts_as_attempt(options.crash_counts_as_attempt),
       retention(options.retention),
       queue([this](std::span<JobOperation* const> batch) { return commit(batch); }) {
+  engine.on_full_disk({});
   if (const std::optional<Manifest>& manifest = engine.writer().manifest()) {
     const std::chrono::minutes period = retention.value_or(retention_of(*manifest));
     const bool expires = period != k_keep_forever;

@@ -143,17 +143,14 @@ Result<std::string> JobStore::listen(const ListenOptions& options) {
                   "the store already listens on " + store.listener->path());
     }
     io::Directory& root = store.engine.writer().owner().root();
-    VARVE_ASSIGN(const io::FileIdentity identity, root.identity());
     VARVE_ASSIGN(std::string token, store_token(root));
     auto listener = std::make_unique<JobListener>(
         std::make_unique<JobProtocol>(store.engine, store.scheduler, std::move(token),
                                       store.crash_counts_as_attempt),
-        [&store](const std::function<void()>& step) { return store.transact(step, true); },
+        [&store](const std::function<void()>& step) { return store.transact(step, true); }, root,
         options);
-    VARVE_TRY(listener->open(identity));
+    VARVE_TRY(listener->open());
     std::string path = listener->path();
-    // Workers must be able to drain a queue that has filled its disk.
-    VARVE_TRY(io::with_reserve(root, path.size(), [&] { return write_socket_note(root, path); }));
     VARVE_TRY(listener->start());
     store.listener = std::move(listener);
     return path;

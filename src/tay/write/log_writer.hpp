@@ -80,9 +80,9 @@ class LogWriter {
   // argument, reason `empty_segment`, if there is no record to seal; ErrorCode::limit if nothing
   // could follow. Gives the id of the sealed segment.
   Result<std::uint64_t> rotate();
-  // The first half alone, R0 to R2: afterwards the writer is at its end and only to be let go of.
+  // The first half alone, R0 to R2: afterwards only complete_rotation() may follow.
   Result<void> seal();
-  // R3 to R7 for a sealed segment that nothing follows yet (activation).
+  // R3 to R7 for a sealed segment that nothing follows yet.
   Result<void> complete_rotation();
   // Store v2: commits, publishes an epoch that holds `jobs` and `state` without the expired jobs,
   // and continues in it. `retention` replaces the store's. Only a failure of the commit or of the

@@ -2,6 +2,7 @@
 // Sealing and rotation, step by step as in section 11.
 #include <utility>
 
+#include "io/disk_reserve.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/log_writer.hpp"
 #include "tay/write/segment_files.hpp"
@@ -97,7 +98,9 @@ Result<void> LogWriter::seal_active() {
 Result<void> LogWriter::begin_next() {
   VARVE_TRY(sync_file(*owner_.segments(), segment_name(header_.segment_id)));
   const SegmentHeader next{header_.segment_id + 1, written_sequence_, header_.store_id};
-  VARVE_TRY(make_segment(*owner_.segments(), next, *options_.environment));
+  VARVE_TRY(io::with_reserve(owner_.root(), k_header_bytes, [&] {
+    return make_segment(*owner_.segments(), next, *options_.environment);
+  }));
   VARVE_ASSIGN(const PhysicalFacts facts, look_again());
   const Segment& found = facts.segments.back();
   // Where it begins, the look has compared: an empty segment has the sequence that comes next.

@@ -61,6 +61,8 @@ TEST_F(Upkeep, StoresAResultWithTheEndOfItsRun) {
   EXPECT_EQ(store->complete(numbered(5), 2, R"({"b":null,"a":[1.5]})").value().state,
             JobState::completed);
   EXPECT_EQ(refusal("2"), "invalid_transition");
+  EXPECT_EQ(store->finish(numbered(3), 2, Outcome::success).error().message,
+            "this run has ended or never began: the job is cancelled");
   for (int round = 0; round < 2; ++round) {
     open();
     EXPECT_EQ(store->result(numbered(5)), R"({"a":[1.5],"b":null})");
@@ -108,6 +110,49 @@ TEST_F(Upkeep, AScheduleRunsOncePerDueTimeAcrossRestartsAndClockSteps) {
   open();
   EXPECT_EQ(jobs_after(k_day_ns), 6U);
   EXPECT_EQ(store->cancel_schedule("t").error().reason, "unknown_schedule");
+}
+
+TEST_F(Upkeep, AJobMadeUnderAWrongClockLeavesTheEarlierDueTimesToRun) {
+  open();
+  ASSERT_TRUE(store->schedule("s", each_minute()));
+  EXPECT_EQ(jobs_after(365 * k_day_ns), 1U);
+  EXPECT_EQ(jobs_after(-365 * k_day_ns), 1U);
+  EXPECT_EQ(jobs_after(k_minute_ns), 2U);
+  EXPECT_EQ(store->schedules().value().at(0).problem, "");
+}
+
+TEST_F(Upkeep, AScheduleSaysWhenItWaitsForAClockThatWasSetBack) {
+  open();
+  ScheduleDefinition daily = each_minute(Overlap::allow, CatchUp::all);
+  daily.every_ms *= 1440;
+  ASSERT_TRUE(store->schedule("s", daily));
+  const auto problem = [&] { return store->schedules().value().at(0).problem; };
+  EXPECT_EQ(jobs_after(6 * k_day_ns), 6U);
+  EXPECT_EQ(problem(), "");
+  for (const std::int64_t days : {-1, -5, 1}) {
+    EXPECT_EQ(jobs_after(days * k_day_ns), 6U);
+    EXPECT_EQ(problem().contains("set back"), days != -5) << days;
+  }
+  EXPECT_EQ(jobs_after(6 * k_day_ns), 7U);
+  EXPECT_EQ(jobs_after(k_day_ns), 8U);
+  EXPECT_EQ(problem(), "");
+}
+
+TEST_F(Upkeep, ARefusalOfArgumentsStatesTheLimit) {
+  open();
+  const auto insert = [&](const std::string& value) {
+    JobDefinition definition = work(0);
+    definition.args_json = R"({"x":)" + value + '}';
+    const auto inserted = store->insert(store->new_id(), definition);
+    return inserted ? std::string() : inserted.error().message;
+  };
+  EXPECT_EQ(insert(std::string(29, '[') + std::string(29, ']')), "");
+  EXPECT_THAT(insert(std::string(30, '[') + std::string(30, ']')), testing::HasSubstr("30 levels"));
+  std::string zeros = "[0";
+  for (int i = 0; i < 10'000; ++i) {
+    zeros += ",0";
+  }
+  EXPECT_THAT(insert(zeros + ']'), testing::HasSubstr("10000 values"));
 }
 
 TEST_F(Upkeep, CatchingUpAndOverlapFollowTheDefinition) {

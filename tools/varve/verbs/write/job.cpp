@@ -3,12 +3,13 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <mutex>
+#include <optional>
 #include <ranges>
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "model/job_queue_format.hpp"
+#include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -90,6 +91,9 @@ Result<model::JobChange> job_change(const Session& session) {
       return job_usage_error("--at is before 1970");
     }
     out.scheduled_at_ms = static_cast<std::uint64_t>(time.microseconds) / 1000;
+    const auto a_moment_later =
+        base::parse_typed_time(arguments.value("at"), session.started_us() + 1);
+    out.is_time_relative = a_moment_later && a_moment_later->microseconds != time.microseconds;
   }
   return out;
 }
@@ -156,7 +160,6 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.socket_mode = session.arguments().value("socket-mode") == "660" ? 0660 : 0600;
   service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
   service.salvage_torn_tail = !session.has("no-salvage");
-  std::mutex output_mutex;
   service.log = [&](std::string_view sentence) {
     std::string lines;
     for (const auto line : std::views::split(sentence, '\n')) {
@@ -165,12 +168,10 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
         lines += terminal::printable(std::string_view(line.begin(), line.end())) + '\n';
       }
     }
-    const std::lock_guard lock(output_mutex);
     session.err().print(lines);
     session.err().flush();
   };
   service.listening = [&](const std::string& socket_path) {
-    const std::lock_guard lock(output_mutex);
     if (session.json()) {
       WriteReport report;
       report.detail.set("socket", socket_path);
@@ -216,6 +217,10 @@ int run_job(Session& session) {
     return session.report(usage.error());
   }
   const std::string& path = session.arguments().operands[1];
+  std::optional<terminal::LogRelay> relay;
+  if (session.arguments().operands.front() == "serve") {
+    relay.emplace(session.err());
+  }
   const auto code = perform_job_action(session, path);
   return code ? *code : session.report(code.error(), path);
 }

@@ -78,8 +78,8 @@ std::expected<ExportReport, output::OutputError> run_export(
     io::Environment& environment) {
   ExportReport report;
   VARVE_ASSIGN(report.form, export_form(options));
-  const ExportJob job{source.format, source.view, source.path, request.face, options,
-                      observer,      files,       environment, report,       stream};
+  const ExportJob job{source.format, source.view,      source.path, request.face, options,
+                      observer,      files.anchored(), environment, report,       stream};
   const NamedForm& form = *std::ranges::find(k_forms, report.form, &NamedForm::name);
   if (options.partition_by) {
     VARVE_TRY(export_dataset(job, request));

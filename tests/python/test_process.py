@@ -237,12 +237,15 @@ class Interrupts(StallingServer):
         self.assertEqual(results[-1], errno.EINTR)
 
     def test_a_consumers_thread_is_interrupted_while_the_main_thread_waits_for_it(self):
-        capsule = varve.open("jobs").log().__arrow_c_stream__()
-        get_next, libc = reader_of(capsule), ctypes.CDLL(None)
+        scan, libc = varve.open("jobs").log(), ctypes.CDLL(None)
         barrier = ctypes.create_string_buffer(64)
         libc.pthread_barrier_init(barrier, None, 2)
         meet = functools.partial(libc.pthread_barrier_wait, barrier)
         results = []
+
+        def get_next():
+            capsule = scan.__arrow_c_stream__()
+            return reader_of(capsule)()
 
         def consume():
             meet()

@@ -3,6 +3,7 @@
 #include <random>
 
 #include "io/read_meter.hpp"
+#include "kladde/codec/codec.hpp"
 #include "store/follow.hpp"
 #include "tests/store/probe_stores.hpp"
 
@@ -58,8 +59,6 @@ class FollowResume : public testing::TestWithParam<std::string> {
   void follow(SteppedOutput& output) {
     store::FollowRequest request;
     request.path = path_;
-    // Closing a kladde file trims the journal that would show that nothing was missed.
-    request.allow_gap = GetParam() == "kladde";
     FindingList findings;
     EXPECT_EQ(store::follow(format_, files_, request, output, findings).value(), Verdict::clean);
     EXPECT_EQ(findings.errors() + findings.warnings(), 0U);
@@ -103,7 +102,27 @@ TEST_P(FollowResume, ContinuesAcrossSealsAndFlushes) {
   SteppedOutput output({few, reopen, few, few, reopen, [] {}, few});
   follow(output);
   EXPECT_EQ(output.text, wanted + run_tool({"cat", path_}).out);
-  EXPECT_EQ(output.restarts, GetParam() == "kladde" ? 2 : 0);
+  EXPECT_EQ(output.restarts, 0);
+}
+
+TEST(KladdeFollower, CannotCountWhatAnotherWriterFlushed) {
+  const ScratchDirectory scratch;
+  const std::string path = scratch / "store";
+  const Format& kladde = *find_format("kladde");
+  io::FileSystem& files = io::posix_file_system();
+  make_probe_store(kladde, files, path, 0);
+  SteppedOutput output({[&] {
+    ASSERT_TRUE(append_probes(kladde, files, path, 0, 1)->close());
+    std::string bytes = read_file(path);
+    const kladde::Slot slot = kladde::decode_slot(1, base::as_bytes(bytes).subspan(4096));
+    bytes.replace(4096 + kladde::k_slot_content_offset + slot.content_bytes + 4, 20, 20, '\0');
+    write_file(path, bytes);
+  }});
+  store::FollowRequest request;
+  request.path = path;
+  FindingList findings;
+  const Error error = store::follow(kladde, files, request, output, findings).error();
+  EXPECT_TRUE(error.message.starts_with("records from 0 on may be missing")) << error.message;
 }
 
 INSTANTIATE_TEST_SUITE_P(EveryFormat, FollowResume,

@@ -4,7 +4,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "kladde/codec/record_count.hpp"
+
 namespace varve::kladde {
+
+namespace {
+
+RecordCount folded_before(const Slots& slots, unsigned slot) {
+  return decode_record_count(slots.slot[slot], slots.bytes[slot]);
+}
+
+}  // namespace
 
 JournalFollower::JournalFollower(const io::File& file, model::ResumableSink* sink)
     : file_(file), sink_(sink) {
@@ -36,9 +46,13 @@ void JournalFollower::report_extent(const World& world, const LoadRequest& reque
   if (sink_ == nullptr) {
     return;
   }
-  model::LogExtent extent{.epoch = world.header.epoch, .restarted = true};
+  // Record numbers continue across flushes for as long as the writers count them.
+  const RecordCount folded = folded_before(world.slots, world.slot);
+  model::LogExtent extent{.epoch = folded.since_epoch, .restarted = true, .first = folded.records};
   const Slot& other = world.slots.slot[1 - world.slot];
-  if (with_predecessor && other.valid() && other.header.epoch < world.header.epoch) {
+  if (folded.since_epoch != world.header.epoch) {
+    extent.predecessor = {folded.since_epoch, folded.records};
+  } else if (with_predecessor && other.valid() && other.header.epoch < world.header.epoch) {
     World older;
     older.slots = world.slots;
     older.file_bytes = world.file_bytes;
@@ -49,7 +63,8 @@ void JournalFollower::report_extent(const World& world, const LoadRequest& reque
     // broken transaction.
     const auto journal = read_journal(file_, older, request, Policy::strict({}), {});
     if (journal && journal->records != 0 && !journal->went_on && journal->tail_is_zero) {
-      extent.predecessor = {other.header.epoch, journal->records};
+      const RecordCount before = folded_before(world.slots, older.slot);
+      extent.predecessor = {before.since_epoch, before.records + journal->records};
     }
   }
   sink_->set_extent(std::move(extent));
@@ -77,7 +92,7 @@ Result<void> JournalFollower::set_bookmark(const World& world, const Journal& jo
     sink_->set_bookmark(
         Bookmark{
             world.header.epoch, {{end, journal.stop_chain}, journal.transactions}, mark, records},
-        records);
+        folded_before(world.slots, world.slot).records + records);
   }
   return {};
 }

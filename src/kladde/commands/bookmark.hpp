@@ -18,7 +18,8 @@ class JournalFollower {
 
   // A world with only its header, or nullopt if the whole world must be loaded.
   Result<std::optional<World>> load_header(Generation generation) const;
-  // Gives the sink the extent. `with_predecessor` reads the journal that the last flush folded.
+  // Gives the sink the extent. `with_predecessor` reads the journal that the last flush folded, if
+  // its writer did not count the records.
   void report_extent(const World& world, const LoadRequest& request, bool with_predecessor) const;
   // Returns where the walk of the journal may start.
   std::optional<JournalPosition> resume(const World& world);

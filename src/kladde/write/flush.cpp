@@ -386,6 +386,11 @@ Result<void> Flush::write_slot() {
   header.journal_pointer = next_journal_;
   std::array<std::byte, k_page_bytes> page;
   encode_slot(page, header, layout_.header_content);
+  if (layout_.header_content.size() <= k_max_counted_content) {
+    encode_record_count(page, layout_.header_content.size(), store_.count);
+  } else {
+    store_.count = {epoch_, 0};  // another writer's list of children fills the slot
+  }
   VARVE_TRY(store_.write_page(slot_, page));
   store_.header = header;
   store_.checked.reset(page);

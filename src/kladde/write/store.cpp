@@ -156,6 +156,8 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   state.set_max_pieces(pieces_within(request.max_memory_bytes));
   VARVE_ASSIGN(const Journal found,
                replay_journal(*file, world, request, Policy::strict(path), state, see));
+  count = decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
+  count.records += found.records;
   checked.reset(world.slots.bytes[world.slot]);
   if (found.transactions > 0) {
     checked.add_journal(found.sums);
@@ -259,6 +261,7 @@ Result<void> StoreCore::append(const TransactionBody& body) {
                space.take(*file, journal.pages_needed(body.bytes.size())));
   std::vector<Extent> extents;
   VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, extents)));
+  count.records += body.records.size();
   Result<void> outcome;
   guard.after_commit([&] {
     checked.add_journal(journal.evicted());

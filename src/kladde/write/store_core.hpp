@@ -7,6 +7,7 @@
 
 #include "io/range_lock.hpp"
 #include "io/writer_guard.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "kladde/read/checked_pages.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
@@ -65,6 +66,7 @@ struct StoreCore {
   JournalWriter journal;
   std::vector<PageNumber> recovered_journal;  // pages that the first flush of the run lets go of
 
+  RecordCount count;   // for the next header, so it includes the journal
   Roots roots;         // what the next header will name
   PageSet unused_ids;  // that may be handed out
   bool first_flush = true;

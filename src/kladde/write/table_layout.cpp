@@ -5,6 +5,8 @@
 #include <cassert>
 #include <optional>
 
+#include "kladde/codec/record_count.hpp"
+
 namespace varve::kladde {
 
 namespace {
@@ -138,7 +140,7 @@ class Layouter {
     for (const std::uint32_t index : header_) {
       const NewStatement& statement = statements_[index];
       if (!encoder.add(statement.statement, payload_of(statement)) ||
-          encoder.size() + reserved > k_max_header_content) {
+          encoder.size() + reserved > k_max_counted_content) {
         return false;
       }
     }

@@ -194,7 +194,7 @@ TEST_F(Verbs, FollowTellsThatALogCameAndWent) {
        "(sleep 1; echo '{\"op\":\"resize\",\"id\":5,\"size\":8}' | " + tool + "append" + store +
            " 2>/dev/null) & " + tool + "follow --idle-exit 4" + store});
   EXPECT_EQ(followed.exit_code, 66) << followed.err;  // the record was never printed
-  EXPECT_THAT(followed.err, HasSubstr("records from 0 on may be missing"));
+  EXPECT_THAT(followed.err, HasSubstr("record 0 is missing"));
 }
 
 TEST_F(Verbs, BackupCopiesAStoreWithItsJournal) {

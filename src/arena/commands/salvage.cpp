@@ -16,7 +16,6 @@
 #include "arena/state/checkpoint.hpp"
 #include "arena/write/log_writer.hpp"
 #include "engine/salvage_output.hpp"
-#include "io/publish.hpp"
 #include "model/beyond_salvage.hpp"
 
 namespace varve::arena {
@@ -26,24 +25,6 @@ namespace {
 // Findings of map_store().
 constexpr std::string_view k_bad_pointer = "bad-pointer";
 constexpr std::string_view k_segments_missing = "segments-missing";
-
-// A checkpoint is tied to its generation's name, so the new store gets a generation of that name.
-// Returns the directory for the segments.
-Result<std::unique_ptr<io::Directory>> place_checkpoint(const StoreMap& map,
-                                                        base::ByteSpan checkpoint,
-                                                        std::unique_ptr<io::Directory> directory) {
-  const auto write = [&](std::string_view name, base::ByteSpan bytes) {
-    return io::publish_bytes(*directory, name, bytes, io::Replace::no, io::system_environment());
-  };
-  if (!map.live_sub.empty()) {
-    VARVE_TRY(directory->make_directory(map.live_sub, 0700));
-    VARVE_TRY(write(k_pointer_name, base::as_bytes(map.live_sub)));
-    VARVE_ASSIGN(directory, directory->open_directory(map.live_sub));
-    VARVE_TRY(write_salvaged_manifest(map, *directory));
-  }
-  VARVE_TRY(write(k_document_checkpoint_name, checkpoint));
-  return directory;
-}
 
 // Accounts for the live generation's checkpoint, which is kept or saved aside as a whole. Returns
 // its bytes if the new store keeps it, and none otherwise.
@@ -82,8 +63,7 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
 class NewStore {
  public:
   static Result<std::unique_ptr<NewStore>> create(io::FileSystem& files, const StoreMap& map,
-                                                  const std::string& path,
-                                                  base::ByteSpan checkpoint) {
+                                                  const std::string& path) {
     VARVE_ASSIGN(auto root, files.make_directories(path));
     std::unique_ptr<io::Directory> arena = std::move(root);
     if (salvage_nests_log(map)) {
@@ -92,9 +72,6 @@ class NewStore {
       VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
     }
     VARVE_TRY(write_salvaged_manifest(map, *arena));
-    if (!checkpoint.empty()) {
-      VARVE_ASSIGN(arena, place_checkpoint(map, checkpoint, std::move(arena)));
-    }
     VARVE_TRY(arena->sync());
     VARVE_ASSIGN(auto writer, LogWriter::begin(std::move(arena), map.geometry));
     return std::make_unique<NewStore>(std::move(writer));
@@ -452,19 +429,18 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           }
           sink.add(finding);
         }
-        VARVE_ASSIGN(const base::Bytes checkpoint,
+        VARVE_ASSIGN(base::Bytes checkpoint,
                      salvage_checkpoint(map, request.max_memory_bytes, output, report, sink));
         std::unique_ptr<NewStore> store;
         if (output != nullptr) {
-          VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path(), checkpoint));
+          VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path()));
         }
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
         VARVE_TRY(walk_log(map, walk, handler));
         if (store) {
           VARVE_TRY(store->finish());
-          if (checkpoint.empty()) {
-            VARVE_TRY(name_salvaged_log(files, map, report, output->store_path()));
-          }
+          VARVE_TRY(
+              name_salvaged_log(files, map, report, std::move(checkpoint), output->store_path()));
           VARVE_TRY(renew_key_check(files, map, output->store_path()));
         }
         report.detail.set("generation", map.live_name)

@@ -6,6 +6,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/store_entries.hpp"
+#include "arena/state/checkpoint.hpp"
 #include "base/bytes.hpp"
 #include "io/publish.hpp"
 
@@ -114,22 +115,38 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 }
 
 Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
-                               const SalvageReport& report, const std::string& path) {
+                               const SalvageReport& report, base::Bytes checkpoint,
+                               const std::string& path) {
   const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
   // In place of a process id, the count distinguishes two salvages of one generation.
-  const std::string name =
+  std::string name =
       moved ? renumbered_generation_name(map.live_name, report.kept.records, 0) : map.live_sub;
-  if (name.empty()) {
-    return {};
+  if (moved && !checkpoint.empty()) {
+    VARVE_ASSIGN(base::Bytes rebound, rebind_checkpoint(checkpoint, map.live_name, name,
+                                                        PayloadContext::of(map.schema, map.key)));
+    if (rebound.empty()) {
+      name = map.live_sub;
+    } else {
+      checkpoint = std::move(rebound);
+    }
   }
+  const auto add_checkpoint = [&](io::Directory& directory) {
+    return checkpoint.empty() ? Result<void>()
+                              : io::publish_bytes(directory, k_document_checkpoint_name, checkpoint,
+                                                  io::Replace::no, io::system_environment());
+  };
   VARVE_ASSIGN(auto arena, files.open_directory(path));
   if (salvage_nests_log(map)) {
     VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
+  }
+  if (name.empty()) {
+    return add_checkpoint(*arena);
   }
   VARVE_ASSIGN(const auto entries, arena->list());
   VARVE_TRY(arena->make_directory(name, 0700));
   VARVE_ASSIGN(const auto generation, arena->open_directory(name));
   VARVE_TRY(write_salvaged_manifest(map, *generation));
+  VARVE_TRY(add_checkpoint(*generation));
   for (const io::DirectoryEntry& entry : entries) {
     if (segment_number(entry.name)) {
       VARVE_TRY(arena->rename(entry.name, *generation, entry.name));

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "arena/read/store_map.hpp"
+#include "base/bytes.hpp"
 #include "engine/tree_walk.hpp"
 #include "varve/salvage.hpp"
 
@@ -29,8 +30,10 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const std::string& store);
 
 // Moves the segments of the new store at `path` into a generation. Positions and record numbers
-// follow from its name, so it is the source's only if every record kept its place.
+// follow from its name, so it is the source's only if every record kept its place. `checkpoint`:
+// the source's, or empty. An encrypted one is tied to the old name unless the key is at hand.
 Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
-                               const SalvageReport& report, const std::string& path);
+                               const SalvageReport& report, base::Bytes checkpoint,
+                               const std::string& path);
 
 }  // namespace varve::arena

@@ -393,6 +393,27 @@ Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generati
   return out;
 }
 
+Result<base::Bytes> rebind_checkpoint(const base::Bytes& file, std::string_view from,
+                                      std::string_view to, const PayloadContext& payloads) {
+  VARVE_ASSIGN(Checkpoint checkpoint, decode_checkpoint(file, from, payloads));
+  base::Bytes plain = std::move(checkpoint.bytes);
+  if (plain.empty()) {
+    return plain;
+  }
+  const std::uint64_t name = base::crc32(base::as_bytes(to));
+  base::store_le(plain.data() + k_generation_word, name);
+  base::store_le(plain.data() + k_checksum_word,
+                 std::uint64_t{base::crc32(base::ByteSpan(plain).subspan(k_generation_word))});
+  if (!checkpoint.encrypted || !payloads.key) {
+    return plain;
+  }
+  base::Bytes sealed(file.begin(), file.begin() + k_sealed_checkpoint_header_bytes);
+  base::store_le(sealed.data() + k_generation_word, name);
+  VARVE_ASSIGN(const base::Bytes envelope, seal_envelope(*payloads.key, plain, sealed));
+  sealed.insert(sealed.end(), envelope.begin(), envelope.end());
+  return sealed;
+}
+
 Result<CheckpointSummary> read_checkpoint_documents(
     const Checkpoint& checkpoint, const PayloadRules& rules, std::uint64_t max_bytes,
     const std::function<void(const Mutation&)>& visit) {

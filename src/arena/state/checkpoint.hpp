@@ -61,6 +61,11 @@ struct CheckpointSummary {
 Result<Checkpoint> decode_checkpoint(base::Bytes file, std::string_view generation,
                                      const PayloadContext& payloads);
 
+// A valid file of the generation `from`, tied to the generation `to` instead. Empty if it is
+// encrypted and there is no key.
+Result<base::Bytes> rebind_checkpoint(const base::Bytes& file, std::string_view from,
+                                      std::string_view to, const PayloadContext& payloads);
+
 // Checks all documents, and calls `visit` with each as a Document mutation, in order of id. The
 // decoded terms and text may take `max_bytes`.
 Result<CheckpointSummary> read_checkpoint_documents(

@@ -40,6 +40,21 @@ class ArenaCheckpoint : public ::testing::Test {
     return format().salvage(files_, "/store", request, findings);
   }
 
+  // Positions in the old generation must not name the records that have moved up.
+  void expect_new_generation_after_loss() {
+    const std::vector<std::string> documents = state().lines;
+    const std::string segment = "/store" + generation_ + "/seg_0.bin";
+    const std::string intact = text_of_file(files_, segment);
+    put(files_, segment, frame("not a transaction", 0) + marker());
+    const auto report = salvage();
+    ASSERT_TRUE(report) << report.error().text();
+    EXPECT_NE("/vectors_data.bin/" + text_of_file(files_, "/new/vectors_data.bin/CURRENT"),
+              generation_);
+    EXPECT_EQ(verify(files_, "/new").report.verdict, Verdict::clean);
+    EXPECT_EQ(state("/new").lines, documents);
+    put(files_, segment, intact);
+  }
+
   io::SimulatedFileSystem files_{{.environment = nullptr, .record = false}};
   std::string generation_;
   std::string path_;
@@ -134,6 +149,7 @@ TEST_F(ArenaCheckpoint, AnEncryptedOneOpensWithTheMasterKey) {
   const std::string file = header + sealed(golden_, header);
   EXPECT_EQ(findings_with(file), "");
   EXPECT_EQ(state().lines, plain);
+  expect_new_generation_after_loss();
   EXPECT_EQ(findings_with(flipped(file, 500, 1)), "bad-checkpoint@40");
 }
 
@@ -165,6 +181,10 @@ TEST_F(ArenaCheckpoint, BackupAndSalvageKeepItValid) {
     EXPECT_EQ(verify(files_, store).words(Severity::warning), "") << store;
     EXPECT_EQ(state(store).lines, state().lines);
   }
+}
+
+TEST_F(ArenaCheckpoint, FollowsASalvagedLogIntoANewGeneration) {
+  expect_new_generation_after_loss();
 }
 
 TEST_F(ArenaCheckpoint, SalvageSetsACorruptOneAside) {

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/note_file.hpp"
 
+#include <simdjson.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/json_parsed.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
+#include "varve/json.hpp"
 
 namespace varve::jss {
 
@@ -39,6 +43,31 @@ Result<void> write_note_file(io::Directory& directory, std::string_view name, st
   VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
   VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
   return staged.publish(name, io::Replace::yes);
+}
+
+Result<std::optional<NumberNote::Values>> NumberNote::read(const io::Directory& directory) const {
+  constexpr std::size_t k_max_bytes = 4096;
+  VARVE_ASSIGN(const std::string text, read_note_file(directory, name, k_max_bytes));
+  simdjson::dom::parser parser;
+  simdjson::dom::element json;
+  std::string_view found;
+  Values values{};
+  if (base::parsed(parser.parse(text).get(json)) != simdjson::SUCCESS ||
+      json["schema"].get(found) != simdjson::SUCCESS || found != schema ||
+      json[keys[0]].get(values[0]) != simdjson::SUCCESS ||
+      json[keys[1]].get(values[1]) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  return values;
+}
+
+Result<void> NumberNote::write(io::Directory& directory, Values values,
+                               std::string_view segment) const {
+  Json json = Json::object();
+  json.set("schema", schema)
+      .set(std::string(keys[0]), values[0])
+      .set(std::string(keys[1]), values[1]);
+  return write_note_file(directory, name, json.text() + '\n', segment);
 }
 
 }  // namespace varve::jss

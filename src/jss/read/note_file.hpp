@@ -2,6 +2,9 @@
 // The small files that Varve keeps next to an archive's segments.
 #pragma once
 
+#include <array>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,5 +18,17 @@ Result<std::string> read_note_file(const io::Directory& directory, std::string_v
 // Replaces such a file atomically and durably. It gets the permissions of the file `segment`.
 Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
                              std::string_view segment);
+
+// A note that is a JSON object with a schema and two numbers.
+struct NumberNote {
+  using Values = std::array<std::uint64_t, 2>;
+  std::string_view name;
+  std::string_view schema;
+  std::array<std::string_view, 2> keys;
+
+  // Nullopt if there is none, or it is not understood.
+  Result<std::optional<Values>> read(const io::Directory& directory) const;
+  Result<void> write(io::Directory& directory, Values values, std::string_view segment) const;
+};
 
 }  // namespace varve::jss

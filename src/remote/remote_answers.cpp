@@ -10,6 +10,7 @@
 #include "base/whole_number.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "remote/remote_archive.hpp"
 
 namespace varve::serve {
@@ -83,6 +84,17 @@ void read_extent(element entry, RemoteSegment& segment) {
   segment.bounds = {static_cast<std::uint64_t>(numbers[0]), static_cast<std::uint64_t>(numbers[1]),
                     numbers[2], numbers[3]};
   segment.rows = static_cast<std::uint64_t>(numbers[4]);
+}
+
+void read_losses(element entry, RemoteSegment& segment) {
+  if (std::uint64_t seq = 0; entry["varveKeptFromSeq"].get(seq) == simdjson::SUCCESS) {
+    segment.kept_from_seq = seq;
+  }
+  if (simdjson::dom::array gaps; entry["varveGaps"].get(gaps) == simdjson::SUCCESS) {
+    for (const element gap : gaps) {
+      segment.gaps.push_back(jss::parse_gap(simdjson::minify(gap)));
+    }
+  }
 }
 
 Result<simdjson::dom::array> list_of(element object, const char* key) {
@@ -159,6 +171,7 @@ Result<SegmentPage> parse_segment_page(std::string_view json) {
     segment.checksum = who.checksum;
     VARVE_ASSIGN(segment.size_bytes, number_of(entry, "sizeBytes"));
     read_extent(entry, segment);
+    read_losses(entry, segment);
     if (!out.segments.empty() && segment.index <= out.segments.back().index) {
       return invalid_reply("segments do not ascend");
     }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "model/log_extent.hpp"
 #include "remote/remote_source.hpp"
 #include "varve/jss_plan.hpp"
 
@@ -38,6 +39,10 @@ struct RemoteSegment {
   std::uint64_t checksum = 0;  // of the header: the generation
   std::uint64_t rows = 0;
   SegmentBounds bounds;
+  // Only Varve's server lists these. The first is the seq after the removed segment that preceded
+  // this one, or 0. The gaps are those that the archive records in it or directly before it.
+  std::uint64_t kept_from_seq = 0;
+  std::vector<model::Gap> gaps = {};
 };
 
 // A compaction leaves a segment's bounds as they were and only drops rows, so that of two

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "model/cursor.hpp"
 #include "model/resumable_sink.hpp"
@@ -43,7 +44,15 @@ model::LogExtent listed_extent(std::span<const RemoteSegment> segments) {
   }
   if (extent.first_segment != 0 && !extent.segments.empty()) {
     extent.first = extent.segments.front().first;
+    if (const std::uint64_t kept = segments.front().kept_from_seq; kept != 0) {
+      extent.first = std::min(extent.first, kept);
+    }
   }
+  std::vector<model::Gap> recorded;
+  for (const RemoteSegment& segment : segments) {
+    recorded.insert(recorded.end(), segment.gaps.begin(), segment.gaps.end());
+  }
+  jss::add_recorded_gaps(recorded, extent);
   return extent;
 }
 
@@ -56,7 +65,12 @@ Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest&
   }
   Verdict verdict = Verdict::clean;
   for (const model::Gap& hole : extent.holes) {
-    if (request.limit != 0 && hole.may_hold(request.predicate)) {
+    if (request.limit == 0 || !hole.may_hold(request.predicate)) {
+      continue;
+    }
+    if (hole.recorded) {
+      findings.add(jss::recorded_gap_finding(hole, ""));
+    } else {
       findings.add(jss::make_finding(model::k_hole_reason, jss::k_stage_verify, "", 0, 0, "segment",
                                      hole.text()));
       verdict = Verdict::damaged;

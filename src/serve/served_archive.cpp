@@ -150,6 +150,17 @@ Result<std::shared_ptr<const SegmentList>> ServedArchive::list() {
   return list_;
 }
 
+Result<ArchiveLosses> ServedArchive::losses() {
+  const std::lock_guard lock(mutex_);
+  VARVE_TRY(open_directory());
+  ArchiveLosses out;
+  if (!single_file_) {
+    VARVE_ASSIGN(out.gaps, jss::read_gaps(*directory_));
+    VARVE_ASSIGN(out.removed, jss::read_removed_segment(*directory_));
+  }
+  return out;
+}
+
 Result<ServedSegment> ServedArchive::open(const std::string& name) {
   std::shared_ptr<io::Directory> directory;
   {

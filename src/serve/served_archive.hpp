@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "http/byte_answer.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_file.hpp"
 #include "varve/file_system.hpp"
 #include "varve/jss_plan.hpp"
@@ -29,6 +30,12 @@ struct ListedSegment {
   std::string fault;  // of a refused one
 };
 using SegmentList = std::vector<ListedSegment>;  // by number
+
+// What an archive records about rows that it does not have.
+struct ArchiveLosses {
+  std::vector<model::Gap> gaps;
+  std::optional<jss::RemovedSegment> removed;
+};
 
 // A segment as one answer sees it: one open file.
 struct ServedSegment {
@@ -53,6 +60,8 @@ class ServedArchive {
   // something changed; a sealed segment that was overwritten in place, which no writer does, is
   // seen within two seconds. Errors: of reading.
   Result<std::shared_ptr<const SegmentList>> list();
+  // Call it after list(): a loss is recorded before the segments show it.
+  Result<ArchiveLosses> losses();
   // Opens a sealed segment by its valid name. Error not_a_store where there is none that is sealed;
   // damaged where its header is refused.
   Result<ServedSegment> open(const std::string& name);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/write/seq_resumption.hpp"
 
@@ -140,8 +141,15 @@ Result<model::LogExtent> StreamArchive::extent(std::span<const StreamSegment> se
     listed.push_back({segment.number, segment.believed ? &segment.header : nullptr});
   }
   const auto here = place();
-  return jss::listed_extent(listed, here->is_archive() ? here->directory.get() : nullptr,
-                            [&](std::size_t at) { return open(segments[at]); });
+  const io::Directory* const directory = here->is_archive() ? here->directory.get() : nullptr;
+  VARVE_ASSIGN(model::LogExtent extent, jss::listed_extent(listed, directory, [&](std::size_t at) {
+                 return open(segments[at]);
+               }));
+  if (directory != nullptr) {
+    VARVE_ASSIGN(const auto gaps, jss::read_gaps(*directory));
+    jss::add_recorded_gaps(gaps, extent);
+  }
+  return extent;
 }
 
 Result<std::optional<io::FileIdentity>> StreamArchive::identity_of(const std::string& name) const {

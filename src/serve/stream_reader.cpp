@@ -21,8 +21,19 @@ void StreamReader::begin(StreamTail::View view, jss::RowQuery query) {
 Result<void> StreamReader::check_continues() {
   begun_ = false;
   VARVE_ASSIGN(model::LogExtent now, archive_.extent(*view_.segments));
-  const model::Continuity answer =
-      model::check_cursor(model::cursor_before(query_.seq_first.value_or(0), extent_), now);
+  const std::uint64_t from = query_.seq_first.value_or(0);
+  model::Continuity answer = model::check_cursor(model::cursor_before(from, extent_), now);
+  const auto lost =
+      std::ranges::find_if(now.holes, [&](const model::Gap& gap) { return gap.last >= from; });
+  if (answer.kind == model::Continuity::Kind::continues && lost != now.holes.end()) {
+    if (lost->first <= from) {
+      answer = {model::Continuity::Kind::missing, *lost};
+      answer.gap.first = from;
+    } else {
+      view_.next_seq = std::min(view_.next_seq, lost->first.value_or(0));
+      query_.seq_last = view_.next_seq - 1;
+    }
+  }
   if (answer.kind != model::Continuity::Kind::continues) {
     return std::unexpected(answer.error({}));
   }
@@ -96,7 +107,7 @@ Result<void> StreamReader::check_no_gap_before(std::size_t position) const {
                  return archive_.open(segments[at]);
                }));
   // While no row follows the gap, a client waits before it.
-  if (!gap || gap->first_seq_after == 0 ||
+  if (!gap || gap->first_seq_after == 0 || gap->last_seq_before + 1 >= view_.next_seq ||
       starts_past(gap->first_seq_after, gap->first_time_after)) {
     return {};
   }

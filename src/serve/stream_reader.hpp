@@ -30,6 +30,7 @@ class StreamReader {
   Result<const jss::BlockColumns*> next();
   std::uint64_t through_seq() const { return view_.next_seq; }
   // After begin(): the error of model::Continuity if rows from the query's first on were removed.
+  // Otherwise the read ends before the next gap that the archive records.
   Result<void> check_continues();
   // What is being read, for messages; empty if nothing is.
   std::string segment_name() const { return segment_ ? segment_->file->name() : std::string(); }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "serve/stream_service.hpp"
 
+#include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "base/whole_number.hpp"
 #include "http/answers.hpp"
@@ -70,8 +72,16 @@ std::variant<HttpResponse, WebSocketSession> StreamService::accept(StreamVersion
     return refuse(500, "InternalServerError", "the archive cannot be read");
   }
   const std::int64_t now_us = options_.environment->now_us();
-  const auto start =
-      start_of(version, wanted->cursor, stream_bounds(*view, options_.look_back, now_us), now_us);
+  StreamBounds bounds = stream_bounds(*view, options_.look_back, now_us);
+  // In a filtered feed, the numbers between a removed segment and the first row were never used.
+  if (bounds.floor && wanted->cursor && std::cmp_less(*wanted->cursor, bounds.floor->seq)) {
+    const auto extent = tail_.archive().extent(*view->segments);
+    if (extent && extent->first != 0 && !extent->segments.empty() &&
+        extent->segments.front().first == bounds.floor->seq) {
+      bounds.floor->seq = std::min(bounds.floor->seq, extent->first);
+    }
+  }
+  const auto start = start_of(version, wanted->cursor, bounds, now_us);
   if (!start) {
     return refuse(400, start.error().error, start.error().message);
   }

@@ -229,6 +229,7 @@ Result<bool> StreamTail::find_again(const std::vector<StreamSegment>& segments) 
   if (there) {
     const jss::IndexEntry& entry = last_block_->entry;
     take_up(*found, opened);
+    passed_gap_ = true;  // a salvage may have left out the next block
     if (!opened->trusted()) {
       offset_ = entry.offset + jss::k_length_prefix_bytes + entry.compressed_size;
     }

@@ -2,6 +2,7 @@
 // The archive's endpoints (spec sections 17.1 to 17.4).
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/bytes.hpp"
 #include "base/whole_number.hpp"
@@ -30,7 +31,23 @@ HttpResponse answer_of(const Error& error) {
   return error_answer(500, told.text());
 }
 
-Json segment_json(const ListedSegment& segment) {
+// Whether a gap lies in the segment, or between it and the one before, which is null for the first.
+bool is_gap_of(const model::Gap& gap, const jss::Header& header, const jss::Header* before) {
+  if (header.max_seq == 0) {
+    return false;
+  }
+  if (gap.first) {
+    return gap.overlaps(before != nullptr ? before->max_seq + 1 : header.min_seq, header.max_seq) &&
+           (gap.last || before == nullptr || gap.first > before->max_seq);
+  }
+  const std::int64_t time_us = gap.until_us.value_or(gap.since_us.value_or(INT64_MIN));
+  return time_us <= header.max_witnessed_at &&
+         (before == nullptr || time_us > before->max_witnessed_at);
+}
+
+// `before`: the last segment with bounds that precedes it, or null.
+Json segment_json(const ListedSegment& segment, const jss::Header* before,
+                  const ArchiveLosses& losses) {
   const jss::Header& header = segment.header;
   Json out = Json::object();
   out.set("name", segment.name)
@@ -42,6 +59,23 @@ Json segment_json(const ListedSegment& segment) {
       .set("maxSeq", header.max_seq)
       .set("minWitnessedAt", header.min_witnessed_at)
       .set("maxWitnessedAt", header.max_witnessed_at);
+  // Varve's own members, which other clients ignore.
+  if (losses.removed && losses.removed->number + 1 == segment.number) {
+    out.set("varveKeptFromSeq", losses.removed->max_seq + 1);
+  }
+  Json gaps = Json::array();
+  for (model::Gap gap : losses.gaps) {
+    if (is_gap_of(gap, header, before)) {
+      if (!gap.source.empty()) {  // its address is not public
+        gap.source = "upstream";
+        gap.cause = "the server's own source lacked them";
+      }
+      gaps.push(gap.json());
+    }
+  }
+  if (!gaps.as_array()->empty()) {
+    out.set("varveGaps", std::move(gaps));
+  }
   return out;
 }
 
@@ -99,7 +133,12 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
   if (!list) {
     return answer_of(list.error());
   }
+  const auto losses = archive_.losses();
+  if (!losses) {
+    return answer_of(losses.error());
+  }
   Json segments = Json::array();
+  const jss::Header* last = nullptr;
   std::optional<std::uint64_t> next;
   std::uint64_t count = 0;
   for (const ListedSegment& segment : **list) {
@@ -107,6 +146,8 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
     if (segment.state == jss::SegmentState::refused) {
       return error_answer(500, segment.name + " is damaged: " + segment.fault);
     }
+    const jss::Header* const before =
+        std::exchange(last, segment.header.max_seq != 0 ? &segment.header : last);
     if (segment.state != jss::SegmentState::sealed || segment.number < first || next) {
       continue;
     }
@@ -114,7 +155,7 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
       next = segment.number;
     } else {
       ++count;
-      segments.push(segment_json(segment));
+      segments.push(segment_json(segment, before, *losses));
     }
   }
   Json out = Json::object();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Both ends together: the client of remote archives against the server of this program.
+#include "jss/read/gap_notes.hpp"
 #include "remote/mirror/mirror.hpp"
 #include "serve/context.hpp"
 #include "tests/remote/remote_support.hpp"
@@ -59,6 +60,23 @@ TEST_F(RemoteServed, RowsAreThoseOfTheDisk) {
   ASSERT_TRUE(report) << report.error().text();
   EXPECT_EQ(report->verdict, Verdict::clean);
   EXPECT_EQ(report->intact_records, 2400U);
+}
+
+TEST_F(RemoteServed, AHoleThatTheArchiveRecordsIsNoDamageForItsClients) {
+  std::filesystem::remove(archive_ / "seg_0000000001.jss");
+  const model::Gap gap{.first = 601, .last = 1200, .cause = "a reason", .source = "wss://private"};
+  ASSERT_TRUE(jss::record_gap(*io::posix_file_system().open_directory(archive_.string()).value(),
+                              gap, "seg_0000000000.jss"));
+  const auto scanned = try_scan(*open_url(server_.url()));
+  EXPECT_EQ(scanned.summary.value().verdict, Verdict::clean);
+  EXPECT_EQ(scanned.findings.at(0).code, "recorded-gap");
+
+  const std::string copy = scratch_ / "copy";
+  EXPECT_EQ(varve::test::run_tool({"mirror", server_.url(), copy}).exit_code, 0);
+  const auto verified = varve::test::run_tool({"verify", copy});
+  EXPECT_EQ(verified.exit_code, 0);
+  EXPECT_TRUE(verified.out.contains("records 601 to 1200")) << verified.out;
+  EXPECT_FALSE(verified.out.contains("private"));
 }
 
 TEST_F(RemoteServed, AMirrorFollowsCompaction) {

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `compact`: the active segment sealed, then one pass.
+#include <tuple>
 #include <utility>
 
 #include "io/read_meter.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/merge_blocks.hpp"
 #include "model/options.hpp"
@@ -95,6 +97,10 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
       .set("bytes_before", before);
   if (!request.dry_run) {
     report.detail.set("bytes_after", after);
+  }
+  // The pass is complete, whatever retention does to this last look.
+  if (const auto archive = Archive::open(files, path)) {
+    std::ignore = add_holes(**archive, {}, report.detail);
   }
   return report;
 }

@@ -7,6 +7,7 @@
 #include "jss/commands/partitions.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/scan_plan.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
 
 namespace varve::jss {
@@ -110,6 +111,7 @@ Result<Json> View::plan(const ScanRequest& request) {
   out.set("blocks_to_read", blocks);
   out.set("bytes_to_read", bytes);
   out.set("segments", std::move(segments));
+  VARVE_TRY(add_holes(*archive_, request.predicate, out));
   return out;
 }
 

@@ -18,6 +18,31 @@ namespace varve::jss {
 
 namespace {
 
+// Narrows a gap to the bounds of the blocks in a lost range, if their segment's index is intact.
+// Returns false if that shows that the range had no rows.
+Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap& gap) {
+  const auto member = std::ranges::find(log.members(), range.file, &Member::name);
+  if (member == log.members().end()) {
+    return true;
+  }
+  VARVE_ASSIGN(const auto segment,
+               log.open_segment(static_cast<std::size_t>(member - log.members().begin()), {}));
+  if (!segment->trusted()) {
+    return true;
+  }
+  std::uint64_t first = UINT64_MAX;
+  std::uint64_t last = 0;
+  for (const IndexEntry& block : *segment->footer->index) {
+    if (block.event_count != 0 && block.offset - range.offset < range.length) {
+      first = std::min(first, block.min_seq);
+      last = std::max(last, block.max_seq);
+    }
+  }
+  gap.first = std::max(gap.first.value_or(0), first);
+  gap.last = std::min(gap.last.value_or(UINT64_MAX), last);
+  return last != 0;
+}
+
 // The new archive lists the rows that it lacks, which would otherwise look like a compaction's
 // work.
 Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, io::Directory& out) {
@@ -42,18 +67,19 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
     if (range->fate != Fate::lost) {
       continue;
     }
-    // The next row can be in a later segment. Without one, the lost numbers will be used again.
+    // The next row can be in a later segment. Without it or an index, the lost numbers will be
+    // used again.
     const auto next = std::find_if(range, ranges.end(), [](const SalvageRange& one) {
       return one.fate == Fate::kept && one.records != 0 && one.first_seq;
     });
-    const std::uint64_t first = std::max(range->first_seq.value_or(0) + 1, extent.first);
-    const std::uint64_t end = next != ranges.end() ? next->first_seq.value_or(0) : 0;
-    if (end > first) {
-      VARVE_TRY(record_gap(out,
-                           {.first = first,
-                            .last = end - 1,
-                            .cause = "salvage could not read them from " + range->file},
-                           like));
+    model::Gap gap{.first = std::max(range->first_seq.value_or(0) + 1, extent.first),
+                   .cause = "salvage could not read them from " + range->file};
+    if (next != ranges.end()) {
+      gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
+    }
+    VARVE_ASSIGN(const bool had_rows, narrow_by_index(log, *range, gap));
+    if (had_rows && gap.first <= gap.last) {
+      VARVE_TRY(record_gap(out, gap, like));
     }
   }
   // Rows that were set aside can leave a hole that the source did not have.

@@ -14,8 +14,8 @@ namespace varve::jss {
 namespace {
 
 constexpr std::size_t k_max_gaps_note_bytes = std::size_t{64} << 20;
-constexpr std::size_t k_max_retention_note_bytes = 4096;
-constexpr std::string_view k_retention_schema = "varve.retention/1";
+constexpr NumberNote k_retention_note{
+    k_retention_note_name, "varve.retention/1", {"segment", "max_seq"}};
 
 template <class T>
 std::optional<T> gap_note_member(simdjson::dom::element object, std::string_view key) {
@@ -23,7 +23,10 @@ std::optional<T> gap_note_member(simdjson::dom::element object, std::string_view
   return object[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
 }
 
-model::Gap parse_gap(simdjson::dom::parser& parser, std::string_view line) {
+}  // namespace
+
+model::Gap parse_gap(std::string_view line) {
+  simdjson::dom::parser parser;
   simdjson::dom::element json;
   if (parser.parse(line.data(), line.size()).get(json) != simdjson::SUCCESS || !json.is_object()) {
     return {.cause = "this line of the list of gaps is not understood"};
@@ -36,17 +39,29 @@ model::Gap parse_gap(simdjson::dom::parser& parser, std::string_view line) {
           std::string(gap_note_member<std::string_view>(json, "source").value_or(""))};
 }
 
-}  // namespace
+void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent) {
+  for (model::Gap gap : recorded) {
+    bool is_known = false;
+    for (model::Gap& hole : extent.holes) {
+      hole.recorded = hole.recorded || gap.covers(hole);
+      is_known = is_known || (hole.first <= gap.first && gap.last && gap.last <= hole.last);
+    }
+    if (is_own_loss(gap) && !is_known) {
+      gap.recorded = true;
+      extent.holes.push_back(std::move(gap));
+    }
+  }
+  std::ranges::sort(extent.holes, {}, &model::Gap::first);
+}
 
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
   VARVE_ASSIGN(const std::string text,
                read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
   std::vector<model::Gap> gaps;
-  simdjson::dom::parser parser;
   for (std::size_t at = 0; at < text.size();) {
     const std::size_t end = std::min(text.find('\n', at), text.size());
     if (end != at) {
-      gaps.push_back(parse_gap(parser, std::string_view(text).substr(at, end - at)));
+      gaps.push_back(parse_gap(std::string_view(text).substr(at, end - at)));
     }
     at = end + 1;
   }
@@ -83,27 +98,13 @@ Finding recorded_gap_finding(const model::Gap& gap, const std::string& file) {
 }
 
 Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(directory, k_retention_note_name, k_max_retention_note_bytes));
-  simdjson::dom::parser parser;
-  simdjson::dom::element json;
-  RemovedSegment removed;
-  if (parser.parse(text).get(json) != simdjson::SUCCESS ||
-      gap_note_member<std::string_view>(json, "schema") != k_retention_schema ||
-      json["segment"].get(removed.number) != simdjson::SUCCESS ||
-      json["max_seq"].get(removed.max_seq) != simdjson::SUCCESS) {
-    return std::nullopt;
-  }
-  return removed;
+  VARVE_ASSIGN(const auto values, k_retention_note.read(directory));
+  return values ? std::optional(RemovedSegment{(*values)[0], (*values)[1]}) : std::nullopt;
 }
 
 Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,
                                     std::string_view segment) {
-  Json json = Json::object();
-  json.set("schema", k_retention_schema)
-      .set("segment", removed.number)
-      .set("max_seq", removed.max_seq);
-  return write_note_file(directory, k_retention_note_name, json.text() + '\n', segment);
+  return k_retention_note.write(directory, {removed.number, removed.max_seq}, segment);
 }
 
 }  // namespace varve::jss

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -17,8 +18,18 @@ namespace varve::jss {
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
-// The gaps that the archive's writers accepted, oldest first. A line that is not understood is a
-// gap without bounds.
+// The reverse of Gap::json(). A line that is not understood is a gap without bounds.
+model::Gap parse_gap(std::string_view line);
+// Whether a recorded gap has both bounds, and they are sure to be the archive's own numbers. Those
+// of a gap in another source can be used again after a failover.
+inline bool is_own_loss(const model::Gap& gap) {
+  return gap.source.empty() && gap.first && gap.first <= gap.last &&
+         gap.last < std::uint64_t{INT64_MAX};
+}
+// Marks the holes that one of the `recorded` gaps covers, and adds the archive's own other losses.
+void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent);
+
+// The gaps that the archive's writers accepted, oldest first.
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory);
 // Adds a gap, atomically and durably, unless it is already recorded. Call it before any row after
 // the gap is written. The note gets the permissions of the file `segment`.

@@ -181,17 +181,18 @@ Result<model::LogExtent> log_extent(Archive& archive) {
       }
     }
   }
-  // Only a gap without a source is sure to be in the archive's own numbers.
-  for (model::Gap gap : archive.gaps()) {
-    gap.recorded = true;
-    const auto is_known = [&](const model::Gap& hole) { return hole.first == gap.first; };
-    if (gap.source.empty() && gap.first && gap.last &&
-        std::ranges::none_of(extent.holes, is_known)) {
-      extent.holes.push_back(std::move(gap));
-    }
-  }
-  std::ranges::sort(extent.holes, {}, &model::Gap::first);
+  add_recorded_gaps(archive.gaps(), extent);
   return extent;
+}
+
+Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document) {
+  VARVE_ASSIGN(model::LogExtent extent, log_extent(archive));
+  std::erase_if(extent.holes,
+                [&](const model::Gap& hole) { return hole.recorded || !hole.may_hold(predicate); });
+  if (!extent.holes.empty()) {
+    document.set("gaps", model::gaps_json(extent.holes));
+  }
+  return {};
 }
 
 Result<std::vector<Finding>> missing_segments(Archive& archive, std::uint64_t first_seq,

@@ -55,6 +55,8 @@ struct ListedSegment {
 Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
                                        const io::Directory* directory, const SegmentOpener& open);
 Result<model::LogExtent> log_extent(Archive& archive);
+// Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
+Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);
 
 // One `segment-gap` error for each place where the archive may have lost rows with a seq in
 // [first_seq, last_seq].

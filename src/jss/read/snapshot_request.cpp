@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdint>
 
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "model/options.hpp"
 
@@ -173,7 +174,12 @@ Result<Json> snapshot_plan_document(Archive& archive, const ScanRequest& request
                share_option(request.options, "whole-segment-share", limits.whole_segment_share));
   FooterShelf shelf(0);  // one call: nothing would be looked at twice
   VARVE_ASSIGN(const SnapshotPlan plan, plan_snapshot(archive, shelf, wanted, limits));
-  return plan.to_json();
+  Json document = plan.to_json();
+  Predicate range;
+  range.seq_first = wanted.after_seq.value_or(0) + 1;
+  range.seq_last = wanted.before_seq;
+  VARVE_TRY(add_holes(archive, range, document));
+  return document;
 }
 
 }  // namespace varve::jss

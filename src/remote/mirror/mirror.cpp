@@ -154,6 +154,7 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
   lacking.clear();
   for (const RemoteSegment& segment : listed) {
     VARVE_ASSIGN(const auto local, directory->look(segment.name));
+    VARVE_ASSIGN(const bool has_lost_rows, predates_loss(directory->place(), segment));
     bool has_all = local.has_value();
     if (local && local->mark == SegmentMark{segment.checksum, segment.size_bytes}) {
       VARVE_ASSIGN(has_all, is_whole(segment, *local));
@@ -162,6 +163,11 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
     } else if (local && !local->own) {
       has_all = is_earlier_generation(directory->place(), segment);
       tell({segment.name, SegmentFate::foreign, segment.size_bytes});
+    } else if (local && has_lost_rows) {
+      tell({.name = segment.name,
+            .fate = SegmentFate::kept,
+            .bytes = local->mark.size_bytes,
+            .has_lost_rows = true});
     } else if (!stop || segment.index < stop->next_segment) {
       out.push_back({segment, has_all});
       bytes += segment.size_bytes;

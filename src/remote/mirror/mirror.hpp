@@ -43,7 +43,7 @@ struct MirroredSegment {
     added,
     replaced,  // the server had another generation
     waiting,   // it has, and the copy keeps its own: a segment with a higher number is missing
-    kept,      // the server no longer has it
+    kept,      // the server no longer has it, or has lost rows of it
     pruned,
     foreign,  // a file of that name is not the mirror's own, and not the server's either
     failed,
@@ -55,6 +55,7 @@ struct MirroredSegment {
   std::optional<Error> error = {};     // of a failed one
   std::vector<Finding> findings = {};  // what verifying it found, if that is why it failed
   std::uint64_t bytes_reused = 0;      // copied from the generation that it replaces
+  bool has_lost_rows = false;          // of a kept one: the server lists it, but without some rows
 };
 std::string_view to_text(MirroredSegment::Fate fate);
 

@@ -212,6 +212,10 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
 
 Result<void> MirrorDirectory::record_gap(model::Gap gap) {
   gap.source = url_;
+  return copy_gap(gap);
+}
+
+Result<void> MirrorDirectory::copy_gap(const model::Gap& gap) {
   return jss::record_gap(*directory_, gap,
                          own_.empty() ? jss::segment_name(0).value_or("") : own_.begin()->first);
 }

@@ -61,6 +61,8 @@ class MirrorDirectory {
   Result<void> keep_notes() { return save(); }
   // Adds a gap to the archive's list, durably.
   Result<void> record_gap(model::Gap gap);
+  // The same for a gap that the server records, which keeps its source.
+  Result<void> copy_gap(const model::Gap& gap);
   // Removes an own segment.
   Result<void> remove(const std::string& name);
   // Removes what is left of downloads of other segments than these.

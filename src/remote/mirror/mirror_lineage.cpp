@@ -84,6 +84,24 @@ std::string why(const LocalSegment& local) {
       local.bounds.min_seq, local.bounds.max_seq);
 }
 
+// Whether the copy has the segments that the server lacks in a gap before `segment`. `both`: the
+// extent of the two sides together.
+bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
+               const std::vector<RemoteSegment>& listed, const model::LogExtent& both) {
+  if (!gap.last || gap.last >= segment.bounds.min_seq) {
+    return false;
+  }
+  const auto before = std::ranges::lower_bound(listed, segment.index, {}, &RemoteSegment::index);
+  if (before == listed.begin()) {
+    return false;
+  }
+  const std::uint64_t after = std::prev(before)->index;
+  const auto copied = std::ranges::count_if(both.segments, [&](const model::SegmentBounds& one) {
+    return one.id > after && one.id < segment.index;
+  });
+  return copied != 0 && std::cmp_equal(copied, segment.index - after - 1);
+}
+
 Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
                                              const std::vector<RemoteSegment>& segments) {
   using Kind = model::Continuity::Kind;
@@ -103,10 +121,21 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
   std::ranges::sort(both, {}, &RemoteSegment::index);
   const model::LogExtent extent = listed_extent(both);
   VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
+  for (const RemoteSegment& segment : segments) {
+    if (segment.gaps.empty() ||
+        std::ranges::count(found, segment.index, &jss::NumberedSegment::number) != 0) {
+      continue;
+    }
+    for (const model::Gap& gap : segment.gaps) {
+      if (std::ranges::count(recorded, gap) == 0 && !is_filled(gap, segment, segments, extent)) {
+        breaks.push_back({{Kind::missing, gap}, segment.index, true});
+      }
+    }
+  }
   for (model::Gap gap : extent.holes) {
     const auto after = std::ranges::find_if(
         extent.segments, [&](const model::SegmentBounds& one) { return one.first > gap.first; });
-    if (after == extent.segments.end() ||
+    if (after == extent.segments.end() || gap.recorded ||
         std::ranges::any_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
       continue;
     }
@@ -121,6 +150,9 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
                                   ", and the copy has later ones"};
     breaks.push_back({{Kind::went_back, gap}, segments.back().index + 1});
   }
+  std::ranges::sort(breaks, {}, [](const MirrorBreak& one) {
+    return std::pair(one.next_segment, one.how.gap.first);
+  });
   return breaks;
 }
 
@@ -150,19 +182,34 @@ Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded) {
   VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), segments));
+  const bool is_new = directory.own_names().empty();
   for (MirrorBreak& one : breaks) {
-    if (one.next_segment <= options.first_segment || one.next_segment > options.last_segment) {
+    if (one.next_segment + (one.is_listed ? 1 : 0) <= options.first_segment ||
+        one.next_segment > options.last_segment) {
       continue;
     }
-    if (!options.allow_gap) {
+    if (!options.allow_gap && !(one.is_listed && is_new)) {
       return std::move(one);
     }
-    if (one.how.kind != model::Continuity::Kind::went_back) {
-      VARVE_TRY(directory.record_gap(one.how.gap));
+    const bool is_repeat = std::ranges::count(recorded, one.how.gap) != 0;
+    if (one.how.kind != model::Continuity::Kind::went_back && !is_repeat) {
+      VARVE_TRY(one.is_listed ? directory.copy_gap(one.how.gap)
+                              : directory.record_gap(one.how.gap));
       recorded.push_back(std::move(one.how.gap));
     }
   }
   return std::nullopt;
+}
+
+Result<bool> predates_loss(const io::Directory& directory, const RemoteSegment& segment) {
+  if (segment.gaps.empty()) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
+  return std::ranges::any_of(segment.gaps, [&](const model::Gap& gap) {
+    return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&
+           std::ranges::count(recorded, gap) == 0;
+  });
 }
 
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment) {

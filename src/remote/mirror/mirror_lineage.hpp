@@ -24,15 +24,21 @@ Result<void> check_same_archive(const io::Directory& directory,
 
 struct MirrorBreak {
   model::Continuity how;
-  std::uint64_t next_segment = 0;  // the first one after it
+  std::uint64_t next_segment = 0;  // the first one after it, or the one that it lies in
+  bool is_listed = false;          // the server records it
 };
 // The first place where the copy cannot continue with the server's segments: rows that neither side
 // has and that the copy does not record as a gap, or the end of a log that went back. With
-// `allow_gap` there is none; such rows are recorded instead, and added to `recorded`.
+// `allow_gap` there is none; such rows are recorded instead, and added to `recorded`. A new copy
+// always does that with the gaps that the server records.
 Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
                                                const std::vector<RemoteSegment>& segments,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded);
+
+// Whether the directory's version of the segment is from before a salvage on the server, and so
+// still has rows that the listed one has lost.
+Result<bool> predates_loss(const io::Directory& directory, const RemoteSegment& segment);
 
 // Whether a file of the directory has every row of the listed segment because it is an earlier
 // generation of it. Believed only where header and footer are whole.

@@ -67,10 +67,20 @@ Flow<> Recorder::backfill() {
   }
   VARVE_TRY(find_start(*source));
   VARVE_TRY(accept(identity));
-  while (const auto run = position_.seq() ? source->run_after(*position_.seq()) : std::nullopt) {
+  while (auto run = position_.seq() ? source->run_after(*position_.seq()) : std::nullopt) {
     if (run->after_hole && run->first_seq > *position_.seq() + 1) {
       VARVE_TRY(cross({"the source lacks their segments", run->first_seq}));
       attempt_.skips_gap = false;
+    }
+    const std::uint64_t from = std::max(*position_.seq() + 1, run->first_seq);
+    const std::optional<model::Gap> loss = source->loss_from(from);
+    if (loss && loss->first <= from) {
+      VARVE_TRY(cross({"the source has lost them", loss->last.value_or(from) + 1}));
+      attempt_.skips_gap = false;
+      continue;
+    }
+    if (loss) {
+      run->last_seq = std::min(run->last_seq, loss->first.value_or(0) - 1);
     }
     VARVE_TRY(copy_run(*source, *run));
   }
@@ -88,7 +98,7 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   const std::optional<std::int64_t> time = position_.seq() ? std::nullopt : position_.time();
   const Overlap* const overlap = position_.overlap();
   const bool starts_later = time ? is_much_later(source.first_time_us(), *time)
-                                 : source.first_seq() > position_.seq().value_or(0) + 1;
+                                 : source.kept_from_seq() > position_.seq().value_or(0) + 1;
   if (starts_later && !attempt_.skips_gap && (overlap == nullptr || !overlap->is_seeking())) {
     VARVE_TRY(cross({"they were removed from the source", source.first_seq(),
                      clamped_time(source.first_time_us())}));

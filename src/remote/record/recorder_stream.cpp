@@ -182,8 +182,11 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
       }
       return {};
     case Kind::error:
+      // The server's archive shows how far a hole reaches.
       return turn(
-          other.name == k_cursor_too_old ? Cause::too_old : Cause::lost,
+          other.name == k_cursor_too_old || other.text.contains(model::k_hole_reason)
+              ? Cause::too_old
+              : Cause::lost,
           fail(ErrorCode::io, "network",
                "the server ended the stream: " + other.name + ": " + other.text, host().name)
               .error());

@@ -2,8 +2,10 @@
 #include "remote/record/source_archive.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "jss/read/gap_notes.hpp"
 #include "remote/remote_extent.hpp"
 
 namespace varve::serve {
@@ -62,7 +64,17 @@ Result<SourceArchive> SourceArchive::open(RecordWorld& world, const RemoteAddres
     out.runs_.back().last_seq = std::max(out.runs_.back().last_seq, segment.bounds.max_seq);
     out.segments_.push_back(segment);
   }
+  const model::LogExtent extent = listed_extent(listed);
+  out.kept_from_seq_ = extent.first != 0 ? extent.first : out.first_seq();
+  std::ranges::copy_if(extent.holes, std::back_inserter(out.losses_),
+                       [](const model::Gap& gap) { return gap.recorded && jss::is_own_loss(gap); });
   return out;
+}
+
+std::optional<model::Gap> SourceArchive::loss_from(std::uint64_t seq) const {
+  const auto loss =
+      std::ranges::find_if(losses_, [&](const model::Gap& gap) { return gap.last >= seq; });
+  return loss == losses_.end() ? std::nullopt : std::optional(*loss);
 }
 
 Result<StoreView*> SourceArchive::view() {

@@ -35,6 +35,10 @@ class SourceArchive {
   std::optional<std::uint64_t> segment_of(std::uint64_t seq) const;
   // The records after `seq` that have been removed from the archive's start by now, if any.
   Result<std::optional<model::Gap>> removed_after(std::uint64_t seq) const;
+  // The lowest seq that the archive answers for; at most first_seq().
+  std::uint64_t kept_from_seq() const { return kept_from_seq_; }
+  // The first loss that the archive records with rows from `seq` on. It has both bounds.
+  std::optional<model::Gap> loss_from(std::uint64_t seq) const;
   // The first run that ends after `seq`.
   std::optional<Run> run_after(std::uint64_t seq) const;
 
@@ -56,6 +60,8 @@ class SourceArchive {
   const RemoteOptions* options_ = nullptr;
   std::vector<RemoteSegment> segments_;  // those with bounds
   std::vector<Run> runs_;
+  std::uint64_t kept_from_seq_ = 0;
+  std::vector<model::Gap> losses_;
   std::unique_ptr<StoreView> view_;  // opened on first use
 };
 

@@ -11,6 +11,7 @@
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/output_file.hpp"
+#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {
@@ -126,8 +127,7 @@ Result<int> export_store(Session& session, const std::string& path) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, view->plan(request));
-    session.print_json(plan);
-    return k_done;
+    return print_plan(session, target.path, plan);
   }
   options.render = render_options(session, target);
   std::optional<SignalGuard> guard;

@@ -39,6 +39,9 @@ std::string note_of(const MirroredSegment& change, const Session& session) {
                  ? "not written by this mirror, and different from the server's; left alone"
                  : "damaged since it was fetched; left alone; delete it to fetch it again";
     case SegmentFate::kept:
+      if (change.has_lost_rows) {
+        return "has rows that the server has lost; delete it to fetch the server's version";
+      }
       return std::string(session.has("segments") ? "outside --segments, or no longer on the server"
                                                  : "the server no longer has it") +
              (session.has("prune")

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve cat`: the log as JSON Lines.
 #include "cli/exit_codes.hpp"
+#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {
@@ -13,8 +14,7 @@ Result<int> cat(Session& session, const std::string& path) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, view->plan(request));
-    session.print_json(plan);
-    return k_done;
+    return print_plan(session, target.path, plan);
   }
   return print_rows(session, target, *view, request);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve plan`: what a client of an archive should download.
-#include "cli/exit_codes.hpp"
 #include "cli/json_input.hpp"
 #include "cli/open.hpp"
+#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {
@@ -35,8 +35,7 @@ Result<int> plan(Session& session, const std::string& path) {
   }
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const Json document, view->snapshot_plan(request, body));
-  session.print_json(session.json() ? named(document) : document);
-  return k_done;
+  return print_plan(session, target.path, session.json() ? named(document) : document);
 }
 
 const Registration k_plan({

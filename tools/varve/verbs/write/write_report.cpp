@@ -8,6 +8,7 @@
 #include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
+#include "verbs/read/gap_warnings.hpp"
 #include "verbs/write/file_lists.hpp"
 
 namespace varve::cli {
@@ -35,7 +36,7 @@ std::string detail_text(const Json& detail, std::size_t width) {
   Table table({Table::Align::left, Table::Align::left});
   if (const Json::Object* members = detail.as_object()) {
     for (const auto& [key, value] : *members) {
-      if (is_file_list(key)) {
+      if (is_file_list(key) || key == "gaps") {
         continue;
       }
       table.add({printable(key),
@@ -48,6 +49,7 @@ std::string detail_text(const Json& detail, std::size_t width) {
 }  // namespace
 
 void print_write_report(Session& session, const Target& target, const WriteReport& report) {
+  warn_of_gaps(session, target.path, report.detail);
   if (session.json()) {
     session.print_json(
         output::write_json(session.command().name, target.path, target.format->name(), report));

@@ -21,6 +21,8 @@ class LoadHistory {
 
   // Fails if rows were removed since the last load, or if this one would replace other records.
   Result<void> check();
+  // The number of the last record that earlier loads reached, if that is known.
+  std::optional<std::uint64_t> last() const { return cursor_ ? cursor_->last : std::nullopt; }
   // Whether an earlier load came past the gap.
   bool has_passed(const model::Gap& gap) const;
   // As pass_gap(), and records the gap on the server.

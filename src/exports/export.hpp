@@ -66,7 +66,7 @@ struct ExportReport {
   Verdict verdict = Verdict::clean;
   bool complete = true;               // false: stopped on request
   bool earlier_damage = false;        // an earlier run skipped damaged data
-  std::vector<model::Gap> gaps = {};  // passed because of `allow_gap`, and recorded
+  std::vector<model::Gap> gaps = {};  // of the source, which the output lacks too
 };
 
 struct ExportSource {

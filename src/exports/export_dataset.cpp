@@ -228,11 +228,19 @@ class DatasetExport final : public BatchSink, public FindingSink {
     }
     store::ContinuedScan scan(job_.format, cursor, std::bind_front(&DatasetExport::on_break, this));
     note_place_ = [&] { state_.cursor = scan.cursor(); };
+    // A dataset that already lacks damaged rows has to be rebuilt in any case.
+    stops_at_damage_ = !job_.options.allow_gap && !before_.has_gaps;
     VARVE_ASSIGN(const ScanSummary summary, scan.run(job_.view, request, *this, *this));
-    const auto reached = state_.cursor ? state_.cursor->last : cursor.last;
-    state_.has_gaps =
-        state_.has_gaps || (met_damage_ && !request.strict && scan.cursor().last > reached);
-    note_place_();
+    if (is_stopped()) {
+      job_.observer.warn(
+          "the export stopped before the damage; repair the store and repeat the command, or pass "
+          "--allow-gap to continue without the damaged rows");
+    } else {
+      const auto reached = state_.cursor ? state_.cursor->last : cursor.last;
+      state_.has_gaps =
+          state_.has_gaps || (met_damage_ && !request.strict && scan.cursor().last > reached);
+      note_place_();
+    }
     VARVE_TRY(commit());
     return summary;
   }
@@ -272,7 +280,12 @@ class DatasetExport final : public BatchSink, public FindingSink {
     job_.observer.add(std::move(finding));
   }
 
+  bool is_stopped() const { return stops_at_damage_ && met_damage_; }
+
   Result<bool> consume(Batch batch) override {
+    if (is_stopped()) {
+      return false;
+    }
     for (std::size_t row = 0; row < batch.rows; ++row) {
       rows_.add(batch, row);
     }
@@ -304,6 +317,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
   output::DatasetState state_;         // including the buffered rows
   std::function<void()> note_place_;   // in state_, after the rows so far
   bool met_damage_ = false;
+  bool stops_at_damage_ = false;
   bool may_commit_ = true;
 };
 

@@ -118,11 +118,25 @@ class FileExport {
     if (!report.complete) {
       return {};
     }
+    if (!scan_ && request_.face == Face::log && summary->verdict == Verdict::damaged) {
+      note_holes();
+    }
     exporter_.scanned({report.rows, report.verdict});
     return exporter_.finish();
   }
 
  private:
+  // The scan has reported them as damage, and read past them.
+  void note_holes() const {
+    const model::LogExtent extent = model::read_extent(job_.view).value_or(model::LogExtent());
+    for (model::Gap hole : extent.holes) {
+      if (!hole.recorded && hole.may_hold(request_.predicate)) {
+        hole.source = job_.source;
+        job_.report.gaps.push_back(std::move(hole));
+      }
+    }
+  }
+
   Result<void> take_up() {
     VARVE_ASSIGN(const ExportMark mark, exporter_.take_up(export_identity(
                                             job_.report.form, request_, form_of(job_.options))));
@@ -139,6 +153,7 @@ class FileExport {
     start_ = plan_.skipped ? marked.value_or(MarkedPlace()) : MarkedPlace{extent.first};
     job_.report.gaps = start_.gaps;
     scan_.emplace(job_.format, start_.cursor, std::bind_front(&FileExport::on_break, this));
+    scan_->repeat_up_to(marked ? marked->cursor.last.value_or(0) : UINT64_MAX);
     plan_.place = [this] {
       // A torn tail is not lasting.
       const Verdict met =
@@ -179,7 +194,7 @@ Result<void> push_rows(const ExportJob& job, MadeExporter (*make)(const ExportJo
 
 // Most forms have no place for metadata, so the gaps of any file are in one next to it.
 std::expected<void, output::OutputError> write_gaps(const ExportJob& job) {
-  if (job.report.gaps.empty()) {
+  if (job.report.gaps.empty() || (!job.options.allow_gap && !job.options.resume)) {
     return {};
   }
   return output::write_output_file(job.files, job.environment, job.options.output + ".gaps.json",

@@ -104,6 +104,20 @@ bool explains_absence(const Cursor& cursor, const LogExtent& extent) {
   return time_us >= segment->earliest_us && time_us <= segment->latest_us;
 }
 
+// The answer for a cursor whose record is absent, or is another one.
+Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_view how,
+                                  const LogExtent& extent, StoreView& view) {
+  // A view of one file sees each flush at once, so the record may just have left the log.
+  VARVE_ASSIGN(const LogExtent now, read_extent(view));
+  if (now.epoch != extent.epoch || now.first != extent.first) {
+    return fail(ErrorCode::locked, "changed-while-reading",
+                "the log was rewritten while it was read; try again");
+  }
+  const std::string number = is_shown_number(last) ? fmt::format(" ({})", last) : "";
+  return answer(kind, extent,
+                {.cause = fmt::format("the last record that was read{} {}", number, how)});
+}
+
 }  // namespace
 
 std::string Cursor::text() const {
@@ -243,11 +257,17 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   const Continuity by_extent = check_cursor(cursor, extent);
   const std::uint64_t last = cursor.last.value_or(0);
   const auto holds_last = [&](const Gap& hole) { return hole.overlaps(last, last); };
-  if (by_extent.kind != Answer::continues || (!cursor.fingerprint && !cursor.time_us) ||
-      last < extent.first || std::ranges::any_of(extent.holes, holds_last)) {
+  if (by_extent.kind != Answer::continues || !cursor.last || last < extent.first ||
+      std::ranges::any_of(extent.holes, holds_last)) {
     return by_extent;
   }
   const CursorMaker maker(format, view.schema(Face::log));
+  if (!cursor.fingerprint && !cursor.time_us) {
+    // Without sequence numbers, such a cursor was made before the first record of its log.
+    return maker.has_sequence()
+               ? by_extent
+               : answer(Answer::went_back, extent, {.cause = "it starts earlier than it did"});
+  }
   ScanRequest request;
   request.threads = reading.threads;
   request.max_memory_bytes = reading.max_memory_bytes;
@@ -264,8 +284,7 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
     const bool same = (!cursor.fingerprint || cursor.fingerprint == finder.found->fingerprint) &&
                       (!cursor.time_us || cursor.time_us == finder.found->time_us);
     return same ? Continuity{.next = *finder.found}
-                : answer(Answer::went_back, extent,
-                         {.cause = fmt::format("record {} is not the one that was read", last)});
+                : without_record(Answer::went_back, last, "has changed", extent, view);
   }
   // The reader's own scan reports damage that hides the record.
   if (findings.verdict() > Verdict::torn ||
@@ -273,8 +292,8 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
     return by_extent;
   }
   VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));
-  return answer(newest && newest->last > last ? Answer::another_store : Answer::went_back, extent,
-                {.cause = fmt::format("it has no record {}, which was read", last)});
+  return without_record(newest && newest->last > last ? Answer::another_store : Answer::went_back,
+                        last, "is not in it", extent, view);
 }
 
 Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent& extent,

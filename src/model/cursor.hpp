@@ -58,6 +58,10 @@ inline constexpr const char* k_hole_reason = "segment-gap";
 inline constexpr const char* k_went_back_reason = "log-went-back";
 inline constexpr const char* k_another_store_reason = "different-source";
 
+// A log that was renumbered from the time in nanoseconds has numbers that mean nothing to a user.
+// Messages count such records instead.
+constexpr bool is_shown_number(std::uint64_t number) { return number < std::uint64_t{1} << 60; }
+
 // The facts about the log as the view shows it. Reads headers only.
 Result<LogExtent> read_extent(StoreView& view);
 

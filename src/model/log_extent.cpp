@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/json_writer.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::model {
 
@@ -15,7 +16,12 @@ bool Gap::may_hold(const Predicate& predicate) const {
 
 std::string Gap::text() const {
   std::string range = "records may be missing";
-  if (first && last) {
+  if (!is_shown_number(first.value_or(0)) || !is_shown_number(last.value_or(0))) {
+    if (first && last && is_shown_number(*last - *first)) {
+      range = first == last ? "1 record is missing"
+                            : fmt::format("{} records are missing", *last - *first + 1);
+    }
+  } else if (first && last) {
     range = first == last ? fmt::format("record {} is missing", *first)
                           : fmt::format("records {} to {} are missing", *first, *last);
   } else if (first) {

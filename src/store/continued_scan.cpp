@@ -173,7 +173,8 @@ class ContinuedScan::Pass final : public model::ResumableSink {
       model::Gap gap = extent_.holes[hole_];
       const std::optional<std::uint64_t> last = scan_.cursor_.last;
       if ((gap.last && gap.last <= last) || !gap.may_hold(request_.predicate) ||
-          (!gap.last && gap.first == scan_.open_hole_) || (gap.recorded && is_first_)) {
+          (!gap.last && gap.first == scan_.open_hole_) ||
+          (gap.recorded && is_first_ && gap.last <= scan_.known_gaps_end_)) {
         continue;
       }
       if (last >= gap.first) {

@@ -30,6 +30,10 @@ class ContinuedScan {
   Result<ScanSummary> run(StoreView& view, ScanRequest request, BatchSink& sink,
                           FindingSink& findings);
 
+  // For a reader that starts over although it has had the records up to this number. Unlike a new
+  // reader, it is asked about the recorded gaps after them.
+  void repeat_up_to(std::uint64_t last) { known_gaps_end_ = last; }
+
   // While the sink consumes a batch, the cursor is already after it.
   const model::Cursor& cursor() const { return cursor_; }
 
@@ -47,6 +51,7 @@ class ContinuedScan {
   // Of the last complete run: how far it read, which with a filter can be past the cursor.
   std::optional<model::Cursor> passed_;
   std::any bookmark_;
+  std::uint64_t known_gaps_end_ = UINT64_MAX;
   std::uint64_t bookmark_rows_ = 0;           // of the log, before the bookmark
   std::optional<std::uint64_t> open_hole_;    // the start of an accepted hole that has no end yet
   bool has_read_ = cursor_.last.has_value();  // the request's own start no longer applies

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The C interface, used from C11, and the names that it exports.
-foreach(name jobs round_trip writers hurt log)
+foreach(name jobs round_trip writers hurt held log)
   set(target capi_${name})
   add_executable(${target} ${name}.c)
   set_target_properties(${target} PROPERTIES

@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 
 #include "tests/cli/fake_format.hpp"
+#include "tests/store/probe_stores.hpp"
 
 namespace varve::test {
 namespace {
@@ -64,6 +65,21 @@ TEST_F(SqliteExtension, GivesTheRowsOfVarveSql) {
     EXPECT_EQ(host.out, ours.out) << query;
     EXPECT_GT(lines_of(host.out).size(), 1U) << query;
   }
+}
+
+TEST_F(SqliteExtension, AHoleEndsAQueryOfTheLogOrTheState) {
+  const ScratchDirectory scratch;
+  const std::string store = scratch / "archive";
+  make_probe_store(*find_format("jss"), io::posix_file_system(), store, 3);
+  fs::remove(fs::path(store) / "seg_0000000001.jss");
+  const std::string open = "create virtual table e using varve('" + store + "', '";
+  for (const char* table : {"log", "state"}) {
+    const RunResult refused = shell(open + table + "');\nselect count(*) from e;\n");
+    EXPECT_EQ(refused.out, "");
+    EXPECT_THAT(refused.err, HasSubstr("records 4 to 6 are missing")) << table;
+  }
+  EXPECT_EQ(shell(open + "log');\nselect count(*) from e where seq > 6;\n").out, "3\n");
+  EXPECT_EQ(shell(open + "log', 'skip damage');\nselect count(*) from e;\n").out, "6\n");
 }
 
 TEST_F(SqliteExtension, DamageEndsAQueryUnlessItIsToBeSkipped) {

@@ -28,6 +28,12 @@ class ArchiveTest(unittest.TestCase):
     def copy(self):
         return shutil.copytree(ARCHIVE, self.scratch / "copy")
 
+    def holed(self):
+        """A copy without the second segment."""
+        path = shutil.copytree(ARCHIVE, self.scratch / "holed")
+        (path / "seg_0000000001.jss").unlink()
+        return path
+
     def damaged(self):
         """A copy with one flipped bit in the first block of the second segment."""
         path = shutil.copytree(ARCHIVE, self.scratch / "damaged")

@@ -90,11 +90,13 @@ class Damage(ArchiveTest):
         self.assertEqual(list(varve.open(path).log(strict=True)), ROWS)
 
     def test_a_missing_segment_is_reported(self):
-        path = self.copy()
-        (path / "seg_0000000001.jss").unlink()
-        scan = varve.open(path).log()
+        scan = varve.open(self.holed()).log()
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", list, scan)
         self.assertWarnsRegex(varve.DamageWarning, "segment-gap", scan.partitions)
+        with self.assertWarns(varve.DamageWarning):
+            (gap,) = scan.export(self.scratch / "rows.csv")["gaps"]
+        lost = [row["seq"] for row in ROWS if row["at"]["segment"].endswith("1.jss")]
+        self.assertEqual((gap["first"], gap["last"]), (lost[0], lost[-1]))
 
     def test_a_partition_that_retention_removed_asks_for_another_run(self):
         path = self.copy()

@@ -63,6 +63,19 @@ TEST_F(LostRows, AMissingSegmentIsDamageForEveryReader) {
   EXPECT_THAT(allowed.err, HasSubstr("records 7 to 9"));
 }
 
+TEST_F(LostRows, PlansAndCompactionsNameAHole) {
+  fs::remove(segment(2));
+  for (const RunResult& plan : {run_tool({"plan", path_}), run_tool({"cat", "--plan", path_})}) {
+    EXPECT_EQ(plan.exit_code, 2);
+    EXPECT_THAT(plan.out, HasSubstr(R"("gaps":[{"first":7,"last":9,)"));
+    EXPECT_THAT(plan.err, HasSubstr("records 7 to 9 are missing"));
+  }
+  EXPECT_EQ(run_tool({"plan", "--seq", "10..", path_}).exit_code, 0);
+  const RunResult compacted = run_tool({"compact", path_});
+  EXPECT_EQ(compacted.exit_code, 0);
+  EXPECT_THAT(compacted.err, HasSubstr("records 7 to 9 are missing"));
+}
+
 TEST_F(LostRows, SoIsAnUnsealedOrTornSegmentInTheMiddle) {
   const std::string early = scratch_ / "early";
   make_probe_store(jss_, files_, early, 0);
@@ -141,6 +154,37 @@ TEST_F(LostRows, AResumedExportStopsAtRowsThatItLacks) {
   EXPECT_EQ(run_tool({"export", "--resume", "--allow-gap", path_, "-o", file}).exit_code, 0);
   EXPECT_EQ(lines_of(read_file(file)).size(), 13U);
   EXPECT_THAT(read_file(file + ".gaps.json"), HasSubstr(R"("first":5,"last":6)"));
+}
+
+TEST(ResumeFile, OfTheFirstReleaseContinues) {
+  const ScratchDirectory scratch;
+  const std::string path = scratch / "archive";
+  const Format& jss = *find_format("jss");
+  make_probe_store(jss, io::posix_file_system(), path, 0);
+  const auto appender = jss.open_appender(io::posix_file_system(), path, {}).value();
+  for (const std::string time : {"1", "2"}) {
+    ASSERT_TRUE(
+        appender->append_line(R"({"kind":"sync","did":"did:plc:a","witnessed_at":)" + time + "}"));
+  }
+  ASSERT_TRUE(appender->close());
+  const std::string all = run_tool({"cat", path}).out;
+  // The row is spelled differently, to show that it is not written again.
+  const std::string kept = R"({"SEQ")" + all.substr(6);
+  write_file(scratch / ".rows.jsonl.partial", kept.substr(0, 190));
+  write_file(scratch / ".rows.jsonl.partial.mark",
+             "varve export 1\n1\n190\n11ed4028a8935edb\n"
+             R"(["jsonl","log",null,null,null,null,[],[],[],["","","",""],)"
+             "18446744073709551615,false,false,false]\n\n");
+  const RunResult resumed = run_tool({"export", "--resume", path, "-o", scratch / "rows.jsonl"});
+  EXPECT_EQ(resumed.exit_code, 0) << resumed.err;
+  EXPECT_EQ(read_file(scratch / "rows.jsonl"), kept);
+}
+
+TEST(GapText, CountsRecordsThatAreNumberedFromATime) {
+  constexpr std::uint64_t k_first = 1'798'293'230'745'710'647;
+  EXPECT_EQ((model::Gap{k_first, k_first + 2}.text()), "3 records are missing");
+  EXPECT_EQ((model::Gap{k_first}.text()), "records may be missing");
+  EXPECT_EQ((model::Gap{5, k_first}.text()), "records may be missing");
 }
 
 TEST(RecordedGap, IsDurableAndKeepsTheEarlierOnes) {

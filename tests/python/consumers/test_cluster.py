@@ -100,6 +100,11 @@ class Dask(ArchiveTest):
         (path / "seg_0000000001.jss").unlink()
         self.assertRaises(varve.Error, varve.open(path).table("likes").to_dask)
 
+    def test_a_hole_fails_the_log_unless_it_is_out_of_range(self):
+        store = varve.open(self.holed())
+        self.assertRaisesRegex(varve.Error, "records .* are missing", store.log().to_dask)
+        self.assertEqual(len(store.log(seq=(None, 100)).to_dask()), 100)
+
     def test_bytes_and_times_keep_their_types(self):
         frame = varve.open(ARCHIVE).log().to_dask().compute()
         self.assertIsInstance(frame["payload"].iloc[0], bytes)
@@ -179,6 +184,12 @@ class Spark(ArchiveTest):
         rows = log.mapInArrow(lambda batches: map(die_once, batches), log.schema).collect()
         self.assertEqual([row.seq for row in rows], list(range(101, EVENTS + 1)))
         self.assertTrue((self.scratch / "killed").exists())
+
+    def test_a_hole_fails_the_log_and_the_state(self):
+        path = self.holed()
+        for face in ("log", "state"):
+            with self.subTest(face), self.assertRaisesRegex(Exception, "records .* are missing"):
+                self.load(path, face=face).count()
 
     def test_damage_fails_the_query(self):
         self.assertRaisesRegex(Exception, "seg_0000000001.jss", self.load(self.damaged()).count)

@@ -156,10 +156,15 @@ class Dataset(ArchiveTest):
         self.assertEqual(self.column("did"), ["did:plc:other"])
 
     def test_a_gap_is_reported_until_the_dataset_is_rebuilt(self):
-        self.export(self.damaged(), code=2)
+        self.export(self.damaged(), "--allow-gap", code=2)
         self.assertIn("may lack rows", self.export(ARCHIVE, code=2))
         self.export(ARCHIVE, "--force")
         self.assertEqual(len(self.column()), EVENTS)
+
+    def test_a_run_waits_before_a_corrupt_block(self):
+        self.assertIn("stopped before the damage", self.export(self.damaged(), code=2))
+        self.export(ARCHIVE)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
 
     def test_removed_rows_stop_a_run_until_the_gap_is_allowed(self):
         store = self.copy()

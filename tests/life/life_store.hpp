@@ -8,12 +8,14 @@
 
 #include <csignal>
 #include <fstream>
+#include <map>
 #include <random>
 #include <set>
 
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_file.hpp"
+#include "model/cursor.hpp"
 #include "tests/support.hpp"
 #include "varve/arena.hpp"
 #include "varve/store.hpp"
@@ -25,7 +27,9 @@ struct LifeRecord {
   std::uint64_t id = 0;      // unique in the whole life
   std::uint64_t number = 0;  // its sequence number, or its place in the numbering
   Fate fate = Fate::present;
-  std::string line = {};  // as `cat` prints it now
+  std::string line = {};        // as `cat` prints it now
+  bool was_compacted = false;   // at some time; a restore may have undone it
+  bool lost_unindexed = false;  // to a salvage that had no index for its block
 };
 
 // The records of one numbering. A rewrite of the log starts another.
@@ -71,6 +75,7 @@ class LifeStore {
   }
 
   bool is_jss() const { return format.name() == "jss"; }
+  bool is_sparse() const { return kind == "feed"; }
   std::uint64_t below(std::uint64_t bound) { return random() % bound; }
 
   // One random operation. Returns its name.
@@ -87,7 +92,46 @@ class LifeStore {
         {"salvage", &LifeStore::salvage}};
     const auto& [name, operation] = operations[below(std::size(operations))];
     (this->*operation)();
+    ++done_[name];
+    if (below(2) == 0) {
+      let_time_pass();
+    }
     return name;
+  }
+  // How many operations so far have had one of these names.
+  int done(std::string_view names) const {
+    int count = 0;
+    for (const auto& [name, times] : done_) {
+      count += names.contains(name) ? times : 0;
+    }
+    return count;
+  }
+
+  // The number of the log's records up to the end of its last sealed segment.
+  std::size_t sealed_end() const {
+    const auto segments =
+        model::read_extent(*format.open(files, path, {}).value()).value().segments;
+    return static_cast<std::size_t>(std::ranges::count_if(log.records, [&](const LifeRecord& one) {
+      return !segments.empty() && one.number <= segments.back().last;
+    }));
+  }
+  // The rows of this store, or of a copy.
+  std::vector<std::string> read(const std::string& store) const {
+    const auto view = format.open(files, store, {.threads = 1, .options = {}}).value();
+    LineCollector rows(*view);
+    FindingList findings;
+    EXPECT_EQ(view->scan({}, rows, findings).value().verdict, Verdict::clean);
+    return std::move(rows.lines);
+  }
+  static std::uint64_t seq_of(const std::string& line) { return std::stoull(line.substr(7)); }
+  // For the message of a failure.
+  std::string text() const {
+    std::string out = "records (c: compacted, x: lost):";
+    for (const LifeRecord& record : log.records) {
+      out += ' ' + std::to_string(record.number);
+      out += record.fate == Fate::present ? "" : record.fate == Fate::lost ? "x" : "c";
+    }
+    return out;
   }
 
   const std::string kind;
@@ -101,14 +145,6 @@ class LifeStore {
  private:
   using Fate = LifeRecord::Fate;
 
-  std::vector<std::string> read() const {
-    const auto view = format.open(files, path, {.threads = 1, .options = {}}).value();
-    LineCollector rows(*view);
-    FindingList findings;
-    EXPECT_EQ(view->scan({}, rows, findings).value().verdict, Verdict::clean);
-    return std::move(rows.lines);
-  }
-  static std::uint64_t seq_of(const std::string& line) { return std::stoull(line.substr(7)); }
   std::vector<LifeRecord*> present() {
     std::vector<LifeRecord*> out;
     for (LifeRecord& record : log.records) {
@@ -121,7 +157,7 @@ class LifeStore {
 
   // Rows after the known ones are new. Returns their number.
   std::size_t observe() {
-    const std::vector<std::string> lines = read();
+    const std::vector<std::string> lines = read(path);
     const std::vector<LifeRecord*> known = present();
     EXPECT_GE(lines.size(), known.size());
     for (std::size_t at = 0; at < std::min(known.size(), lines.size()); ++at) {
@@ -136,11 +172,12 @@ class LifeStore {
   // The rows of a jss archive that are gone get this fate.
   void observe_absent(Fate fate) {
     std::set<std::uint64_t> seqs;
-    for (const std::string& line : read()) {
+    for (const std::string& line : read(path)) {
       seqs.insert(seq_of(line));
     }
     for (LifeRecord* record : present()) {
       record->fate = seqs.contains(record->number) ? Fate::present : fate;
+      record->was_compacted = record->was_compacted || record->fate == Fate::compacted;
     }
     EXPECT_EQ(observe(), 0U);
   }
@@ -159,24 +196,28 @@ class LifeStore {
     const Json* const found = plan.find("epoch");
     return found != nullptr ? *found->as_uint64() : 0;
   }
-  // Opening and closing a kladde file can fold its journal.
+  // Opening, closing and compacting a kladde file can fold its journal into the state.
   void observe_flush() {
-    const std::uint64_t before = std::exchange(epoch_, epoch());
-    if (epoch_ != before) {
-      rewritten(epoch_ == before + 1);
+    if (std::exchange(epoch_, epoch()) != epoch()) {
+      for (LifeRecord* record : present()) {
+        record->fate = Fate::lost;
+      }
     }
   }
-  // A kladde writer trims the pages of the folded journal when it closes, or else reuses them.
-  void forget_old_journal() {
-    if (kind == "kladde") {
-      log.predecessor.reset();
+  // Change detection distrusts files that were written in the last seconds.
+  void let_time_pass() const {
+    const auto long_ago = fs::file_time_type::clock::now() - std::chrono::hours(1);
+    fs::last_write_time(path, long_ago);
+    if (fs::is_directory(path)) {
+      for (const auto& entry : fs::recursive_directory_iterator(path)) {
+        fs::last_write_time(entry, long_ago);
+      }
     }
   }
   void close() {
     if (appender_) {
       EXPECT_TRUE(std::exchange(appender_, nullptr)->close());
       observe_flush();
-      forget_old_journal();
     }
   }
 
@@ -208,7 +249,6 @@ class LifeStore {
     const std::vector<std::string> lines = new_lines();
     EXPECT_TRUE(write(*appender_, lines));
     EXPECT_GE(observe(), lines.size());
-    forget_old_journal();
   }
   // A writer dies after its records were acknowledged.
   void kill() {
@@ -226,7 +266,6 @@ class LifeStore {
     EXPECT_TRUE(::waitpid(child, &status, 0) == child && WIFSIGNALED(status));
     observe_flush();
     observe();
-    forget_old_journal();
   }
 
   void seal() {
@@ -235,10 +274,14 @@ class LifeStore {
   }
   void compact() {
     close();
-    if (kind == "tay" || kind == "kladde" || present().empty()) {
-      return;  // a Store v1 has no compaction, and closing has flushed
+    if (kind == "tay" || (kind != "kladde" && present().empty())) {
+      return;  // a Store v1 has no compaction
     }
     EXPECT_TRUE(format.compact(files, path, {}));
+    if (kind == "kladde") {
+      observe_flush();
+      return;
+    }
     epoch_ = epoch();
     is_jss() ? observe_absent(Fate::compacted) : rewritten(true);
   }
@@ -297,6 +340,10 @@ class LifeStore {
     if (saved_) {
       fs::remove_all(path);
       fs::copy(scratch / "backup" / "store", path, fs::copy_options::recursive);
+      for (LifeRecord& saved : saved_->records) {
+        const auto now = std::ranges::find(log.records, saved.id, &LifeRecord::id);
+        saved.was_compacted |= now != log.records.end() && now->was_compacted;
+      }
       log = *saved_;
       epoch_ = epoch();
       EXPECT_EQ(observe(), 0U);
@@ -310,20 +357,21 @@ class LifeStore {
     if (records.size() < 3) {
       return;
     }
-    const std::string& victim = records[below(records.size() - 2)]->line;
-    const auto [file, offset] = place_of(victim);
+    LifeRecord& victim = *records[below(records.size() - 2)];
+    victim.lost_unindexed = is_jss() && &victim >= log.records.data() + sealed_end();
+    const auto [file, offset] = place_of(victim.line);
     std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
     const int byte = bytes.seekg(static_cast<std::streamoff>(offset)).get();
     bytes.seekp(static_cast<std::streamoff>(offset)).put(static_cast<char>(byte ^ 0x55)).flush();
-    const RunResult done = run_tool({"salvage", "--replace", path});
-    EXPECT_LE(done.exit_code, 2) << done.err;
+    const RunResult salvaged = run_tool({"salvage", "--replace", path});
+    EXPECT_LE(salvaged.exit_code, 2) << salvaged.err;
     if (is_jss()) {
       observe_absent(Fate::lost);
     } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena") {
       rewritten(false);
     } else {
       // The log was cut before the corrupt record, as a restore would cut it.
-      log.records.resize(std::min(log.records.size(), read().size()));
+      log.records.resize(std::min(log.records.size(), read(path).size()));
       EXPECT_EQ(observe(), 0U);
     }
   }
@@ -358,6 +406,7 @@ class LifeStore {
 
   std::unique_ptr<Appender> appender_;
   std::optional<LifeLog> saved_;
+  std::map<std::string, int> done_;
   std::uint64_t ids_ = 0;
   std::uint64_t probes_ = 0;
   std::uint64_t epoch_ = 0;

@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The readers of a life that reach an archive through its server.
+#pragma once
+
+#include <semaphore>
+#include <thread>
+
+#include "remote/mirror/mirror.hpp"
+#include "remote/record/record.hpp"
+#include "remote/record/record_world.hpp"
+#include "tests/life/life_server.hpp"
+#include "tests/life/reader_oracle.hpp"
+
+namespace varve::test {
+
+// A client of the stream that stays connected while it pauses, and reconnects after a gap.
+class PausedSubscriber final : public LifeReader, private serve::WebSocket {
+ public:
+  using LifeReader::LifeReader;
+  ~PausedSubscriber() override {
+    open_ = false;
+    resume_.release();
+  }
+  bool catch_up() override {
+    for (int connections = 0; connections < 100; ++connections) {
+      if (thread_.joinable()) {
+        resume_.release();
+      } else if (!connect()) {
+        continue;
+      }
+      idle_.acquire();
+      if (open_) {
+        replacements_ = store_.done("restore salvage");
+        is_new_ = false;
+        got_.by_payload = true;
+        oracle.judge(std::exchange(got_, {}));
+        return true;
+      }
+      thread_.join();
+      if (last_frame_.contains("the archive was replaced")) {
+        oracle.note("refused");
+        EXPECT_NE(replacements_, store_.done("restore salvage"));
+        return false;
+      }
+      EXPECT_THAT(last_frame_, testing::HasSubstr(R"("error":"CursorTooOld")"));
+      pass(gap_in(last_frame_));
+    }
+    ADD_FAILURE() << "the stream does not advance: " << last_frame_;
+    return false;
+  }
+
+ private:
+  static model::Gap gap_in(const std::string& frame) {
+    std::istringstream words(frame.substr(frame.find("\"record")));
+    std::string word;
+    model::Gap gap;
+    if (frame.contains("records from")) {
+      words >> word >> word >> gap.first.emplace();
+    } else if (words >> word >> gap.first.emplace() >> word; word == "to") {
+      words >> gap.last.emplace();
+    } else {
+      gap.last = gap.first;
+    }
+    return gap;
+  }
+  void pass(const model::Gap& gap) {
+    if (!is_new_ || !got_.lines.empty()) {
+      got_.breaks.push_back({BreakKind::missing, gap});
+    }
+    cursor_ = gap.last.value_or(store_.log.records.back().number) + 1;
+  }
+  bool connect() {
+    serve::HttpRequest request;
+    request.method = "GET";
+    request.parameters.emplace("cursor", std::to_string(cursor_));
+    auto accepted = server_.streams->routes().front().accept(request);
+    if (const auto* refusal = std::get_if<serve::HttpResponse>(&accepted)) {
+      const std::string& text = std::get<std::string>(refusal->body.at(0));
+      pass({cursor_, std::stoull(text.substr(text.find("replayed is ") + 12)) - 1});
+      return false;
+    }
+    open_ = true;
+    thread_ = std::jthread([this, session = std::get<serve::WebSocketSession>(accepted)] {
+      session(*this);
+      open_ = false;
+      idle_.release();
+    });
+    return true;
+  }
+
+  Result<void> send(std::string_view data, bool) override {
+    last_frame_ = data;
+    if (data.contains("{\"id\":")) {
+      got_.lines.push_back(last_frame_);
+    }
+    return {};
+  }
+  Result<std::optional<Message>> receive(std::chrono::milliseconds) override {
+    idle_.release();
+    resume_.acquire();
+    return std::nullopt;
+  }
+  void close(std::uint16_t, std::string_view) override {}
+  bool open() const override { return open_; }
+
+  CaughtUp got_;
+  std::string last_frame_;
+  std::uint64_t cursor_ = 1;
+  bool is_new_ = true;
+  int replacements_ = store_.done("restore salvage");
+  std::atomic<bool> open_ = false;
+  std::counting_semaphore<> resume_{0};
+  std::counting_semaphore<> idle_{0};
+  std::jthread thread_;  // last: it uses the rest
+};
+
+// Keeps an archive of its own. Runs first without --allow-gap and then, if that fails, with it.
+class CopyingReader : public LifeReader {
+ public:
+  using LifeReader::LifeReader;
+
+ protected:
+  static serve::RemoteOptions remote_options() {
+    serve::RemoteOptions options;
+    options.first_pause = std::chrono::milliseconds(2);
+    options.longest_pause = std::chrono::milliseconds(50);
+    return options;
+  }
+  // The gaps that the copy has recorded since the last call.
+  std::vector<model::Continuity> new_gaps() {
+    const auto gaps = jss::read_gaps(*store_.files.open_directory(path_).value()).value();
+    std::vector<model::Continuity> breaks;
+    for (; gaps_ < gaps.size(); ++gaps_) {
+      breaks.push_back({BreakKind::missing, gaps[gaps_]});
+    }
+    return breaks;
+  }
+
+ private:
+  std::size_t gaps_ = 0;
+};
+
+class PausedMirror final : public CopyingReader {
+ public:
+  using CopyingReader::CopyingReader;
+  bool catch_up() override {
+    const std::size_t end = store_.sealed_end();
+    if (end == 0) {
+      return true;  // the server lists nothing
+    }
+    const Result<void> first = round(false);
+    if (!first && first.error().reason != model::k_gap_reason) {
+      // After a restore, a segment that the copy has can be active again.
+      oracle.note("refused");
+      EXPECT_TRUE(first.error().reason == model::k_went_back_reason ||
+                  first.error().system_errno == EEXIST);
+      EXPECT_NE(replacements_, store_.done("restore salvage")) << first.error().text();
+      return false;
+    }
+    EXPECT_TRUE(first || round(true));
+    CaughtUp got{.breaks = new_gaps(), .end = end};
+    EXPECT_TRUE(first.has_value() == got.breaks.empty() || (first && last_seq_ == 0));
+    std::set<std::string> payloads;
+    for (const std::string& line : store_.read(path_)) {
+      payloads.insert(ReaderOracle::payload_of(line));
+      if (LifeStore::seq_of(line) > last_seq_) {
+        got.lines.push_back(line);
+      }
+    }
+    for (const LifeRecord& record : store_.log.records) {
+      const std::string payload = ReaderOracle::payload_of(record.line);
+      EXPECT_TRUE(payloads.contains(payload) || !payloads_.contains(payload) ||
+                  record.was_compacted)
+          << "the copy has lost " << record.line;
+    }
+    oracle.judge(std::move(got));
+    payloads_ = std::move(payloads);
+    last_seq_ = store_.log.records[end - 1].number;
+    replacements_ = store_.done("restore salvage");
+    return true;
+  }
+
+ private:
+  Result<void> round(bool allow_gap) {
+    serve::MirrorOptions options;
+    options.allow_gap = allow_gap;
+    options.parts_at_once = options.threads = 1;
+    VARVE_ASSIGN(const auto mirror,
+                 serve::Mirror::open(store_.files, io::system_environment(), server_.url(), path_,
+                                     remote_options(), std::move(options)));
+    VARVE_ASSIGN(const serve::MirrorReport report, mirror->round());
+    return report.error ? Result<void>(std::unexpected(*report.error)) : Result<void>();
+  }
+
+  std::set<std::string> payloads_;
+  std::uint64_t last_seq_ = 0;
+  int replacements_ = 0;
+};
+
+// Each run ends at the number of rows that the model expects, so none depends on a timeout.
+class PausedRecorder final : public CopyingReader {
+ public:
+  using CopyingReader::CopyingReader;
+  bool catch_up() override {
+    const std::vector<LifeRecord>& records = store_.log.records;
+    CaughtUp got{.by_payload = true, .end = 0};
+    std::size_t wanted = rows_;
+    // A recorder waits before a loss in the active segment until that is sealed.
+    const std::size_t sealed = store_.sealed_end();
+    for (std::size_t at = 0; at < records.size(); ++at) {
+      if (at >= sealed && records[at].fate == LifeRecord::Fate::lost) {
+        break;
+      }
+      if (records[at].fate == LifeRecord::Fate::present && !oracle.has_passed(records[at])) {
+        ++wanted;
+        got.end = at + 1;
+      }
+    }
+    // It also waits for a server that has not yet reached its cursor.
+    if (wanted == rows_ || records[got.end - 1].number <= last_seq_) {
+      return true;
+    }
+    const Result<void> first = record(wanted - rows_, false);
+    if (!first && first.error().reason == model::k_another_store_reason) {
+      oracle.note("refused");
+      EXPECT_FALSE(oracle.continues()) << first.error().text();
+      return false;
+    }
+    if (!first) {
+      EXPECT_EQ(first.error().reason, model::k_gap_reason) << first.error().text();
+      const Result<void> second = record(wanted - store_.read(path_).size(), true);
+      EXPECT_TRUE(second) << second.error().text();
+    }
+    const std::vector<std::string> lines = store_.read(path_);
+    got.lines.assign(lines.begin() + static_cast<std::ptrdiff_t>(rows_), lines.end());
+    got.breaks = new_gaps();
+    EXPECT_EQ(first.has_value(), got.breaks.empty());
+    if (!oracle.continues()) {
+      return expect_merged(got);
+    }
+    rows_ = lines.size();
+    last_seq_ = records[got.end - 1].number;
+    oracle.judge(std::move(got));
+    return true;
+  }
+
+ private:
+  // After a restore, the recorder finds its place by content, and its seqs are no longer the
+  // server's.
+  bool expect_merged(const CaughtUp& got) {
+    oracle.note("went back");
+    std::vector<std::string> expected;
+    for (const LifeRecord& record : std::span(store_.log.records).first(got.end)) {
+      if (record.fate == LifeRecord::Fate::present && !oracle.has_passed(record)) {
+        expected.push_back(ReaderOracle::payload_of(record.line));
+      }
+    }
+    std::vector<std::string> payloads;
+    std::ranges::transform(got.lines, std::back_inserter(payloads), ReaderOracle::payload_of);
+    EXPECT_EQ(payloads, expected);
+    return false;
+  }
+
+  Result<void> record(std::size_t rows, bool allow_gap) {
+    serve::RecordWorld world(store_.files, io::system_environment());
+    serve::RecordOptions options;
+    options.from.seq = 1;
+    options.allow_gap = allow_gap;
+    options.limit = rows;
+    options.threads = 1;
+    std::mutex mutex;
+    std::string notes;
+    options.notify = [&](const std::string& note) {
+      const std::lock_guard lock(mutex);
+      notes += note + '\n';
+    };
+    serve::RecordCounters counters;
+    serve::RemoteOptions remote = remote_options();
+    // Only a recorder that has skipped rows waits for so long.
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+    remote.interrupted = [&] { return std::chrono::steady_clock::now() > deadline; };
+    auto done = serve::record(world, {server_.url()}, path_, remote, options, counters);
+    EXPECT_TRUE(!done || counters.recorded == rows) << notes;
+    return done;
+  }
+
+  std::size_t rows_ = 0;
+  std::uint64_t last_seq_ = 0;
+};
+
+}  // namespace varve::test

@@ -60,6 +60,10 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark, const Take& t
   if (match == RecentRows::Match::unknown && searches_++ < k_max_searches) {
     VARVE_ASSIGN(is_repeat, rows_.move_to(event, mark));
   }
+  // A host that read its relay again may follow a repeat with rows that the archive has before it.
+  if (match == RecentRows::Match::repeat && rows_.is_near_start(mark)) {
+    VARVE_TRY(rows_.move_to(event, mark));
+  }
   if (is_repeat) {
     phase_ = Phase::merging;
     const jss::BlockColumns held = held_.columns();
@@ -98,7 +102,11 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark, const 
   // An event that overtook others is recorded, but still lies ahead of this replay.
   const std::int64_t end_us = std::max(last_us_, rows_.latest_us()) + options_.rewind.count();
   late_events_ = is_new && mark.time_us > end_us ? late_events_ + 1 : 0;
-  if (late_events_ >= k_time_witnesses && rows_.reaches_end()) {
+  late_since_us_ = late_events_ > 1 ? std::min(late_since_us_, mark.time_us) : mark.time_us;
+  // After an outage, a host gives late times to events that precede a recorded one.
+  const bool may_repeat =
+      rows_.awaits_latest() && mark.time_us <= late_since_us_ + options_.rewind.count();
+  if (late_events_ >= k_time_witnesses && rows_.reaches_end() && !may_repeat) {
     phase_ = Phase::past;
   }
   take(event, is_new);

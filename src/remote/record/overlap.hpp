@@ -61,8 +61,9 @@ class Overlap {
   std::optional<RowMark> first_unknown_;
   bool after_repeat_ = true;
   unsigned searches_ = 0;
-  unsigned since_cursor_ = 0;  // consecutive events at or after the cursor
-  unsigned late_events_ = 0;   // consecutive new events long after the last repeat
+  unsigned since_cursor_ = 0;       // consecutive events at or after the cursor
+  std::int64_t late_since_us_ = 0;  // the earliest time of the late events
+  unsigned late_events_ = 0;        // consecutive new events long after the last repeat
 };
 
 }  // namespace varve::serve

@@ -64,7 +64,10 @@ Result<void> RecentRows::load_next() {
   VARVE_TRY(archive_.scan(from, options_.window_rows, false, [&](const jss::Event& event) {
     const RowMark mark = RowMark::of(event);
     insert(event, mark, false);
-    latest_us_ = std::max(latest_us_, mark.time_us <= plausible_us ? mark.time_us : 0);
+    if (mark.time_us > latest_us_ && mark.time_us <= plausible_us) {
+      latest_us_ = mark.time_us;
+      awaited_ = mark.content;
+    }
     next_seq_ = event.seq + 1;
     ++rows;
   }));
@@ -175,6 +178,9 @@ Result<RecentRows::Match> RecentRows::judge(const jss::Event& event, const RowMa
     }
     first_match_ = std::min(first_match_.value_or(INT64_MAX), found->second);
     misses_ = 0;
+    if (awaited_ == mark.content) {
+      awaited_.reset();
+    }
     Change* const change =
         change_of(jss::is_commit(event.kind) ? path_hash(event) : account_hash(event));
     if (change != nullptr && change->content == mark.content) {

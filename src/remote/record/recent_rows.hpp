@@ -37,6 +37,12 @@ class RecentRows {
   bool reaches_end() const { return !next_seq_; }
   // The latest plausible time of the rows that were loaded. It need not be the last row's.
   std::int64_t latest_us() const { return latest_us_; }
+  // Whether the replay has yet to repeat the row with that time.
+  bool awaits_latest() const { return awaited_.has_value(); }
+  // Whether less than a generation precedes this row in the window, although the archive has more.
+  bool is_near_start(const RowMark& mark) const {
+    return !reaches_start_ && generations_.front().times.contains(mark.content);
+  }
 
   // `merging`: the replay has not yet passed the archive's last row.
   Result<Match> judge(const jss::Event& event, const RowMark& mark, bool merging);
@@ -71,6 +77,7 @@ class RecentRows {
   const RecordOptions& options_;
   std::deque<Generation> generations_;
   std::int64_t latest_us_ = 0;
+  std::optional<std::uint64_t> awaited_;     // the content of that row
   std::optional<std::uint64_t> next_seq_;    // the first row after the window
   bool reaches_start_ = true;                // no row precedes the window
   std::optional<std::int64_t> first_match_;  // the time of the earliest row that was repeated

@@ -43,6 +43,7 @@ class Recorder {
     bool skips_anchor = false;  // the anchor itself is too old for the stream
     bool skips_gap = false;     // the events before its oldest one are given up
     bool skips_damage = false;
+    bool began_with_rejection = false;        // a stream did, before its first event
     std::optional<std::uint64_t> too_old_at;  // the position when the stream was too short; 0: none
     std::deque<RewindPlan> plans;             // the rewinds that are left
     std::optional<RowMark> first_unknown;     // of the last rewind

@@ -306,7 +306,9 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
   // Only sealed rows are compacted, so a host that has the older rows must have the anchor.
   const bool was_asked_for = !is_sealed && position_.seq() == anchor.seq &&
                              !attempt_.skips_anchor && position_.expects_anchor(is_legacy());
-  const bool differs = last && last->seq <= anchor.seq;
+  // The anchor was accepted, so an event that is rejected in its place is another one.
+  const bool differs =
+      (last && last->seq <= anchor.seq) || (was_asked_for && attempt_.began_with_rejection);
   const std::uint64_t exact_from = position_.note().exact_from_seq.value_or(0);
   // The rows before a recent rewind have other seqs, so there may be no older row to compare.
   const bool may_rewind =

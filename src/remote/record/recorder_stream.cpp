@@ -195,6 +195,7 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
       return fail(ErrorCode::io, "network", "a compressed message could not be decompressed",
                   host().name);
     case Kind::rejected:
+      attempt_.began_with_rejection |= !connection_.has_event;
       connection_.active_us = world_.steady_us();
       break;
   }

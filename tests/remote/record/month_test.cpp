@@ -285,7 +285,7 @@ class Month final : private MonthMachine, public RecordWorld {
   }
 
   struct Copies {
-    unsigned rows = 0;
+    std::vector<std::uint64_t> seqs;
     unsigned set_aside = 0;
   };
 
@@ -301,7 +301,7 @@ class Month final : private MonthMachine, public RecordWorld {
       for (const jss::Event& row : rows) {
         const std::size_t index = std::stoull(
             std::string(row.rev.empty() ? jss::MarkerBody::read(row.payload).time : row.rev));
-        ++copies[index].rows;
+        copies[index].seqs.push_back(row.seq);
         EXPECT_GT(row.seq, std::exchange(last_seq, row.seq));
         EXPECT_GE(index, std::exchange(last_of_path[truth_.at(index).path], index))
             << "an older change of a record follows a newer one";
@@ -333,8 +333,10 @@ class Month final : private MonthMachine, public RecordWorld {
     for (std::size_t index = 0; index < truth_.size(); ++index) {
       const TrueEvent& event = truth_[index];
       const Copies found = copies[index];
-      const bool is_there = found.rows + found.set_aside != 0;
-      EXPECT_TRUE(found.rows <= 1 && found.set_aside <= 1) << "event " << index << " is repeated";
+      const bool is_there = found.seqs.size() + found.set_aside != 0;
+      EXPECT_TRUE(found.seqs.size() <= 1 && found.set_aside <= 1)
+          << "event " << index << " of kind " << static_cast<int>(event.kind)
+          << " is repeated, at seqs " << testing::PrintToString(found.seqs);
       // A segment expires with its last row, and one segment has the whole backlog.
       const bool is_backlog =
           event.time_us > k_off_from_us - 2 * k_day && event.time_us < k_off_until_us;
@@ -342,7 +344,7 @@ class Month final : private MonthMachine, public RecordWorld {
           << "event " << index << " has not expired";
       if (event.superseded_by && yesterday_.contains(*event.superseded_by)) {
         EXPECT_FALSE(is_there) << "event " << index << " was deleted, but is still stored"
-                               << (found.rows == 0 ? " aside" : " as a row");
+                               << (found.seqs.empty() ? " aside" : " as a row");
         ++seen["deletions checked"];
       }
       if (is_there) {
@@ -401,6 +403,15 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
                            "segment expires", "has sent no event", "server answered"}) {
     EXPECT_GT(seen[what], 0U) << what;
     fmt::print("{}: {}\n", what, seen[what]);
+  }
+}
+
+// 74: a host's late times precede an event that overtook others. 77: a reordered replay begins
+// before the window. 104: a crash puts an event that is rejected at the seq of the last row.
+TEST(RecordMonth, RareReorderingsRepeatNothing) {
+  for (const std::uint64_t seed : {74U, 77U, 104U}) {
+    SCOPED_TRACE(fmt::format("seed {}", seed));
+    Month(seed).run();
   }
 }
 

@@ -153,6 +153,7 @@ class Runner {
   }
 
   bool quick() const { return quick_; }
+  int rounds() const { return rounds_; }
 
   // True if a measurement of that name is wanted; to spare the making of its data.
   bool wants(std::string_view measurement) const {

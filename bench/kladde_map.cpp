@@ -3,8 +3,9 @@
 // opening. One million keys of 32 bits with 8-byte values, unless stated; 1,000 operations per
 // transaction; a final sync is part of the time.
 //
-// Each run is a process of its own, so that its peak memory is its own; mapped pages count. The two
-// slowest contenders run once, the others three times. With --quick, sizes are a twentieth.
+// Each run is a process of its own, so that its peak memory is its own; mapped pages count. SQLite
+// and the slower mode of LMDB run once. With --quick, sizes are a twentieth.
+#include <fmt/format.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -194,22 +195,41 @@ struct Entrant {
   const char* name;
   bench::Role role;
   Figures (*run)(const std::string&, const Workload&);
-  int rounds;
 };
 constexpr std::array<Entrant, 4> k_entrants{{
-    {"varve", bench::k_ours, run<bench::KladdeMap>, 3},
-    {"LMDB WRITEMAP", bench::k_peer, run<MappedLmdb>, 3},
-    {"LMDB", bench::k_peer, run<PlainLmdb>, 1},
-    {"SQLite", bench::k_peer, run<bench::SqliteMap>, 1},
+    {"varve", bench::k_ours, run<bench::KladdeMap>},
+    {"LMDB WRITEMAP", bench::k_peer, run<MappedLmdb>},
+    {"LMDB", bench::k_peer, run<PlainLmdb>},
+    {"SQLite", bench::k_peer, run<bench::SqliteMap>},
 }};
 
-// Adds the workload's rows to `table`.
+Figures median_of(std::vector<Figures> runs) {
+  std::ranges::sort(runs, {}, &Figures::seconds);
+  return runs[runs.size() / 2];
+}
+
+std::string cell_of(const Workload& load, const Figures& figures) {
+  const double longest_ms = 1000 * figures.longest_seconds;
+  const std::string commit = load.work == Work::lookups || load.work == Work::reopen
+                                 ? ""
+                                 : fmt::format("{:.{}f} ms, ", longest_ms, longest_ms < 10 ? 1 : 0);
+  return fmt::format(" {:.{}g} s, {}{:.0f} MiB |", figures.seconds, figures.seconds < 10 ? 2 : 3,
+                     commit, figures.peak_mib);
+}
+
+// Adds the workload's row to `table`.
 void compare(bench::Runner& runner, const std::string& directory, const Workload& load,
              std::string& table) {
-  std::vector<std::vector<Figures>> runs(k_entrants.size());
-  for (int round = 0; round < k_entrants[0].rounds; ++round) {
-    for (std::size_t i = 0; i < runs.size(); ++i) {
-      if (round < k_entrants[i].rounds) {
+  std::vector<std::vector<Figures>> runs;
+  for (const Entrant& entrant : k_entrants) {
+    runs.push_back({entrant.run(directory, load)});
+  }
+  // Both modes of LMDB continue unless one is clearly slower.
+  constexpr double k_clearly_slower = 1.5;
+  const double lmdb_seconds = std::min(runs[1][0].seconds, runs[2][0].seconds);
+  for (int round = 1; round < runner.rounds(); ++round) {
+    for (std::size_t i = 0; i < 3; ++i) {
+      if (i == 0 || runs[i][0].seconds < k_clearly_slower * lmdb_seconds) {
         runs[i].push_back(k_entrants[i].run(directory, load));
       }
     }
@@ -218,18 +238,18 @@ void compare(bench::Runner& runner, const std::string& directory, const Workload
   std::vector<std::vector<double>> seconds(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i) {
     contenders.push_back({k_entrants[i].name, k_entrants[i].role, nullptr});
-    std::ranges::sort(runs[i], {}, &Figures::seconds);
     std::ranges::transform(runs[i], std::back_inserter(seconds[i]), &Figures::seconds);
-    const Figures& median = runs[i][runs[i].size() / 2];
-    std::array<char, 200> row{};
-    std::snprintf(row.data(), row.size(), "| %s | %s | %.3g | %.3g | %.3g | %.0f |\n",
-                  i == 0 ? load.name : "", k_entrants[i].name, median.seconds,
-                  median.processor_seconds, 1000 * median.longest_seconds, median.peak_mib);
-    table += row.data();
   }
-  const auto rates = runner.report({load.name, "operations", load.operations}, contenders, seconds);
-  runner.note(std::string(load.name) + ", time over the faster LMDB's",
-              std::max(rates[1], rates[2]) / rates[0], "times");
+  runner.report({load.name, "operations", load.operations}, contenders, seconds);
+  const Figures ours = median_of(runs[0]);
+  const Figures lmdb =
+      std::ranges::min(median_of(runs[1]), median_of(runs[2]), {}, &Figures::seconds);
+  const std::string name = load.name;
+  runner.note(name + ", time over the faster LMDB's", ours.seconds / lmdb.seconds, "times");
+  runner.note(name + ", processor time over that LMDB's",
+              ours.processor_seconds / lmdb.processor_seconds, "times");
+  table += fmt::format("| {} |{}{}{}\n", name, cell_of(load, ours), cell_of(load, lmdb),
+                       cell_of(load, runs[3][0]));
 }
 
 // Reads and checksums a file as fast as this machine can.
@@ -249,10 +269,16 @@ std::uint32_t checksum_of(const std::string& path) {
 
 template <class Key, class Value>
 Figures note_opening(bench::Runner& runner, const std::string& what, const std::string& path) {
-  const Figures read = in_child([&] { return time_once([&] { return checksum_of(path); }); });
-  const Figures opened = in_child([&] {
-    return time_once([&] { return std::make_unique<bench::KladdeMap<Key, Value>>(path); });
-  });
+  std::vector<Figures> reads;
+  std::vector<Figures> opens;
+  for (int round = 0; round < runner.rounds(); ++round) {
+    reads.push_back(in_child([&] { return time_once([&] { return checksum_of(path); }); }));
+    opens.push_back(in_child([&] {
+      return time_once([&] { return std::make_unique<bench::KladdeMap<Key, Value>>(path); });
+    }));
+  }
+  const Figures read = median_of(reads);
+  const Figures opened = median_of(opens);
   runner.note("opening " + what, 1000 * opened.seconds, "ms");
   runner.note("opening " + what + ", over reading and checksumming", opened.seconds / read.seconds,
               "times");
@@ -291,8 +317,8 @@ int main(int argc, char** argv) {
   const std::uint32_t keys = runner.quick() ? 50'000 : 1'000'000;
   const std::string directory = bench::scratch_directory();
   std::string table =
-      "| workload | store | seconds | processor seconds | longest commit, ms | peak MiB |\n"
-      "|---|---|---|---|---|---|\n";
+      "| Time, longest commit, peak memory | Varve | LMDB, faster mode | SQLite |\n"
+      "|---|---|---|---|\n";
   for (const Workload& load : std::initializer_list<Workload>{
            {"random inserts", Work::random_inserts, keys, keys},
            {"ascending inserts", Work::ascending_inserts, keys, keys},

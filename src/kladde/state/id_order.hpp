@@ -17,14 +17,16 @@ namespace varve::kladde {
 template <class Item, class Number>
 std::vector<std::uint32_t> order_by(std::span<const Item> items, Number number) {
   std::vector<std::uint32_t> order(items.size());
+  std::vector<std::uint32_t> numbers(items.size());  // read at random, so kept close together
   for (std::uint32_t i = 0; i < order.size(); ++i) {
     order[i] = i;
+    numbers[i] = std::invoke(number, items[i]);
   }
   std::vector<std::uint32_t> other(order.size());
   for (unsigned shift = 0; shift < 32; shift += 8) {
     std::array<std::size_t, 257> counts{};
-    for (const Item& item : items) {
-      ++counts[((std::invoke(number, item) >> shift) & 0xFF) + 1];
+    for (const std::uint32_t one : numbers) {
+      ++counts[((one >> shift) & 0xFF) + 1];
     }
     if (std::find(counts.begin(), counts.end(), order.size()) != counts.end()) {
       continue;  // all agree in this byte
@@ -33,7 +35,7 @@ std::vector<std::uint32_t> order_by(std::span<const Item> items, Number number) 
       counts[i] += counts[i - 1];
     }
     for (const std::uint32_t index : order) {
-      other[counts[(std::invoke(number, items[index]) >> shift) & 0xFF]++] = index;
+      other[counts[(numbers[index] >> shift) & 0xFF]++] = index;
     }
     order.swap(other);
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/endian.hpp"
 #include "base/text_coding.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/write/value_place.hpp"
@@ -33,38 +34,48 @@ Location element_at(const Location& vector, const Container& elements, std::size
                            : elements.location_at(offset, elements.element());
 }
 
-Result<ValuePlace> place_of(const Location& location) {
-  VARVE_TRY(location.heap->guard().check());
-  auto place = locate(location);
-  if (!place) {
-    return misuse(*location.heap, place.error());
-  }
-  return *std::move(place);
+std::unexpected<Error> unusable(Heap& heap, const char* fault) {
+  return heap.guard().usable() ? misuse(heap, fault) : heap.guard().refusal();
 }
 
-// The slots of a map, by key.
+Result<ValuePlace> place_of(const Location& location) {
+  ValuePlace place;
+  if (const char* fault = locate(location, place)) {
+    return unusable(*location.heap, fault);
+  }
+  return place;
+}
+
+// The slots of a map, by key. Nothing but check() and fault() may be called if there is a fault.
 class MapSlots {
  public:
-  MapSlots(Heap& heap, ValuePlace place)
-      : heap_(heap),
-        map_(heap, std::move(place)),
-        fields_(heap.table()[map_.element()].fields),
-        layout_{heap.size_of(map_.element()), heap.size_of(fields_[1].type),
-                heap.table()[fields_[1].type].kind == TypeKind::pointer} {}
+  explicit MapSlots(const Location& map)
+      : heap_(*map.heap), fault_(locate(map, place_)), layout_(heap_.slots_of(place_.type)) {
+    if (fault_ == nullptr) {
+      Input in{&heap_, place_.bytes, true, 0};
+      id_ = place_.packed ? static_cast<Id>(take_number(in, sizeof(Id))) : base::u32le(in.at);
+      image_ = heap_.find(id_);
+    }
+  }
+  const char* fault() const { return fault_; }
+  Result<void> check() const {
+    return fault_ == nullptr ? Result<void>() : unusable(heap_, fault_);
+  }
 
-  std::size_t size() const { return map_.image() != nullptr ? index().size() : 0; }
+  std::size_t size() const { return image_ != nullptr ? index().size() : 0; }
   Location value_in(std::size_t slot) const {
-    return map_.location_at(slot * layout_.slot_bytes + 1 + layout_.key_bytes, fields_[2].type);
+    const auto offset = static_cast<std::uint32_t>(value_bytes(slot) - bytes_in(0));
+    return {&heap_, id_, offset, layout_.value_type, layout_.value_type, image_->generation};
   }
   const std::byte* bytes_in(std::size_t slot) const {
-    return map_.bytes().data() + slot * layout_.slot_bytes;
+    return image_->bytes.data() + slot * layout_.slot_bytes;
   }
   const std::byte* value_bytes(std::size_t slot) const {
     return bytes_in(slot) + 1 + layout_.key_bytes;
   }
   // The first live slot from this one on.
   std::optional<std::size_t> live_from(std::size_t slot) const {
-    for (; slot * layout_.slot_bytes < map_.bytes().size(); ++slot) {
+    for (; image_ != nullptr && has(slot); ++slot) {
       if (*bytes_in(slot) != std::byte{0}) {
         return slot;
       }
@@ -73,10 +84,10 @@ class MapSlots {
   }
 
   std::optional<std::uint32_t> find(base::ByteSpan key) const {
-    return map_.image() != nullptr ? index().find(key) : std::nullopt;
+    return image_ != nullptr ? index().find(key) : std::nullopt;
   }
   void find_all(std::span<const base::ByteSpan> keys, const std::byte** values) const {
-    if (map_.image() == nullptr) {
+    if (image_ == nullptr) {
       std::fill_n(values, keys.size(), nullptr);
     } else {
       index().find_all(keys, values);
@@ -89,39 +100,35 @@ class MapSlots {
     out.bytes.push_back(std::byte{1});
     if (!layout_.key_is_pointer) {
       out.bytes.insert(out.bytes.end(), key.begin(), key.end());
-    } else if (has_text_keys()) {
+    } else if (layout_.key_is_text) {
       VARVE_TRY(put_utf8(out, Layout::packed, base::as_text(key)));
     } else {
       VARVE_TRY(put_content(out, Layout::slotted, key));
     }
     VARVE_TRY(value.encode(out, value.value));
-    if (map_.image() == nullptr) {
-      return map_.splice(0, 0, out.bytes);
+    if (image_ == nullptr) {
+      return Container(heap_, place_).splice(0, 0, out.bytes);
     }
     const std::uint32_t slot = index().free_slot();
-    const std::size_t offset = slot * layout_.slot_bytes;
-    VARVE_TRY(
-        map_.splice(offset, offset < map_.bytes().size() ? layout_.slot_bytes : 0, out.bytes));
-    heap_.index_slot(map_.id(), slot);
+    VARVE_TRY(heap_.splice(id_, slot * layout_.slot_bytes, has(slot) ? layout_.slot_bytes : 0,
+                           out.bytes));
+    heap_.index_slot(*image_, slot);
     return {};
   }
 
   // The slot must come from find().
   Result<void> erase(std::uint32_t slot) const {
-    heap_.unindex_slot(map_.id(), slot);
-    heap_.release(map_.element(), false, {bytes_in(slot), layout_.slot_bytes});
-    map_.invalidate();
-    return map_.splice(slot * layout_.slot_bytes, 1, std::array{std::byte{0}});
+    heap_.unindex_slot(id_, slot);
+    heap_.release(layout_.slot_type, false, {bytes_in(slot), layout_.slot_bytes});
+    heap_.invalidate(*image_);
+    return heap_.splice(id_, slot * layout_.slot_bytes, 1, std::array{std::byte{0}});
   }
 
  private:
-  bool has_text_keys() const {
-    const TypeTable& table = heap_.table();
-    return table[table[fields_[1].type].references.front()].kind == TypeKind::packed;
-  }
+  bool has(std::size_t slot) const { return slot * layout_.slot_bytes < image_->bytes.size(); }
   // The map must have an allocation.
   MapIndex& index() const {
-    Image& image = *map_.image();
+    Image& image = *image_;
     if (!image.index) {
       image.index = std::make_unique<MapIndex>(heap_.images(), image.bytes, layout_);
     }
@@ -129,9 +136,11 @@ class MapSlots {
   }
 
   Heap& heap_;
-  Container map_;
-  const std::vector<TypeField>& fields_;
-  SlotLayout layout_;
+  ValuePlace place_;
+  const char* fault_;
+  const SlotLayout& layout_;
+  Id id_ = 0;
+  Image* image_ = nullptr;  // null until the map gets its first key
 };
 
 // Keeps the iterations over the vector at `place` on their next element, when `inserted` elements
@@ -139,9 +148,9 @@ class MapSlots {
 void shift_walks(Heap& heap, const ValuePlace& place, std::size_t index, std::size_t removed,
                  std::size_t inserted) {
   for (Walk* walk : heap.walks()) {
-    const auto walked = locate(walk->container);
-    if (walked && walked->bytes == place.bytes && walked->type == place.type &&
-        walk->next > index) {
+    ValuePlace walked;
+    if (locate(walk->container, walked) == nullptr && walked.bytes == place.bytes &&
+        walked.type == place.type && walk->next > index) {
       heap.move_walk(*walk, walk->next - std::min(removed, walk->next - index) + inserted);
     }
   }
@@ -200,11 +209,11 @@ Location variant_of(const Location& choice, std::size_t index) {
 }
 
 Location element_of(const Location& vector, std::size_t index) {
-  auto place = locate(vector);
-  if (!place) {
-    return faulty(vector, place.error());
+  ValuePlace place;
+  if (const char* fault = locate(vector, place)) {
+    return faulty(vector, fault);
   }
-  const Container elements(*vector.heap, *std::move(place));
+  const Container elements(*vector.heap, std::move(place));
   const auto offset = elements.offset_of(index);
   if (!offset || *offset == elements.bytes().size()) {
     return faulty(vector, k_out_of_range);
@@ -213,11 +222,10 @@ Location element_of(const Location& vector, std::size_t index) {
 }
 
 Location entry_of(const Location& map, std::span<const std::byte> key) {
-  auto place = locate(map);
-  if (!place) {
-    return faulty(map, place.error());
+  const MapSlots slots(map);
+  if (slots.fault() != nullptr) {
+    return faulty(map, slots.fault());
   }
-  const MapSlots slots(*map.heap, *std::move(place));
   const auto slot = slots.find(key);
   return slot ? slots.value_in(*slot) : faulty(map, "the map does not have the key");
 }
@@ -233,24 +241,27 @@ Result<std::size_t> variant_index(const Location& choice) {
 }
 
 Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key) {
-  VARVE_ASSIGN(ValuePlace place, place_of(map));
-  const MapSlots slots(*map.heap, std::move(place));
+  const MapSlots slots(map);
+  VARVE_TRY(slots.check());
   const auto slot = slots.find(key);
   return slot ? slots.value_bytes(*slot) : nullptr;
 }
 
 Result<void> find_entries(const Location& map, std::span<const std::span<const std::byte>> keys,
                           const std::byte** values) {
-  VARVE_ASSIGN(ValuePlace place, place_of(map));
-  MapSlots(*map.heap, std::move(place)).find_all(keys, values);
+  const MapSlots slots(map);
+  VARVE_TRY(slots.check());
+  slots.find_all(keys, values);
   return {};
 }
 
 Result<std::size_t> count_of(const Location& container, Counted what) {
-  VARVE_ASSIGN(ValuePlace place, place_of(container));
   if (what == Counted::entries) {
-    return MapSlots(*container.heap, std::move(place)).size();
+    const MapSlots slots(container);
+    VARVE_TRY(slots.check());
+    return slots.size();
   }
+  VARVE_ASSIGN(ValuePlace place, place_of(container));
   const Container counted(*container.heap, std::move(place));
   return what == Counted::bytes ? counted.bytes().size() : counted.count();
 }
@@ -335,8 +346,8 @@ Result<void> replace_text(const Location& text, std::optional<std::size_t> offse
 }
 
 Result<void> put_entry(const Location& map, std::span<const std::byte> key, Encoder value) {
-  VARVE_ASSIGN(ValuePlace place, place_of(map));
-  const MapSlots slots(*map.heap, std::move(place));
+  const MapSlots slots(map);
+  VARVE_TRY(slots.check());
   if (const auto slot = slots.find(key)) {
     return assign(slots.value_in(*slot), value);
   }
@@ -346,8 +357,8 @@ Result<void> put_entry(const Location& map, std::span<const std::byte> key, Enco
 }
 
 Result<bool> erase_entry(const Location& map, std::span<const std::byte> key) {
-  VARVE_ASSIGN(ValuePlace place, place_of(map));
-  const MapSlots slots(*map.heap, std::move(place));
+  const MapSlots slots(map);
+  VARVE_TRY(slots.check());
   const auto slot = slots.find(key);
   if (!slot) {
     return false;
@@ -363,8 +374,8 @@ Walk::Walk(Location walked) : container(std::move(walked)) { container.heap->ent
 Walk::~Walk() { container.heap->leave(*this); }
 
 Result<bool> Walk::next_entry() {
-  VARVE_ASSIGN(ValuePlace place, place_of(container));
-  const MapSlots slots(*container.heap, std::move(place));
+  const MapSlots slots(container);
+  VARVE_TRY(slots.check());
   const auto slot = slots.live_from(next);
   if (slot) {
     next = *slot + 1;

@@ -43,6 +43,7 @@ struct FlushPlanner::Context {
   const Allocation old;
   std::span<const DroppedStatement> dropped;
   std::span<const ByteRange> rewrites;
+  RopePool::Root rope = 0;             // if the journal touched it
   bool anchor_restated = false;        // dialect A: the anchor goes, and something older stays
   std::vector<Fragment> orphans = {};  // see find_orphans()
   std::size_t next_orphan = 0;         // kept ranges come in ascending order
@@ -106,16 +107,16 @@ void FlushPlanner::find_movable() {
 std::vector<PlannedId> FlushPlanner::run() {
   find_movable();
   std::vector<Id> ids;
-  for (const auto& [id, touched] : state_.touched()) {
-    ids.push_back(id);
-  }
-  for (const auto& [id, statements] : dropped_) {
-    ids.push_back(id);
-  }
-  for (const auto& [id, ranges] : rewrites_) {
-    ids.push_back(id);
-  }
-  std::ranges::stable_sort(ids);  // a merge of three sorted runs
+  const auto merge_in = [&ids](const auto& by_id) {
+    const auto before = std::ssize(ids);
+    for (const auto& entry : by_id) {
+      ids.push_back(entry.first);
+    }
+    std::ranges::inplace_merge(ids, ids.begin() + before);
+  };
+  merge_in(state_.touched());
+  merge_in(dropped_);
+  merge_in(rewrites_);
   ids.erase(std::ranges::unique(ids).begin(), ids.end());
   std::vector<PlannedId> out;
   out.reserve(ids.size());
@@ -135,9 +136,11 @@ PlannedId FlushPlanner::plan(Id id) {
   const Allocation& old = context.old;
   PlannedId& plan = context.plan;
   plan.id = id;
-  plan.touched = state_.touched().contains(id);
-  plan.exists = state_.exists(id);
-  plan.size = state_.size(id);
+  const auto touched = state_.touched().find(id);
+  plan.touched = touched != state_.touched().end();
+  context.rope = plan.touched ? touched->second.rope : 0;
+  plan.exists = plan.touched ? touched->second.exists : old.exists;
+  plan.size = plan.touched ? state_.pool().length(context.rope) : old.size;
   plan.present_kept = old.present - static_cast<std::uint32_t>(context.dropped.size());
   plan.older_kept = old.older;
   if (old.anchor_table != k_no_table) {
@@ -178,8 +181,7 @@ void FlushPlanner::plan_bytes(Context& context) {
   if (!plan.touched) {
     return keep(context, 0, plan.size);
   }
-  const auto& rope = state_.touched().at(plan.id).rope;
-  state_.pool().for_range(rope, 0, plan.size, [&](std::uint32_t at, const Piece& piece) {
+  state_.pool().for_range(context.rope, 0, plan.size, [&](std::uint32_t at, const Piece& piece) {
     if (piece.kind == PieceKind::zero) {
       zero(context, at, at + piece.length);
     } else if (piece.kind == PieceKind::stored && piece.source == plan.id && piece.at == at) {

@@ -72,6 +72,17 @@ Heap::Heap(io::FileSystem& files, std::string path, TypeTable table, const Store
     sizes_.push_back(static_cast<std::uint32_t>(size.value_or(0)));
     fixed_.push_back(size ? 1 : 0);
   }
+  for (const Type& type : table_) {
+    SlotLayout& layout = slots_.emplace_back();
+    if (type.kind == TypeKind::pointer && scanner_.slot_bytes(type.references.front()) != 0) {
+      const std::uint32_t slot = table_[type.references.front()].references.front();
+      const std::vector<TypeField>& fields = table_[slot].fields;
+      const Type& key = table_[fields[1].type];
+      const bool points = key.kind == TypeKind::pointer;
+      const bool is_text = points && table_[key.references.front()].kind == TypeKind::packed;
+      layout = {sizes_[slot], sizes_[fields[1].type], points, is_text, slot, fields[2].type};
+    }
+  }
   if (options.read_only) {
     guard_.allow_in_child();
   }
@@ -102,14 +113,18 @@ void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
                base::ByteSpan inserted) {
   assert(open_scopes_ > 0 || !store_);
   prepare_log(removed.size() + inserted.size());
-  edits_.push_back({kind, id, static_cast<std::uint32_t>(offset),
-                    static_cast<std::uint32_t>(removed.size()),
-                    static_cast<std::uint32_t>(inserted.size()), logged_.size(), charge_bytes_});
-  for (const base::ByteSpan part : {removed, inserted}) {
-    if (!part.empty()) {
-      logged_.insert(logged_.end(), part.begin(), part.end());
-    }
+  edits_.emplace_back() = {kind,
+                           id,
+                           static_cast<std::uint32_t>(offset),
+                           static_cast<std::uint32_t>(removed.size()),
+                           static_cast<std::uint32_t>(inserted.size()),
+                           0,
+                           logged_.size(),
+                           charge_bytes_};
+  if (!removed.empty()) {
+    logged_.insert(logged_.end(), removed.begin(), removed.end());
   }
+  logged_.insert(logged_.end(), inserted.begin(), inserted.end());
 }
 
 Result<Id> Heap::create(base::ByteSpan bytes) {
@@ -177,14 +192,12 @@ void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
   }
 }
 
-void Heap::index_slot(Id map, std::uint32_t slot) {
-  // The index is absent until the edit is logged, so that a failure leaves none that is wrong.
-  auto& place = find(map)->index;
-  auto index = std::move(place);
-  log(EditKind::index, map, slot, {}, {});
-  if (index->fits(slot)) {
-    index->insert(slot);
-    place = std::move(index);
+void Heap::index_slot(Image& map, std::uint32_t slot) noexcept {
+  edits_.back().indexed = slot + 1;
+  if (map.index->fits(slot)) {
+    map.index->insert(slot);
+  } else {
+    map.index.reset();
   }
 }
 
@@ -228,7 +241,7 @@ void Heap::make_transaction() {
     }
   };
   for (const Edit& edit : edits_) {
-    if (edit.kind >= EditKind::index) {
+    if (edit.kind >= EditKind::unindex) {
       continue;
     }
     const bool same_id = first_append != nullptr && first_append->id == edit.id;
@@ -292,11 +305,6 @@ void Heap::undo(const Edit& edit) {
     case EditKind::free:
       images_.reattach(edit.id);
       break;
-    case EditKind::index:
-      if (const auto& index = find(edit.id)->index) {
-        index->erase(edit.offset);
-      }
-      break;
     case EditKind::unindex:
       if (const auto& index = find(edit.id)->index) {
         index->insert(edit.offset);
@@ -309,6 +317,9 @@ void Heap::undo(const Edit& edit) {
       break;
     default: {
       Image& image = *find(edit.id);
+      if (edit.indexed != 0 && image.index) {
+        image.index->erase(edit.indexed - 1);
+      }
       splice_bytes(image, edit.offset, edit.inserted,
                    base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
       if (edit.id != root_) {

@@ -39,6 +39,8 @@ class Heap {
   const std::string& path() const { return path_; }
   std::uint32_t size_of(std::uint32_t type) const { return sizes_[type]; }
   bool is_fixed(std::uint32_t type) const { return fixed_[type] != 0; }
+  // `type` must be that of a map.
+  const SlotLayout& slots_of(std::uint32_t type) const { return slots_[type]; }
   // The length of the packed value that `bytes` begin with.
   std::size_t packed_length(std::uint32_t type, base::ByteSpan bytes) const;
   // An empty buffer, which the next call takes back.
@@ -63,8 +65,9 @@ class Heap {
   Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted);
   // Frees everything that `bytes`, a value of that type, owns.
   void release(std::uint32_t type, bool packed, base::ByteSpan bytes);
-  // For a map that has an index: after the slot was written, and before it is released.
-  void index_slot(Id map, std::uint32_t slot);
+  // For a map that has an index: right after the splice that wrote the slot.
+  void index_slot(Image& map, std::uint32_t slot) noexcept;
+  // The same, before the slot is released.
   void unindex_slot(Id map, std::uint32_t slot);
 
   // The iterations in progress, outermost first.
@@ -89,8 +92,7 @@ class Heap {
     append,
     truncate,
     // These change nothing in the store.
-    index,    // `offset` is the slot
-    unindex,  // the same
+    unindex,  // `offset` is the slot
     walk,     // `id` is the walk's serial number and `offset` its former position
   };
   struct Edit {
@@ -99,6 +101,7 @@ class Heap {
     std::uint32_t offset = 0;
     std::uint32_t removed = 0;
     std::uint32_t inserted = 0;
+    std::uint32_t indexed = 0;        // the slot of a map that it wrote, plus 1
     std::size_t logged_at = 0;        // in logged_: the removed bytes, then the inserted ones
     std::uint64_t charge_before = 0;  // charge_bytes_ before the edit
   };
@@ -125,6 +128,7 @@ class Heap {
   ValueScanner scanner_;
   std::vector<std::uint32_t> sizes_;  // by type; 0 without a fixed encoding
   std::vector<std::uint8_t> fixed_;   // by type: whether it has a fixed encoding
+  std::vector<SlotLayout> slots_;     // by type, for maps
   io::WriterGuard guard_;
   std::unique_ptr<Store> store_;
   Id root_ = 0;

@@ -4,7 +4,6 @@
 #include <array>
 #include <bit>
 #include <cassert>
-#include <cstring>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -17,16 +16,22 @@ namespace {
 
 constexpr std::size_t k_prefetch_lag = 16;  // keys between a prefetch and its use
 
-std::uint64_t hash_of_key(base::ByteSpan key) {
-  if (key.size() != sizeof(std::uint32_t) && key.size() != sizeof(std::uint64_t)) {
-    return base::xxh3_64(key);
-  }
-  // The finalizer of SplitMix64, which saves integer keys a call into the hash library.
-  std::uint64_t x =
-      key.size() == sizeof(std::uint32_t) ? base::u32le(key.data()) : base::u64le(key.data());
+bool is_word(base::ByteSpan key) {
+  return key.size() == sizeof(std::uint32_t) || key.size() == sizeof(std::uint64_t);
+}
+std::uint64_t word_of(base::ByteSpan key) {
+  return key.size() == sizeof(std::uint32_t) ? base::u32le(key.data()) : base::u64le(key.data());
+}
+
+// The finalizer of SplitMix64, which saves integer keys a call into the hash library.
+std::uint64_t hash_of_word(std::uint64_t x) {
   x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9;
   x = (x ^ (x >> 27)) * 0x94D049BB133111EB;
   return x ^ (x >> 31);
+}
+
+std::uint64_t hash_of_key(base::ByteSpan key) {
+  return is_word(key) ? hash_of_word(word_of(key)) : base::xxh3_64(key);
 }
 
 }  // namespace
@@ -118,15 +123,12 @@ void MapIndex::place(std::uint64_t hash, std::uint32_t slot) {
 
 void MapIndex::insert(std::uint32_t slot) noexcept {
   assert(fits(slot));
-  place(hash_in(slot), slot);
-  if (!layout_.key_is_pointer) {
+  const base::ByteSpan key = key_in(slot);
+  place(hash_of_key(key), slot);
+  if (is_word(key)) {
     // Integer keys often ascend, and then this is the cell of an insertion soon to come.
-    constexpr std::uint64_t k_keys_ahead = 4;
-    std::uint64_t key = 0;
-    std::memcpy(&key, bytes_in(slot) + 1, layout_.key_bytes);
-    key += k_keys_ahead;
-    __builtin_prefetch(
-        &cells_[home(hash_of_key(std::as_bytes(std::span(&key, 1)).first(layout_.key_bytes)))]);
+    constexpr std::uint64_t k_keys_ahead = 8;
+    __builtin_prefetch(&cells_[home(hash_of_word(word_of(key) + k_keys_ahead))]);
   }
 }
 

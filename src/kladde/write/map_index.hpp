@@ -20,6 +20,9 @@ struct SlotLayout {
   std::size_t slot_bytes = 0;
   std::size_t key_bytes = 0;  // in the slot
   bool key_is_pointer = false;
+  bool key_is_text = false;
+  std::uint32_t slot_type = 0;
+  std::uint32_t value_type = 0;
 };
 
 // Open addressing with linear probing, at most half full. Keys stay in the slots. A cell is 0, or

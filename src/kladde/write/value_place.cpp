@@ -136,28 +136,28 @@ std::span<const std::byte> take_content(Input& in, Layout layout) {
   return in.heap->bytes(id);
 }
 
-std::expected<ValuePlace, const char*> locate(const Location& location) {
+const char* locate(const Location& location, ValuePlace& place) {
   if (!location.heap->guard().usable()) {
-    return std::unexpected("the document must be opened again");
+    return "the document must be opened again";
   }
   if (location.fault != nullptr) {
-    return std::unexpected(location.fault);
+    return location.fault;
   }
   Heap& heap = *location.heap;
   const Image* image = heap.find(location.id);
   if (image == nullptr || image->generation != location.generation) {
-    return std::unexpected(k_stale_reference);
+    return k_stale_reference;
   }
-  ValuePlace place{{location.id, location.offset},
-                   image->bytes.data() + location.offset,
-                   location.first_type,
-                   !heap.is_fixed(location.first_type)};
+  place.spot = {location.id, location.offset};
+  place.bytes = image->bytes.data() + location.offset;
+  place.type = location.first_type;
+  place.packed = !heap.is_fixed(location.first_type);
   for (const Location::Step& step : location.steps) {
     if (const char* fault = take_step(heap, place, step)) {
-      return std::unexpected(fault);
+      return fault;
     }
   }
-  return place;
+  return nullptr;
 }
 
 base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place) {

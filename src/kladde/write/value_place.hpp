@@ -10,7 +10,6 @@
 // A pointer is 0 until the container gets its first element.
 #pragma once
 
-#include <expected>
 #include <vector>
 
 #include "kladde/write/heap.hpp"
@@ -33,8 +32,9 @@ struct ValuePlace {
   std::vector<Spot> smalls = {};  // the small containers whose size includes it, outermost first
 };
 
-// Follows the steps of a location. The error is the reason why it names no value.
-std::expected<ValuePlace, const char*> locate(const Location& location);
+// Follows the steps of a location into a new `place`. Returns null, or the reason why the location
+// names no value. Moving a place instead would cost a map operation a fifth of its time.
+[[nodiscard]] const char* locate(const Location& location, ValuePlace& place);
 
 // The encoded value.
 base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place);
@@ -44,14 +44,12 @@ base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place);
 Result<void> splice_within(Heap& heap, Spot spot, std::size_t removed, base::ByteSpan inserted,
                            std::span<const Spot> smalls);
 
-// The elements of the container at a place. Only image() survives a splice, unless it is small.
+// The elements of the container at a place. A splice invalidates it.
 class Container {
  public:
   Container(Heap& heap, ValuePlace place);
 
   base::ByteSpan bytes() const { return bytes_; }
-  Image* image() const { return image_; }  // null if it has no allocation
-  Id id() const { return content_.id; }    // of the allocation that has the elements
   std::uint32_t element() const { return element_; }
   bool packed() const { return packed_; }
   // What a reference to a packed element compares to detect that it is stale.

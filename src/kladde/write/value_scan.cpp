@@ -6,6 +6,18 @@
 
 namespace varve::kladde::detail {
 
+namespace {
+
+bool are_bools(base::ByteSpan bytes, std::size_t first, std::size_t stride) {
+  std::byte seen{};
+  for (std::size_t at = first; at < bytes.size(); at += stride) {
+    seen |= bytes[at];
+  }
+  return seen <= std::byte{1};
+}
+
+}  // namespace
+
 ValueScanner::ValueScanner(const TypeTable& table)
     : table_(table), reader_(table), shapes_(table.size()) {
   for (std::uint32_t index = 0; index < table.size(); ++index) {
@@ -69,8 +81,10 @@ bool ValueScanner::scan(std::uint32_t type, bool packed, base::ByteSpan bytes,
     const Shape& element = shapes_[table_[type].references.front()];
     if (element.is_flat && element.size > 0) {
       bool valid = bytes.size() % element.size == 0;
-      const std::size_t end = element.bools.empty() && element.pointers.empty() ? 0 : bytes.size();
-      for (std::size_t at = 0; valid && at < end; at += element.size) {
+      if (element.pointers.empty() && element.bools.size() <= 1) {
+        return valid && (element.bools.empty() || are_bools(bytes, element.bools[0], element.size));
+      }
+      for (std::size_t at = 0; valid && at < bytes.size(); at += element.size) {
         const bool dead = shape.slot_bytes != 0 && bytes[at] == std::byte{0};
         valid = dead || scan_flat(element, bytes.data() + at, found);
       }

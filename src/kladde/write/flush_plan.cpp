@@ -340,8 +340,7 @@ void FlushPlanner::tidy(PlannedId& plan) {
     return;
   }
   std::ranges::sort(plan.content, {}, &PlannedContent::start);
-  std::vector<PlannedContent> out;
-  out.reserve(plan.content.size());
+  OneOrMany<PlannedContent> out;
   for (PlannedContent& content : plan.content) {
     if (!out.empty() && content.start < out.back().end()) {
       continue;  // statements of a foreign page that claim a byte twice

@@ -20,24 +20,33 @@ struct ByteSource {
   std::uint32_t size = 0;
 };
 
-// What a content statement's bytes are made of, in order: mostly one stretch, which takes no memory
-// of its own.
-class ByteSources {
+// A vector that allocates only for a second element. Most allocations have one statement with one
+// source, and a flush plans tens of thousands of them.
+template <class T>
+class OneOrMany {
  public:
   std::size_t size() const { return size_; }
-  const ByteSource& operator[](std::size_t i) const { return i == 0 ? first_ : others_[i - 1]; }
-  void push_back(const ByteSource& source) {
-    if (size_++ == 0) {
-      first_ = source;
-    } else {
-      others_.push_back(source);
+  bool empty() const { return size_ == 0; }
+  T* begin() { return size_ > 1 ? many_.data() : &one_; }
+  const T* begin() const { return size_ > 1 ? many_.data() : &one_; }
+  T* end() { return begin() + size_; }
+  const T* end() const { return begin() + size_; }
+  const T& operator[](std::size_t i) const { return begin()[i]; }
+  T& back() { return end()[-1]; }
+  T& emplace_back() {
+    if (size_ == 1) {
+      many_.push_back(std::move(one_));
     }
+    T& added = size_ == 0 ? one_ : many_.emplace_back();
+    ++size_;
+    return added;
   }
+  void push_back(T value) { emplace_back() = std::move(value); }
 
  private:
   std::size_t size_ = 0;
-  ByteSource first_;
-  std::vector<ByteSource> others_;
+  T one_;
+  std::vector<T> many_;
 };
 
 // One content statement to be.
@@ -51,7 +60,7 @@ struct PlannedContent {
   std::uint32_t size = 0;
   Kind kind = Kind::zero;
   std::uint64_t address = 0;
-  ByteSources sources;
+  OneOrMany<ByteSource> sources;
   bool aged = false;  // bytes: from the committed state, brought together for less waste
   std::uint64_t end() const { return std::uint64_t{start} + size; }
 };
@@ -68,7 +77,7 @@ struct PlannedId {
   bool touched = false;
   bool exists = false;
   std::uint32_t size = 0;
-  std::vector<PlannedContent> content;  // ascending, disjoint
+  OneOrMany<PlannedContent> content;  // ascending, disjoint
   // Committed bytes that read as zero now without a statement.
   std::vector<ByteRange> cleared;
   bool tombstone = false;

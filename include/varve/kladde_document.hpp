@@ -416,11 +416,12 @@ class Document {
         current || current.error().reason != "schema-mismatch") {
       return current;
     }
-    VARVE_ASSIGN(auto old, Document<Old>::open(files, path, options));
+    io::FileSystem& anchored = files.anchored();  // `convert` may change the working directory
+    VARVE_ASSIGN(auto old, Document<Old>::open(anchored, path, options));
     VARVE_ASSIGN(Old value, old.root().get());
     VARVE_ASSIGN(const T converted, Result<T>(convert(std::move(value))));
     VARVE_TRY(detail::migrate_heap(std::move(old.heap_), types(), detail::encoder_of(converted)));
-    return open(files, path, options);
+    return open(anchored, path, options);
   }
   // The descriptor table that the file stores.
   static TypeTable types() {

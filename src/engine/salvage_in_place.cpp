@@ -202,7 +202,11 @@ class InPlaceSalvage {
       }
     }
     for (const std::string& top : tops) {
-      if (!files_.identity_of(io::join(staged, top))) {
+      // A log's directory that has no fixed name is found through a pointer, and may be renamed.
+      const EntryRule* const rule = rule_for(format_.descriptor().entries, top);
+      const bool may_move =
+          rule != nullptr && rule->scope == EntryRule::store && top != rule->pattern;
+      if (!may_move && !files_.identity_of(io::join(staged, top))) {
         return cannot_replace(path_, "the salvaged store has no directory '" + top +
                                          "'; salvage it into a new store with -o");
       }

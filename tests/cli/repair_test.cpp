@@ -6,6 +6,7 @@
 
 #include "tests/small_disk.hpp"
 #include "tests/store/probe_stores.hpp"
+#include "varve/arena.hpp"
 
 namespace varve::test {
 namespace {
@@ -190,6 +191,21 @@ TEST_F(Repair, APartOfAStoreIsNotReplaced) {
   refuses("varve salvage link/vectors_data.bin/ --replace", 64, "part of the store");
   refuses("varve restore copy -o a/vectors_data.bin --replace", 64, "part of the store a;");
   refuses("cd j; varve salvage seg_0000000000.jss --replace", 64, "part of the store");
+}
+
+TEST_F(Repair, ALogThatWasDroppedIsReplaced) {
+  {
+    const auto log =
+        arena::Journal::open_or_create(io::posix_file_system(), scratch_ / "w").value();
+    for (int i = 0; i < 5; ++i) {
+      ASSERT_TRUE(log->append(std::as_bytes(std::span("record", 6))));
+    }
+    ASSERT_TRUE(log->drop_before_number(2));
+  }
+  corrupt("$(echo w/gen-*)/seg_0.bin", 17);
+  EXPECT_THAT(shell("varve salvage w --replace").out,
+              HasSubstr("new numbers, from 68719476738\nreplaced: w"));
+  EXPECT_EQ(must("varve verify w > /dev/null; varve cat w | wc -l"), "2\n");
 }
 
 TEST_F(Repair, AKeptOriginalIsNoTenant) {

@@ -114,9 +114,8 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
                                                                    : Treatment::foreign};
 }
 
-Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
-                               const SalvageReport& report, base::Bytes checkpoint,
-                               const std::string& path) {
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
+                               base::Bytes checkpoint, const std::string& path) {
   const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
   // In place of a process id, the count distinguishes two salvages of one generation.
   std::string name =
@@ -129,6 +128,9 @@ Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
     } else {
       checkpoint = std::move(rebound);
     }
+  }
+  if (name != map.live_sub && !map.schema) {
+    report.detail.set("renumbered_from", first_record_number(name));
   }
   const auto add_checkpoint = [&](io::Directory& directory) {
     return checkpoint.empty() ? Result<void>()

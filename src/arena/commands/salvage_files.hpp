@@ -32,8 +32,8 @@ Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const s
 // Moves the segments of the new store at `path` into a generation. Positions and record numbers
 // follow from its name, so it is the source's only if every record kept its place. `checkpoint`:
 // the source's, or empty. An encrypted one is tied to the old name unless the key is at hand.
-Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map,
-                               const SalvageReport& report, base::Bytes checkpoint,
-                               const std::string& path);
+// Notes new numbers in the report.
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
+                               base::Bytes checkpoint, const std::string& path);
 
 }  // namespace varve::arena

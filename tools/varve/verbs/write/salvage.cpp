@@ -112,6 +112,9 @@ std::string report_text(const Session& session, const SalvageReport& report) {
     out += fmt::format("; {} unknown", counted(report.unknown_records, "record"));
   }
   out += '\n';
+  if (const Json* const first = report.detail.find("renumbered_from")) {
+    out += fmt::format("the records have new numbers, from {}\n", first->text());
+  }
   if (const Json* const original = report.detail.find("original")) {
     return out + fmt::format(
                      "replaced: {}\noriginal: {}\nomitted data and the receipt salvage.json: {}\n",

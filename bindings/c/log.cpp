@@ -5,6 +5,7 @@
 
 #include "handles.hpp"
 #include "io/fork.hpp"
+#include "store/backup_directory.hpp"
 #include "varve/arena_reader.hpp"
 
 using namespace varve;
@@ -19,6 +20,10 @@ struct varve_log_reader {
 };
 
 namespace {
+
+std::string log_path(const char* path) {
+  return store::store_in_backup(io::posix_file_system(), path).value_or(path);
+}
 
 varve_position c_position(arena::Position position) {
   return {position.generation, position.offset};
@@ -64,7 +69,8 @@ varve_code varve_log_open_with_key(const char* path, const char* key_file, varve
     *log = nullptr;
     arena::JournalOptions options;
     options.key_file = key_file != nullptr ? key_file : "";
-    VARVE_ASSIGN(auto journal, arena::Journal::open(io::posix_file_system(), path, options));
+    VARVE_ASSIGN(auto journal,
+                 arena::Journal::open(io::posix_file_system(), log_path(path), options));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -117,7 +123,8 @@ varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_err
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
     *log = nullptr;
-    VARVE_ASSIGN(auto journal, arena::Journal::open_or_create(io::posix_file_system(), path));
+    VARVE_ASSIGN(auto journal,
+                 arena::Journal::open_or_create(io::posix_file_system(), log_path(path)));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -173,7 +180,8 @@ varve_code varve_log_reader_open_with_key(const char* path, const char* key_file
     VARVE_TRY(c::require(path != nullptr && reader != nullptr, "path and reader"));
     *reader = nullptr;
     const arena::ReaderOptions options{key_file != nullptr ? key_file : ""};
-    VARVE_ASSIGN(auto opened, arena::LogReader::open(io::posix_file_system(), path, options));
+    VARVE_ASSIGN(auto opened,
+                 arena::LogReader::open(io::posix_file_system(), log_path(path), options));
     *reader = new varve_log_reader{std::move(opened)};
     return {};
   });

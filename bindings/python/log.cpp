@@ -7,6 +7,7 @@
 #include "base/bytes.hpp"
 #include "io/per_process.hpp"
 #include "requests.hpp"
+#include "store/backup_directory.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::python {
@@ -16,6 +17,11 @@ namespace {
 using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
 
 PositionPair pair_of(arena::Position position) { return {position.generation, position.offset}; }
+
+// A backup's directory stands for the log in it.
+std::string log_path(io::FileSystem& files, const std::string& path) {
+  return store::store_in_backup(files, path).value_or(path);
+}
 
 std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
   std::vector<base::ByteSpan> payloads;
@@ -108,7 +114,7 @@ class SharedLogReader {
     }
     std::unique_ptr<arena::LogReader>& own = open_.get().reader;
     if (!own) {
-      own = unwrap(arena::LogReader::open(files_, path_, {key_file_}));
+      own = unwrap(arena::LogReader::open(files_, log_path(files_, path_), {key_file_}));
     }
     return *own;
   }
@@ -135,7 +141,8 @@ void define_log(py::module_& module) {
         arena::JournalOptions options;
         options.key_file = key_file;
         const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
-        return unwrap(open(io::posix_file_system(), path, options));
+        io::FileSystem& files = io::posix_file_system();
+        return unwrap(open(files, log_path(files, path), options));
       }))
       .def("append_all", &append_records, without_gil)
       .def(

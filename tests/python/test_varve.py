@@ -383,6 +383,10 @@ class WriteAheadLog(unittest.TestCase):
                     reader.read_number(number)
                 self.assertEqual(caught.exception.reason, reason)
             self.assertIsNone(reader.read_number(2, wait=0.01))
+            self.assertRaisesRegex(ValueError, "record number", log.truncate_after, -1)
+        varve.backup(path, f"{path}-backup")
+        with varve.LogReader(f"{path}-backup") as reader:
+            self.assertEqual(reader.read_number(1).payload, b"b")
 
     def test_a_key_file_is_passed_on(self):
         store = f"{self.path}-plain"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import operator
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -48,6 +49,12 @@ class NumberedRecord(NamedTuple):
 
 def _copies(payloads: Iterable[bytes]) -> list[bytes]:
     return [bytes(memoryview(payload)) for payload in payloads]
+
+
+def _number(number: int) -> int:
+    if not 0 <= operator.index(number) < 1 << 64:
+        raise ValueError(f"a record number must be from 0 to 2**64 - 1, not {number}")
+    return number
 
 
 def _wait_for(read: Callable[[int], _Found | None], wait: float | None) -> _Found | None:
@@ -113,12 +120,12 @@ class Log:
 
     def drop_before_number(self, number: int) -> None:
         """Drops the earlier records atomically. The others are copied and keep their numbers."""
-        self._native.drop_before_number(number)
+        self._native.drop_before_number(_number(number))
 
     def truncate_after(self, number: int) -> None:
         """Removes the later records atomically, by copying the others. The next record gets
         `number + 1`."""
-        self._native.truncate_after(number)
+        self._native.truncate_after(_number(number))
 
     def close(self) -> None:
         """Syncs and releases the lock."""
@@ -165,7 +172,7 @@ class LogReader:
         """The record with this number, or None if it is the next to be appended and does not
         arrive within `wait` seconds. Raises varve.Error with the reason "number-dropped",
         "number-ahead", or "truncated" if the record that was read before it has been replaced."""
-        found = _wait_for(functools.partial(self._native.numbered, number), wait)
+        found = _wait_for(functools.partial(self._native.numbered, _number(number)), wait)
         return None if found is None else NumberedRecord(number, Position(*found[0]), found[1])
 
     def numbered_records(self, start: int | None = None,

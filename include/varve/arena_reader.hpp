@@ -56,7 +56,8 @@ class LogReader {
   // counting frame headers from the nearest place that this reader knows.
   //
   // ErrorCode::invalid_argument: `number-dropped` before the first record, `number-ahead` past the
-  // end, and `truncated` if the record before it, which this reader returned last, was replaced.
+  // end, and `truncated` if the record before it, which this reader returned last, was removed by
+  // a truncation or is another one now.
   [[nodiscard]] Result<std::optional<NumberedRecord>> read_number(
       std::uint64_t number, std::chrono::milliseconds wait = {});
 

@@ -51,9 +51,10 @@ constexpr OptionSpec k_options[] = {
      {}},
     {"from",
      "POSITION",
-     "start at this position: GENERATION@OFFSET, from `info` and a row's at.global",
+     "start at this record number, or at GENERATION@OFFSET, from `info` and a row's at.global",
      "cat",
      {}},
+    {"numbers", "", "print each record's number, which survives drops", "cat follow", {}},
     {"format-version",
      "N",
      "format of the new store: 2 (segments of 1 GiB), 3 (64 MiB) or 4 (growing to 1 GiB; the "

@@ -129,7 +129,8 @@ std::string Cursor::text() const {
   for (const auto& field : {last, store, epoch, fingerprint, time, segment}) {
     out += field ? fmt::format("{:x}-", *field) : "-";
   }
-  return out + (segment_complete ? '1' : '0');
+  out += segment_complete ? '1' : '0';
+  return truncations != 0 ? fmt::format("{}-{:x}", out, truncations) : out;
 }
 
 std::optional<Cursor> Cursor::parse(std::string_view text) {
@@ -143,7 +144,9 @@ std::optional<Cursor> Cursor::parse(std::string_view text) {
     }
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
-  Cursor cursor{fields[0], fields[1], fields[2], fields[3], {}, fields[5], rest == "1"};
+  Cursor cursor{fields[0], fields[1], fields[2], fields[3], {}, fields[5], rest.starts_with('1')};
+  rest.remove_prefix(std::min<std::size_t>(2, rest.size()));
+  std::from_chars(rest.data(), rest.data() + rest.size(), cursor.truncations, 16);
   if (const auto time = fields[4]) {
     cursor.time_us = std::bit_cast<std::int64_t>(*time);
   }
@@ -217,6 +220,12 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
       (extent.restarted && from < extent.first)) {
     return after_rewrite(cursor, from, extent);
   }
+  if (const std::uint64_t cut = extent.truncations.lowest_since(cursor.truncations);
+      cursor.fingerprint && cut < from) {
+    return answer(Answer::went_back, extent,
+                  {.cause = fmt::format("a truncation removed the last {} record(s) that were read",
+                                        from - cut)});
+  }
   bool removed = from < extent.first;
   if (cursor.segment && extent.first_segment) {
     if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint) {
@@ -243,6 +252,7 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
   Continuity out{.next = cursor};
   out.next.store = extent.store;
   out.next.epoch = extent.epoch;
+  out.next.truncations = extent.truncations.count();
   // The segment may have been closed since.
   if (const SegmentBounds* const closed = segment_from(cursor.last.value_or(0), extent);
       closed != nullptr && extent.first_segment && cursor.last == closed->last) {
@@ -369,6 +379,7 @@ Cursor CursorMaker::after(const Batch& batch, std::size_t row, std::uint64_t num
     hashes += ' ';
   }
   Cursor cursor{number, extent.store, extent.epoch, base::xxh3_64(base::as_bytes(hashes))};
+  cursor.truncations = extent.truncations.count();
   if (time_) {
     const Column& times = batch.columns[*time_];
     cursor.time_us = times.is_null(row) ? 0 : times.value<std::int64_t>(row);

@@ -27,8 +27,9 @@ struct Cursor {
   // The segment of record `last`, and whether it was closed with no later record.
   std::optional<std::uint64_t> segment = {};
   bool segment_complete = false;
+  std::uint64_t truncations = 0;  // Truncations::count() when record `last` was last seen
 
-  // At most 103 characters, all of which can be part of a file name.
+  // At most 120 characters, all of which can be part of a file name.
   std::string text() const;
   static std::optional<Cursor> parse(std::string_view text);
   friend bool operator==(const Cursor&, const Cursor&) = default;

@@ -67,6 +67,26 @@ struct SegmentBounds {
   std::int64_t latest_us = 0;
 };
 
+// The latest removals from the end of a log that then uses the numbers again.
+struct Truncations {
+  struct One {
+    std::uint64_t ordinal = 0;  // the log's first truncation is 1
+    std::uint64_t from = 0;     // the first number that it removed
+  };
+  std::vector<One> latest = {};  // ascending in both members
+
+  std::uint64_t count() const { return latest.empty() ? 0 : latest.back().ordinal; }
+  // The lowest number that is known to have been removed since count() was `seen`.
+  std::uint64_t lowest_since(std::uint64_t seen) const {
+    for (const One& one : latest) {
+      if (one.ordinal > seen) {
+        return one.from;
+      }
+    }
+    return UINT64_MAX;
+  }
+};
+
 struct LogExtent {
   std::uint64_t store = 0;  // 0 if the format gives a store no identity
   std::uint64_t epoch = 0;  // the numbers restart when it changes
@@ -90,6 +110,7 @@ struct LogExtent {
   std::vector<SegmentBounds> segments = {};
 
   std::vector<Gap> holes = {};  // between segments, ascending; `first` is always known
+  Truncations truncations = {};
 };
 
 }  // namespace varve::model

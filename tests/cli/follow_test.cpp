@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "tests/support.hpp"
+#include "varve/arena.hpp"
 
 namespace varve::test {
 namespace {
@@ -96,6 +97,53 @@ TEST(Follow, SeesAWriteThatLeftSizesAndTimesAsTheyWere) {
   }
   ASSERT_EQ(::kill(follow.pid(), SIGCONT), 0);
   EXPECT_THAT(follow.line(), testing::HasSubstr("BBBB"));
+}
+
+// Opens a log of make_log() and applies the change.
+template <class Change>
+void change_log(const fs::path& store, Change change) {
+  const auto journal = arena::Journal::open(io::posix_file_system(), store.string());
+  ASSERT_TRUE(journal && change(**journal));
+}
+
+TEST(Follow, ShowsAndTakesTheRecordNumbersOfALog) {
+  const ScratchDirectory scratch;
+  const std::string store = (scratch / "s").string();
+  make_log(store, {"AAAA", "BBBB", "CCCC", "DDDD"});
+  change_log(store, [](arena::Journal& log) { return log.drop_before_number(2); });
+  const RunResult last = run_tool({"cat", "--numbers", "--from", "3", store});
+  EXPECT_THAT(lines_of(last.out),
+              testing::ElementsAre(testing::StartsWith(R"({"number":3,"frame":1,)")));
+  EXPECT_EQ(run_tool({"follow", "--numbers", "--from", "3", "--limit", "1", store}).out, last.out);
+  EXPECT_EQ(run_tool({"sql", store, "select max(number) n from log", "--json"}).out, "{\"n\":3}\n");
+  EXPECT_THAT(run_tool({"cat", store}).out, testing::StartsWith(R"({"frame":0,)"));
+  EXPECT_THAT(run_tool({"follow", "--from", "1", "--idle-exit", "1", store}).err,
+              testing::HasSubstr("record 1 was dropped"));
+
+  Running follow("follow --numbers --from 5 --limit 1 --idle-exit 20 '" + store + "' 2>&1");
+  change_log(store, [](arena::Journal& log) { return log.drop_before_number(4); });
+  RunOptions options;
+  options.input = last.out + last.out;
+  ASSERT_EQ(run_tool({"append", store}, options).exit_code, 0);
+  EXPECT_THAT(follow.line(), testing::StartsWith(R"({"number":5,)"));
+}
+
+TEST(Follow, StopsAtATruncationOfWhatItPrinted) {
+  for (const bool drop : {false, true}) {
+    const ScratchDirectory scratch;
+    const std::string store = (scratch / "s").string();
+    make_log(store, {"AAAA", "BBBB", "Zm9v"});
+    Running follow("follow --limit 4 --idle-exit 20 '" + store + "' 2>&1");
+    EXPECT_THAT(follow.line() + follow.line() + follow.line(), testing::HasSubstr("Zm9v"));
+    ASSERT_EQ(::kill(follow.pid(), SIGSTOP), 0);
+    change_log(store, [&](arena::Journal& log) {
+      const auto foo = std::as_bytes(std::span("foo", 3));
+      return log.truncate_after(0) && log.append(foo) && log.append(foo) && log.append(foo) &&
+             log.drop_before_number(drop ? 3 : 0);
+    });
+    ASSERT_EQ(::kill(follow.pid(), SIGCONT), 0);
+    EXPECT_THAT(follow.line(), testing::HasSubstr("the log went back")) << drop;
+  }
 }
 
 TEST(Follow, EndsWhenItsReaderIsGone) {

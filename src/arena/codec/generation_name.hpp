@@ -7,17 +7,22 @@
 //   gen-c<end>-<pid>-<nanos>     <nanos>; a compaction of the records before number <end>
 //   gen-<pid>-<nanos>            <nanos>
 //
-// The last form is what a writer that knows no numbers leaves. No log takes a record per
-// nanosecond, so its numbers start above all that the log has used before.
+// A truncation adds -t<ordinal>x<first number removed> after <first>, so that a reader can tell
+// whether it has read records that are gone. The last form is what a writer that knows no numbers
+// leaves. No log takes a record per nanosecond, so its numbers start above all that the log has
+// used before.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "arena/codec/layout.hpp"
 #include "base/whole_number.hpp"
+#include "model/log_extent.hpp"
 
 namespace varve::arena {
 
@@ -41,10 +46,40 @@ inline bool keeps_record_numbers(std::string_view generation) {
   return generation.starts_with(k_numbered_prefix);
 }
 
-inline std::string numbered_generation_name(std::uint64_t first_number, std::uint64_t process_id,
-                                            std::uint64_t now_ns) {
-  return std::string(k_numbered_prefix) + std::to_string(first_number) + '-' +
-         std::to_string(process_id) + '-' + std::to_string(now_ns);
+inline model::Truncations truncations_of(std::string_view generation) {
+  model::Truncations out;
+  for (std::size_t at = 0; keeps_record_numbers(generation) &&
+                           (at = generation.find("-t", at)) != std::string_view::npos;) {
+    at += 2;
+    const std::string_view part = generation.substr(at, generation.find('-', at) - at);
+    const std::size_t x = part.find('x');
+    const auto ordinal = base::whole_number<std::uint64_t>(part.substr(0, x));
+    const auto from = base::whole_number<std::uint64_t>(part.substr(x + 1));
+    if (x != std::string_view::npos && ordinal && from) {
+      out.latest.push_back({*ordinal, *from});
+    }
+  }
+  return out;
+}
+
+// The name after a drop, or after a truncation that removes the records from `truncated_from` on.
+inline std::string numbered_generation_name(std::string_view old_generation,
+                                            std::uint64_t first_number,
+                                            std::optional<std::uint64_t> truncated_from,
+                                            std::uint64_t process_id, std::uint64_t now_ns) {
+  constexpr std::size_t k_max_truncations = 4;  // other files' names include this one
+  model::Truncations truncations = truncations_of(old_generation);
+  auto& latest = truncations.latest;
+  if (truncated_from) {
+    const std::uint64_t ordinal = truncations.count() + 1;
+    std::erase_if(latest, [&](const auto& one) { return one.from >= *truncated_from; });
+    latest.push_back({ordinal, *truncated_from});
+  }
+  std::string name = std::string(k_numbered_prefix) + std::to_string(first_number);
+  for (const auto& one : std::span(latest).last(std::min(latest.size(), k_max_truncations))) {
+    name += "-t" + std::to_string(one.ordinal) + 'x' + std::to_string(one.from);
+  }
+  return name + '-' + std::to_string(process_id) + '-' + std::to_string(now_ns);
 }
 
 // The name for a generation that replaces `old_generation` with other records, as a compaction or

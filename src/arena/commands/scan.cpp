@@ -14,6 +14,8 @@
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/read/position.hpp"
+#include "arena/read/record_index.hpp"
+#include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
 
@@ -21,12 +23,29 @@ namespace varve::arena {
 
 namespace {
 
-LogRequest log_request(const ScanRequest& request) {
+// The option `from`, if it is a record number and not a position.
+std::optional<std::uint64_t> from_number(const ScanRequest& request) {
+  const auto from = request.options.find("from");
+  return from != request.options.end() ? base::whole_number<std::uint64_t>(from->second)
+                                       : std::nullopt;
+}
+
+Result<LogRequest> log_request(const ScanRequest& request, const StoreMap& map) {
   const model::Projection wanted = model::project(log_schema(), request.columns);
-  const bool mutations = wanted[static_cast<std::size_t>(LogColumn::mutations)];
-  return {wanted[static_cast<std::size_t>(LogColumn::payload)] || request.mapper != nullptr ||
-              mutations,
-          model::filter_values(request.predicate, "id"), mutations};
+  const auto wants = [&](LogColumn column) { return wanted[static_cast<std::size_t>(column)]; };
+  LogRequest out{
+      wants(LogColumn::payload) || request.mapper != nullptr || wants(LogColumn::mutations),
+      model::filter_values(request.predicate, "id"), wants(LogColumn::mutations)};
+  const std::uint64_t first = first_record_number(map.live_name);
+  const std::uint64_t from = from_number(request).value_or(first);
+  if (from < first) {
+    return number_dropped(from, first, map.path);
+  }
+  out.first_frame = from - first;
+  if (wants(LogColumn::number) || request.options.contains("numbers")) {
+    out.first_number = first;
+  }
+  return out;
 }
 
 // The id filter leaves out payloads that it cannot decode, although they may name the id.
@@ -62,6 +81,9 @@ class RowMaker {
     if (request_.wants_mutations) {
       rows->decode(payloads_);
     }
+    if (request_.first_number) {
+      rows->number_from(*request_.first_number);
+    }
     return rows->batch(rows);
   }
   std::byte* room(LogRows& rows, const PlannedFrame& frame, unsigned worker) {
@@ -71,6 +93,9 @@ class RowMaker {
   // False if the filter could not inspect the payload.
   bool add(LogRows& rows, std::uint64_t number, const SegmentContext& segment,
            const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
+    if (number < request_.first_frame) {
+      return true;
+    }
     PayloadScratch& scratch = scratch_[worker].payload;
     if (!request_.ids.empty()) {
       const std::optional<bool> named = names_an_id(payloads_, payload, request_.ids, scratch);
@@ -252,19 +277,20 @@ class Surveyor final : public LogWalkBase {
   std::vector<base::Buffer> scratch_;
 };
 
-// Walks the log, from the option `from` if there is one. The frames before it are not verified;
-// their headers are read to number the rows.
+// Walks the log, from the position in the option `from` if there is one. The frames before it are
+// not verified; their headers are read to number the rows.
 template <class Handler>
 Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
                             const WalkOptions& options, Handler& handler) {
   const auto from = request.options.find("from");
-  if (from == request.options.end()) {
+  if (from == request.options.end() || from_number(request)) {
     return walk_log(map, options, handler);
   }
   const auto position = Position::parse(from->second);
   if (!position) {
     return fail(ErrorCode::invalid_argument, "from",
-                "--from takes a position GENERATION@OFFSET, such as " + map.live_name + "@0");
+                "--from takes a record number, or a position GENERATION@OFFSET, such as " +
+                    map.live_name + "@0");
   }
   VARVE_ASSIGN(const LogPlace place, place_of(*position, map.live_name, map.geometry, map.path));
   std::uint64_t skipped = 0;
@@ -302,7 +328,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   ScanSummary summary;
   const WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
-  const LogRequest wanted = log_request(request);
+  VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
   VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
@@ -329,7 +355,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
     Batch batch;
     std::optional<Error> error;
   };
-  const LogRequest wanted = log_request(request);
+  VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
   RowMaker maker(payloads_, wanted, options.threads);
   model::ScanDelivery delivery(request, sink, findings, summary);
   std::shared_ptr<const SegmentImage> image;  // a segment is open only while items need it

@@ -19,8 +19,8 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::array<std::string_view, 5> k_derived_keys = {"frame", "seq", "raw_len", "comp_len",
-                                                            "at"};
+constexpr std::array<std::string_view, 6> k_derived_keys = {"number",  "frame",    "seq",
+                                                            "raw_len", "comp_len", "at"};
 
 using model::bad_line;
 

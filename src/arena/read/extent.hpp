@@ -9,12 +9,13 @@
 
 namespace varve::arena {
 
-// Record numbers never repeat, so the log has one epoch.
+// Record numbers repeat only after a truncation, so the log has one epoch.
 inline model::LogExtent log_extent(std::string_view generation) {
   // A compaction's generation states the number after the last record that it replaced.
   constexpr std::string_view k_compacted = "gen-c";
   model::LogExtent extent;
   extent.first = first_record_number(generation);
+  extent.truncations = truncations_of(generation);
   extent.restarted = extent.first != 0 && !keeps_record_numbers(generation);
   if (generation.starts_with(k_compacted)) {
     const std::string_view rest = generation.substr(k_compacted.size());

@@ -52,8 +52,13 @@ class LogReader::Impl {
     if (map.refusal) {
       return std::unexpected(in_store(*map.refusal));
     }
-    if (generation_id(map.live_name) != generation_) {
+    // The old directory is still open, so a new one cannot have its inode.
+    VARVE_ASSIGN(const io::FileIdentity live, map.live->identity());
+    if (generation_id(map.live_name) != generation_ || !live.same_object(live_)) {
       generation_ = generation_id(map.live_name);
+      live_ = live;
+      ++directories_;
+      truncations_ = truncations_of(map.live_name);
       open_ = {};
       index_ = {};
       checked_end_.reset();
@@ -111,17 +116,24 @@ class LogReader::Impl {
     std::uint64_t number = 0;
     Position position;
     std::optional<std::uint32_t> crc_before;  // of the record before it, if this reader returned it
+    std::uint64_t directories = 0;            // directories_ and the count of truncations then
+    std::uint64_t truncations = 0;
   };
 
   Result<std::optional<NumberedRecord>> try_number(std::uint64_t number, bool search) {
-    if (search || !cursor_ || cursor_->position.generation != generation_) {
+    if (search || !cursor_ || cursor_->directories != directories_) {
       VARVE_TRY(move_cursor(number));
     }
-    VARVE_ASSIGN(const auto record, find(cursor_->position, true));
+    auto found = find(cursor_->position, true);
+    if (cursor_->directories != directories_) {
+      return replaced_meanwhile();
+    }
+    VARVE_ASSIGN(const auto record, std::move(found));
     if (!record) {
       return std::nullopt;
     }
-    const NumberCursor next{number + 1, record->next, last_crc_};
+    const NumberCursor next{number + 1, record->next, last_crc_, directories_,
+                            truncations_.count()};
     if (record->position.offset % map_.geometry.segment_bytes == 0) {
       // Counting checks that the segment before has lost no record.
       VARVE_TRY(count_to(number));
@@ -132,7 +144,18 @@ class LogReader::Impl {
 
   Result<void> move_cursor(std::uint64_t number) {
     VARVE_TRY(remap());
+    const std::uint64_t directories = directories_;
     const auto crc_before = cursor_ ? cursor_->crc_before : std::nullopt;
+    const auto truncated = [&] {
+      return fail(ErrorCode::invalid_argument, "truncated",
+                  "the log was truncated or replaced: record " + std::to_string(number - 1) +
+                      " is no longer the one that was read; continue from an earlier number",
+                  path_);
+    };
+    if (crc_before && truncations_.lowest_since(cursor_->truncations) < number) {
+      return truncated();
+    }
+    // A restore, or another log at this path, shows only in the record itself.
     if (crc_before && number > first_number()) {
       const auto before = position_of(number - 1);
       if (!before && before.error().reason != "number-ahead") {
@@ -140,15 +163,20 @@ class LogReader::Impl {
       }
       VARVE_ASSIGN(const auto record, before ? find(*before, true) : std::optional<Record>());
       if (!record || last_crc_ != crc_before) {
-        return fail(ErrorCode::invalid_argument, "truncated",
-                    "the log was truncated: record " + std::to_string(number - 1) +
-                        " is no longer the one that was read; continue from an earlier number",
-                    path_);
+        return truncated();
       }
     }
     VARVE_ASSIGN(const Position position, position_of(number));
-    cursor_ = {number, position, crc_before};
+    if (directories != directories_) {
+      return replaced_meanwhile();
+    }
+    cursor_ = {number, position, crc_before, directories_, truncations_.count()};
     return {};
+  }
+
+  std::unexpected<Error> replaced_meanwhile() const {
+    return fail(ErrorCode::locked, "changing", "the log was replaced while it was read; try again",
+                path_);
   }
 
   Result<RecordMark> count_to(std::uint64_t number) {
@@ -316,6 +344,9 @@ class LogReader::Impl {
   const MapOptions options_;
   StoreMap map_;
   std::uint64_t generation_ = 0;
+  io::FileIdentity live_;
+  std::uint64_t directories_ = 0;  // how many live ones this reader has met
+  model::Truncations truncations_;
   std::array<OpenSegment, 16> open_;
   std::size_t read_bytes_ = k_min_read_bytes;  // a guess at the next frame's size
   std::optional<LogPlace> checked_end_;

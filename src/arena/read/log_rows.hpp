@@ -26,8 +26,9 @@ enum class LogColumn : std::uint8_t {
   offset,
   global,
   mutations,  // computed: a JSON array; null unless the payload is a transaction
+  number,     // computed: the record number, which survives drops
 };
-inline constexpr std::size_t k_log_columns = 9;
+inline constexpr std::size_t k_log_columns = 10;
 const Schema& log_schema();
 
 // What of the rows a scan wants.
@@ -35,6 +36,8 @@ struct LogRequest {
   bool wants_payload = true;
   std::vector<std::string> ids;  // rows whose transaction names one of these; empty: all
   bool wants_mutations = false;
+  std::optional<std::uint64_t> first_number = {};  // of the log, if the column `number` is wanted
+  std::uint64_t first_frame = 0;                   // earlier frames make no row
 };
 
 // The rows of one chunk. Payloads are decompressed into their place in the column.
@@ -54,6 +57,8 @@ class LogRows {
   void reverse();
   // Fills the column `mutations` from the payloads, once all rows are in their order.
   void decode(const PayloadContext& context);
+  // The same for the column `number`.
+  void number_from(std::uint64_t first_number);
   // Columns that point into this object, which `owner` keeps alive.
   Batch batch(std::shared_ptr<const void> owner) const;
 
@@ -61,6 +66,7 @@ class LogRows {
   void reserve(std::size_t bytes);
 
   std::vector<std::uint64_t> frame_;
+  std::vector<std::uint64_t> number_;  // empty unless number_from() was called
   std::vector<std::uint32_t> seq_;
   std::vector<std::uint32_t> raw_len_;
   std::vector<std::uint32_t> comp_len_;

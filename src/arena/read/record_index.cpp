@@ -159,8 +159,10 @@ std::unexpected<Error> number_ahead(std::uint64_t number, std::uint64_t end,
       fail(ErrorCode::invalid_argument, "number-ahead",
            fmt::format("the log has no record {}: the next one to be appended is {}", number, end),
            path);
-  error.error().expected = Number::decimal(end);
-  error.error().actual = Number::decimal(number);
+  if (number != end) {
+    error.error().expected = Number::decimal(end);
+    error.error().actual = Number::decimal(number);
+  }
   return error;
 }
 

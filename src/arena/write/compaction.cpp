@@ -175,9 +175,11 @@ class Compactor {
   std::string new_name(std::uint64_t nanos) const {
     const std::uint64_t process = journal_.environment.process_id();
     const std::string& old = report_.old_generation;
-    return trim_         ? numbered_generation_name(trim_->first_number, process, nanos)
-           : end_number_ ? compacted_generation_name(old, *end_number_, process, nanos)
-                         : renumbered_generation_name(old, process, nanos);
+    if (trim_) {
+      return numbered_generation_name(old, trim_->first_number, trim_->end_number, process, nanos);
+    }
+    return end_number_ ? compacted_generation_name(old, *end_number_, process, nanos)
+                       : renumbered_generation_name(old, process, nanos);
   }
 
   // Step 2.

@@ -41,6 +41,7 @@ struct Trim {
   std::uint64_t first_number = 0;
   LogPlace from;
   std::optional<LogPlace> to;  // unset: up to the end, with what is appended meanwhile
+  std::optional<std::uint64_t> end_number = {};  // the number of the record at `to`
 };
 
 // Whether the engine's caches may describe records that the log lacks after this recovery.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
@@ -177,9 +178,16 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path) {
   const auto is_data = [&](const io::DirectoryEntry& entry) {
     return entry.name != k_lock_name && !is_staged(entry) && !io::is_lost_and_found(entry);
   };
+  const auto is_of_store = [&](const io::DirectoryEntry& entry) {
+    return is_data(entry) && model::kind_of(k_entries, entry.name) != model::EntryKind::unknown;
+  };
   VARVE_ASSIGN(auto entries, directory->list());
-  if (std::ranges::any_of(entries, is_data)) {
+  if (std::ranges::any_of(entries, is_of_store)) {
     return {};
+  }
+  if (std::ranges::any_of(entries, is_data)) {
+    return fail(ErrorCode::not_a_store, "not-empty",
+                "the directory has other files and no log; name a new or empty directory", path);
   }
   VARVE_ASSIGN(const auto lock, directory->open_file(k_lock_name, io::OpenMode::create));
   VARVE_TRY(lock->lock(io::LockKind::exclusive));
@@ -334,7 +342,7 @@ Result<void> Journal::truncate_after(std::uint64_t number) {
       return std::nullopt;
     }
     VARVE_ASSIGN(const LogPlace to, log.place_of_number(number + 1));
-    return Trim{log.first_number(), {}, to};
+    return Trim{log.first_number(), {}, to, number + 1};
   }));
   return {};
 }

@@ -103,6 +103,44 @@ TEST_F(ArenaNumbers, ATruncationReusesThemAndAReaderNotices) {
   EXPECT_EQ(numbers(), (RecordNumbers{2, 2}));
 }
 
+TEST_F(ArenaNumbers, ATruncationIsNoticedIfTheSameRecordReturnsOrIsDropped) {
+  const auto behind = LogReader::open(files_, "/log").value();
+  ASSERT_EQ(read_as_text(*behind, 3), numbered_text(3));
+  ASSERT_EQ(at(4), numbered_text(4));
+  ASSERT_TRUE(journal_->truncate_after(6) && journal_->truncate_after(3));
+  ASSERT_TRUE(append_next(*journal_, 6) && journal_->truncate_after(8));
+  EXPECT_EQ(at(5), "truncated");
+  reopen();
+  ASSERT_TRUE(journal_->drop_before_number(4));
+  EXPECT_EQ(read_as_text(*behind, 4), numbered_text(4));
+  ASSERT_TRUE(journal_->drop_before_number(5));
+  EXPECT_EQ(at(5), "truncated");
+  EXPECT_EQ(at(6), numbered_text(6));
+  for (std::uint64_t last = 9; last < 40; ++last) {
+    ASSERT_TRUE(append_next(*journal_, 2) && journal_->truncate_after(last));
+  }
+  EXPECT_LT(journal_->end().generation.size(), 70U);
+  EXPECT_EQ(at(7), numbered_text(7));
+  EXPECT_EQ(read_as_text(*behind, 5), numbered_text(5));
+}
+
+TEST_F(ArenaNumbers, AnotherLogAtThePathIsNoticed) {
+  ASSERT_EQ(at(9), numbered_text(9));
+  journal_.reset();
+  const auto root = files_.open_directory("/").value();
+  ASSERT_TRUE(root->rename("log", *root, "old"));
+  reopen();
+  const std::vector<std::string> others(12, noise(16));
+  ASSERT_TRUE(journal_->append_numbered(spans_of(others), Durability::written));
+  EXPECT_EQ(at(10), "truncated");
+  EXPECT_EQ(at(0), others[0]);
+}
+
+TEST_F(ArenaNumbers, NoLogIsCreatedAmongOtherFiles) {
+  put(files_, "/home/notes.txt", "mine");
+  EXPECT_EQ(Journal::open_or_create(files_, "/home").error().reason, "not-empty");
+}
+
 TEST_F(ArenaNumbers, ALengthThatSkipsAFrameDoesNotShiftThem) {
   const std::string longer = frame(noise(16 + k_frame_bytes), 2).substr(0, k_header_bytes);
   const auto segment = files_.open_file("/log/seg_0.bin", io::OpenMode::read_write).value();

@@ -45,8 +45,18 @@ JournalOptions journal_options(const WriteRequest& request) {
   return options;
 }
 
-// The key of `--passphrase-file`, if that is given. Records under a wrong key would lock the engine
-// out, so the key must open the store's data, unless there is none yet.
+// Records under a wrong key would lock the engine out, so the key must open the store's data. The
+// format has no other check of a passphrase: in a store without data, the first record sets it.
+Result<KeyTrial> refuse_wrong_passphrase(const StoreMap& map, const Key& key) {
+  VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
+  if (trial == KeyTrial::fails) {
+    return fail(ErrorCode::invalid_argument, "decrypt-failed",
+                "this passphrase does not open the store's records", map.path);
+  }
+  return trial;
+}
+
+// The key of `--passphrase-file`, if that is given.
 Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& map,
                                         const WriteRequest& request) {
   const auto file = request.options.find("passphrase-file");
@@ -58,11 +68,7 @@ Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& m
                 "the store is not encrypted; omit --passphrase-file", map.path);
   }
   VARVE_ASSIGN(const Key key, passphrase_key(files, map, file->second));
-  VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
-  if (trial == KeyTrial::fails) {
-    return fail(ErrorCode::invalid_argument, "decrypt-failed",
-                "this passphrase does not open the store's records", map.path);
-  }
+  VARVE_TRY(refuse_wrong_passphrase(map, key));
   return key;
 }
 
@@ -82,8 +88,9 @@ Result<std::unique_ptr<Journal::Impl>> open_with_key(io::FileSystem& files, cons
 // Lines of CONTRACT section 5 into a journal.
 class LineAppender final : public Appender {
  public:
-  explicit LineAppender(std::unique_ptr<Journal::Impl> journal)
+  LineAppender(std::unique_ptr<Journal::Impl> journal, bool sets_passphrase)
       : journal_(std::move(journal)),
+        sets_passphrase_(sets_passphrase),
         parser_(journal_->payloads.binary),
         actions_(journal_->opening.written.actions) {}
 
@@ -119,6 +126,12 @@ class LineAppender final : public Appender {
     return journal_->close();
   }
   std::span<const WriteReport::Action> opening() const override { return actions_; }
+  const char* last_warning() const override {
+    return sets_passphrase_ && taken_ == 1
+               ? "the store had no record to test the passphrase on, and now opens only with this "
+                 "passphrase"
+               : nullptr;
+  }
 
  private:
   Result<void> commit(bool durable) {
@@ -131,6 +144,7 @@ class LineAppender final : public Appender {
   }
 
   std::unique_ptr<Journal::Impl> journal_;
+  bool sets_passphrase_;
   PayloadLineParser parser_;
   std::vector<WriteReport::Action> actions_;  // of opening, and the caches removed since
   std::vector<base::Bytes> waiting_;
@@ -349,7 +363,11 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
   if (journal->opening.frames_behind_end) {
     return hidden_frames_error(journal->map, journal->map.segments.size() - 1);
   }
-  return std::make_unique<LineAppender>(std::move(journal));
+  KeyTrial trial = KeyTrial::opens;
+  if (key) {  // again, now under the lock
+    VARVE_ASSIGN(trial, refuse_wrong_passphrase(journal->map, *key));
+  }
+  return std::make_unique<LineAppender>(std::move(journal), trial == KeyTrial::untested);
 }
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/log_walk.hpp"
@@ -49,6 +50,9 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
     view->payloads_.key_verified = trial == KeyTrial::opens;
     if (trial == KeyTrial::fails) {
       view->map_.add(wrong_passphrase(view->map_));
+    } else if (trial == KeyTrial::untested) {
+      view->map_.add(note_finding("passphrase-untested", view->map_.store_file(k_salt_name),
+                                  "the store has no record to test the passphrase on"));
     }
   }
   return view;

@@ -191,7 +191,7 @@ std::string sidecar_text(std::string_view content) {
 }
 
 std::optional<std::uint32_t> parse_sidecar(std::string_view text) {
-  constexpr std::string_view k_space = " \t\r\n";
+  constexpr std::string_view k_space = " \t\n\v\f\r";
   text.remove_prefix(std::min(text.find_first_not_of(k_space), text.size()));
   text = text.substr(0, text.find_last_not_of(k_space) + 1);
   std::uint32_t crc = 0;

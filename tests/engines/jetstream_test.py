@@ -15,11 +15,14 @@ import threading
 import time
 import unittest
 
-from engines import SKIPPED, VARVE, EngineTest, flip, rows, run, varve
+from engines import SKIPPED, VARVE, EngineTest, copy_store, flip, rows, run, varve
 
 SAMPLES = pathlib.Path(os.environ.get("VARVE_SHARED_DIR", "../shared")) / "samples/jss"
 LIVE = "backfill/live_segments"
 FIRST = "seg_0000000000.jss"
+MIDDLE, ACTIVE = "segments/seg_0000000005.jss", "segments/seg_000000000g.jss"
+LAST_SEQ = 8128  # of the sample "clean-stop"
+BOUNDS_OFFSET = 26
 
 
 def replay(port, last_seq):
@@ -54,10 +57,76 @@ def event_of_row(row):
     return row["seq"], row["did"], "commit", {**row, "operation": row["kind"].split("_")[0]}
 
 
+def replayable_until(data):
+    """Where the server's replay stops. It passes a gap only within a sealed segment's bounds."""
+    covered = None
+    for path in sorted(data.glob("segments/*.jss")):
+        head = path.read_bytes()[:256]
+        if any(head[4:]):
+            spans = [struct.unpack_from("<QQ", head, BOUNDS_OFFSET)]
+        else:
+            spans = [(row["seq"], row["seq"]) for row in rows("cat", path, "--payload", "none")]
+        for first, last in spans:
+            if covered is not None and (first > covered + 1 or last < covered):
+                return covered
+            covered = last
+    return covered
+
+
+def warnings(store):
+    findings = rows("verify", store, "--json")[0]["findings"]
+    return {finding["code"] for finding in findings if finding["severity"] == "warning"}
+
+
 class DataDirectory(EngineTest):
     def unpack(self, name):
         run("tar", "-xf", SAMPLES / f"server-{name}.tar", "-C", self.work)
         return self.work / "data"
+
+    def test_the_server_can_replay_a_salvaged_archive(self):
+        original = self.unpack("clean-stop")
+        self.assertEqual((replayable_until(original), warnings(original)), (LAST_SEQ, set()))
+        damages = {"first active block": lambda data: flip(data / ACTIVE, 1000),
+                   "last active block": lambda data: flip(data / ACTIVE, 17700),
+                   "active segment removed": lambda data: os.unlink(data / ACTIVE),
+                   "active segment emptied": lambda data: os.truncate(data / ACTIVE, 256),
+                   "sealed segment removed": lambda data: os.unlink(data / MIDDLE),
+                   "sealed segment cut": lambda data: os.truncate(data / MIDDLE, 3000),
+                   "sealed segment emptied": lambda data: os.truncate(data / MIDDLE, 0)}
+        for number, (name, damage) in enumerate(damages.items()):
+            with self.subTest(name):
+                data = self.work / str(number)
+                copy_store(original, data)
+                damage(data)
+                intact = varve("cat", data, "--payload", "none", expect=None).stdout.count("\n")
+                varve("salvage", data / "segments" if number % 2 else data, "--replace",
+                      expect=(0, 1, 2))
+                self.assertEqual(replayable_until(data), LAST_SEQ)
+                self.assertEqual(warnings(data) - {"segment-gap"}, {"recorded-gap"})
+                self.assertEqual(rows("verify", data, "--json")[0]["counts"]["records"], intact)
+
+    def test_verify_warns_of_a_database_that_does_not_fit(self):
+        data = self.unpack("clean-stop")
+        os.truncate(data / ACTIVE, 17700)
+        varve("recover", data)
+        (data / "meta.pebble/CURRENT").unlink()
+        for store in (data, data / "segments"):
+            self.assertEqual(warnings(store), {"server-ahead", "server-database"})
+        log = next(data.glob("meta.pebble/*.log"))
+        flip(log, log.read_bytes().rindex(b"\x08seq/next") + 14)
+        self.assertEqual(warnings(data), {"server-database"})
+
+    def test_only_the_whole_data_directory_is_restored(self):
+        data = self.unpack("clean-stop")
+        whole, part = self.work / "whole", self.work / "part"
+        self.assertNotIn("cannot resume", varve("backup", data, "-o", whole).stdout)
+        self.assertIn("cannot resume", varve("backup", data / "segments", "-o", part).stdout)
+        before = sorted(self.work.rglob("*"))
+        for backup, target in ((whole, data / "segments"), (part, data / "segments"), (part, data)):
+            varve("restore", backup, "-o", target, "--replace", expect=(64,))
+        self.assertEqual(sorted(self.work.rglob("*")), before)
+        varve("restore", part, "-o", self.work / "segments")
+        varve("restore", whole, "-o", data, "--replace")
 
     def run_server(self, data):
         """All that shows of a running server is its record lock."""

@@ -134,6 +134,13 @@ Result<void> add_segments(io::FileSystem& files, model::CopyRequest& copy) {
                   "segments were rewritten during the backup; try again", copy.source_path);
     }
   }
+  const Archive& first = *logs.front();
+  if (first.is_directory() && first.prefix().empty() &&
+      server_of_archive(files, *first.directory())) {
+    copy.detail.set("warning",
+                    "the server cannot resume from this backup, which lacks its databases; name "
+                    "the data directory above instead");
+  }
   copy.detail.set("segments", segments).set("active_segments", active);
   return {};
 }

@@ -299,6 +299,7 @@ class MemberSalvage {
       }
       // Where not even the header's offsets hold, who knows what these bytes were.
       const bool footer = segment_.trusted() || segment_.head.layout_holds;
+      shared_.report.unknown_records += footer ? 0 : 1;
       return footer ? rebuild(end, size - end, "footer", segment_.trusted() ? "" : hurt_)
                     : lose(end, size - end, "bytes", hurt_, 0);
     }

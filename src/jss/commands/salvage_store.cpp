@@ -7,11 +7,13 @@
 #include "io/join.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/salvage_bounds.hpp"
 #include "jss/commands/salvage_log.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_gap.hpp"
+#include "jss/read/server_database.hpp"
 #include "jss/read/server_directory.hpp"
 
 namespace varve::jss {
@@ -93,6 +95,26 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
   return {};
 }
 
+// If `log` is the archive of a server, lets that server replay the salvaged one in `out`, which is
+// null in a dry run.
+Result<void> keep_replayable(const Archive& log, io::Directory* out, model::VerdictSink& findings) {
+  const auto database = read_server_database(log);
+  if (!database || database->lists_gaps) {
+    return {};
+  }
+  VARVE_ASSIGN(auto ahead, check_server_position(log, *database));
+  if (ahead) {
+    ahead->severity = Severity::error;
+    ahead->verdict = Verdict::damaged;
+    ahead->message.resize(ahead->message.find(';'));
+    findings.add(*std::move(ahead));
+  }
+  if (out == nullptr || findings.verdict() == Verdict::clean) {
+    return {};
+  }
+  return cover_gaps(log.files(), *out, database->last_seq);
+}
+
 Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& path,
                                    const SalvageRequest& request, FindingSink& sink,
                                    model::SalvageOutput* output) {
@@ -127,6 +149,7 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
     if (directory && log->is_directory()) {
       VARVE_TRY(record_losses(*log, std::span(report.ranges).subspan(first_range), *directory));
     }
+    VARVE_TRY(keep_replayable(*log, directory.get(), findings));
     if (directory) {
       VARVE_TRY(directory->sync());
     }

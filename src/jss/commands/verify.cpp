@@ -14,6 +14,7 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/segment_gap.hpp"
+#include "jss/read/server_database.hpp"
 #include "jss/read/walker.hpp"
 
 namespace varve::jss {
@@ -372,6 +373,10 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
         succession.add(log->members()[i], summary, hole);
       }
     }
+  }
+  VARVE_ASSIGN(auto of_server, check_server_database(*archive_));
+  for (Finding& finding : of_server) {
+    all.add(std::move(finding));
   }
   report.verdict = all.verdict();
   receipt.finish();

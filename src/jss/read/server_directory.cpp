@@ -14,7 +14,6 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::string_view k_server_database = "meta.pebble";
 constexpr std::string_view k_server_lock = "meta.pebble/LOCK";
 // A server's deepest folder is two levels down; the rest is for folders that users add there.
 constexpr int k_max_levels_to_server = 8;
@@ -69,6 +68,20 @@ std::optional<std::string> server_by_identity(io::FileSystem& files, std::string
 
 bool has_server_database(io::FileSystem& files, const std::string& directory) {
   return files.identity_of(io::join(directory, k_server_database)).has_value();
+}
+
+std::optional<std::string> server_of_archive(io::FileSystem& files, const io::Directory& archive) {
+  for (std::string data : {io::split_path(archive.path()).parent, io::join(archive.path(), "..")}) {
+    if (!has_server_database(files, data)) {
+      continue;
+    }
+    const auto served = files.identity_of(io::join(data, "segments"));
+    const auto own = archive.identity();
+    if (served && own && served->same_object(*own)) {
+      return data;
+    }
+  }
+  return std::nullopt;
 }
 
 Result<std::vector<std::string>> find_log_folders(const io::Directory& root) {

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "model/entries.hpp"
@@ -31,6 +33,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {"imports", model::EntryKind::metadata, model::EntryRule::unchecked},
 };
 
+inline constexpr std::string_view k_server_database = "meta.pebble";
+
 // Whether a path, relative to a data directory, lies in one of the server's two databases.
 inline bool is_in_server_database(const std::string& path) {
   return path.starts_with("meta.pebble/") || path.starts_with("import-rules/");
@@ -38,6 +42,9 @@ inline bool is_in_server_database(const std::string& path) {
 
 // Whether `directory` is a server's data directory.
 bool has_server_database(io::FileSystem& files, const std::string& directory);
+
+// The data directory of the server whose `segments/` is `archive`, however that was named.
+std::optional<std::string> server_of_archive(io::FileSystem& files, const io::Directory& archive);
 
 // The folders below `root` that contain segments, relative to it; "" for `root` itself. The first
 // is the archive that readers open.

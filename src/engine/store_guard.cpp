@@ -108,6 +108,51 @@ Result<void> refuse_part_of_store(const Format& format, io::FileSystem& files,
               "this is only a part of the store " + store + "; name the whole store instead", path);
 }
 
+Result<void> refuse_other_level(const Format& format, io::FileSystem& files,
+                                const std::string& copy, const std::string& path) {
+  const EntryRules rules = format.descriptor().entries;
+  const auto has = [&](const std::string& directory, std::string_view name) {
+    return files.identity_of(io::join(directory, name)).has_value();
+  };
+  const auto refuse = [&](const std::string& message) {
+    return fail(ErrorCode::invalid_argument, "replace", message, path);
+  };
+  const io::SplitPath split = io::split_path(path);
+  const bool above_has_metadata = std::ranges::any_of(rules, [&](const EntryRule& rule) {
+    return rule.kind == EntryKind::metadata && has(split.parent, rule.pattern);
+  });
+  const auto top_of = [](std::string_view pattern) { return pattern.substr(0, pattern.find('/')); };
+  const bool copy_is_one_store =
+      has_checked_metadata(files, copy, rules) ||
+      std::ranges::none_of(rules, [&](const EntryRule& rule) {
+        return rule.scope == EntryRule::store && has(copy, top_of(rule.pattern));
+      });
+  const std::string above = name_in(files, io::join(split.parent, ".."), split.parent);
+  for (const EntryRule& rule : rules) {
+    if (rule.scope != EntryRule::store) {
+      continue;
+    }
+    const std::string_view pattern = rule.pattern;
+    const std::string top(top_of(pattern));
+    if (pattern == split.name && above_has_metadata) {
+      return refuse(
+          "this is a part of a server's data directory, whose other files would not match it "
+          "afterwards; restore a backup of the whole data directory in that directory's place");
+    }
+    if (top != pattern && top == above && has(copy, top)) {
+      return refuse("the backup is of a whole data directory, but this is one store in " + top +
+                    "/; name the data directory instead");
+    }
+    if (has(path, top) && copy_is_one_store && !has(copy, top) &&
+        !has_checked_metadata(files, path, rules)) {
+      return refuse("this is a data directory with " + top +
+                    "/, but the backup has only one of its stores; name that store's place, or "
+                    "use a backup of the whole directory");
+    }
+  }
+  return {};
+}
+
 // Only the format knows every sign of a writer, and its recovery looks for them. Writers lock a
 // lock file or the file that they append to, so those are held from then on.
 Result<StoreGuard> StoreGuard::take(const Format& format, io::FileSystem& files,

@@ -19,6 +19,11 @@ namespace varve::model {
 Result<void> refuse_part_of_store(const Format& format, io::FileSystem& files,
                                   const std::string& path);
 
+// ErrorCode::invalid_argument if the directory `copy` belongs one level above or below `path` in a
+// server's data directory, so that the server would not find it there. `path` need not exist.
+Result<void> refuse_other_level(const Format& format, io::FileSystem& files,
+                                const std::string& copy, const std::string& path);
+
 class StoreGuard {
  public:
   // ErrorCode::locked if a writer has the store. `probe` has the options for opening it.

@@ -110,6 +110,7 @@ class Restorer {
     const std::string& target = request_.target;
     VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
+    VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
     VARVE_TRY(keep_output_outside({}, files_, directory_, target));
     VARVE_TRY(keep_out_of_stores(formats_, files_, target));
     const auto source = files_.identity_of(source_);

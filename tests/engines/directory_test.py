@@ -5,7 +5,7 @@ import json
 import os
 import unittest
 
-from engines import EngineTest, document, flip, init_tenant, record, rows, varve
+from engines import TENANT, EngineTest, document, flip, init_tenant, record, rows, varve
 
 CACHES = ["documents.text", "indices.json", "vindex"]
 
@@ -104,6 +104,24 @@ class Tenant(EngineTest):
         flip(self.store / "vectors_data.bin/format.json", 5)
         varve("verify", self.store, expect=(2,))
 
+    def test_white_space_around_a_checksum_is_ignored(self):
+        sidecar = self.store / "store.json.crc32"
+        sidecar.write_text("\f" + sidecar.read_text().strip() + "\v")
+        varve("verify", self.store)
+
+
+class DataDirectory(EngineTest):
+    def test_a_backup_is_restored_only_at_its_own_level(self):
+        data = self.work / "data"
+        init_tenant(data / TENANT)
+        every, one = self.work / "every", self.work / "one"
+        varve("backup", data, "-o", every)
+        varve("backup", data / TENANT, "-o", one)
+        for backup, target in ((every, data / TENANT), (every, data / "tenants/61"), (one, data)):
+            varve("restore", backup, "-o", target, "--replace", expect=(64,))
+        for backup, target in ((one, data / TENANT), (one, data / "tenants/61"), (every, data)):
+            varve("restore", backup, "-o", target, "--replace")
+
 
 class Meaning(EngineTest):
     def test_edges_keep_the_order_of_their_last_writing_and_rules_their_place(self):
@@ -130,11 +148,15 @@ class Passphrase(EngineTest):
         schema.write_text(json.dumps({**json.loads(schema.read_text()), "encrypted": True}))
         (store / "encryption.salt").write_bytes(bytes(range(16)))
         varve("append", store, feed=line, expect=(64,))
+        key = ("--passphrase-file", self.passphrase)
+        self.assertIn("passphrase-untested", varve("verify", store, *key).stdout)
+        self.assertIn("now opens only with", varve("append", store, *key, feed=line).stderr)
+        self.assertNotIn("passphrase-untested", varve("verify", store, *key).stdout)
         for verb in ("append", "compact"):
-            varve(verb, store, "--passphrase-file", self.passphrase, feed=line)
+            self.assertNotIn("now opens only with", varve(verb, store, *key, feed=line).stderr)
             varve(verb, store, "--passphrase-file", wrong, feed=line, expect=(64,))
             self.assertTrue(all(row["payload"]["encrypted"] for row in rows("cat", store)))
-        state = rows("state", store, "--passphrase-file", self.passphrase)
+        state = rows("state", store, *key)
         self.assertEqual(state[-1]["chunks"][0]["text"], "secret")
 
 

@@ -176,8 +176,7 @@ if(TARGET varve_tool)
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()
-  # The differential tests of damage and mutations are in `scripts/slow-checks engines`.
-  foreach(name directory golden jetstream turns)
+  foreach(name damage directory golden jetstream mutations turns)
     add_test(NAME engines.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engines/${name}_test.py")
     set_tests_properties(engines.${name} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77

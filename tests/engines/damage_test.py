@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Varve's verdict on bit flips, cuts and removals of each file of a store, against Warm's."""
+"""Varve's verdict on bit flips, cuts and removals of each file of a store, against Warm's.
+
+VARVE_ENGINE_STORES sets the number of golden stores, and VARVE_ENGINE_FLIPS the flips per file.
+"""
 
 import os
 import random
@@ -16,8 +19,8 @@ from engines import (
     varve,
 )
 
-GOLDEN_STORES = ["v061-plain", "v4-audit", "v4-indices", "v4-sharded", "v4-txn3-compacted",
-                 "v4-txn3-encrypted", "v4-schema4-checkpoint"]
+GOLDEN_STORES = ["v4-txn3-compacted", "v4-audit", "v4-indices", "v4-sharded", "v4-txn3-encrypted",
+                 "v4-schema4-checkpoint", "v061-plain"]
 
 
 def used_bytes(path):
@@ -31,7 +34,7 @@ def damages(path, dice):
     size = used_bytes(path)
     for length in {0, size // 2} if size else ():
         yield f"cut to {length}", lambda copy, length=length: os.truncate(copy, length)
-    for _ in range(max(1, scaled("VARVE_ENGINE_FLIPS", 2)) if size else 0):
+    for _ in range(max(1, scaled("VARVE_ENGINE_FLIPS", 1)) if size else 0):
         offset, bit = dice.randrange(size), dice.randrange(8)
         yield f"flip {offset}.{bit}", lambda copy, at=(offset, bit): flip(copy, *at)
 
@@ -49,7 +52,7 @@ def is_listed_difference(name, ours, theirs):
 
 class Damage(EngineTest):
     def compare(self, original, key=()):
-        dice = random.Random(int(os.environ.get("VARVE_SEED", "1")))
+        dice = random.Random(os.environ.get("VARVE_SEED", "1") + original.name)
         store = self.work / "damaged"
         self.assertEqual(engine_report(original)["exitCode"], 0)
         varve("verify", original, "--exit-codes", "hms", *key)
@@ -74,7 +77,7 @@ class Damage(EngineTest):
         self.assertFalse(wrong, "\n" + "\n".join(wrong))
 
     def test_golden_stores(self):
-        for name in GOLDEN_STORES[:max(1, scaled("VARVE_ENGINE_STORES", len(GOLDEN_STORES)))]:
+        for name in GOLDEN_STORES[:max(1, scaled("VARVE_ENGINE_STORES", 1))]:
             with self.subTest(name):
                 store = self.work / name
                 encrypted = copy_golden(name, store)["encrypted"]

@@ -9,12 +9,14 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import unittest.mock
 
 VARVE = os.path.abspath(os.environ.get("VARVE", "build/dev/tools/varve/varve"))
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 WARM = pathlib.Path(os.environ.get("WARM_BIN") or CACHE / "varve/warm-0.6.5/bin")
+ENCRYPTING_SERVER = WARM.parent / "encrypting/bin/warm-server"  # see scripts/warm
 GOLDEN = WARM.parent / "golden"
 TENANT = "tenants/" + b"default".hex()
 PASSPHRASE = "golden-passphrase-1"
@@ -95,35 +97,41 @@ def flip(path, offset, bit=0):
 class Server:
     """warm-server on a free loopback port, with a graph index from four documents on."""
 
-    def __init__(self, data):
+    def __init__(self, data, program):
         # The server also takes its settings from the environment.
         environment = {key: value for key, value in os.environ.items()
                        if not key.startswith(("WARM_", "HMS_"))}
         self.process = subprocess.Popen(
-            [WARM / "warm-server", "--no-auth", "--bind", "127.0.0.1:0", "--data-dir", data,
+            [program, "--no-auth", "--bind", "127.0.0.1:0", "--data-dir", data,
              "--dim", str(DIMENSIONS), "--input-dim", str(EMBEDDING_DIMENSIONS),
              "--graph-min-rows", "4"],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=environment)
-        self.port = int(self.process.stdout.readline().rsplit(":", 1)[1])
+        port = int(self.process.stdout.readline().rsplit(":", 1)[1])
+        self.link = http.client.HTTPConnection("127.0.0.1", port, timeout=120)
+        self.last_answer = 0
 
     def send(self, method, path, body=None):
-        """Sends a request, and returns the connection without waiting for the answer."""
-        link = http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
+        """Sends a request without waiting for the answer."""
         raw = isinstance(body, bytes)
-        link.request(method, "/api/v1/" + path, body if raw or body is None else json.dumps(body),
-                     {"Content-Type": "application/x-tar" if raw else "application/json"})
-        return link
+        self.link.request(method, "/api/v1/" + path,
+                          body if raw or body is None else json.dumps(body).encode(),
+                          {"Content-Type": "application/x-tar" if raw else "application/json"})
 
     def ask(self, method, path, body=None):
-        link = self.send(method, path, body)
-        answer = link.getresponse()
+        if time.monotonic() - self.last_answer > 1:  # the server closes idle connections
+            self.link.close()
+        self.send(method, path, body)
+        answer = self.link.getresponse()
         text = answer.read()
-        link.close()
+        self.last_answer = time.monotonic()
         assert answer.status == 200, (method, path, answer.status, text)
         return json.loads(text)
 
     def stop(self, kill=False):
-        (self.process.kill if kill else self.process.terminate)()
+        if kill:
+            self.process.kill()
+        self.link.close()
+        self.process.terminate()
         self.process.communicate()
 
 
@@ -141,14 +149,30 @@ class EngineTest(unittest.TestCase):
         self.passphrase = self.work / "passphrase"
         self.passphrase.write_text(PASSPHRASE)
 
-    def start_server(self, data):
-        server = Server(data)
+    def start_server(self, data, program=WARM / "warm-server"):
+        server = Server(data, program)
         self.addCleanup(lambda: server.process.returncode is None and server.stop(kill=True))
         return server
+
+
+def restart_with_huge_pages():
+    """Restarts this script with a /dev/shm of its own and a heap in huge pages, if that is allowed.
+
+    The engine reads all 64 MiB of a segment at every opening. In small pages, the faults would
+    take most of the tests' time.
+    """
+    mounted = ["unshare", "-rm", "sh", "-c",
+               'mount -t tmpfs -o huge=within_size tmpfs /dev/shm && exec "$@"', "-"]
+    if (os.environ.get("VARVE_ENGINE_HUGE_PAGES", "1") != "0" and shutil.which("unshare")
+            and run(*mounted, "true", expect=None).returncode == 0):
+        os.execvpe("unshare", [*mounted, sys.executable, *sys.orig_argv[1:]],
+                   {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1",
+                    "VARVE_ENGINE_HUGE_PAGES": "0"})
 
 
 def main_with_warm():
     if not (WARM / "warm-server").exists() or not GOLDEN.is_dir():
         print("skipped: Warm is not installed; run scripts/warm")
         sys.exit(SKIPPED)
+    restart_with_huge_pages()
     unittest.main()

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`append` accepts, and `verify` passes, exactly the mutations that Warm's deep verification does.
 
-Each mutation gets a store of its own. VARVE_ENGINE_MUTATIONS sets their number.
+Each mutation gets a store of its own. VARVE_ENGINE_MUTATIONS sets their number, and
+VARVE_SEED the sample. With 2,000, every value below is tried in each of its fields.
 """
 
 import copy
@@ -70,6 +71,7 @@ TERMS = [{}, {"": 1}, {"fox": 0}, {"fox": U32 - 1}, {"fox": U32}, {"fox": -1}, {
          positions([1, 0], (0, 0, 2)), {"$hms_positions": {"version": 1, "offsets": [0]}},
          {"$hms_positions": {"version": 1, "offsets": [0], "data": []}}, ABSENT, None]
 CHILD = "hms:meaning:1:a:"
+SINCE_SCHEMA_5 = {"DeleteAtom", "DeleteComposite", "RefreshMeaningIndices"}
 
 CHUNK = {"id": "hms:chunk:1:a:0", "text": "red fox", "start_byte": 0, "end_byte": 7,
          "vector": vector(), "embedding": None, "terms": {"fox": 1, "red": 1}, "word_count": 2,
@@ -113,6 +115,22 @@ def varied(base, fields, count, dice):
     return {key: value for key, value in body.items() if value is not ABSENT}
 
 
+def with_value(base, key, value):
+    return {name: item for name, item in {**base, key: value}.items() if item is not ABSENT}
+
+
+def single_variations():
+    """A valid mutation with one field changed, for each field and value."""
+    for kind, fields in KINDS.items():
+        valid = {key: values[0] for key, values in fields.items()}
+        for key, values in {**fields, "more": UNKNOWN[:2]}.items():
+            yield from ({kind: with_value(valid, key, value)} for value in values)
+        if kind == "Document":
+            for key, values in CHUNK_FIELDS.items():
+                yield from ({kind: {**valid, "chunks": [with_value(CHUNK, key, value)]}}
+                            for value in values)
+
+
 def generate(dice):
     kind = "Document" if dice.random() < 0.45 else dice.choice(sorted(KINDS))
     fields = KINDS[kind]
@@ -147,23 +165,26 @@ def write_store(path, schema, text=None):
     (path / "vectors_data.bin/seg_0.bin").write_bytes(frame + bytes(16))
 
 
-def random_schema(dice):
+def random_schema(dice, needed_by=None):
+    """Any schema, or one that allows the kind and the embeddings of the mutation `needed_by`."""
+    versions = (5,) if SINCE_SCHEMA_5 & set(needed_by or ()) else (2, 2, 3, 4, 5, 5)
+    meaning, embeddings = (bool(needed_by) or dice.random() < 0.75 for _ in range(2))
     space = {"model": "m", "revision": "r", "dimensions": 2, "normalization": "l2",
              "metric": "cosine"}
-    return {"version": dice.choice((2, 2, 3, 4, 5, 5)), "dimensions": DIMENSIONS,
+    return {"version": dice.choice(versions), "dimensions": DIMENSIONS,
             "text_encoder": "multiscale-words-v1", "vector_encoder": "signed-projection-v2",
-            "metric": "jaccard", "encrypted": False, "meaning_enabled": dice.random() < 0.75,
-            "embedding_space": space if dice.random() < 0.75 else None}
+            "metric": "jaccard", "encrypted": False, "meaning_enabled": meaning,
+            "embedding_space": space if embeddings else None}
 
 
 class Mutations(EngineTest):
-    def compare(self, dice, count):
-        """Tries `count` mutations, and returns the disagreements."""
+    def compare(self, cases):
+        """Tries pairs of a schema and a mutation, and returns the disagreements."""
         data = self.work / "data"
         trials = {}
-        for number in range(count):
+        for number, (schema, mutation) in enumerate(cases):
             store = data / "tenants" / f"t{number}".encode().hex()
-            schema, text = random_schema(dice), text_of(generate(dice))
+            text = text_of(mutation)
             write_store(store, schema)
             done = varve("append", store, feed=f'{{"payload":{{"mutations":[{text}]}}}}',
                          expect=(0, 64))
@@ -194,11 +215,15 @@ class Mutations(EngineTest):
 
     def test_append_and_verify_agree_with_the_engine(self):
         dice = random.Random(int(os.environ.get("VARVE_SEED", "1")))
-        total, batch = scaled("VARVE_ENGINE_MUTATIONS", 2000), 125
+        total, batch = scaled("VARVE_ENGINE_MUTATIONS", 200), 125
+        cases = [(random_schema(dice, mutation), mutation) for mutation in single_variations()]
+        cases += [(random_schema(dice), generate(dice))
+                  for _ in range(max(total, 2000) - len(cases))]
+        cases = dice.sample(cases, total)
         self.accepted = 0
         disagreements = []
         for done in range(0, total, batch):
-            disagreements += self.compare(dice, min(batch, total - done))
+            disagreements += self.compare(cases[done:done + batch])
         self.assertFalse(disagreements, "\n" + "\n".join(disagreements[:40]))
         print(f"{self.accepted} of {total} mutations were valid")
         self.assertTrue(total / 5 < self.accepted < total * 4 / 5)

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Warm and Varve take turns on one store. After every turn, the engine must see a model's content.
+"""Warm's server and Varve take turns on a tenant, whose content must then equal a model's.
 
 VARVE_ENGINE_TURNS sets the number of turns, and VARVE_SEED the schedule.
 """
 
 import collections
 import io
+import itertools
 import json
 import math
 import os
@@ -16,8 +17,8 @@ import tarfile
 import time
 
 from engines import (
-    DIMENSIONS,
     EMBEDDING_DIMENSIONS,
+    ENCRYPTING_SERVER,
     TENANT,
     VARVE,
     WARM,
@@ -29,12 +30,15 @@ from engines import (
     main_with_warm,
     record,
     rows,
-    run,
     scaled,
     varve,
 )
 
 NAMES = [f"d{n}" for n in range(24)]
+# How often a kind of turn occurs in one round of its player. The rare ones copy a whole segment.
+ENGINE_TURNS = {"writes": 14, "is_killed": 7, "compacts": 7, "restores_a_backup": 1}
+VARVE_TURNS = {"writes": 2, "replaces": 2, "compacts": 2, "is_killed_writing": 2,
+               "is_killed_compacting": 2, "backs_up": 1, "restores": 1, "salvages": 1}
 
 
 def changed(model, change):
@@ -55,22 +59,25 @@ def cosine(a, b):
 class Turns:
     """Varve's turns. Each returns the models that the store may equal afterwards."""
 
-    with_embeddings = True
     key = ()
 
-    def play(self, store):
-        self.store = store
+    def rounds(self, player, counts):
+        turns = [getattr(self, f"turn_{player}_{kind}")
+                 for kind in collections.Counter(counts).elements()]
+        while True:
+            yield from self.dice.sample(turns, len(turns))
+
+    def play(self):
         self.dice = random.Random(int(os.environ.get("VARVE_SEED", "1")))
         self.words = 0
         self.model = {}
         self.saved = None
-        turns = [getattr(self, name) for name in dir(self) if name.startswith("turn_")]
         self.model = self.agree(self.turn_engine_writes(), "the first turn")
         played = collections.Counter()
-        order = []
+        players = itertools.cycle([self.rounds("varve", VARVE_TURNS),
+                                   self.rounds("engine", ENGINE_TURNS)])
         for number in range(scaled("VARVE_ENGINE_TURNS", 200)):
-            order = order or self.dice.sample(turns, len(turns))
-            turn = order.pop()
+            turn = next(next(players))
             played[turn.__name__] += 1
             self.model = self.agree(turn(), f"turn {number}, {turn.__name__}")
         print(dict(played))
@@ -93,7 +100,7 @@ class Turns:
         values = [self.dice.randint(1, 64) * self.dice.choice((-1, 1)) / 64
                   for _ in range(EMBEDDING_DIMENSIONS)]
         # The server normalises what it is sent, but takes what it finds in the log as normalised.
-        return [value / math.hypot(*values) for value in values] if self.with_embeddings else None
+        return [value / math.hypot(*values) for value in values]
 
     def history(self, changes):
         models = [self.model]
@@ -144,7 +151,7 @@ class Turns:
     def turn_varve_is_killed_compacting(self):
         self.release()
         generations = self.store / "vectors_data.bin"
-        before, delay = set(generations.glob("gen-*")), self.dice.random() / 100
+        before, delay = set(generations.glob("gen-*")), self.dice.random() / 500
         with self.start_varve("compact") as compactor:
             while compactor.poll() is None and set(generations.glob("gen-*")) <= before:
                 time.sleep(0.001)
@@ -184,16 +191,24 @@ class Turns:
 
 
 class PlainTenant(Turns, EngineTest):
+    program = WARM / "warm-server"
     server = None
 
+    def create(self):
+        init_tenant(self.store)
+
     def test_turns(self):
-        init_tenant(self.work / "data" / TENANT)
+        self.store = self.work / "data" / TENANT
+        self.create()
         self.graphs = 0
-        self.play(self.work / "data" / TENANT)
+        self.play()
         self.assertGreater(self.graphs, 0, "no query used the graph index")
+        state = [row for row in rows("state", self.store, *self.key) if row["kind"] == "document"]
+        self.assertEqual({row["id"]: row["chunks"][0]["text"] for row in state},
+                         self.engine_content())
 
     def ask(self, *request):
-        self.server = self.server or self.start_server(self.work / "data")
+        self.server = self.server or self.start_server(self.work / "data", self.program)
         return self.server.ask(*request)
 
     def release(self, kill=False):
@@ -245,18 +260,17 @@ class PlainTenant(Turns, EngineTest):
     def turn_engine_is_killed(self):
         change = self.change()
         request = self.dice.choice([self.request_of(change), ("POST", "compaction")])
-        link = self.server.send(*request)
+        self.server.send(*request)
         time.sleep(self.dice.random() / 200)
         self.release(kill=True)
-        link.close()
         # Half of the time Varve is the first to open what the server left.
         if self.dice.random() < 0.5:
             varve("recover", self.store)
         return self.history([change])
 
     def turn_engine_restores_a_backup(self):
-        if self.saved is None or self.dice.random() < 0.75:  # the upload has 64 MiB
-            return self.turn_varve_backs_up()
+        if self.saved is None:
+            return self.turn_engine_writes()
         packed = io.BytesIO()
         with tarfile.open(fileobj=packed, mode="w", format=tarfile.GNU_FORMAT) as tar:
             for path in (self.work / "backup" / self.store.name).iterdir():
@@ -266,43 +280,28 @@ class PlainTenant(Turns, EngineTest):
         return [self.saved]
 
 
-class EncryptedStore(Turns, EngineTest):
-    """The server of 0.6.5 cannot open an encrypted store, so the engine's tools take its turns."""
+class EncryptedTenant(PlainTenant):
+    program = ENCRYPTING_SERVER
 
-    with_embeddings = False
+    def create(self):
+        """Leaves the tenant to the server, which creates it at the first write."""
+        if not self.program.exists():
+            self.skipTest("the encrypting server is not installed; run scripts/warm")
+        self.key = ("--passphrase-file", self.passphrase)
+
+    def turn_engine_restores_a_backup(self):
+        """The server verifies an upload without the passphrase, so it refuses this one."""
+        return self.turn_engine_writes()
 
     def test_turns(self):
-        self.key = ("--passphrase-file", self.passphrase)
-        self.play(self.work / "store")
-
-    def release(self):
-        pass
-
-    def engine_content(self):
+        super().test_turns()
+        self.assertTrue(all(row["payload"]["encrypted"] for row in rows("cat", self.store)))
+        self.release()
         report = engine_report(self.store, "--deep")
-        self.assertLessEqual(report["exitCode"], 10, report)
-        self.assertTrue(report["payloadsAuthenticated"])
-        state = [row for row in rows("state", self.store, *self.key) if row["kind"] == "document"]
-        self.assertEqual(report["liveDocuments"], len(state))
-        return {row["id"]: row["chunks"][0]["text"] for row in state}
-
-    def check_searches(self, model, when):
-        """None of the tools can search."""
-
-    def turn_engine_opens(self):
-        run(WARM / "warm-admin", "verify", self.store, "--encryption-passphrase-env",
-            "TEST_PASSPHRASE")
-        return [self.model]
-
-    def turn_engine_writes(self):
-        model = self.history([self.change(may_delete=False) for _ in range(8)])[-1]
-        source = self.work / "documents.jsonl"
-        source.write_text("".join(json.dumps({"id": name, "text": word}) + "\n"
-                                  for name, (word, _) in model.items()))
-        shutil.rmtree(self.store, ignore_errors=True)
-        run(WARM / "warm-admin", "reencode", source, self.store, "--dimensions", DIMENSIONS,
-            "--encryption-passphrase-env", "TEST_PASSPHRASE")
-        return [model]
+        self.assertEqual((report["exitCode"], report["payloadsAuthenticated"]), (0, True))
+        # The reason for the second build of the server.
+        with self.assertRaisesRegex(AssertionError, "documents', 500"):
+            self.start_server(self.work / "data").ask("GET", "documents")
 
 
 if __name__ == "__main__":

@@ -46,7 +46,8 @@ bool CollectionMatcher::add(std::string_view text, WildcardRule rule) {
 }
 
 bool CollectionMatcher::matches(std::string_view name) const {
-  return empty() || names_.contains(name) ||
+  // One name is the usual case, and a comparison is cheaper than a hash.
+  return empty() || (names_.size() == 1 ? *names_.begin() == name : names_.contains(name)) ||
          std::ranges::any_of(prefixes_,
                              [&](const std::string& prefix) { return name.starts_with(prefix); });
 }

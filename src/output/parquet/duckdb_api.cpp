@@ -62,7 +62,8 @@ Result<void> load_duckdb(const std::vector<std::string>& candidates) {
   void* library = nullptr;
   std::string why = "no library named";
   for (const std::string& path : candidates) {
-    library = dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL);
+    // Binding all of its functions at once would take 50 ms.
+    library = dlopen(path.c_str(), RTLD_LAZY | RTLD_LOCAL);
     if (library != nullptr) {
       break;
     }
@@ -80,6 +81,8 @@ Result<void> load_duckdb(const std::vector<std::string>& candidates) {
   VARVE_DUCKDB_FUNCTIONS(VARVE_DUCKDB_FIND)
   VARVE_DUCKDB_FIND(0, int, execute_prepared_streaming, )
 #undef VARVE_DUCKDB_FIND
+  find(library, "duckdb_unsafe_vector_assign_string_element_len",
+       api.unsafe_vector_assign_string_element_len);
   set_duckdb(api);
   return {};
 }

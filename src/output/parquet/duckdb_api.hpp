@@ -70,6 +70,7 @@ struct DuckdbListEntry {
   X(3, int, connect, DuckdbHandle database, DuckdbHandle* out)                                 \
   X(6, void, disconnect, DuckdbHandle* connection)                                             \
   X(7, const char*, library_version, )                                                         \
+  X(13, int, query, DuckdbHandle connection, const char* sql, DuckdbResult* out)               \
   X(14, void, destroy_result, DuckdbResult* result)                                            \
   X(15, const char*, column_name, DuckdbResult* result, DuckdbIndex column)                    \
   X(16, std::uint32_t, column_type, DuckdbResult* result, DuckdbIndex column)                  \
@@ -136,6 +137,8 @@ struct DuckdbApi {
 #undef VARVE_DUCKDB_MEMBER
   // Not in the stable table, so an extension lacks it.
   int (*execute_prepared_streaming)(DuckdbHandle statement, DuckdbResult* out) = nullptr;
+  // Nor is this, which does not check the text; null if the library lacks it.
+  decltype(vector_assign_string_element_len) unsafe_vector_assign_string_element_len = nullptr;
 };
 
 // Loads the first of these libraries that is there, once a process, and never unloads it. Errors:

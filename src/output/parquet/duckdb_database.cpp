@@ -80,6 +80,14 @@ Result<void> DuckdbDatabase::run(const std::string& sql) {
   }
 }
 
+Result<void> DuckdbDatabase::run_all(const std::string& sql) {
+  DuckdbRows rows;
+  if (duckdb().query(connection_, sql.c_str(), rows.result()) != 0) {
+    return duckdb_failure(duckdb().result_error(rows.result()));
+  }
+  return {};
+}
+
 Result<void> DuckdbDatabase::start(const std::string& sql, DuckdbRows& rows) {
   DuckdbHandle statement = nullptr;
   Result<void> started;

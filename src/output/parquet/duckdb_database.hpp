@@ -9,6 +9,12 @@
 
 namespace varve::output {
 
+// For COPY. zstd's level 3 takes twice as long for 6 % less, and trying a larger dictionary costs
+// as much as compressing a column of distinct values.
+inline constexpr const char* k_parquet_options =
+    "FORMAT parquet, COMPRESSION zstd, COMPRESSION_LEVEL 1, DICTIONARY_SIZE_LIMIT 4096, "
+    "USE_TMP_FILE false";
+
 // The result of a statement.
 class DuckdbRows {
  public:
@@ -41,6 +47,8 @@ class DuckdbDatabase {
   DuckdbHandle connection() const { return connection_; }
   // Runs exactly one statement to its end.
   Result<void> run(const std::string& sql);
+  // Runs any number of statements.
+  Result<void> run_all(const std::string& sql);
   // Starts exactly one statement, whose rows are computed as they are fetched.
   Result<void> start(const std::string& sql, DuckdbRows& rows);
 

@@ -1,21 +1,93 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "output/parquet/duckdb_rows.hpp"
 
+#include <algorithm>
 #include <cstring>
 #include <new>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "base/bytes.hpp"
 #include "model/column_types.hpp"
 #include "output/column_traits.hpp"
+#include "output/parquet/duckdb_database.hpp"
 #include "output/text_list.hpp"
 
 namespace varve::output {
 
 namespace {
 
+// Consecutive values: number i is data[offsets[i], offsets[i + 1]).
+struct PackedValues {
+  const char* data;
+  std::span<const std::uint32_t> offsets;
+
+  std::string_view all() const {
+    return {data + offsets.front(), offsets.back() - offsets.front()};
+  }
+  // True if the whole is UTF-8 and no value begins inside a character.
+  bool are_utf8() const {
+    return base::is_utf8(all()) && std::ranges::none_of(offsets, [&](std::uint32_t at) {
+             return at != offsets.back() && (static_cast<unsigned char>(data[at]) & 0xC0) == 0x80;
+           });
+  }
+};
+
+// Copies the values into the memory of a vector with a single call, and sets `texts` to them. A
+// call per value would cost more than decoding the block. Overwrites the vector's first row.
+void store_packed(const PackedValues& values, DuckdbHandle vector, DuckdbText* texts) {
+  std::string_view all = values.all();
+  if (all.size() > sizeof texts->rest) {
+    const auto unchecked = duckdb().unsafe_vector_assign_string_element_len;
+    (unchecked != nullptr ? unchecked : duckdb().vector_assign_string_element_len)(
+        vector, 0, all.data(), all.size());
+    all = duckdb_text_at(vector, 0);
+  }
+  for (std::size_t i = 0; i + 1 < values.offsets.size(); ++i) {
+    const char* const value = all.data() + (values.offsets[i] - values.offsets.front());
+    DuckdbText& text = texts[i] = {values.offsets[i + 1] - values.offsets[i], {}};
+    if (text.length <= sizeof text.rest) {
+      base::copy_bytes(text.rest, value, text.length);
+    } else {
+      std::memcpy(text.rest, value, DuckdbText::k_prefix_bytes);
+      std::memcpy(text.rest + DuckdbText::k_prefix_bytes, static_cast<const void*>(&value),
+                  sizeof value);
+    }
+  }
+}
+
+DuckdbText* texts_of(DuckdbHandle vector) {
+  return static_cast<DuckdbText*>(duckdb().vector_get_data(vector));
+}
+
+// False if the column has another layout, or text that is not UTF-8.
+bool fill_packed(const Field& field, const Column& column, std::size_t first, std::size_t rows,
+                 DuckdbHandle vector) {
+  const bool has_codes = column.layout == Column::Layout::dictionary8 && column.validity == nullptr;
+  if (rows == 0 || (!has_codes && column.layout != Column::Layout::variable)) {
+    return false;
+  }
+  const PackedValues values =
+      has_codes ? PackedValues{column.dictionary->data.data(), column.dictionary->offsets}
+                : PackedValues{column.data, {column.offsets + first, rows + 1}};
+  if (field.type == ColumnType::text && !values.are_utf8()) {
+    return false;
+  }
+  DuckdbText* const texts = texts_of(vector);
+  std::vector<DuckdbText> entries(has_codes ? column.dictionary->size() : 0);
+  store_packed(values, vector, has_codes ? entries.data() : texts);
+  for (std::size_t i = 0; has_codes && i < rows; ++i) {
+    texts[i] = entries[column.value<std::uint8_t>(first + i)];
+  }
+  return true;
+}
+
 void fill_bytes(const Field& field, const Column& column, std::size_t first, std::size_t rows,
                 DuckdbHandle vector) {
+  if (fill_packed(field, column, first, rows, vector)) {
+    return;
+  }
   std::string replacement;
   for (std::size_t i = 0; i < rows; ++i) {
     if (column.is_null(first + i)) {
@@ -32,22 +104,21 @@ void fill_bytes(const Field& field, const Column& column, std::size_t first, std
 void fill_text_lists(const Column& column, std::size_t first, std::size_t rows,
                      DuckdbHandle vector) {
   TextListReader reader;
-  std::uint64_t items = 0;
+  Dictionary items;
+  auto* const lists = static_cast<DuckdbListEntry*>(duckdb().vector_get_data(vector));
   for (std::size_t i = 0; i < rows; ++i) {
     const auto& elements = reader.elements(column.bytes(first + i));
-    static_cast<DuckdbListEntry*>(duckdb().vector_get_data(vector))[i] = {items, elements.size()};
-    if (elements.empty()) {
-      continue;
-    }
-    if (duckdb().list_vector_reserve(vector, items + elements.size()) != 0 ||
-        duckdb().list_vector_set_size(vector, items + elements.size()) != 0) {
-      throw std::bad_alloc();
-    }
-    DuckdbHandle child = duckdb().list_vector_get_child(vector);
+    lists[i] = {items.size(), elements.size()};
     for (const std::string_view element : elements) {
-      duckdb().vector_assign_string_element_len(child, items++, element.data(), element.size());
+      items.add(element);
     }
   }
+  if (duckdb().list_vector_reserve(vector, items.size()) != 0 ||
+      duckdb().list_vector_set_size(vector, items.size()) != 0) {
+    throw std::bad_alloc();
+  }
+  DuckdbHandle child = duckdb().list_vector_get_child(vector);
+  store_packed({items.data.data(), items.offsets}, child, texts_of(child));
 }
 
 }  // namespace

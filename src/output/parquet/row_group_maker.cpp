@@ -40,8 +40,8 @@ std::string copy_statement(const Schema& schema, const ArrowNode& layout, const 
                base::in_quotes(node.name, '"');
   }
   // More rows than a row group is ever given, so that there is one.
-  return "COPY (SELECT " + columns + " FROM varve_rows()) TO " + file.literal() +
-         " (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false, ROW_GROUP_SIZE 1000000000000)";
+  return "COPY (SELECT " + columns + " FROM varve_rows()) TO " + file.literal() + " (" +
+         k_parquet_options + ", ROW_GROUP_SIZE 1000000000000)";
 }
 
 }  // namespace

@@ -1,27 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// One statement on DuckDB, over the tables that SQLite has.
-//
-// 1. Each table that the statement may name becomes a view over a table function.
-// 2. The database is cut off from files and settings.
-// 3. The statement becomes a view, which only a query can, and its columns are cast to the five
-//    types of SqlValue.
+// One statement on DuckDB. It runs inside query(), which takes only a query, and its columns are
+// cast to the five types of SqlValue.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
-#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "base/in_quotes.hpp"
-#include "base/pipeline.hpp"
 #include "base/whole_number.hpp"
-#include "model/descriptor.hpp"
-#include "output/parquet/duckdb_database.hpp"
-#include "query/duckdb_table.hpp"
+#include "query/duckdb_session.hpp"
 #include "query/named_tables.hpp"
 #include "query/sql.hpp"
-#include "query/sql_connection.hpp"
 
 namespace varve::query {
 
@@ -84,162 +75,124 @@ SqlValue carried_value(Carried carried, output::DuckdbHandle vector, std::size_t
   return carried == Carried::bytes ? SqlValue(SqlBlob{text}) : text;
 }
 
-class DuckdbStatement {
- public:
-  explicit DuckdbStatement(FindingSink& findings)
-      : findings_(findings), observer_(held_, nullptr) {}
-
-  Result<Verdict> run(const StoreSource& source, std::string_view statement, SqlSink& sink) {
-    VARVE_ASSIGN(database_,
-                 output::DuckdbDatabase::open(base::thread_count(source.request.threads)));
-    auto done = add_tables(source, statement);
-    if (done) {
-      done = push_result(statement, sink);
-    }
-    database_.reset();  // ends the scans
-    report_findings();
-    if (!done && observer_.error()) {
-      return std::unexpected(*observer_.error());
-    }
-    if (!done && done.error().reason == "duckdb") {
-      const bool lacks_memory = done.error().message.contains("Out of Memory");
-      return fail(lacks_memory ? ErrorCode::limit : ErrorCode::invalid_argument, "sql",
-                  explained(done.error().message));
-    }
-    VARVE_TRY(done);
-    return observer_.verdict();
-  }
-
- private:
-  static constexpr std::string_view k_view = "CREATE TEMP VIEW varve_result AS ";
-
-  // DuckDB's message on one line, without its quotation of the view's statement.
-  std::string explained(std::string message) const {
-    message.resize(std::min(message.size(), message.find("\n\nLINE ")));
-    if (message.contains("Catalog Error: Table with name")) {
-      return message.substr(0, message.find_first_of("!\n")) + "; the tables are " + table_names_;
-    }
-    std::ranges::replace(message, '\n', ' ');
-    return message;
-  }
-
-  Result<void> add_table(const std::string& name, const StoreSource& source, TableKind kind) {
-    const auto open = [source] { return StoreTables::open(source); };
-    const auto bind = [this, open, kind](output::DuckdbHandle) -> Result<DuckdbTable> {
-      DuckdbTable table;
-      table.open = open;
-      table.kind = kind;
-      table.found = [this, kind](Finding finding) {
-        const std::scoped_lock lock(mutex_);
-        return observer_.found(kind, std::move(finding));
-      };
-      table.ended = [this](const Result<Verdict>& verdict) {
-        const std::scoped_lock lock(mutex_);
-        verdict ? observer_.ended(*verdict) : observer_.failed(verdict.error());
-      };
-      auto opened = open();
-      if (!opened) {
-        table.ended(std::unexpected(opened.error()));
-      }
-      VARVE_ASSIGN(table.opened, std::move(opened));
-      return table;
-    };
-    const std::string function = "varve_" + name;
-    if (!add_duckdb_table(database_->connection(), function, bind, nullptr)) {
-      return fail(ErrorCode::io, "sql", "DuckDB rejected the table " + name);
-    }
-    return database_->run(fmt::format("CREATE VIEW {} AS FROM {}()", base::in_quotes(name, '"'),
-                                      base::in_quotes(function, '"')));
-  }
-
-  Result<void> add_tables(const StoreSource& source, std::string_view statement) {
-    for (const TableKind kind : k_table_kinds) {
-      // The format's views are over the log and the state.
-      if (kind == TableKind::log || kind == TableKind::state ||
-          may_name(statement, to_text(kind))) {
-        VARVE_TRY(add_table(std::string(to_text(kind)), source, kind));
-      }
-    }
-    VARVE_ASSIGN(const auto tables, named_tables(source));
-    table_names_ = table_names(source, tables);
-    for (const NamedTable& table : tables) {
-      if (may_name(statement, table.name)) {
-        VARVE_TRY(add_table(table.name, table.source, table.kind));
-      }
-    }
-    for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
-      if (!view.sql.empty() && may_name(statement, view.name)) {
-        VARVE_TRY(database_->run(fmt::format("CREATE VIEW \"{}\" AS {}", view.name, view.sql)));
-      }
-    }
-    // A DuckDB without its ICU extension has no such setting and uses UTC.
-    static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
-    VARVE_TRY(database_->run("SET enable_external_access = false"));
-    return database_->run("SET lock_configuration = true");
-  }
-
-  Result<void> push_result(std::string_view statement, SqlSink& sink) {
-    if (statement.contains('\0')) {
-      return fail(ErrorCode::invalid_argument, "sql", "sql: the statement contains a NUL byte");
-    }
-    VARVE_TRY(database_->run(std::string(k_view) + std::string(statement)));
-    std::vector<std::string> names;
-    std::vector<Carried> carried;
-    std::string casts;
-    {
-      output::DuckdbRows none;
-      VARVE_TRY(database_->start("FROM varve_result LIMIT 0", none));
-      for (std::size_t i = 0; i < output::duckdb().column_count(none.result()); ++i) {
-        names.emplace_back(output::duckdb().column_name(none.result(), i));
-        carried.push_back(carried_as(output::duckdb().column_type(none.result(), i)));
-        casts += (i == 0 ? "" : ", ") + carrying_cast(carried.back(), i);
-      }
-    }
-    output::DuckdbRows rows;
-    VARVE_TRY(database_->start("SELECT " + casts + " FROM varve_result", rows));
+// The lines of DuckDB's drawing of a plan.
+Result<std::vector<std::string>> explained_lines(output::DuckdbDatabase& database,
+                                                 const std::string& explain) {
+  output::DuckdbRows rows;
+  VARVE_TRY(database.start(explain, rows));
+  std::vector<std::string> lines;
+  for (;;) {
     VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
-    VARVE_TRY(sink.columns(names));
-    std::vector<SqlValue> values(names.size());
-    while (chunk != nullptr) {
-      report_findings();
-      for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
-        for (std::size_t i = 0; i < values.size(); ++i) {
-          values[i] =
-              carried_value(carried[i], output::duckdb().data_chunk_get_vector(chunk, i), row);
-        }
-        VARVE_ASSIGN(const bool more, sink.row(values));
-        if (!more) {
-          return {};
-        }
+    if (chunk == nullptr) {
+      return lines;
+    }
+    for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
+      auto text = output::duckdb_text_at(output::duckdb().data_chunk_get_vector(chunk, 1), row);
+      while (!text.empty()) {
+        lines.emplace_back(text.substr(0, text.find('\n')));
+        text.remove_prefix(std::min(lines.back().size() + 1, text.size()));
       }
-      VARVE_ASSIGN(chunk, rows.next_chunk());
-    }
-    return {};
-  }
-
-  // The caller's sink is not thread-safe, so DuckDB's threads only hold findings.
-  void report_findings() {
-    const std::scoped_lock lock(mutex_);
-    for (Finding& finding : std::exchange(held_.findings(), {})) {
-      findings_.add(std::move(finding));
     }
   }
+}
 
-  static constexpr std::size_t k_max_held_findings = 100'000;
+bool is_explain(std::string_view statement) {
+  constexpr std::string_view k_word = "explain";
+  statement.remove_prefix(std::min(statement.find_first_not_of(" \t\r\n"), statement.size()));
+  return may_name(statement.substr(0, k_word.size()), k_word);
+}
 
-  FindingSink& findings_;
-  std::string table_names_;
-  std::mutex mutex_;
-  FindingList held_{k_max_held_findings};  // guarded by mutex_
-  SqlObserver observer_;                   // guarded by mutex_ while database_ exists
-  std::unique_ptr<output::DuckdbDatabase> database_;
+Result<void> push_explained(DuckdbSession& session, std::string_view statement, SqlSink& sink) {
+  VARVE_ASSIGN(const auto lines, explained_lines(session.database(), std::string(statement)));
+  VARVE_TRY(sink.columns(std::vector<std::string>{"plan"}));
+  for (const std::string& line : lines) {
+    VARVE_ASSIGN(const bool more, sink.row(std::vector<SqlValue>{std::string_view(line)}));
+    if (!more) {
+      break;
+    }
+  }
+  return {};
+}
+
+struct ResultColumns {
+  std::string from;  // the clause that yields the result
+  std::vector<std::string> names = {};
+  std::vector<Carried> carried = {};
 };
+
+Result<ResultColumns> result_columns(output::DuckdbDatabase& database, std::string from) {
+  output::DuckdbRows none;
+  VARVE_TRY(database.start(from + " LIMIT 0", none));
+  ResultColumns columns{std::move(from)};
+  for (std::size_t i = 0; i < output::duckdb().column_count(none.result()); ++i) {
+    columns.names.emplace_back(output::duckdb().column_name(none.result(), i));
+    columns.carried.push_back(carried_as(output::duckdb().column_type(none.result(), i)));
+  }
+  return columns;
+}
+
+Result<void> push_result(DuckdbSession& session, std::string_view statement, SqlSink& sink) {
+  output::DuckdbDatabase& database = session.database();
+  auto columns = result_columns(database, "FROM query(" + base::in_quotes(statement, '\'') + ")");
+  if (!columns && columns.error().message.contains("PIVOT statements")) {
+    // Its columns depend on the rows, and DuckDB makes several statements of it.
+    VARVE_TRY(database.run_all("CREATE TEMP TABLE varve_pivot AS " + std::string(statement)));
+    columns = result_columns(database, "FROM varve_pivot");
+  }
+  VARVE_TRY(columns);
+  std::vector<SqlValue> values(columns->names.size());
+  std::string casts;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    casts += (i == 0 ? "" : ", ") + carrying_cast(columns->carried[i], i);
+  }
+  output::DuckdbRows rows;
+  VARVE_TRY(database.start("SELECT " + casts + " " + columns->from, rows));
+  VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
+  VARVE_TRY(sink.columns(columns->names));
+  while (chunk != nullptr) {
+    session.report_findings();
+    for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
+      for (std::size_t i = 0; i < values.size(); ++i) {
+        values[i] = carried_value(columns->carried[i],
+                                  output::duckdb().data_chunk_get_vector(chunk, i), row);
+      }
+      VARVE_ASSIGN(const bool more, sink.row(values));
+      if (!more) {
+        return {};
+      }
+    }
+    VARVE_ASSIGN(chunk, rows.next_chunk());
+  }
+  return {};
+}
 
 }  // namespace
 
 Result<Verdict> run_duckdb_sql(const StoreSource& source, std::string_view statement,
                                FindingSink& findings, SqlSink& sink) {
-  return DuckdbStatement(findings).run(source, statement, sink);
+  DuckdbSession session(source, findings);
+  auto done = session.prepare(statement);
+  if (done) {
+    done = (is_explain(statement) ? push_explained : push_result)(session, statement, sink);
+  }
+  return session.finish(done);
+}
+
+Result<Json> plan_duckdb_sql(const StoreSource& source, std::string_view statement) {
+  FindingList ignored(0);
+  DuckdbSession session(source, ignored);
+  Json plan;
+  const auto describe = [&]() -> Result<void> {
+    VARVE_TRY(session.prepare(statement));
+    VARVE_ASSIGN(const auto steps,
+                 explained_lines(session.database(),
+                                 "EXPLAIN FROM query(" + base::in_quotes(statement, '\'') + ")"));
+    VARVE_ASSIGN(const auto scans, session.scans());
+    plan = plan_document(source, scans, false, Json::Array(steps.begin(), steps.end()));
+    return {};
+  };
+  VARVE_TRY(session.finish(describe()));
+  return plan;
 }
 
 }  // namespace varve::query

@@ -25,7 +25,7 @@ struct BoundTable {
 // One scan in progress.
 struct DuckdbScan {
   const DuckdbTable* table = nullptr;
-  std::unique_ptr<StoreTables> tables;  // before the stream, which refers to them
+  std::shared_ptr<StoreTables> tables;  // before the stream, which refers to them
   std::unique_ptr<TableStream> stream;
   const Schema* schema = nullptr;
   std::vector<std::size_t> outputs;  // of the schema; its size and more: a column nobody reads
@@ -80,6 +80,7 @@ void start_duckdb_scan(DuckdbHandle info) {
     TableRequest request;
     request.columns.resize(shape.columns.size());
     request.predicate = bound.table.predicate;
+    request.terms_checked = bound.table.terms_checked;
     for (DuckdbIndex i = 0; i < duckdb().init_get_column_count(info); ++i) {
       const auto at = static_cast<std::size_t>(duckdb().init_get_column_index(info, i));
       scan->outputs.push_back(at);

@@ -15,11 +15,12 @@ namespace varve::query {
 // for several scans at once.
 struct DuckdbTable {
   // Called for each scan.
-  std::function<Result<std::unique_ptr<StoreTables>>()> open;
-  std::unique_ptr<StoreTables> opened;  // for the first scan; not null
+  std::function<Result<std::shared_ptr<StoreTables>>()> open;
+  std::shared_ptr<StoreTables> opened;  // for the first scan; not null
   TableKind kind = TableKind::log;
   Predicate predicate;
-  bool json_type = true;  // whether JSON columns have the type JSON instead of VARCHAR
+  bool terms_checked = false;  // as in TableRequest
+  bool json_type = true;       // whether JSON columns have the type JSON instead of VARCHAR
   // Takes each finding of a scan. An error fails the statement.
   std::function<Result<void>(Finding)> found;
   // Takes the verdict of a scan that reached its end, or the error that ended it. May be null.

@@ -184,16 +184,23 @@ Result<Json> plan_sql(StoreTables& tables, std::string_view statement) {
   }
   SqlObserver counter(ignored, nullptr);
   VARVE_ASSIGN(const auto counting, prepare_counting(tables, counter, statement));
+  VARVE_ASSIGN(Json steps, steps_json(*connection, statement));
+  return plan_document(tables.source(), scans,
+                       counting && std::ranges::all_of(scans, &PlannedScan::countable),
+                       std::move(steps));
+}
+
+Json plan_document(const StoreSource& source, const std::vector<PlannedScan>& scans,
+                   bool counted_by_decoders, Json steps) {
   Json scanned = Json::array();
   for (const PlannedScan& scan : scans) {
     scanned.push(scan_json(scan));
   }
-  VARVE_ASSIGN(Json steps, steps_json(*connection, statement));
   return Json::object()
       .set("schema", "varve.sql-plan/1")
-      .set("format", tables.source().format->name())
-      .set("path", tables.source().path)
-      .set("counted_by_decoders", counting && std::ranges::all_of(scans, &PlannedScan::countable))
+      .set("format", source.format->name())
+      .set("path", source.path)
+      .set("counted_by_decoders", counted_by_decoders)
       .set("scans", std::move(scanned))
       .set("steps", std::move(steps));
 }

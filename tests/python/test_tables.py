@@ -131,6 +131,15 @@ class Tables(ArchiveTest):
         self.assertEqual([row["created_at"] for row in rows[:3]], [1783159200500000, None, None])
         self.assertEqual((rows[0]["tags"], rows[3]["quoted_uri"]), (['a"\\\n', "b"], "at://q"))
 
+    def test_a_time_outside_the_years_1_to_9999_is_null(self):
+        times = ["0000-01-01T00:00:00Z", "0001-01-01T00:00:00+01:00", "9999-12-31T23:59:59-23:00"]
+        times += ["0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z"]
+        path = self.archive(self.posts({"createdAt": time} for time in times))
+        self.assertEqual(
+            [row["created_at"] for row in varve.open(path).table("posts")],
+            [None, None, None, -62135596800000000, 253402300799000000],
+        )
+
     def test_filters_limits_and_partitions(self):
         store = varve.open(ARCHIVE)
         for name in ("likes", "likes_log"):
@@ -185,6 +194,80 @@ class Tables(ArchiveTest):
         ):
             run(*sql, refused, code=64)
         self.assertFalse(written.exists())
+
+    def duckdb(self, path, *words, code=0):
+        if "duckdb" not in self.engines():
+            self.skipTest("DuckDB's library is absent")
+        return printed("sql", "--json", "--engine", "duckdb", path, *words, code=code)
+
+    def test_duckdb_pushes_conditions_down_and_loses_no_row(self):
+        events = printed("cat", ARCHIVE)
+        one, other = events[0]["did"], events[-1]["did"]
+        time, graph = events[2000]["witnessed_at"], "app.bsky.graph."
+        stamp = f"make_timestamp({time})::timestamptz"
+        for condition, pushed, accepts in (
+            (
+                f"seq > 7 and seq < 90 and witnessed_at <= {stamp}",
+                {"seq_first": 8, "seq_last": 89, "until": time + 1},
+                lambda row: 7 < row["seq"] < 90,
+            ),
+            (
+                f"(did = '{one}' or did = '{other}') and kind in ('delete', 'create')",
+                {"did": sorted([one, other]), "kind": ["create", "delete"]},
+                lambda row: row["did"] in (one, other) and row["kind"] in ("create", "delete"),
+            ),
+            (
+                f"collection like '{graph}%'",
+                {"collection": [graph + "*"]},
+                lambda row: row["collection"].startswith(graph),
+            ),
+            (f"did in ('{one}', 'x')", {"did": [one, "x"]}, lambda row: row["did"] == one),
+            (f"did = '{one}' or seq = 9", {}, lambda row: row["did"] == one or row["seq"] == 9),
+            ("kind = 'SYNC' collate nocase", {}, lambda row: row["kind"] == "sync"),
+        ):
+            with self.subTest(condition):
+                statement = f"select seq from log where {condition} order by seq"
+                wanted = [{"seq": row["seq"]} for row in events if accepts(row)]
+                self.assertEqual(self.duckdb(ARCHIVE, statement), wanted)
+                plan = self.duckdb(ARCHIVE, "--plan", statement)[0]
+                self.assertEqual([scan["pushed_down"] for scan in plan["scans"]], [pushed])
+        twice = "select a.seq, b.seq as b from log a, log b where a.seq = 5 and b.seq = 20"
+        damaged = self.damaged()  # in a block that these statements skip
+        self.assertEqual(self.duckdb(damaged, twice), [{"seq": 5, "b": 20}])
+        self.assertTrue(self.duckdb(damaged, "select uri from records where seq < 100"))
+        self.assertTrue(self.duckdb(damaged, "select uri from likes_log where seq < 100"))
+
+    def test_duckdb_counts_a_whole_log_from_its_indexes(self):
+        count, damaged = "select count(*) as n from log", self.damaged()
+        self.assertEqual(self.duckdb(damaged, count), [{"n": EVENTS}])
+        self.duckdb(damaged, "--strict", count, code=2)
+        intact = [{"n": EVENTS - 128}]
+        self.assertEqual(self.duckdb(damaged, "select count(did) as n from log", code=2), intact)
+        syncs = [{"n": varve.open(ARCHIVE).log(kind="sync").count()}]
+        self.assertEqual(self.duckdb(ARCHIVE, "--kind", "sync", count), syncs)
+        (damaged / "seg_0000000001.jss").unlink()
+        self.duckdb(damaged, count, code=2)
+        self.assertWarns(varve.DamageWarning, varve.open(damaged).log().count)
+
+    def test_duckdb_lists_explains_and_pivots(self):
+        path = self.archive(self.posts(ODD_POSTS))
+        others = {"log", "state", "units", "segments", "findings", "records"}
+        self.assertEqual({row["name"] for row in self.duckdb(path, "show tables")}, {*TABLES, *others})
+        self.assertIn("posts", str(self.duckdb(path, "explain select uri from posts")).lower())
+        pivot = "pivot (select kind from log) on kind using count(*)"
+        self.assertEqual(self.duckdb(path, pivot), [{"create": len(ODD_POSTS)}])
+
+    def test_duckdb_gets_text_of_every_length(self):
+        texts = ["é" * (n % 2) + "x" * (n % 30) for n in range(2500)]
+        path = self.archive(self.posts({"text": text, "langs": [text, "en"]} for text in texts))
+        rows = self.duckdb(path, "select text, langs[1] = text as same from posts_log order by seq")
+        self.assertEqual(rows, [{"text": text, "same": 1} for text in texts])
+
+    def test_a_refused_export_writes_nothing(self):
+        other = ("--table", "posts", "--collection", "app.bsky.feed.like")
+        self.assertEqual(run("export", ARCHIVE, *other, "--to", "csv", code=64).stdout, "")
+        for options in (("-o", "s3://logs/a.csv"), ("-o", "gs://logs/a", "--partition-by", "day")):
+            self.assertIn("local path", run("export", ARCHIVE, *options, code=64).stderr)
 
     def test_damage_is_reported_and_no_live_table_is_folded_over_it(self):
         path = self.damaged()

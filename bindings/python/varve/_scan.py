@@ -155,7 +155,7 @@ class Scan:
         return f"<varve.Scan {table} of {self._source.shown_path()!r}{settings}>"
 
     def head(self, rows: int = 5) -> Scan:
-        """The first rows. A log is read only as far as needed to find them."""
+        """A scan of the first rows; `list()` reads them. A log is read only as far as needed."""
         limit = self._request.limit
         return self._with(limit=rows if limit is None else min(rows, limit))
 
@@ -166,8 +166,9 @@ class Scan:
         bounds = (request.seq_first, request.seq_last, request.since_us, request.until_us)
         is_whole = not (request.filters or self._source.table or request.strict)
         if request.face == "log" and is_whole and bounds == (None,) * len(bounds):
-            records = json.loads(store.info())["records"]
-            if records is not None:
+            info = json.loads(store.info())
+            records = info["records"]
+            if records is not None and "gaps" not in info["detail"]:  # only a read reports those
                 return int(records if request.limit is None else min(records, request.limit))
         first = store.columns(self._arguments)[0]
         return sum(1 for _ in self._with(columns=[first]).lines())

@@ -57,9 +57,6 @@ Result<int> sql(Session& session, const std::string& path) {
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
   }
-  if (uses_duckdb(session) && session.has("plan")) {
-    return fail(ErrorCode::invalid_argument, "usage", "--plan applies only to --engine sqlite");
-  }
   if (uses_duckdb(session)) {
     VARVE_TRY(exports::load_parquet_writer({}));
   }
@@ -67,7 +64,9 @@ Result<int> sql(Session& session, const std::string& path) {
   VARVE_ASSIGN(const std::string statement, statement_of(session));
   VARVE_ASSIGN(const auto tables, open_tables(session, target));
   if (session.has("plan")) {
-    VARVE_ASSIGN(const Json plan, query::plan_sql(*tables, statement));
+    VARVE_ASSIGN(const Json plan, uses_duckdb(session)
+                                      ? query::plan_duckdb_sql(tables->source(), statement)
+                                      : query::plan_sql(*tables, statement));
     session.print_json(plan);
     return k_done;
   }

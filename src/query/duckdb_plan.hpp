@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a statement needs of a table, according to DuckDB's plan for an empty table of that name.
+// The C interface shows a table function no conditions, but the plan of a real table has them.
+//
+// The plan is equivalent to the statement for any content, so the result does not change if the
+// table lacks the rows that no scan of the plan accepts. Whatever is not recognized here counts as
+// accepting every row.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "query/store_tables.hpp"
+
+namespace varve::query {
+
+struct TableUse {
+  std::vector<bool> columns;  // as TableShape::columns
+  Predicate predicate;        // accepts at least the rows that any scan accepts
+};
+
+// `plan` is the output of json_serialize_plan. False if it reports an error or several statements.
+bool is_duckdb_plan(std::string_view plan);
+
+// nullopt if the plan does not scan the table.
+std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view table,
+                                    const TableShape& shape);
+
+}  // namespace varve::query

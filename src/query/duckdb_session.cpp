@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "query/duckdb_session.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/in_quotes.hpp"
+#include "base/pipeline.hpp"
+#include "model/descriptor.hpp"
+#include "query/duckdb_table.hpp"
+#include "query/named_tables.hpp"
+
+namespace varve::query {
+
+namespace {
+
+// The other optimizers may conclude something from a table being empty.
+constexpr const char* k_optimizers_to_disable =
+    "SELECT string_agg(name, ',') FROM duckdb_optimizers() WHERE name NOT IN "
+    "('expression_rewriter', 'filter_pullup', 'filter_pushdown', 'cte_filter_pusher', "
+    "'cte_inlining', 'unused_columns')";
+
+Result<std::string> single_text(output::DuckdbDatabase& database, const std::string& query) {
+  output::DuckdbRows rows;
+  VARVE_TRY(database.start(query, rows));
+  std::string text;
+  for (;;) {
+    VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
+    if (chunk == nullptr) {
+      return text;
+    }
+    output::DuckdbHandle vector = output::duckdb().data_chunk_get_vector(chunk, 0);
+    text = output::duckdb_is_null_at(vector, 0) ? "" : output::duckdb_text_at(vector, 0);
+  }
+}
+
+std::string call_of_table(const std::string& name) {
+  return base::in_quotes("varve_" + name) + "()";
+}
+
+// The number of rows in a whole log, as its headers and indexes state it. nullopt if they cannot
+// tell, or show a fault, which only a scan reports.
+std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& request) {
+  // Only a format with indexes has a plan.
+  if (request.strict || !request.predicate.empty() || !view.plan(request)) {
+    return std::nullopt;
+  }
+  const auto info = view.info();
+  const bool is_complete =
+      info && info->detail.find("gaps") == nullptr && info->detail.find("problems") == nullptr;
+  return is_complete ? info->records : std::nullopt;
+}
+
+}  // namespace
+
+Result<void> DuckdbSession::prepare(std::string_view statement) {
+  if (statement.contains('\0')) {
+    return fail(ErrorCode::invalid_argument, "sql", "sql: the statement contains a NUL byte");
+  }
+  VARVE_ASSIGN(database_,
+               output::DuckdbDatabase::open(base::thread_count(source_.request.threads)));
+  VARVE_TRY(add_tables(statement));
+  // A DuckDB without its ICU extension has no such setting and uses UTC.
+  static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
+  VARVE_TRY(database_->run("SET enable_external_access = false"));
+  VARVE_TRY(push_down(statement));
+  return database_->run("SET lock_configuration = true");
+}
+
+Result<void> DuckdbSession::add_table(Offered offered) {
+  const Offered& added = offered_.emplace_back(std::move(offered));
+  const auto bind = [this, &added](output::DuckdbHandle) -> Result<DuckdbTable> {
+    DuckdbTable table;
+    table.open = [&added] { return added.tables; };
+    table.opened = added.tables;
+    table.kind = added.kind;
+    table.predicate = added.use ? added.use->predicate : Predicate();
+    table.terms_checked = true;
+    table.found = [this, &added](Finding finding) {
+      const std::scoped_lock lock(mutex_);
+      return observer_.found(added.kind, std::move(finding));
+    };
+    table.ended = [this](const Result<Verdict>& verdict) {
+      const std::scoped_lock lock(mutex_);
+      verdict ? observer_.ended(*verdict) : observer_.failed(verdict.error());
+    };
+    return table;
+  };
+  if (!add_duckdb_table(database_->connection(), "varve_" + added.name, bind, nullptr)) {
+    return fail(ErrorCode::io, "sql", "DuckDB rejected the table " + added.name);
+  }
+  return database_->run(fmt::format("CREATE VIEW {} AS FROM {}", base::in_quotes(added.name),
+                                    call_of_table(added.name)));
+}
+
+Result<void> DuckdbSession::add_tables(std::string_view statement) {
+  const bool lists_tables =
+      std::ranges::any_of(std::array{"tables", "views", "columns"},
+                          [&](const char* word) { return may_name(statement, word); });
+  const auto is_needed = [&](std::string_view name) {
+    return lists_tables || may_name(statement, name);
+  };
+  VARVE_ASSIGN(const std::shared_ptr<StoreTables> own, StoreTables::open(source_));
+  for (const TableKind kind : k_table_kinds) {
+    // The format's views are over the log and the state.
+    if (kind == TableKind::log || kind == TableKind::state || is_needed(to_text(kind))) {
+      VARVE_TRY(add_table({std::string(to_text(kind)), own, kind}));
+    }
+  }
+  VARVE_ASSIGN(const auto named, named_tables(source_));
+  table_names_ = table_names(source_, named);
+  for (const NamedTable& table : named) {
+    if (is_needed(table.name)) {
+      VARVE_ASSIGN(auto tables, StoreTables::open(table.source));
+      VARVE_TRY(add_table({table.name, std::move(tables), table.kind}));
+    }
+  }
+  for (const model::NamedQuery& view : source_.format->descriptor().sql.queries) {
+    if (!view.sql.empty() && is_needed(view.name)) {
+      // A temporary view finds the temporary tables of the plan first.
+      VARVE_TRY(database_->run(fmt::format("CREATE TEMP VIEW \"{}\" AS {}", view.name, view.sql)));
+    }
+  }
+  return {};
+}
+
+Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
+  for (const Offered& table : offered_) {
+    VARVE_TRY(database_->run(fmt::format("CREATE TEMP TABLE {} AS FROM {} LIMIT 0",
+                                         base::in_quotes(table.name), call_of_table(table.name))));
+  }
+  VARVE_ASSIGN(const std::string others, single_text(*database_, k_optimizers_to_disable));
+  VARVE_TRY(database_->run("SET disabled_optimizers = " + base::in_quotes(others, '\'')));
+  return single_text(*database_, fmt::format("SELECT json_serialize_plan({}, optimize := true)",
+                                             base::in_quotes(statement, '\'')));
+}
+
+Result<void> DuckdbSession::push_down(std::string_view statement) {
+  VARVE_TRY(database_->run("BEGIN"));
+  const std::string plan = plan_over_empty_tables(statement).value_or("");
+  if (!is_duckdb_plan(plan)) {  // the statement reads everything, or fails with its own error
+    VARVE_TRY(database_->run("ROLLBACK"));
+    return database_->run("RESET disabled_optimizers");
+  }
+  VARVE_TRY(database_->run("RESET disabled_optimizers"));
+  for (Offered& table : offered_) {
+    VARVE_TRY(database_->run("DROP TABLE temp.main." + base::in_quotes(table.name)));
+    table.use = use_in_plan(plan, table.name, table.tables->shape(table.kind));
+  }
+  return count_from_indexes(offered_.front());
+}
+
+// If the statement uses no column of the log, only the number of its rows matters.
+Result<void> DuckdbSession::count_from_indexes(Offered& log) {
+  if (!log.use || std::ranges::count(log.use->columns, true) != 0) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto view, log.tables->view());
+  const auto rows = indexed_rows(*view, source_.request);
+  log.counted = rows.has_value();
+  return rows ? database_->run(fmt::format(
+                    "CREATE OR REPLACE VIEW log AS SELECT none.* FROM (FROM {} LIMIT 0) AS none "
+                    "RIGHT JOIN range({}) ON false",
+                    call_of_table(log.name), *rows))
+              : Result<void>();
+}
+
+Result<std::vector<PlannedScan>> DuckdbSession::scans() {
+  std::vector<PlannedScan> scans;
+  for (const Offered& table : offered_) {
+    if (!table.use || table.counted) {
+      continue;
+    }
+    PlannedScan& scan = scans.emplace_back();
+    scan.table = table.kind;
+    scan.predicate = table.use->predicate;
+    for (std::size_t i = 0; i < table.use->columns.size(); ++i) {
+      if (table.use->columns[i]) {
+        scan.columns.push_back(table.tables->shape(table.kind).columns[i].name);
+      }
+    }
+    const TableRequest request{
+        .columns = table.use->columns, .predicate = scan.predicate, .terms_checked = true};
+    VARVE_ASSIGN(scan.plan, table.tables->plan(table.kind, request));
+  }
+  return scans;
+}
+
+void DuckdbSession::report_findings() {
+  const std::scoped_lock lock(mutex_);
+  for (Finding& finding : std::exchange(held_.findings(), {})) {
+    findings_.add(std::move(finding));
+  }
+}
+
+Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
+  database_.reset();
+  report_findings();
+  if (outcome) {
+    return observer_.verdict();
+  }
+  if (observer_.error() || outcome.error().reason != "duckdb") {
+    return std::unexpected(observer_.error().value_or(outcome.error()));
+  }
+  // On one line, and without DuckDB's quotation of the statement's wrapper.
+  std::string message = outcome.error().message;
+  message.resize(std::min(message.size(), message.find("\n\nLINE ")));
+  if (message.contains("Catalog Error: Table with name")) {
+    message = message.substr(0, message.find_first_of("!\n")) + "; the tables are " + table_names_;
+  }
+  std::ranges::replace(message, '\n', ' ');
+  return fail(message.contains("Out of Memory") ? ErrorCode::limit : ErrorCode::invalid_argument,
+              "sql", message);
+}
+
+}  // namespace varve::query

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A DuckDB database that is set up for one statement over the tables that SQLite has.
+//
+// 1. Each table that the statement may name becomes a view over a table function.
+// 2. The database is cut off from files.
+// 3. The statement is planned over empty tables that hide those views (duckdb_plan.hpp), and the
+//    functions get its conditions. The transaction stays open, so that now() keeps its value.
+// 4. The settings are locked.
+#pragma once
+
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "output/parquet/duckdb_database.hpp"
+#include "query/duckdb_plan.hpp"
+#include "query/sql_connection.hpp"
+
+namespace varve::query {
+
+// For one thread. The source and the sink outlive it.
+class DuckdbSession {
+ public:
+  DuckdbSession(const StoreSource& source, FindingSink& findings)
+      : source_(source), findings_(findings), observer_(held_, nullptr) {}
+
+  Result<void> prepare(std::string_view statement);
+  output::DuckdbDatabase& database() { return *database_; }
+  // What the statement will read of each table.
+  Result<std::vector<PlannedScan>> scans();
+  // Passes on what the scans have found so far.
+  void report_findings();
+  // Ends the scans, whose results must have been destroyed. Returns their verdict, or the error
+  // behind `outcome`, which is that of the statement.
+  Result<Verdict> finish(const Result<void>& outcome);
+
+ private:
+  struct Offered {
+    std::string name;
+    std::shared_ptr<StoreTables> tables;
+    TableKind kind = TableKind::log;
+    std::optional<TableUse> use = {};
+    bool counted = false;  // from the indexes
+  };
+
+  Result<void> add_table(Offered offered);
+  Result<void> add_tables(std::string_view statement);
+  Result<std::string> plan_over_empty_tables(std::string_view statement);
+  Result<void> push_down(std::string_view statement);
+  Result<void> count_from_indexes(Offered& log);
+
+  static constexpr std::size_t k_max_held_findings = 100'000;
+
+  const StoreSource& source_;
+  FindingSink& findings_;
+  std::string table_names_;
+  std::list<Offered> offered_;  // the table functions refer to its elements
+  std::mutex mutex_;
+  // The caller's sink is not thread-safe, so DuckDB's threads only hold findings.
+  FindingList held_{k_max_held_findings};  // guarded by mutex_
+  SqlObserver observer_;                   // guarded by mutex_ while database_ exists
+  std::unique_ptr<output::DuckdbDatabase> database_;
+};
+
+}  // namespace varve::query

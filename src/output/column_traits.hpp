@@ -8,15 +8,12 @@
 #include "base/bytes.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "model/json_column.hpp"
 #include "varve/batch.hpp"
 
 namespace varve::output {
 
-// True if each value of the column is a JSON document.
-inline bool is_json_column(const Field& field) {
-  return field.type == ColumnType::text &&
-         (field.text_list || field.name == "record" || field.name.ends_with("_json"));
-}
+using model::is_json_column;
 
 // True for a time that the format stores as 0 when it is not set. Typed exports write null.
 inline bool zero_is_null(const Field& field) {

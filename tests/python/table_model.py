@@ -24,9 +24,9 @@ def at(value, *keys, kind=str):
 def microseconds(text):
     try:
         time = datetime.datetime.fromisoformat(text if re.match(r"....-..-..T", text or "") else "")
-    except ValueError:
+        time = time.astimezone(datetime.UTC) if time.tzinfo else time.replace(tzinfo=datetime.UTC)
+    except (ValueError, OverflowError):
         return None
-    time = time if time.tzinfo else time.replace(tzinfo=datetime.UTC)
     return (time - EPOCH) // datetime.timedelta(microseconds=1)
 
 

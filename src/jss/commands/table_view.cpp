@@ -21,6 +21,7 @@
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
 #include "jss/state/state.hpp"
+#include "model/json_column.hpp"
 
 namespace varve::jss {
 
@@ -150,8 +151,7 @@ class TableView final : public model::ForwardingView {
         if (column.layout == Column::Layout::absent) {
           continue;
         }
-        if (!column.is_null(row) && field.type == ColumnType::text &&
-            (field.text_list || field.name.ends_with("_json"))) {
+        if (!column.is_null(row) && model::is_json_column(field)) {
           line.key(field.name) += column.bytes(row);
         } else {
           line.column(batch, i, row);

@@ -50,7 +50,12 @@ std::optional<std::int64_t> record_time(CborItem item) {
     return std::nullopt;
   }
   const auto time = base::parse_calendar_time(text);
-  return time ? std::optional(time->microseconds) : std::nullopt;
+  // Years 1 to 9999 in UTC: the time types of Python and of many databases end there.
+  constexpr std::int64_t k_first_us = -62'135'596'800'000'000;
+  constexpr std::int64_t k_end_us = 253'402'300'800'000'000;
+  return time && time->microseconds >= k_first_us && time->microseconds < k_end_us
+             ? std::optional(time->microseconds)
+             : std::nullopt;
 }
 
 // Writes one column's values.

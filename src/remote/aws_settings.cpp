@@ -43,7 +43,7 @@ bool read_section(std::string_view text, std::string_view prefix, const std::str
     const std::string_view raw = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(raw.size() + 1, text.size()));
     const std::string_view line = without_blanks(raw);
-    const std::size_t equals = line.find('=');
+    const std::size_t equals = line.find_first_of("=:");
     if (line.starts_with('[')) {
       const std::string_view heading = without_blanks(line.substr(1, line.find(']') - 1));
       inside =
@@ -63,23 +63,25 @@ bool read_section(std::string_view text, std::string_view prefix, const std::str
 
 Result<AwsProfile> read_profile(const VariableLookup& variable, const std::string& named) {
   const std::string home = variable("HOME");
-  const auto text_of = [&](const char* name, const char* usual) {
-    std::string path = variable(name);
-    path = path.empty() ? usual : path;
+  const auto path_of = [&](const char* name, const char* usual) {
+    const std::string path = variable(name);
+    return path.empty() ? usual : path;
+  };
+  const auto text_of = [&](const std::string& path) {
     if (path.starts_with("~/")) {
       return home.empty() ? std::string() : aws_file_text(home + path.substr(1));
     }
     return aws_file_text(path);
   };
+  const std::string config = path_of("AWS_CONFIG_FILE", "~/.aws/config");
+  const std::string keys = path_of("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
   const std::string name = named.empty() ? "default" : named;
   AwsProfile profile;
-  const bool configured =
-      read_section(text_of("AWS_CONFIG_FILE", "~/.aws/config"), "profile ", name, profile);
-  const bool has_keys =
-      read_section(text_of("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), "", name, profile);
+  const bool configured = read_section(text_of(config), "profile ", name, profile);
+  const bool has_keys = read_section(text_of(keys), "", name, profile);
   if (!configured && !has_keys && name != "default") {
-    return bad_aws_setting(fmt::format(
-        "AWS_PROFILE names '{}', which is in neither ~/.aws/config nor ~/.aws/credentials", name));
+    return bad_aws_setting(
+        fmt::format("AWS_PROFILE names '{}', which is in neither {} nor {}", name, config, keys));
   }
   return profile;
 }
@@ -137,6 +139,7 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   if (has_key) {
     return out;
   }
+  out.profile = named;
   out.unasked = named.empty();
   out.credentials = {profile["aws_access_key_id"], profile["aws_secret_access_key"],
                      profile["aws_session_token"], std::nullopt};

@@ -24,6 +24,7 @@ struct AwsSettings {
   std::string ca_file;
   AwsCredentials credentials;
   std::string credential_process;  // if set, it supplies the credentials
+  std::string profile;             // empty for the default
   // The credentials are those of a default profile that no variable named.
   bool unasked = false;
 };

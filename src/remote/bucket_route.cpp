@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <limits>
+#include <map>
 #include <utility>
 
+#include "io/per_process.hpp"
 #include "remote/remote_xml.hpp"
 #include "varve/file_system.hpp"
 
@@ -15,6 +17,38 @@ namespace {
 // Credentials are renewed this long before they expire, or halfway if they last less than twice
 // as long.
 constexpr std::int64_t k_renewal_margin_us = std::int64_t{300} * 1'000'000;
+// Stores that are opened within this time share one run of a credential process, which may be slow
+// or ask the user something. A failure is shared briefly.
+constexpr std::int64_t k_sharing_us = std::int64_t{600} * 1'000'000;
+constexpr std::int64_t k_sharing_failure_us = 1'000'000;
+
+struct ProcessRun {
+  Result<AwsCredentials> outcome;
+  std::int64_t renew_at_us = 0;
+  std::int64_t shared_until_us = 0;
+};
+
+ProcessRun shared_process_run(const AwsSettings& settings) {
+  struct Runs {
+    std::mutex mutex;                                                  // guards latest
+    std::map<std::pair<std::string, std::string>, ProcessRun> latest;  // by profile and command
+  };
+  // Never destroyed, since other threads may read while the program exits.
+  static const auto* const all = new io::PerProcess<Runs>();
+  Runs& runs = all->get();
+  const std::scoped_lock lock(runs.mutex);
+  ProcessRun& run = runs.latest[{settings.profile, settings.credential_process}];
+  if (io::system_environment().now_us() >= run.shared_until_us) {
+    run.outcome = run_credential_process(settings.credential_process);
+    const std::int64_t now = io::system_environment().now_us();
+    const std::int64_t end = run.outcome.value_or(AwsCredentials())
+                                 .expires_us.value_or(std::numeric_limits<std::int64_t>::max());
+    run.renew_at_us = end - std::min(k_renewal_margin_us, (end - now) / 2);
+    run.shared_until_us =
+        std::min(run.renew_at_us, now + (run.outcome ? k_sharing_us : k_sharing_failure_us));
+  }
+  return run;
+}
 
 }  // namespace
 
@@ -59,14 +93,12 @@ Result<void> BucketRoute::sign(RemoteOptions& options) {
   AwsCredentials& credentials = settings_.credentials;
   const std::int64_t now = io::system_environment().now_us();
   if (!settings_.credential_process.empty() && now >= renew_at_us_) {
-    auto renewed = run_credential_process(settings_.credential_process);
-    if (!renewed && !unasked_) {
-      return std::unexpected(std::move(renewed).error());
+    const ProcessRun run = shared_process_run(settings_);
+    if (!run.outcome && !unasked_) {
+      return std::unexpected(run.outcome.error());
     }
-    credentials = std::move(renewed).value_or(AwsCredentials());
-    const std::int64_t end =
-        credentials.expires_us.value_or(std::numeric_limits<std::int64_t>::max());
-    renew_at_us_ = end - std::min(k_renewal_margin_us, (end - now) / 2);
+    credentials = run.outcome.value_or(AwsCredentials());
+    renew_at_us_ = run.renew_at_us;
   }
   if (!credentials.key_id.empty()) {
     options.signer = AwsSigner{settings_.region, credentials.key_id, credentials.secret};

@@ -146,7 +146,7 @@ class BucketAccess(unittest.TestCase):
         self.write(
             "config",
             "\ufeff# a comment\r\n[profile  lake ]\r\ns3 =\r\n  aws_access_key_id = nested\r\n"
-            f"aws_access_key_id = second\r\naws_secret_access_key = {SECRETS['second']}\r\n"
+            f"aws_access_key_id: second\r\naws_secret_access_key = {SECRETS['second']}\r\n"
             f"aws_session_token = {TOKEN}\r\n[profile other]\r\naws_access_key_id = other\r\n",
         )
         self.assertEqual(self.keys_used(), {("first", None)})
@@ -154,6 +154,8 @@ class BucketAccess(unittest.TestCase):
         key = {"AWS_ACCESS_KEY_ID": "first", "AWS_SECRET_ACCESS_KEY": SECRETS["first"]}
         self.assertEqual(self.keys_used(AWS_PROFILE="lake", **key), {("first", None)})
         self.assertIn("'absent'", self.verify(code=64, AWS_PROFILE="absent"))
+        moved = {"AWS_CONFIG_FILE": "~/moved"}
+        self.assertIn("~/moved", self.verify(code=64, AWS_PROFILE="lake", **moved))
 
     def test_a_credential_process_runs_again_when_its_key_expires(self):
         for name, expires in (
@@ -169,6 +171,13 @@ class BucketAccess(unittest.TestCase):
         for command in ("false", f"echo {SECRETS['first']}"):
             self.write("config", f"[profile lake]\ncredential_process = {command}\n")
             self.assertIn("credential_process", self.verify(code=77, AWS_PROFILE="lake"))
+
+    def test_one_command_runs_a_credential_process_once(self):
+        key = {"Version": 1, "AccessKeyId": "first", "SecretAccessKey": SECRETS["first"]}
+        self.write("key", json.dumps(key))
+        self.write("config", "[default]\ncredential_process = cd ~/.aws; echo >> runs; cat key\n")
+        self.varve("diff", "s3://logs/tay", "s3://logs/tay")
+        self.assertEqual((self.home / ".aws/runs").read_text(), "\n")
 
     def test_a_public_bucket_stays_readable_with_an_unusable_default_profile(self):
         self.default_key("stale")

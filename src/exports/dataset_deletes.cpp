@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// 1. Collect the newest deletion of each record and account in the source's log.
+// 1. Collect the newest deletion or reset of each record and account in the source's log.
 // 2. Read the URI and seq of each row of each file, to find the rows that are deleted.
 // 3. Have DuckDB write the other rows of such a file, and check their number before it is replaced.
 #include "exports/dataset_deletes.hpp"
@@ -13,6 +13,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "model/deletion_keys.hpp"
 #include "model/descriptor.hpp"
 #include "output/parquet/duckdb_database.hpp"
 #include "output/parquet/memory_file.hpp"
@@ -39,22 +40,35 @@ class Deletions {
   }
   bool empty() const { return newest_.empty(); }
 
-  bool ends(std::string_view uri, std::uint64_t seq) const {
+  // A renewal may be among the rows that could not be read.
+  void ignore_resets() {
+    std::erase_if(newest_,
+                  [](const auto& entry) { return entry.first.starts_with(model::k_reset_key); });
+  }
+
+  bool ends(std::string_view uri, std::uint64_t seq) {
     constexpr std::size_t k_scheme_bytes = std::string_view("at://").size();
-    const auto follows = [&](std::string_view key) {
-      const auto found = newest_.find(key);
-      return found != newest_.end() && found->second > seq;
-    };
-    return follows(uri) || follows(uri.substr(0, uri.find('/', k_scheme_bytes)));
+    const std::string_view account = uri.substr(0, uri.find('/', k_scheme_bytes));
+    const std::uint64_t deleted = newest("", uri);
+    if (deleted > seq || newest("", account) > seq) {
+      return true;
+    }
+    const std::uint64_t reset = newest(model::k_reset_key, account);
+    const bool is_version = deleted != seq && !uri.ends_with('/');
+    return reset > seq && is_version && newest(model::k_renewed_key, uri) < reset;
   }
 
  private:
   static constexpr std::uint64_t k_entry_overhead_bytes = 80;
-  struct Hash : std::hash<std::string_view> {
-    using is_transparent = void;
-  };
 
-  std::unordered_map<std::string, std::uint64_t, Hash, std::equal_to<>> newest_;
+  // 0 if there is none.
+  std::uint64_t newest(std::string_view prefix, std::string_view uri) {
+    const auto found = newest_.find(key_.assign(prefix).append(uri));
+    return found == newest_.end() ? 0 : found->second;
+  }
+
+  std::unordered_map<std::string, std::uint64_t> newest_;
+  std::string key_;  // a buffer
   std::uint64_t bytes_left_;
 };
 
@@ -85,7 +99,7 @@ struct FileRows {
 };
 
 Result<FileRows> find_deleted(output::DuckdbDatabase& database, const std::string& from,
-                              const std::string& uri, const Deletions& deletions) {
+                              const std::string& uri, Deletions& deletions) {
   output::DuckdbRows rows;
   VARVE_TRY(database.start(
       fmt::format("SELECT coalesce({}, ''), seq::UBIGINT, file_row_number::UBIGINT {}", uri, from),
@@ -117,9 +131,9 @@ Result<std::string> without_rows(output::DuckdbDatabase& database, const std::st
   VARVE_ASSIGN(const auto copy, output::MemoryFile::create());
   VARVE_TRY(database.run(fmt::format(
       "COPY (SELECT * {} WHERE file_row_number NOT IN (SELECT unnest('[{}]'::BIGINT[])) "
-      "ORDER BY file_row_number) TO {} (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false, "
-      "ROW_GROUP_SIZE {})",
-      from, fmt::join(rows.deleted, ","), copy->literal(), layout.row_group_rows)));
+      "ORDER BY file_row_number) TO {} ({}, ROW_GROUP_SIZE {})",
+      from, fmt::join(rows.deleted, ","), copy->literal(), output::k_parquet_options,
+      layout.row_group_rows)));
   VARVE_ASSIGN(const std::string encoded, copy->content());
   output::StringSink out;
   output::ParquetFile file(out);
@@ -167,6 +181,9 @@ Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
                job.format.descriptor().scan_deletions(
                    job.view, request, std::bind_front(&Deletions::add, &deletions), job.observer));
   job.report.verdict = worse(job.report.verdict, read.verdict);
+  if (read.verdict > Verdict::torn) {
+    deletions.ignore_resets();
+  }
   if (deletions.empty()) {
     return {};
   }

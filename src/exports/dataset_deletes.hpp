@@ -11,9 +11,9 @@ namespace varve::exports {
 // ErrorCode::invalid_argument unless the rows have what identifies a record.
 Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout);
 
-// Removes each row that precedes a deletion of its record or account, and adds to the job's report.
-// Each file is replaced atomically, so an interrupted run is simply repeated. `request` is that of
-// the export.
+// Removes each row that precedes a deletion of its record or account, or a reset after which the
+// record did not return, and adds to the job's report. Each file is replaced atomically, so an
+// interrupted run is simply repeated. `request` is that of the export.
 Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
                            const output::DatasetLayout& layout,
                            output::DatasetDirectory& directory);

@@ -14,6 +14,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/json_writer.hpp"
 #include "engine/replace_whole.hpp"
 #include "exports/dataset_deletes.hpp"
 #include "exports/export_parquet.hpp"
@@ -114,19 +115,34 @@ std::uint64_t options_hash(const ExportJob& job, ScanRequest request,
   if (!settings.null_partitions) {
     form.emplace_back("_none");
   }
+  add_lexicon_form(job.view.schema(job.face), request, form);
   return base::xxh3_64(base::as_bytes(export_identity(job.format.name(), request, form)));
 }
 
-// The settings of the existing dataset if this run can continue it; otherwise `wanted`.
+// The values that the --until of a dataset may have had. The first release recorded none, so the
+// round times after its last row are tried.
+std::vector<std::optional<std::int64_t>> possible_untils(const output::DatasetSummary& dataset) {
+  constexpr std::int64_t k_minute_us = 60'000'000;
+  constexpr std::int64_t k_steps = 3000;  // two days of minutes, and four months of hours
+  std::vector<std::optional<std::int64_t>> untils{std::nullopt};
+  untils.insert(untils.end(), dataset.untils.begin(), dataset.untils.end());
+  const auto last_us = std::bit_cast<std::int64_t>(dataset.state.check);
+  if (dataset.untils.empty() && !dataset.state.cursor && last_us < INT64_MAX / 2) {
+    for (std::int64_t i = 1; i <= k_steps; ++i) {
+      for (const std::int64_t step : {k_minute_us, 60 * k_minute_us}) {
+        untils.emplace_back((last_us / step + i) * step);
+      }
+    }
+  }
+  return untils;
+}
+
+// The settings of the existing dataset if this run differs at most in them; otherwise `wanted`.
 DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& request,
                                   const output::DatasetSummary& dataset,
                                   const DatasetSettings& wanted) {
-  std::vector<std::optional<std::int64_t>> untils{wanted.until_us};
-  if (job.face == Face::log && job.format.has_seq()) {
-    std::ranges::copy_if(dataset.untils, std::back_inserter(untils), [&](std::int64_t until) {
-      return until < wanted.until_us.value_or(INT64_MAX);
-    });
-  }
+  auto untils = possible_untils(dataset);
+  untils.insert(untils.begin(), wanted.until_us);
   for (const auto& until : untils) {
     for (const bool null_partitions : {wanted.null_partitions, true}) {
       if (options_hash(job, request, {null_partitions, until}) == dataset.state.options) {
@@ -135,6 +151,23 @@ DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& reque
     }
   }
   return wanted;
+}
+
+Result<void> check_until(const ExportJob& job, std::optional<std::int64_t> earlier,
+                         std::optional<std::int64_t> wanted) {
+  const bool may_move = job.face == Face::log && job.format.has_seq();
+  if (earlier == wanted || (may_move && earlier && *earlier < wanted.value_or(INT64_MAX))) {
+    return {};
+  }
+  std::string was = earlier ? "with --until " : "without --until";
+  if (earlier) {
+    base::append_rfc3339(was, *earlier);
+  }
+  return fail(ErrorCode::invalid_argument, "resume",
+              fmt::format("this dataset was written {}, and --until can {}; repeat that, or pass "
+                          "--force to rebuild the dataset",
+                          was, may_move ? "only move forward" : "move only in a numbered log"),
+              job.options.output);
 }
 
 // Ends the request at the last row before its --until, so that the cursor stays there.
@@ -371,8 +404,14 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
   }
   const auto existing = output::read_dataset_summary(job.files, path);
   const DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us};
-  const DatasetSettings earlier =
+  DatasetSettings earlier =
       existing && !job.options.force ? existing_settings(job, request, *existing, wanted) : wanted;
+  if (const auto movable = check_until(job, earlier.until_us, wanted.until_us); !movable) {
+    if (existing && existing->state.commits != 0) {
+      return std::unexpected(movable.error());
+    }
+    earlier = wanted;  // a dataset without rows takes any options
+  }
   const std::uint64_t earlier_options = options_hash(job, request, earlier);
   const std::uint64_t options =
       options_hash(job, request, {earlier.null_partitions, wanted.until_us});

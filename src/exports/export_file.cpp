@@ -138,8 +138,10 @@ class FileExport {
   }
 
   Result<void> take_up() {
-    VARVE_ASSIGN(const ExportMark mark, exporter_.take_up(export_identity(
-                                            job_.report.form, request_, form_of(job_.options))));
+    std::vector<std::string> form = form_of(job_.options);
+    add_lexicon_form(job_.view.schema(job_.face), request_, form);
+    VARVE_ASSIGN(const ExportMark mark,
+                 exporter_.take_up(export_identity(job_.report.form, request_, form)));
     plan_.from = mark;
     plan_.keep = [this](const ExportMark& reached) { return exporter_.keep(reached); };
     plan_.coming = [this](const ExportMark& behind) { exporter_.coming(behind); };

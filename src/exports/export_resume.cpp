@@ -78,6 +78,16 @@ std::uint64_t RowsDigest::value() const {
 
 std::string RowsDigest::text() const { return fmt::format("{:016x}", value()); }
 
+void add_lexicon_form(const Schema& schema, const ScanRequest& request,
+                      std::vector<std::string>& form) {
+  if (request.options.contains("lexicon")) {
+    for (const Field& field : schema.fields) {
+      form.push_back(
+          fmt::format("{}:{}:{}", field.name, static_cast<int>(field.type), field.text_list));
+    }
+  }
+}
+
 std::string export_identity(std::string_view to, const ScanRequest& request,
                             const std::vector<std::string>& form) {
   Json terms = Json::array();

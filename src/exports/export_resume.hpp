@@ -27,6 +27,11 @@ inline constexpr std::string_view k_changed = "store_changed";
 std::string export_identity(std::string_view to, const ScanRequest& request,
                             const std::vector<std::string>& form);
 
+// Adds the columns and their types to the `form` of an export that has a lexicon, since that file
+// may be edited between two runs.
+void add_lexicon_form(const Schema& schema, const ScanRequest& request,
+                      std::vector<std::string>& form);
+
 // Of all values of all rows so far: what tells that the rows which an earlier run has written are
 // still the store's. How the rows are spread over batches does not matter.
 class RowsDigest {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export targets that are text: `jsonl`, the lines of `cat` and `state`, and `csv`.
+#include <utility>
+
 #include "exports/export_staged.hpp"
 #include "exports/export_typed.hpp"
 #include "output/text/csv.hpp"
@@ -26,7 +28,8 @@ class JsonLines final : public StagedExporter {
   output::LineSink sink_;
 };
 
-class Csv final : public StagedExporter {
+// The header waits for the scan, which may refuse the request.
+class Csv final : public StagedExporter, private BatchSink {
  public:
   Csv(const ExportJob& job, std::vector<std::size_t> columns)
       : StagedExporter(job.file),
@@ -41,13 +44,12 @@ class Csv final : public StagedExporter {
       request.columns.push_back(schema_.fields[at].name);
     }
     request.mapper = &renderer_;
-    if (!begun()) {
-      VARVE_TRY(out_.write(renderer_.header()));
-    }
+    lacks_header_ = !begun();
     return {};
   }
-  BatchSink& sink() override { return sink_; }
+  BatchSink& sink() override { return *this; }
   Result<void> finish() override {
+    VARVE_TRY(write_header());
     if (renderer_.wrote_formula()) {
       observer_.warn(std::string(output::k_formula_warning));
     }
@@ -55,6 +57,18 @@ class Csv final : public StagedExporter {
   }
 
  private:
+  Result<void> write_header() {
+    if (std::exchange(lacks_header_, false)) {
+      VARVE_TRY(out_.write(renderer_.header()));
+    }
+    return {};
+  }
+  Result<bool> consume(Batch batch) override {
+    VARVE_TRY(write_header());
+    return sink_.consume(std::move(batch));
+  }
+
+  bool lacks_header_ = false;
   ExportObserver& observer_;
   const Schema& schema_;
   std::vector<std::size_t> columns_;

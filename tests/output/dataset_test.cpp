@@ -54,13 +54,32 @@ TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
     const std::uint64_t commits =
         DatasetDirectory::open(*restarted, environment, "/lake", 7).value().state().commits;
     EXPECT_GE(commits, state.marks[0]) << to_text(state.selection);
-    EXPECT_EQ(dataset_files(*restarted).size(), 2 + 2 * commits) << to_text(state.selection);
+    EXPECT_GE(dataset_files(*restarted).size(), 2 + 2 * commits) << to_text(state.selection);
     EXPECT_TRUE(extend_dataset(*restarted, 2));
     EXPECT_EQ(dataset_files(*restarted), expected) << to_text(state.selection);
     return !testing::Test::HasFailure();
   });
   EXPECT_TRUE(report.exhaustive());
   EXPECT_GT(report.states, 20U);
+}
+
+TEST(Dataset, KeepsTheFilesOfAKilledRunUntilTheNextCommit) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  {
+    auto killed = DatasetDirectory::open(files, environment, "/lake", 7).value();
+    ASSERT_TRUE(killed.add("day=1", "old"));
+    ASSERT_TRUE(killed.add("day=2", "old"));
+  }
+  const std::string first = "day=1/part-00000000.parquet";
+  const std::string second = "day=2/part-00000000.parquet";
+  auto dataset = DatasetDirectory::open(files, environment, "/lake", 7).value();
+  EXPECT_EQ(dataset_files(files)[first], "old");
+  ASSERT_TRUE(dataset.add("day=1", "new"));
+  EXPECT_EQ(dataset_files(files)[second], "old");
+  ASSERT_TRUE(dataset.commit({.rows = 1}));
+  EXPECT_EQ(dataset_files(files)[first], "new");
+  EXPECT_FALSE(dataset_files(files).contains(second));
 }
 
 TEST(Dataset, NoCrashShowsAPartialFileToReaders) {

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/commands/deletions.hpp"
 
+#include <fmt/format.h>
+
+#include <set>
 #include <string>
 
 #include "jss/commands/table_view.hpp"
 #include "jss/payload/dag_cbor.hpp"
+#include "model/deletion_keys.hpp"
 
 namespace varve::jss {
 
@@ -19,21 +23,32 @@ class DeletionSink final : public BatchSink {
     const auto column = [&](std::string_view name) -> const Column& {
       return batch.columns[static_cast<std::size_t>(batch.schema->find(name))];
     };
-    std::string key;
+    const Column& kinds = column("kind");
+    const Column& dids = column("did");
+    const auto uri = [&](std::size_t row) {
+      return of_table_ ? std::string(column("uri").bytes(row))
+                       : fmt::format("at://{}/{}/{}", dids.bytes(row),
+                                     column("collection").bytes(row), column("rkey").bytes(row));
+    };
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      key.assign("at://").append(column("did").bytes(row));
-      if (column("kind").bytes(row) == "account") {
+      const std::string_view kind = kinds.bytes(row);
+      std::string key;
+      if (kind == "delete") {
+        key = uri(row);
+      } else if (kind == "sync") {
+        synced_.emplace(dids.bytes(row));
+        key = fmt::format("{}at://{}", model::k_reset_key, dids.bytes(row));
+      } else if (kind == "account") {
         // A table has only those account rows that are deletions.
-        if (!of_table_ && !is_account_deletion(base::as_bytes(column("payload").bytes(row)))) {
-          continue;
+        if (of_table_ || is_account_deletion(base::as_bytes(column("payload").bytes(row)))) {
+          key = fmt::format("at://{}", dids.bytes(row));
         }
-      } else if (of_table_) {
-        key = column("uri").bytes(row);
-      } else {
-        key.append("/").append(column("collection").bytes(row));
-        key.append("/").append(column("rkey").bytes(row));
+      } else if (kind != "identity" && synced_.contains(dids.bytes(row))) {
+        key = std::string(model::k_renewed_key) + uri(row);
       }
-      VARVE_TRY(found_(key, column("seq").value<std::uint64_t>(row)));
+      if (!key.empty()) {
+        VARVE_TRY(found_(key, column("seq").value<std::uint64_t>(row)));
+      }
     }
     return true;
   }
@@ -41,6 +56,7 @@ class DeletionSink final : public BatchSink {
  private:
   bool of_table_;
   const model::OnDeletion& found_;
+  std::set<std::string, std::less<>> synced_;  // DIDs
 };
 
 }  // namespace
@@ -54,8 +70,6 @@ Result<ScanSummary> scan_deletions(StoreView& view, const ScanRequest& request,
   log.predicate.seq_first = request.predicate.seq_first;
   log.predicate.terms = request.predicate.terms;
   std::erase_if(log.predicate.terms, [](const FilterTerm& term) { return term.name == "kind"; });
-  log.predicate.terms.push_back({"kind", "delete"});
-  log.predicate.terms.push_back({"kind", "account"});
   log.columns = {"seq", "kind", "did"};
   if (of_table) {
     log.columns.emplace_back("uri");

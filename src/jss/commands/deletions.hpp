@@ -6,7 +6,7 @@
 namespace varve::jss {
 
 // The descriptor's scan_deletions, for a view of an archive or of one of its typed tables. A sync
-// is not a deletion: it only says that the account's records are sent again.
+// is reported as a reset (model/deletion_keys.hpp).
 Result<ScanSummary> scan_deletions(StoreView& view, const ScanRequest& request,
                                    const model::OnDeletion& found, FindingSink& findings);
 

@@ -231,6 +231,7 @@ Result<void> DatasetDirectory::load(std::uint64_t options) {
   // An earlier run may have been killed before its last rename was durable.
   VARVE_TRY(root_->sync());
   if (state_.options != options && state_.commits == 0) {
+    VARVE_TRY(remove_uncommitted(*root_, 0));
     VARVE_TRY(move_marker(empty));
   }
   if (state_.options != options) {
@@ -240,7 +241,10 @@ Result<void> DatasetDirectory::load(std::uint64_t options) {
                 path_);
   }
   options_ = options;
-  VARVE_TRY(remove_uncommitted(*root_, state_.commits));
+  VARVE_TRY(remove_uncommitted(*root_, state_.commits + 1));
+  VARVE_ASSIGN(left_over_, files());
+  std::erase_if(left_over_,
+                [&](const DatasetFile& file) { return file.name != part_name(state_.commits); });
   open_outside();
   return {};
 }
@@ -291,7 +295,19 @@ Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view
 
 Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content) {
   has_files_ = true;
-  return publish({partition, part_name(state_.commits + rounds_)}, content, false);
+  if (rounds_ != 0) {
+    VARVE_TRY(remove_left_over());
+  }
+  const DatasetFile file{partition, part_name(state_.commits + rounds_)};
+  const bool replaces = std::erase(left_over_, file) != 0;
+  return publish(file, content, replaces);
+}
+
+Result<void> DatasetDirectory::remove_left_over() {
+  for (; !left_over_.empty(); left_over_.pop_back()) {
+    VARVE_TRY(remove(left_over_.back()));
+  }
+  return {};
 }
 
 Result<std::vector<DatasetFile>> DatasetDirectory::files() const {
@@ -345,6 +361,7 @@ Result<void> DatasetDirectory::change_options(std::uint64_t options,
 }
 
 Result<void> DatasetDirectory::commit(DatasetState state) {
+  VARVE_TRY(remove_left_over());
   next_files();
   const bool has_other_options = options_ != state_.options;
   state.options = options_;

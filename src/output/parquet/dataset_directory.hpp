@@ -9,7 +9,8 @@
 //
 // 1. Each file of a commit is published durably under the commit's number.
 // 2. The marker is renamed, which completes the commit.
-// 3. Opening removes the files of an incomplete commit.
+// 3. The next run replaces the files of an incomplete commit, which readers may have open, and
+//    removes the rest of them before it completes that commit.
 //
 // The state is in the name of an empty file because some readers (Polars) reject a directory with
 // other files than Parquet, unless those are empty. For the same reason a file is written next to
@@ -54,6 +55,8 @@ std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const 
 struct DatasetFile {
   std::string partition;
   std::string name;
+
+  friend bool operator==(const DatasetFile&, const DatasetFile&) = default;
 };
 
 class DatasetDirectory {
@@ -83,7 +86,7 @@ class DatasetDirectory {
   // Durable. Call it before the commit that passes the gap.
   Result<void> record_gap(const model::Gap& gap);
 
-  // The committed files. Each change of one is atomic and durable.
+  // The files; after commit(), all are committed. Each change of one is atomic and durable.
   Result<std::vector<DatasetFile>> files() const;
   Result<std::string> read(const DatasetFile& file) const;
   Result<void> replace(const DatasetFile& file, std::string_view content);
@@ -96,6 +99,7 @@ class DatasetDirectory {
   Result<void> load(std::uint64_t options);
   void open_outside();
   Result<void> publish(const DatasetFile& file, std::string_view content, bool replaces);
+  Result<void> remove_left_over();
   Result<void> move_marker(const DatasetState& state);
 
   io::FileSystem* files_;
@@ -107,6 +111,7 @@ class DatasetDirectory {
   std::unique_ptr<io::Directory> outside_;  // the parent; null if files are staged inside
   std::string outside_name_;
   // Of the next commit.
+  std::vector<DatasetFile> left_over_;  // by an earlier run, and not yet replaced
   std::uint64_t options_ = 0;
   std::string until_name_;
   std::uint64_t rounds_ = 0;  // earlier calls of next_files() that had files

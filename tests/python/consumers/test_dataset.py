@@ -28,13 +28,21 @@ def rows_of(frame):
 
 
 def surviving(rows):
-    """The rows that no later delete of their record or deletion of their account follows."""
-    ended = {}
+    """The rows that no deletion of their record or account follows, nor a sync that ended it."""
+    ended, synced, newest = {}, {}, {}
     for row in ROWS:
+        uri = f"at://{row['did']}/{row['collection']}/{row['rkey']}"
         if row["kind"] == "delete":
-            ended[f"at://{row['did']}/{row['collection']}/{row['rkey']}"] = row["seq"]
+            ended[uri] = row["seq"]
+        elif row["kind"] == "sync":
+            synced[row["did"]] = row["seq"]
+        elif row["collection"]:
+            newest[uri] = row
         elif row["kind"] == "account" and row["record"].get("status") == "deleted":
             ended[row["did"]] = row["seq"]
+    for uri, row in newest.items():
+        if row["seq"] < synced.get(row["did"], 0):
+            ended[uri] = max(ended.get(uri, 0), row["seq"] + 1)
     keys = (
         (row["did"], row.get("uri") or f"at://{row['did']}/{row['collection']}/{row['rkey']}")
         for row in rows
@@ -124,9 +132,47 @@ class Dataset(ArchiveTest):
         for until, wanted in ((5, []), (30, [1, 3, 5]), (65, [1, 3, 4, 5, 6])):
             self.export(store, "--until", f"@{until}")
             self.assertEqual(self.column() if any(self.lake.glob("*=*")) else [], wanted)
-        self.assertIn("other filters", self.export(store, "--until", "@30", code=64))
+        self.assertIn("only move forward", self.export(store, "--until", "@30", code=64))
         self.export(store)
         self.assertEqual(self.column(), list(range(1, 8)))
+        self.assertIn("without --until", self.export(store, "--until", "@99", code=64))
+
+    def test_until_moves_on_a_dataset_of_the_first_release(self):
+        until = day(ROWS[1000]) + datetime.timedelta(days=1)
+        self.export(ARCHIVE, "--null-partitions", "--until", str(until))
+        next(self.lake.glob("_varve.until.*")).unlink()
+        last = ROWS[self.column()[-1] - 1]
+        marker = next(self.lake.glob("_varve.[0-9]*"))
+        start = marker.name.split(".")[:4]  # that release had the last row instead of a cursor
+        marker.rename(self.lake / ".".join([*start, f"{last['seq']}.{last['witnessed_at']}.0"]))
+        self.export(ARCHIVE)
+        self.assertEqual(self.column(), list(range(1, EVENTS + 1)))
+
+    def append(self, store, *events):
+        if not store.exists():
+            varve.create(store, "jss")
+        with varve.writer(store) as writer:
+            for event in events:
+                writer.append({"did": "did:plc:a", "rev": "r"} | event)
+
+    def test_a_record_that_is_not_sent_again_after_a_sync_is_removed(self):
+        store = self.scratch / "store"
+        post = {"kind": "create", "collection": "app.bsky.feed.post", "record": {}}
+        self.append(store, {"kind": "identity"}, post | {"rkey": "1"}, post | {"rkey": "2"})
+        self.append(store, {"kind": "sync"}, post | {"kind": "create_resync", "rkey": "1"})
+        for table, wanted in (("log", [1, 2, 4, 5]), ("posts_log", [2, 5])):
+            self.export(store, "--force", "--apply-deletes", "--table", table, by="day")
+            self.assertEqual(self.column(), wanted)
+
+    def test_a_changed_lexicon_is_refused(self):
+        store, lexicon = self.scratch / "store", self.scratch / "order.json"
+        order = {"kind": "create", "collection": "org.example.order", "rkey": "1", "record": {}}
+        for kind, code in (("integer", 0), ("integer", 0), ("string", 64)):
+            main = {"type": "record", "record": {"properties": {"stars": {"type": kind}}}}
+            lexicon.write_text(json.dumps({"id": order["collection"], "defs": {"main": main}}))
+            self.append(store, order)
+            self.export(store, "--lexicon", lexicon, "--table", "order_log", by="did", code=code)
+        self.assertEqual(self.column(), [1, 2])
 
     def test_a_dataset_with_null_partitions_continues_as_it_is(self):
         self.export(ARCHIVE, "--seq", "..1000", "--null-partitions")

@@ -9,7 +9,8 @@
 //   5. remove   removes what step 1 listed, in that order  a warning; the rest stays
 //
 // A dry run stops after step 1, so it names exactly what a real run removes.
-// engine/replace_whole.hpp supplies the steps for a whole file or directory.
+// engine/replace_whole.hpp supplies the steps for a whole store, and engine/replace_file.hpp the
+// swap for one file.
 #pragma once
 
 #include <cstdint>

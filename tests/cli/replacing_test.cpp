@@ -292,12 +292,12 @@ TEST_P(ReplacingCommand, SurvivesAKillAtEveryStep) {
 }
 
 TEST_P(ReplacingCommand, IsDurableWhenItEnds) {
-  const auto report = for_each_crash(recording_, {.max_candidates = 40, .only_last_point = true},
-                                     [&](const io::CrashState& state) {
-                                       EXPECT_EQ(data_in(*state.restart()), new_)
-                                           << to_text(state.selection);
-                                       return !HasFailure();
-                                     });
+  const auto report =
+      io::for_each_crash(recording_, {.max_candidates = 40, .only_last_point = true},
+                         [&](const io::CrashState& state) {
+                           EXPECT_EQ(data_in(*state.restart()), new_) << to_text(state.selection);
+                           return !HasFailure();
+                         });
   EXPECT_GT(report.states, 0U);
 }
 

@@ -44,7 +44,7 @@ std::string versions_in(io::SimulatedFileSystem& files) {
 
 // No power cut after the run brings the old content back.
 void expect_durable(const io::SimulatedFileSystem& files) {
-  for_each_crash(files.recording(), {.only_last_point = true}, [](const auto& state) {
+  io::for_each_crash(files.recording(), {.only_last_point = true}, [](const auto& state) {
     EXPECT_THAT(versions_in(*state.restart()), ::testing::HasSubstr("s=new "));
     return !::testing::Test::HasFailure();
   });

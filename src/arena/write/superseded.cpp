@@ -68,7 +68,7 @@ Result<void> refuse_foreign_files(const io::Directory& live, bool is_generation,
 Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
   Superseded out;
   VARVE_ASSIGN(const auto entries, entries_by_name(*map.arena));
-  VARVE_ASSIGN(const auto later, later_generations(*map.arena, live.empty() ? map.live_sub : live));
+  VARVE_ASSIGN(const auto later, later_generations(*map.arena, live));
   std::vector<Superseded::Entry> staged_pointers;
   for (const io::DirectoryEntry& entry : entries) {
     const std::string& name = entry.name;

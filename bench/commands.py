@@ -53,7 +53,7 @@ class Usage:
     scratch_bytes: int = 0
 
 
-def bare_zstd(archive: pathlib.Path) -> Usage:
+def bare_zstd(archive: pathlib.Path, clock: Callable[[], float] = time.perf_counter) -> Usage:
     """Decompresses every block of the sealed segments into one buffer. Reading is not timed."""
     zstd = ctypes.CDLL("libzstd.so.1")
     zstd.ZSTD_createDCtx.restype = ctypes.c_void_p
@@ -65,10 +65,10 @@ def bare_zstd(archive: pathlib.Path) -> Usage:
             (blocks,) = struct.unpack_from("<I", file.read(256), 14)
             for _ in range(blocks):
                 frame = file.read(struct.unpack("<Q", file.read(8))[0])
-                begin = time.perf_counter()
+                begin = clock()
                 size = zstd.ZSTD_decompressDCtx(context, body, ctypes.c_size_t(len(body)), frame,
                                                 ctypes.c_size_t(len(frame)))
-                seconds += time.perf_counter() - begin
+                seconds += clock() - begin
                 if size < 0:
                     sys.exit(f"{segment}: a block does not decompress")
     zstd.ZSTD_freeDCtx(context)

@@ -115,27 +115,36 @@ def main() -> None:
             "the extension": database(tables, os.environ["VARVE_DUCKDB_EXTENSION"]),
             "DuckDB on Parquet": database({"log": f"from '{parquet}'"} | PARQUET_VIEWS),
         }
-        ratios: dict[tuple[str, str], list[float]] = {}
+        asked = {title: text for title, text in QUESTIONS.items() if arguments.only in title}
+        times: dict[tuple[str, str], list[float]] = {}
         units, exports = [], []
         for _round in range(arguments.rounds):
-            for title, question in QUESTIONS.items():
-                units.append(bare_zstd(archive).wall)
+            for title, question in asked.items():
+                units.append(bare_zstd(archive, time.process_time).wall)
                 runs = {name: timed(ask, question) for name, ask in engines.items()}
                 for name, (seconds, answer) in runs.items():
                     if answer != runs["sql"][1]:
                         raise SystemExit(f"{name} and SQLite disagree about {title}")
-                    ratios.setdefault((title, name), []).append(seconds / units[-1])
-            exports.append(timed(subprocess.check_call, export)[0] / units[-1])
-    medians = {key: statistics.median(values) for key, values in ratios.items()}
+                    times.setdefault((title, name), []).append(seconds)
+            units.append(bare_zstd(archive, time.process_time).wall)
+            exports.append(timed(subprocess.check_call, export)[0])
+    unit = statistics.median(units)
+
+    def cell(seconds: float) -> str:
+        return f"{seconds:.2f} s ({seconds / unit:.1f})"
+
+    medians = {key: statistics.median(values) for key, values in times.items()}
+    means = {name: statistics.mean(medians[t, name] for t in asked) for name in engines if asked}
+    print("Processor time on one core, and in brackets its multiple of libzstd's.\n")
     print(f"| question | {' | '.join(engines)} |\n|---|{'---|' * len(engines)}")
-    for title in QUESTIONS:
-        print(f"| {title} | {' | '.join(f'{medians[title, name]:.2f}' for name in engines)} |")
-    print()
-    report.note("libzstd", statistics.median(units), "s")
-    for name in engines:
-        mean = statistics.mean(medians[title, name] for title in QUESTIONS)
-        report.note(f"mean of {name}", mean, "times")
-    report.note("export to Parquet", statistics.median(exports), "times")
+    for title in asked:
+        print(f"| {title} | {' | '.join(cell(medians[title, name]) for name in engines)} |")
+    print(f"| mean | {' | '.join(map(cell, means.values()))} |\n")
+    report.note("libzstd", unit, "s")
+    for name, seconds in means.items():
+        report.note(f"mean of {name}", seconds / unit, "times")
+    report.note("export to Parquet", statistics.median(exports) / unit, "times")
+    report.note("export to Parquet, processor time", statistics.median(exports), "s")
     report.write(arguments.json)
 
 

@@ -56,7 +56,9 @@ class RemoteFile final : public io::File {
   Result<void> lock(io::LockKind) override { return read_only(path_); }
   Result<void> unlock() override { return {}; }
   bool poisoned() const override { return false; }
-  void read_ahead(std::uint64_t, std::uint64_t) const override {}
+  void read_ahead(std::uint64_t offset, std::uint64_t length) const override {
+    bytes_->expect_end(offset + length);
+  }
 
  private:
   RemoteFileSystem& files_;

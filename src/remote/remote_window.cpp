@@ -148,6 +148,9 @@ WindowCache::WindowPtr WindowCache::begin_window(std::uint64_t offset, std::uint
   if (const auto known = starts_.upper_bound(offset); known != starts_.end()) {
     length = std::min(length, std::max(*known - offset, wanted_bytes));
   }
+  if (const std::uint64_t end = expected_end_; end > offset) {
+    length = std::min(length, std::max(end - offset, wanted_bytes));
+  }
   starts_.insert(offset);
   const auto next = windows_.lower_bound(offset);
   if (next != windows_.end()) {
@@ -189,7 +192,7 @@ void WindowCache::fetch(const WindowPtr& window) {
 void WindowCache::read_ahead_of(const WindowPtr& window) {
   WindowPtr last = window;
   for (unsigned i = 0; i < k_windows_ahead && window->in_a_row >= k_sequential; ++i) {
-    if (last->end() >= generation().size_bytes) {
+    if (last->end() >= generation().size_bytes || last->end() == expected_end_) {
       return;
     }
     WindowPtr next = find(last->end());

@@ -55,6 +55,8 @@ class WindowCache : public std::enable_shared_from_this<WindowCache> {
   const Generation& generation() const { return first_->generation; }
   // Reads up to buffer.size() bytes at `offset`; fewer only at the end of the file.
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset);
+  // The reader will probably stop at `offset`, so nothing past it is fetched in advance.
+  void expect_end(std::uint64_t offset) { expected_end_ = offset; }
   // Nobody reads any more: fetches that are on their way are given up.
   void close() { closed_ = true; }
 
@@ -85,6 +87,7 @@ class WindowCache : public std::enable_shared_from_this<WindowCache> {
   std::string name_;
   std::shared_ptr<const RangeAnswer> first_;
   std::atomic<bool> closed_ = false;
+  std::atomic<std::uint64_t> expected_end_ = 0;
   std::mutex mutex_;
   std::condition_variable arrived_;
   std::map<std::uint64_t, WindowPtr> windows_;  // by offset; they do not overlap

@@ -252,7 +252,8 @@ class Tables(ArchiveTest):
     def test_duckdb_lists_explains_and_pivots(self):
         path = self.archive(self.posts(ODD_POSTS))
         others = {"log", "state", "units", "segments", "findings", "records"}
-        self.assertEqual({row["name"] for row in self.duckdb(path, "show tables")}, {*TABLES, *others})
+        listed = {row["name"] for row in self.duckdb(path, "show tables")}
+        self.assertEqual(listed, {*TABLES, *others})
         self.assertIn("posts", str(self.duckdb(path, "explain select uri from posts")).lower())
         pivot = "pivot (select kind from log) on kind using count(*)"
         self.assertEqual(self.duckdb(path, pivot), [{"create": len(ODD_POSTS)}])

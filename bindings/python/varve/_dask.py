@@ -108,4 +108,5 @@ def data_frame(scan: Scan, count: int | None) -> dask.dataframe.DataFrame:
     changes = dask.dataframe.from_map(
         _read_changes, fold.parts(count), meta=_meta(fold.changes), label="read-varve", run=run
     )
-    return changes.shuffle("did", ignore_index=True).map_partitions(_finish_fold, fold, meta=meta)
+    accounts = changes.shuffle("did", ignore_index=True, npartitions=count)
+    return accounts.map_partitions(_finish_fold, fold, meta=meta)

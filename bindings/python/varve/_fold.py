@@ -10,19 +10,22 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 from collections.abc import Iterator
+from typing import Any
 
 import pyarrow
 import pyarrow.compute
 
 from . import _varve
-from ._scan import Scan
+from ._scan import _PARTITION_BYTES, Scan
 
 VERSIONS = ["create", "update", "create_resync"]
 ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dropped on reading
 _PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
 _FOLD_OPTIONS = {"unordered", "scratch-dir"}
+_WHOLE_SEGMENTS = 2**64 - 1  # as the size of partitions: a plan from the headers alone
+# Each part verifies its segment's footer, so a part is at least this many times as large.
+_FOOTERS_PER_PART = 12
 
 
 def _of_kind(table: pyarrow.Table, kinds: list[str]) -> pyarrow.ChunkedArray:
@@ -45,31 +48,29 @@ def _without_inert_markers(log: pyarrow.Table) -> pyarrow.Table:
     return log.filter(pyarrow.compute.or_(matters, deletes_account))
 
 
-def _segment_facts(part: Scan) -> tuple[bool, int]:
-    info = json.loads(part._source.native.info())
-    return bool(info["sealed"]), info["records"] or 0
+def _segments(scan: Scan) -> list[dict[str, Any]]:
+    return list(scan._plan_partitions(_WHOLE_SEGMENTS)["partitions"])
 
 
 @dataclasses.dataclass(frozen=True)
 class Part:
     scan: Scan
     keys: list[str]
-    segment: tuple[bool, int] | None  # when the parts were planned: whether sealed, and its rows
+    sealed_rows: int | None  # of the segment when the parts were planned; None if it was active
 
     def read(self) -> pyarrow.Table:
         log = pyarrow.table(self.scan)
         # A compaction drops rows in favour of newer ones, which the other parts may not see.
-        if self.segment is not None:
-            sealed, rows = _segment_facts(self.scan)
-            if sealed != self.segment[0] or rows < self.segment[1]:
-                path = self.scan._source.shown_path()
-                error = _varve.Error(
-                    f"{path}: the segment was sealed or compacted while the state was read; "
-                    "create the frame again"
-                )
-                error.code, error.exit_code, error.path = "locked", 75, path
-                error.reason = "changed-while-reading"
-                raise error
+        is_read = not self.scan._request.schema_only
+        if is_read and _segments(self.scan)[0].get("rows") != self.sealed_rows:
+            path = self.scan._source.shown_path()
+            error = _varve.Error(
+                f"{path}: the segment was sealed or compacted while the state was read; "
+                "create the frame again"
+            )
+            error.code, error.exit_code, error.path = "locked", 75, path
+            error.reason = "changed-while-reading"
+            raise error
         return _newest(log if self.scan._source.table else _without_inert_markers(log), self.keys)
 
 
@@ -117,14 +118,19 @@ class Fold:
         return pyarrow.table(self.changes._with(schema_only=True)).schema
 
     def parts(self, count: int | None) -> list[Part]:
-        facts: dict[bytes, tuple[bool, int]] = {}
-        parts = []
-        for scan in self.changes.partitions(count):
-            path = scan._source.path
-            if path not in facts and not scan._request.schema_only:
-                facts[path] = _segment_facts(scan)
-            parts.append(Part(scan, self.keys, facts.get(path)))
-        return parts
+        """At most about `count` parts of the log, or one per segment."""
+        if count is not None and count < 1:
+            raise ValueError("count must be at least 1")
+        log, segments = self.changes, _segments(self.changes)
+        total = sum(segment["bytes"] for segment in segments)
+        footer = max((segment.get("footer_bytes", 0) for segment in segments), default=0)
+        size = _PARTITION_BYTES if count is None else -(-total // count)
+        planned = log._plan_partitions(max(size, _FOOTERS_PER_PART * footer))
+        rows = {log._source.member(one["file"]).path: one.get("rows") for one in segments}
+        return [
+            Part(scan, self.keys, rows.get(scan._source.path))
+            for scan in log._planned_scans(planned)
+        ]
 
     def bounds(self) -> Iterator[tuple[str, int | None, int | None]]:
         """Inclusive ranges that the live records must lie in; times are in microseconds."""

@@ -276,13 +276,17 @@ class Scan:
 
         return data_frame(self._for_workers(strict), count)
 
-    def _log_partitions(self, count: int | None) -> list[Scan]:
-        def plan(size: int) -> Any:
-            return json.loads(self._source.native.partitions(self._arguments, size))
+    def _plan_partitions(self, size: int) -> Any:
+        return json.loads(self._source.native.partitions(self._arguments, size))
 
-        planned = plan(_PARTITION_BYTES)
+    def _log_partitions(self, count: int | None) -> list[Scan]:
+        planned = self._plan_partitions(_PARTITION_BYTES)
         if count is not None:
-            planned = plan(-(-sum(part["bytes"] for part in planned["partitions"]) // count))
+            total = sum(part["bytes"] for part in planned["partitions"])
+            planned = self._plan_partitions(-(-total // count))
+        return self._planned_scans(planned)
+
+    def _planned_scans(self, planned: Any) -> list[Scan]:
         _damage.report(self._source.path, planned["findings"], self._request.strict)
         parts = [
             Scan(self._source.member(part["file"]), self._request)._within(

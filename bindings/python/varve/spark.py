@@ -140,14 +140,15 @@ class _ChangesSource(DataSource):  # type: ignore[misc]
         return _ChangesReader(_fold.Fold(_scan(self.options)), _count(self.options))
 
 
-def _finish_fold(changes: DataFrame, fold: _fold.Fold) -> DataFrame:
+def _finish_fold(changes: DataFrame, fold: _fold.Fold, count: int | None) -> DataFrame:
     """Fold.finish in Spark's own operators, which spill to disk."""
     seq, kind = functions.col("seq"), functions.col("kind")
     ends_account = kind.isin(_fold.ACCOUNT_ENDS)
     newest = functions.max(seq).over(Window.partitionBy("did", *fold.keys, ends_account))
     ended = functions.max(functions.when(ends_account, seq)).over(Window.partitionBy("did"))
     live = (seq == newest) & kind.isin(_fold.VERSIONS) & (ended.isNull() | (seq > ended))
-    rows = changes.repartition("did").withColumn("_live", live).filter("_live")
+    accounts = changes.repartition(count, "did") if count else changes.repartition("did")
+    rows = accounts.withColumn("_live", live).filter("_live")
     for name, low, high in fold.bounds():
         value = seq if name == "seq" else functions.unix_micros(name)
         rows = rows if low is None else rows.filter(value >= low)
@@ -167,4 +168,4 @@ def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
     source: type[DataSource] = VarveDataSource if fold is None else _ChangesSource
     spark.dataSource.register(source)
     frame = spark.read.format(source.name()).options(**texts).load()
-    return frame if fold is None else _finish_fold(frame, fold)
+    return frame if fold is None else _finish_fold(frame, fold, _count(texts))

@@ -45,6 +45,18 @@ void add_partitions(const Member& member, const MemberPlan& plan, std::uint64_t 
   close(nullptr);
 }
 
+Json whole_segment(const Member& member) {
+  const std::uint64_t size = member.identity.size_bytes;
+  Json partition = Json::object();
+  partition.set("file", member.name).set("first_seq", nullptr).set("last_seq", nullptr);
+  partition.set("bytes", size);
+  if (member.head.state == SegmentState::sealed) {
+    partition.set("rows", member.head.header.event_count);
+    partition.set("footer_bytes", size - std::min(size, member.head.header.footer_offset));
+  }
+  return partition;
+}
+
 }  // namespace
 
 Result<Json> plan_partitions(Archive& archive, const RowQuery& query, const PlanOptions& options,
@@ -53,11 +65,16 @@ Result<Json> plan_partitions(Archive& archive, const RowQuery& query, const Plan
   Json findings = Json::array();
   const std::vector<Member>& members = archive.members();
   for (std::size_t i = 0; i < members.size(); ++i) {
-    VARVE_ASSIGN(const MemberPlan plan, plan_member(archive, i, query, options));
     VARVE_ASSIGN(const auto hole, hole_in_query(archive, i, query));
     if (hole) {
       findings.push(output::finding_json(*hole));
     }
+    // Finding the frames of an active segment would read much of it, and it is not split.
+    if (target_bytes == k_whole_segments || members[i].head.state == SegmentState::active) {
+      partitions.push(whole_segment(members[i]));
+      continue;
+    }
+    VARVE_ASSIGN(const MemberPlan plan, plan_member(archive, i, query, options));
     // A damaged segment is read even if it has no rows, so that its findings are reported.
     if (plan.segment &&
         (!plan.frames.empty() || !plan.segment->trusted() || !plan.segment->findings.empty())) {

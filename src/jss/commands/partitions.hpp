@@ -12,7 +12,11 @@ namespace varve::jss {
 // The option of a request with which StoreView::plan returns partitions instead of a plan.
 inline constexpr const char* k_partition_bytes_option = "partition-bytes";
 
-// Returns {"path", "partitions": [{"file", "first_seq", "last_seq", "bytes"}], "findings"}.
+// As `target_bytes`: each segment is one partition, and only headers are read.
+inline constexpr std::uint64_t k_whole_segments = UINT64_MAX;
+
+// Returns {"path", "partitions": [{"file", "first_seq", "last_seq", "bytes"}], "findings"}. A whole
+// sealed segment that was planned by its header also has "rows" and "footer_bytes".
 //
 // A partition is a run of one segment's selected blocks, about `target_bytes` long. It is described
 // by a range of sequence numbers (null: open), which stays correct if a compaction renumbers the

@@ -144,6 +144,12 @@ class TaskSource {
     VARVE_ASSIGN(MemberPlan plan, resumed_ && member_ == first_member_
                                       ? plan_after(*resumed_)
                                       : plan_member(archive_, member_, query_, options_));
+    if (!request_.reverse && !plan.frames.empty() &&
+        plan.frames.back() + 1 < plan.walk.frames.size()) {
+      // A remote file then fetches nothing past this frame in advance.
+      const FrameRef& last = plan.walk.frames[plan.frames.back()];
+      plan.segment->file->file().read_ahead(last.offset, last.end() - last.offset);
+    }
     if (bookmarks_ && member_ + 1 == archive_.members().size()) {
       VARVE_ASSIGN(const auto segment, plan.segment ? plan.segment : archive_.open_file(member_));
       const bool sealed = segment->head.state == SegmentState::sealed;

@@ -4,6 +4,8 @@
 import collections
 import json
 import os
+import pathlib
+import random
 import signal
 import subprocess
 import sys
@@ -17,24 +19,52 @@ import pyspark.sql
 import varve
 import varve.spark
 from archives import ARCHIVE, EVENTS, ArchiveTest
-from servers import s3_server
+from servers import metered, s3_server
 
 STATE_COLUMNS = ["did", "collection", "rkey", "seq"]
+LARGE = ARCHIVE.with_name("large")
 
 
-def printed(verb):
-    output = subprocess.check_output(["varve", verb, "--payload", "none", ARCHIVE])
+def printed(verb, archive=ARCHIVE):
+    output = subprocess.check_output(["varve", verb, "--payload", "none", archive])
     return [json.loads(line) for line in output.splitlines()]
 
 
+def state_of(archive):
+    return sorted(tuple(row[name] for name in STATE_COLUMNS) for row in printed("state", archive))
+
+
+def make_large_archive():
+    """Blocks of the usual size in bytes, 28 MB in all, of which a quarter is an active segment."""
+    chance = random.Random(48)
+    lines = []
+    for kind in chance.choices(["create", "update", "delete", "sync"], [70, 20, 9, 1], k=16_000):
+        event = {"kind": kind, "did": f"did:plc:{chance.randrange(400)}", "rev": "r"}
+        if kind != "sync":
+            event |= {"collection": "app.bsky.feed.post", "rkey": str(chance.randrange(30))}
+        if kind in ("create", "update"):
+            event["record"] = {"text": chance.randbytes(1900).hex()}
+        lines.append(json.dumps(event))
+    varve.create(LARGE, "jss")
+    append = ["varve", "append", LARGE, "--block-rows", "200", "--rotation-bytes", "10500000"]
+    subprocess.run(append, input="\n".join(lines), text=True, check=True, capture_output=True)
+
+
 COUNTS = collections.Counter(row["collection"] for row in printed("cat"))
-STATE = sorted(tuple(row[name] for name in STATE_COLUMNS) for row in printed("state"))
+STATE = state_of(ARCHIVE)
 SOURCES = [str(ARCHIVE)]
+METERS = []
 LIKES = sorted((row["uri"], row["subject_uri"]) for row in varve.open(ARCHIVE).table("likes"))
 
 
 def setUpModule():
+    make_large_archive()
     SOURCES.append(unittest.enterModuleContext(s3_server(ARCHIVE)))
+    METERS.append(unittest.enterModuleContext(metered()))
+
+
+def own_reads():
+    return int(pathlib.Path("/proc/self/io").read_text().split()[1])
 
 
 def killer(marker):
@@ -50,13 +80,41 @@ def killer(marker):
     return die_once
 
 
-class Dask(ArchiveTest):
+class Shuffling:
+    """For an engine with `state(source)`, a frame, and `rows(frame, step)`, which computes it and
+    passes each partition through `step`."""
+
+    def test_16_partitions_read_the_archive_once_and_survive_a_killed_worker(self):
+        wanted, size = state_of(LARGE), sum(file.stat().st_size for file in LARGE.iterdir())
+        self.state(ARCHIVE)  # imports everything, which must not count as reading
+        for source in (str(LARGE), "s3://large/"):
+            with self.subTest(source):
+                before = METERS[0]() + own_reads()
+                frame = self.state(source)
+                planning = own_reads()
+                self.assertEqual(sorted(self.rows(frame, lambda rows: rows)), wanted)
+                times = (METERS[0]() + planning - before) / size
+                print(f"{type(self).__name__} read {source} {times:.3f} times")
+                self.assertTrue(0.95 <= times <= 1.2, times)
+                marker = self.scratch / f"killed-{len(source)}"
+                self.assertEqual(sorted(self.rows(self.state(source), killer(marker))), wanted)
+                self.assertTrue(marker.exists())
+
+
+class Dask(Shuffling, ArchiveTest):
     @classmethod
     def setUpClass(cls):
         cluster = distributed.LocalCluster(
             n_workers=2, threads_per_worker=1, host="127.0.0.1", dashboard_address="127.0.0.1:0"
         )
         cls.enterClassContext(distributed.Client(cls.enterClassContext(cluster)))
+
+    def state(self, source):
+        return varve.open(source).state(columns=STATE_COLUMNS).to_dask(16)
+
+    def rows(self, frame, step):
+        found = frame.map_partitions(step, meta=frame).compute()
+        return found[STATE_COLUMNS].itertuples(index=False, name=None)
 
     def test_counts_and_state_equal_those_of_the_program(self):
         for source in SOURCES:
@@ -134,7 +192,7 @@ class Dask(ArchiveTest):
             self.assertTrue(warned.wait(60))
 
 
-class Spark(ArchiveTest):
+class Spark(Shuffling, ArchiveTest):
     @classmethod
     def setUpClass(cls):
         os.environ.update(SPARK_LOCAL_IP="127.0.0.1", PYSPARK_PYTHON=sys.executable)
@@ -150,6 +208,15 @@ class Spark(ArchiveTest):
         cls.addClassCleanup(cls.spark.stop)
         cls.spark.dataSource.register(varve.spark.VarveDataSource)
 
+    def state(self, source):
+        return varve.spark.load(
+            self.spark, source, face="state", columns=STATE_COLUMNS, partitions=16
+        )
+
+    def rows(self, frame, step):
+        found = frame.mapInArrow(lambda batches: map(step, batches), frame.schema)
+        return map(tuple, found.select(STATE_COLUMNS).collect())
+
     def load(self, source, **options):
         return self.spark.read.format("varve").options(**options).load(str(source))
 
@@ -161,17 +228,9 @@ class Spark(ArchiveTest):
                 state = self.load(source, face="state", columns=",".join(STATE_COLUMNS)).collect()
                 self.assertEqual(sorted(map(tuple, state)), STATE)
 
-    def test_a_state_is_folded_by_a_shuffle(self):
-        for source in SOURCES:
-            with self.subTest(source):
-                state = varve.spark.load(
-                    self.spark, source, face="state", columns=STATE_COLUMNS, partitions=16
-                )
-                self.assertEqual(sorted(map(tuple, state.collect())), STATE)
+    def test_a_live_table_is_folded_by_a_shuffle(self):
         likes = varve.spark.load(self.spark, ARCHIVE, table="likes").select("uri", "subject_uri")
-        die_once = killer(self.scratch / "killed")
-        rows = likes.mapInArrow(lambda batches: map(die_once, batches), likes.schema).collect()
-        self.assertEqual(sorted(map(tuple, rows)), LIKES)
+        self.assertEqual(sorted(map(tuple, likes.collect())), LIKES)
 
     def test_options_skip_blocks_and_a_condition_stays_with_its_query(self):
         log = varve.spark.load(self.spark, self.damaged(), columns=["seq"], seq="..100")

@@ -265,7 +265,7 @@ TEST_F(JobStoreTest, ReservesSpaceForManyCommitsAtOnce) {
   }
   const auto calls = std::ranges::count(files.trace(), io::CallKind::allocate, &io::Call::kind);
   EXPECT_GE(calls, 1);
-  EXPECT_LE(calls, 7);
+  EXPECT_LE(calls, 15);  // each job also claims the space of its run
 }
 
 TEST_F(JobStoreTest, SettlesWhatItFindsExecuting) {

@@ -92,7 +92,7 @@ const Registration k_follow({
         "it is printed once it is complete.\n\n"
         "If records were removed before they were printed, or the store is replaced by an older "
         "copy or another store, the command says so and exits with 66; at a missing segment it "
-        "exits with 2. When a compaction or a flush restarts the log, the new log is printed from "
+        "exits with 2. When a compaction restarts the log, the new log is printed from "
         "its beginning, with a notice on stderr. The command otherwise ends on Ctrl-C, --limit or "
         "--idle-exit, or when the reader closes the pipe.",
     .operands = {{"STORE", "file or directory of any format"}},

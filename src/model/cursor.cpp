@@ -104,6 +104,17 @@ bool explains_absence(const Cursor& cursor, const LogExtent& extent) {
   return time_us >= segment->earliest_us && time_us <= segment->latest_us;
 }
 
+// A cursor that is not at a record, as after a gap, names the last closed segment that had begun.
+bool has_closed_segment(const Cursor& cursor, const LogExtent& extent) {
+  if (!cursor.segment || !extent.first_segment || cursor.segment < extent.first_segment) {
+    return true;
+  }
+  const SegmentBounds* const closed = segment_from(cursor.last.value_or(0), extent);
+  return closed != nullptr && (closed->id > cursor.segment ||
+                               (closed->id == cursor.segment &&
+                                (!cursor.segment_complete || closed->last <= cursor.last)));
+}
+
 // The answer for a cursor whose record is absent, or is another one.
 Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_view how,
                                   const LogExtent& extent, StoreView& view) {
@@ -274,9 +285,10 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   const CursorMaker maker(format, view.schema(Face::log));
   if (!cursor.fingerprint && !cursor.time_us) {
     // Without sequence numbers, such a cursor was made before the first record of its log.
-    return maker.has_sequence()
+    return maker.has_sequence() && has_closed_segment(cursor, extent)
                ? by_extent
-               : answer(Answer::went_back, extent, {.cause = "it starts earlier than it did"});
+               : answer(Answer::went_back, extent,
+                        {.cause = "it lacks the place that was reached"});
   }
   ScanRequest request;
   request.threads = reading.threads;

@@ -51,7 +51,8 @@ class ContinuedScan {
   // Of the last complete run: how far it read, which with a filter can be past the cursor.
   std::optional<model::Cursor> passed_;
   std::any bookmark_;
-  std::uint64_t known_gaps_end_ = UINT64_MAX;
+  // Before its first record, the reader passes the recorded gaps up to this number.
+  std::uint64_t known_gaps_end_ = cursor_ == model::Cursor() ? UINT64_MAX : 0;
   std::uint64_t bookmark_rows_ = 0;           // of the log, before the bookmark
   std::optional<std::uint64_t> open_hole_;    // the start of an accepted hole that has no end yet
   bool has_read_ = cursor_.last.has_value();  // the request's own start no longer applies

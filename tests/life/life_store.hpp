@@ -231,7 +231,7 @@ class LifeStore {
                        : R"({"seq":)" + std::to_string(seq) + R"(,"witnessed_at":)" +
                              std::to_string(1'783'000'000'000'000 + ids_) +
                              R"(,"kind":"update","did":"did:plc:)" + (below(3) == 0 ? "a" : "b") +
-                             R"(","collection":"a.b.c","rev":"r","rkey":"k)" +
+                             R"(","collection":"a.b.c","rev":")" + id + R"(","rkey":"k)" +
                              std::to_string(below(12)) + R"(","record":{"id":)" + id + "}}";
     }
     return lines;

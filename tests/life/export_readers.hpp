@@ -57,7 +57,7 @@ class GrowingDataset final : public ExportingReader {
   using ExportingReader::ExportingReader;
   bool catch_up() override {
     const std::map<std::string_view, const char*> keys = {
-        {"arena", "seq"}, {"jss", "kind"}, {"kladde", "op"}, {"tay", "schema"}};
+        {"arena", "raw_len"}, {"jss", "kind"}, {"kladde", "op"}, {"tay", "schema"}};
     CaughtUp got;
     const Outcome done =
         run({.output = path_,

@@ -339,7 +339,8 @@ class LifeStore {
     close();
     if (saved_) {
       fs::remove_all(path);
-      fs::copy(scratch / "backup" / "store", path, fs::copy_options::recursive);
+      // Unlike fs::copy, this keeps the holes of an arena's segments.
+      EXPECT_EQ(run_command({"cp", "-r", scratch / "backup" / "store", path}).exit_code, 0);
       for (LifeRecord& saved : saved_->records) {
         const auto now = std::ranges::find(log.records, saved.id, &LifeRecord::id);
         saved.was_compacted |= now != log.records.end() && now->was_compacted;

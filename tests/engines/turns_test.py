@@ -80,6 +80,8 @@ class Turns:
             turn = next(next(players))
             played[turn.__name__] += 1
             self.model = self.agree(turn(), f"turn {number}, {turn.__name__}")
+            if number % 500 == 499:
+                print(f"{type(self).__name__}: {number + 1} turns", flush=True)
         print(dict(played))
 
     def agree(self, candidates, when):

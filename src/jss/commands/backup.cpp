@@ -134,13 +134,6 @@ Result<void> add_segments(io::FileSystem& files, model::CopyRequest& copy) {
                   "segments were rewritten during the backup; try again", copy.source_path);
     }
   }
-  const Archive& first = *logs.front();
-  if (first.is_directory() && first.prefix().empty() &&
-      server_of_archive(files, *first.directory())) {
-    copy.detail.set("warning",
-                    "the server cannot resume from this backup, which lacks its databases; name "
-                    "the data directory above instead");
-  }
   copy.detail.set("segments", segments).set("active_segments", active);
   return {};
 }
@@ -190,7 +183,13 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   return model::retry_while_changing([&]() -> Result<WriteReport> {
     VARVE_ASSIGN(model::CopyRequest copy, copy_request_of(files, path));
     copy.target = target;
-    return model::copy_with_catalogue(files, std::move(copy), request);
+    VARVE_ASSIGN(WriteReport report, model::copy_with_catalogue(files, std::move(copy), request));
+    if (const auto source = files.open_directory(path);
+        source && server_of_archive(files, **source)) {
+      report.detail.set("warning",
+                        "the server cannot resume from this; back up its data directory");
+    }
+    return report;
   });
 }
 

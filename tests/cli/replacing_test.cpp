@@ -92,7 +92,7 @@ std::vector<Replacing> replacing_commands() {
                   dataset, "/d/lake"});
   rows.push_back({"jss", "prune", "mirror URL /d/copy --prune", "--segments x", "SERVER",
                   "mirror URL /d/copy", "cat /d/copy"});
-  const std::string record = "record URL /d/copy --seal-size 1M --limit ";
+  const std::string record = "record URL /d/copy --seal-size 1M --seal-age 9000d --limit ";
   rows.push_back({"jss", "keep", record + "1 --keep 1K", "--keep 7", "/d/copy/seg_0000000001.jss",
                   record + "3 --from 1;seal /d/copy;" + record + "3", "cat /d/copy --seq ..6"});
   rows.push_back({"tay", "convert", "convert /d/store -o /d/new", "--retention never", "/d/store",
@@ -226,7 +226,14 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
     ASSERT_THAT(data_in(files), ::testing::AnyOf(old_, new_)) << when;
     const RunResult again = run_simulated(files, row_.command, 2);
     ASSERT_EQ(data_in(files), new_) << when << ": " << again.err;
-    ASSERT_TRUE(tidy_.contains(names_in(files)))
+    // On a full disk, retention does without its note.
+    const auto names = names_in(files);
+    ASSERT_TRUE(std::ranges::any_of(tidy_,
+                                    [&](const auto& tidy) {
+                                      return row_.name == "keep"
+                                                 ? std::ranges::includes(tidy, names)
+                                                 : tidy == names;
+                                    }))
         << when << ": " << ::testing::PrintToString(files.paths("/d"));
   }
 
@@ -336,9 +343,13 @@ TEST_P(RebuildingCommand, KeepsTheOldDataIfTheNewReadsBackWrong) {
   std::set<std::string> made;
   bool corrupted = false;
   files.set_hook([&](const io::Call& call) {
-    if (call.kind == io::CallKind::write && !old_files.identity_of(call.path)) {
-      made.insert(call.path);
-    } else if (call.kind == io::CallKind::read && made.contains(call.path) && !corrupted) {
+    if (corrupted || old_files.identity_of(call.path)) {
+      return;
+    }
+    const std::string name = io::split_path(call.path).name;  // its directory may be renamed
+    if (call.kind == io::CallKind::write) {
+      made.insert(name);
+    } else if (call.kind == io::CallKind::read && made.contains(name)) {
       corrupted = corrupt_change(files, call.path, {});
     }
   });

@@ -44,14 +44,15 @@ std::string call_of_table(const std::string& name) {
 // The number of rows in a whole log, as its headers and indexes state it. nullopt if they cannot
 // tell, or show a fault, which only a scan reports.
 std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& request) {
-  // Only a format with indexes has a plan.
-  if (request.strict || !request.predicate.empty() || !view.plan(request)) {
+  if (request.strict || !request.predicate.empty()) {
+    return std::nullopt;
+  }
+  const auto plan = view.plan(request);  // only a format with indexes has one
+  if (!plan || plan->find("gaps") != nullptr) {
     return std::nullopt;
   }
   const auto info = view.info();
-  const bool is_complete =
-      info && info->detail.find("gaps") == nullptr && info->detail.find("problems") == nullptr;
-  return is_complete ? info->records : std::nullopt;
+  return info && info->detail.find("problems") == nullptr ? info->records : std::nullopt;
 }
 
 }  // namespace

@@ -17,13 +17,12 @@ import pyarrow
 import pyarrow.compute
 
 from . import _varve
-from ._scan import _PARTITION_BYTES, Scan
+from ._scan import _PARTITION_BYTES, _WHOLE_SEGMENTS, Scan
 
 VERSIONS = ["create", "update", "create_resync"]
 ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dropped on reading
 _PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
 _FOLD_OPTIONS = {"unordered", "scratch-dir"}
-_WHOLE_SEGMENTS = 2**64 - 1  # as the size of partitions: a plan from the headers alone
 # Each part verifies its segment's footer, so a part is at least this many times as large.
 _FOOTERS_PER_PART = 12
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     import polars
 
 _PARTITION_BYTES = 16 << 20  # compressed; about 100 MiB in a frame with `record`
+_WHOLE_SEGMENTS = 2**64 - 1  # as the size of partitions: a plan from the headers alone
 _STATE_PARTITION_BYTES = 1 << 30
 _MAX_STATE_PARTITIONS = 64
 
@@ -166,9 +167,11 @@ class Scan:
         bounds = (request.seq_first, request.seq_last, request.since_us, request.until_us)
         is_whole = not (request.filters or self._source.table or request.strict)
         if request.face == "log" and is_whole and bounds == (None,) * len(bounds):
-            info = json.loads(store.info())
-            records = info["records"]
-            if records is not None and "gaps" not in info["detail"]:  # only a read reports those
+            if store.can_partition():
+                between = self._plan_partitions(_WHOLE_SEGMENTS)["findings"]
+                _damage.report(self._source.path, between, request.strict)
+            records = json.loads(store.info())["records"]
+            if records is not None:
                 return int(records if request.limit is None else min(records, request.limit))
         first = store.columns(self._arguments)[0]
         return sum(1 for _ in self._with(columns=[first]).lines())

@@ -48,11 +48,9 @@ class WriterWithoutMemory : public ::testing::TestWithParam<WriterKind> {
  protected:
   // `operation` gets a writer with record 0, and returns whether record 1 was acknowledged.
   void survives(const std::function<bool(std::unique_ptr<AnyWriter>&)>& operation) {
-    const fs::path blank = scratch / "blank";
-    ASSERT_TRUE(kind.create(blank));
     for_each_failure([&](std::int64_t successes, bool lasting) {
       fs::remove_all(path);
-      copy_tree(blank, path);
+      ASSERT_TRUE(kind.create(path));  // a copy would fill the holes of an arena's segment
       auto writer = kind.open(path).value();
       ASSERT_TRUE(writer->add(0));
       bool acknowledged = false;

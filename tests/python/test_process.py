@@ -183,12 +183,18 @@ class StallingServer(ProcessTest):
                     if not over.wait(20):
                         gave_up.set()
                     return
+                if self.path != "/seg_0000000000.jss":
+                    self.send_error(404)
+                    return
+                first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
+                part = content[first:last + 1]
                 self.send_response(206)
-                self.send_header("Content-Range", f"bytes 0-{len(content) - 1}/{len(content)}")
-                self.send_header("Content-Length", str(len(content)))
+                self.send_header("Content-Range",
+                                 f"bytes {first}-{first + len(part) - 1}/{len(content)}")
+                self.send_header("Content-Length", str(len(part)))
                 self.send_header("ETag", '"1"')
                 self.end_headers()
-                self.wfile.write(content)
+                self.wfile.write(part)
 
             def log_message(self, *arguments):
                 pass

@@ -2,6 +2,8 @@
 #include "jss/write/active_segment.hpp"
 
 #include <cerrno>
+#include <chrono>
+#include <thread>
 #include <utility>
 
 #include "io/take_after.hpp"
@@ -15,9 +17,13 @@ namespace {
 
 // A new file under a temporary name, locked so that nobody clears it away as a leftover. Before the
 // lock is taken somebody may have done so (a compaction that begins): then another one is made.
+// The pauses, four seconds in all, outlast a compaction that is preempted while it has the lock.
 Result<io::StagedFile> stage(io::Directory& directory, const std::string& name) {
-  constexpr int k_attempts = 10;
+  constexpr int k_attempts = 12;
   for (int attempt = 0; attempt < k_attempts; ++attempt) {
+    if (attempt != 0) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1 << attempt));
+    }
     VARVE_TRY(remove_leftover(directory, name, false));
     auto staged = io::StagedFile::create(directory, name);
     if (!staged) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <gtest/gtest.h>
 
+#include <thread>
+
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "tests/jss/fixture_rows.hpp"
@@ -466,6 +468,23 @@ TEST(JssWriter, RemovesWhatInterruptedRewritesLeft) {
   ASSERT_TRUE(writer);
   EXPECT_FALSE(files.get("/a/seg_0000000000.jss.tmp"));
   EXPECT_TRUE(files.get("/a/seg_0.jss.tmp"));
+}
+
+TEST(JssWriter, WaitsForACompactionThatIsRemovingTheNextSegmentsTemporaryFile) {
+  const varve::test::ScratchDirectory scratch;
+  io::FileSystem& files = io::posix_file_system();
+  ASSERT_TRUE(Writer::create(files, scratch / "a"));
+  const auto writer = Writer::open(files, scratch / "a").value();
+  append_rows(*writer, 0, 3);
+  auto held = files.open_file(scratch / "a/seg_0000000001.jss.tmp", io::OpenMode::create).value();
+  ASSERT_TRUE(held->lock(io::LockKind::exclusive));
+  const std::jthread compaction([&held] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    held.reset();
+  });
+  ASSERT_TRUE(writer->seal());
+  append_rows(*writer, 3, 6);
+  EXPECT_TRUE(writer->close());
 }
 
 }  // namespace

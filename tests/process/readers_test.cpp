@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <map>
+#include <mutex>
+#include <thread>
 
 #include "base/interrupt.hpp"
 #include "tests/process/writers.hpp"
@@ -253,6 +255,36 @@ TEST_P(HostedReader, KeepsWorkingInAForkedChild) {
 
 INSTANTIATE_TEST_SUITE_P(All, HostedReader, ::testing::ValuesIn(reader_kinds()),
                          [](const auto& tested) { return tested.param.name; });
+
+TEST(HostedRemoteView, AChildUsesNoConnectionOfItsParent) {
+  if (!can_fork_with_threads()) {
+    GTEST_SKIP() << "not under a sanitizer";
+  }
+  const ScratchDirectory scratch;
+  make_probe_store(*find_format("jss"), io::posix_file_system(), scratch / "store");
+  std::mutex mutex;
+  std::set<std::thread::id> used;  // the server has one thread per connection
+  const auto take_used = [&] {
+    const std::scoped_lock lock(mutex);
+    return std::exchange(used, {});
+  };
+  serve::test::ArchiveServer server(scratch / "store");
+  server.tamper([&](const serve::test::Asked&, serve::test::Answer&) {
+    const std::scoped_lock lock(mutex);
+    used.insert(std::this_thread::get_id());
+  });
+  for (const char* const below : {"", "/files/seg_0000000000.jss"}) {
+    const Reading read = open_view_reading(server.url() + below);
+    const std::string expected = read();
+    const auto of_parent = take_used();
+    EXPECT_TRUE(passes_in_child([&] { EXPECT_EQ(read(), expected); }));
+    const auto of_child = take_used();
+    EXPECT_FALSE(of_child.empty());
+    for (const std::thread::id connection : of_child) {
+      EXPECT_FALSE(of_parent.contains(connection)) << below;
+    }
+  }
+}
 
 struct FaultyCallbacks final : BatchSink, BatchMapper, FindingSink, ExplainSink {
   Result<bool> consume(Batch) override { throw HostFault(); }

@@ -132,8 +132,8 @@ TEST_F(RemotePlainFile, TakesARangeThatArrivesWithStatus200) {
 TEST_F(RemotePlainFile, AFileWithoutALengthIsNotCalledDamaged) {
   const std::string whole = varve::test::read_file(local("a+b=c.jss"));
   for (const std::size_t size : {whole.size(), whole.size() / 2}) {
-    server_.tamper([&](const Asked&, Answer& answer) {
-      answer.raw = "HTTP/1.0 200 OK\r\n\r\n" + whole.substr(0, size);
+    server_.tamper([body = whole.substr(0, size)](const Asked&, Answer& answer) {
+      answer.raw = "HTTP/1.0 200 OK\r\n\r\n" + body;
     });
     EXPECT_EQ(run_tool({"verify", address("a+b=c.jss")}).exit_code, size == whole.size() ? 0 : 74);
   }

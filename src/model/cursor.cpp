@@ -109,6 +109,10 @@ bool has_closed_segment(const Cursor& cursor, const LogExtent& extent) {
   if (!cursor.segment || !extent.first_segment || cursor.segment < extent.first_segment) {
     return true;
   }
+  if (const auto named = std::ranges::find(extent.segments, *cursor.segment, &SegmentBounds::id);
+      named != extent.segments.end() && cursor.time_us) {
+    return cursor.time_us == named->latest_us;
+  }
   const SegmentBounds* const closed = segment_from(cursor.last.value_or(0), extent);
   return closed != nullptr && (closed->id > cursor.segment ||
                                (closed->id == cursor.segment &&
@@ -211,6 +215,7 @@ Cursor cursor_before(std::uint64_t number, const LogExtent& extent) {
   if (extent.first_segment && closed != nullptr) {
     cursor.segment = closed->id;
     cursor.segment_complete = cursor.last >= closed->last;
+    cursor.time_us = closed->latest_us;
   } else if (extent.first_segment.value_or(0) != 0) {
     cursor.segment = extent.first_segment.value_or(0) - 1;
     cursor.segment_complete = true;
@@ -269,6 +274,9 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
       closed != nullptr && extent.first_segment && cursor.last == closed->last) {
     out.next.segment = closed->id;
     out.next.segment_complete = true;
+    if (!cursor.fingerprint) {
+      out.next.time_us = closed->latest_us;
+    }
   }
   return out;
 }
@@ -283,7 +291,7 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
     return by_extent;
   }
   const CursorMaker maker(format, view.schema(Face::log));
-  if (!cursor.fingerprint && !cursor.time_us) {
+  if (!cursor.fingerprint && (!cursor.time_us || cursor.segment)) {
     // Without sequence numbers, such a cursor was made before the first record of its log.
     return maker.has_sequence() && has_closed_segment(cursor, extent)
                ? by_extent

@@ -21,7 +21,7 @@ struct Cursor {
 
   std::optional<std::uint64_t> store = {};
   std::optional<std::uint64_t> epoch = {};
-  // Record `last`.
+  // Record `last`. With a segment and no fingerprint, the time is the latest of that segment.
   std::optional<std::uint64_t> fingerprint = {};
   std::optional<std::int64_t> time_us = {};
   // The segment of record `last`, and whether it was closed with no later record.

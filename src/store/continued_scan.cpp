@@ -171,7 +171,8 @@ class ContinuedScan::Pass final : public model::ResumableSink {
   Result<void> pass_holes(std::uint64_t number) {
     for (; hole_ < extent_.holes.size() && extent_.holes[hole_].first <= number; ++hole_) {
       model::Gap gap = extent_.holes[hole_];
-      const std::optional<std::uint64_t> last = scan_.cursor_.last;
+      const std::optional<std::uint64_t> last =
+          std::max(scan_.cursor_.last, scan_.passed_ ? scan_.passed_->last : std::nullopt);
       if ((gap.last && gap.last <= last) || !gap.may_hold(request_.predicate) ||
           (!gap.last && gap.first == scan_.open_hole_) ||
           (gap.recorded && is_first_ && gap.last <= scan_.known_gaps_end_)) {

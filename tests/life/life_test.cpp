@@ -101,7 +101,7 @@ TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {
   std::puts("");
   // The lives must have contained what the test is about.
   const std::map<std::string, std::vector<std::string>> expected = {
-      {"arena", {"follow: compacted unread", "position: stale", "clickhouse: refused"}},
+      {"arena", {"cursor: compacted unread", "position: stale", "clickhouse: refused"}},
       {"kladde", {"follow: gap", "follow: continued"}},
       {"tay", {"follow: went back", "resume: continued"}},
       {"tay2", {"follow: compacted unread", "clickhouse: refused"}},

@@ -139,7 +139,8 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
         std::ranges::any_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
       continue;
     }
-    const bool expired = after->first <= listed_extent(segments).first;
+    const model::LogExtent server = listed_extent(segments);
+    const bool expired = server.first != 0 && after->id <= server.segments.front().id;
     if (expired) {
       gap.cause = "the server removed them before they were copied";
     }

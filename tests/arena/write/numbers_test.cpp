@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "arena/codec/generation_name.hpp"
+#include "base/text_coding.hpp"
 #include "io/read_meter.hpp"
 #include "tests/arena/crash_checks.hpp"
 #include "tests/small_disk.hpp"
@@ -196,6 +197,35 @@ TEST_F(ArenaNumbers, StartAboveAllEarlierOnesInAGenerationOfAnotherWriter) {
   const std::string old = journal_->end().generation;
   EXPECT_GT(first_record_number(compacted_generation_name(old, numbers().end, 7, 0)),
             numbers().end);
+}
+
+// The manifest, the frames and the form of the name are those that both earlier releases write.
+TEST_F(ArenaNumbers, ALogOfAnEarlierReleaseTakesThem) {
+  const char* const frames =
+      "S6hu+ggAAAAIAAAAAAAAAHJlY29yZCAw3ZhpjQgAAAAIAAAAAQAAAHJlY29yZCAxZ8lgFAgAAAAIAAAAAgAAAHJl"
+      "Y29yZCAy8flnYwgAAAAIAAAAAwAAAHJlY29yZCAzhLmYr9AAAAATAAAABAAAAJ9yZWNvcmQgNHgBAK9QeHh4eHg=";
+  const std::string manifest =
+      "{\n  \"magic\": \"HMS_ARENA\",\n  \"version\": 4,\n  \"segment_size\": 1073741824\n}";
+  for (const std::uint64_t first : {std::uint64_t{0}, std::uint64_t{1'798'304'649'074'924'163}}) {
+    const std::string path = fmt::format("/from{}", first);
+    const std::string generation = first == 0 ? "" : fmt::format("gen-19703-{}", first);
+    const std::string live = first == 0 ? path : fmt::format("{}/{}", path, generation);
+    put(files_, path + "/format.json", manifest);
+    put(files_, live + "/format.json", manifest);
+    put(files_, live + "/seg_0.bin",
+        std::string(base::as_text(base::from_base64(frames).value())) + marker());
+    if (first != 0) {
+      put(files_, path + "/CURRENT", generation);
+    }
+    reader_ = LogReader::open(files_, path).value();
+    EXPECT_EQ(at(first + 4), "record 4" + std::string(200, 'x'));
+    journal_ = Journal::open_or_create(files_, path, quiet_options()).value();
+    ASSERT_TRUE(journal_->truncate_after(first + 3) && journal_->drop_before_number(first + 2));
+    ASSERT_TRUE(append_next(*journal_, 1));
+    EXPECT_EQ(numbers(), (RecordNumbers{first + 2, first + 5}));
+    EXPECT_EQ(at(first + 5), "truncated");
+    EXPECT_EQ(at(first + 3), "record 3");
+  }
 }
 
 TEST(ArenaDrop, ReadsLittleOfWhatItDrops) {

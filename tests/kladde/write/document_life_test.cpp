@@ -6,6 +6,7 @@
 #include <random>
 #include <thread>
 
+#include "base/text_coding.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/write/heap.hpp"
 #include "kladde/write/store_core.hpp"
@@ -329,6 +330,57 @@ TEST_F(DocumentLife, AMigrationRunsOnceAndKeepsWhatIsNotPartOfTheValue) {
                 .error()
                 .reason,
             "schema-mismatch");
+}
+
+// Written by the second release, which was stopped with an erase in its journal. The rest is zeros.
+TEST_F(DocumentLife, AFileOfAnEarlierReleaseIsVisitedMigratedAndPurged) {
+  const std::pair<std::size_t, const char*> runs[] = {
+      {0,
+       "i0tMQURERQ0KGgoMAAAAAAUAAAAGAAAAAAAAAMrRbLQciTdxUNzKsPjFIRAEAAAAAQIAAAAAAAAArgAAAQcAYWRh"
+       "AQoAc2VjcmV0AQoAZXJhc2VkASgAAQIAAAADAAAAAQcAAAAIAAAAAQkAAAAKAAAAAQsAAAAMAAAAAQwAAQAAAAQA"
+       "AAABQAAJgAdBY2NvdW50AgRuYW1lAQR0YWdzBYQEC4UChgOECAqABFNsb3QDBGxpdmUGA2tleQEFdmFsdWUBhQcB"
+       "CABrZXkwAQYAdjABCABrZXkxAQYAdjEBCABrZXkyAQYAdjIBRbPT"},
+      {4096,
+       "i0tMQURERQ0KGgoMAAAAAAUAAAAGAAAAAAAAAMrRbLQciTdxUNzKsPjFIRADAAAAAQEAAAAAAAAAbwAAAQcAYWRh"
+       "AQoAc2VjcmV0AQoAZXJhc2VkAQ0AAQIAAAADAAAAAQwAAQAAAAQAAAABQAAJgAdBY2NvdW50AgRuYW1lAQR0YWdz"
+       "BYQEC4UChgOECAqABFNsb3QDBGxpdmUGA2tleQEFdmFsdWUBhQeYoCN9"},
+      {8192,
+       "dAMBAANhZGEDAgAGc2VjcmV0AwMABmVyYXNlZAMEAAkBAgAAAAMAAAADBQAIAQAAAAQAAAADBgA8CYAHQWNjb3Vu"
+       "dAIEbmFtZQEEdGFncwWEBAuFAoYDhAgKgARTbG90AwRsaXZlBgNrZXkBBXZhbHVlAYUHUp0wJQ=="},
+      {12288,
+       "GwMHAARrZXkwAwgAAnYwAwQJCQEHAAAACAAAAPlCKBQbAwkABGtleTEDCgACdjEDBBIJAQkAAAAKAAAA6d7H+BsD"
+       "CwAEa2V5MgMMAAJ2MgMEGwkBCwAAAAwAAAA6c0aW"},
+      {16384, "CQEDAQIDBAABAKifVOk="},
+  };
+  base::Bytes bytes(20480);
+  for (const auto& [offset, text] : runs) {
+    std::ranges::copy(base::from_base64(text).value(), bytes.data() + offset);
+  }
+  must(files_.put(k_path, bytes));
+  ASSERT_TRUE(file_contains("secret"));
+  auto document = must(open_rated(files_));
+  Words seen;
+  must(document.root()
+           .field(&RatedAccount::tags)
+           .for_each(
+               [&](std::string_view key, std::string_view value) { seen.emplace(key, value); }));
+  EXPECT_EQ(seen, (Words{{"key0", "v0"}, {"key1", "v1"}, {"key2", "v2"}}));
+  must(document.purge());
+  EXPECT_FALSE(file_contains("secret"));
+  EXPECT_EQ(must(snapshot_of<RatedAccount>(files_)), (RatedAccount{"ada", seen, 5}));
+}
+
+TEST(DocumentMigration, ItsFunctionMayChangeTheWorkingDirectory) {
+  const varve::test::ScratchDirectory directory;
+  const auto before = std::filesystem::current_path();
+  std::filesystem::current_path(directory.path());
+  io::FileSystem& files = io::posix_file_system();
+  EXPECT_TRUE(Document<Account>::create(files, "account", {"ada", {}}));
+  EXPECT_TRUE(Document<RatedAccount>::migrate<Account>(files, "account", [&](Account old) {
+    std::filesystem::current_path(before);
+    return rated(std::move(old));
+  }));
+  std::filesystem::current_path(before);
 }
 
 TEST_F(DocumentLife, AMigrationAndAPurgeSurviveEveryCrashAndFailingCall) {

@@ -151,7 +151,15 @@ class ClickHouseLoad final : public ExportingReader {
     EXPECT_EQ(
         std::ranges::count_if(table.loads, [](const auto& row) { return !row.at(4).empty(); }),
         gaps_);
-    got.count = table.rows.size() - std::exchange(rows_, table.rows.size());
+    // Each load sends all rows, and so also adds the old ones that a restore has brought back.
+    std::size_t revived = 0;
+    for (const LifeRecord& record : store_.log.records) {
+      if (record.fate == LifeRecord::Fate::present && oracle.wants(record) &&
+          loaded_.insert(record.id).second && oracle.has_passed(record)) {
+        ++revived;
+      }
+    }
+    got.count = table.rows.size() - std::exchange(rows_, table.rows.size()) - revived;
     oracle.judge(std::move(got));
     removed_ = removed();
     return rows_ != 0;  // an empty table is a new one
@@ -165,6 +173,7 @@ class ClickHouseLoad final : public ExportingReader {
   }
 
   std::size_t rows_ = 0;
+  std::set<std::uint64_t> loaded_;  // ids
   std::ptrdiff_t gaps_ = 0;
   std::ptrdiff_t removed_ = 0;
 };

@@ -44,6 +44,7 @@ class ReaderOracle {
     return !numbering_ || (numbering_ == store_.log.numbering && !went_back());
   }
   bool has_passed(const LifeRecord& record) const { return passed_.contains(record.id); }
+  bool wants(const LifeRecord& record) const { return record.line.contains(wanted_); }
   void note(const std::string& what) { ++tally_[reader_ + ": " + what]; }
 
   void judge(CaughtUp got) {

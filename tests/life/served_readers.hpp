@@ -160,6 +160,10 @@ class PausedMirror final : public CopyingReader {
     EXPECT_TRUE(first || round(true));
     CaughtUp got{.breaks = new_gaps(), .end = end};
     EXPECT_TRUE(first.has_value() == got.breaks.empty() || (first && last_seq_ == 0));
+    // A restore can bring back segments from before the copy's first, with their gaps.
+    std::erase_if(got.breaks, [&](const model::Continuity& how) {
+      return store_.done("restore") != 0 && how.gap.last < first_seq_;
+    });
     std::set<std::string> payloads;
     for (const std::string& line : store_.read(path_)) {
       payloads.insert(ReaderOracle::payload_of(line));
@@ -175,6 +179,9 @@ class PausedMirror final : public CopyingReader {
     }
     oracle.judge(std::move(got));
     payloads_ = std::move(payloads);
+    if (last_seq_ == 0) {
+      first_seq_ = model::read_extent(*store_.format.open(store_.files, path_, {}).value())->first;
+    }
     last_seq_ = store_.log.records[end - 1].number;
     replacements_ = store_.done("restore salvage");
     return true;
@@ -193,6 +200,7 @@ class PausedMirror final : public CopyingReader {
   }
 
   std::set<std::string> payloads_;
+  std::uint64_t first_seq_ = 0;
   std::uint64_t last_seq_ = 0;
   int replacements_ = 0;
 };

@@ -115,7 +115,6 @@ TEST(Follow, ShowsAndTakesTheRecordNumbersOfALog) {
   EXPECT_THAT(lines_of(last.out),
               testing::ElementsAre(testing::StartsWith(R"({"number":3,"frame":1,)")));
   EXPECT_EQ(run_tool({"follow", "--numbers", "--from", "3", "--limit", "1", store}).out, last.out);
-  EXPECT_EQ(run_tool({"sql", store, "select max(number) n from log", "--json"}).out, "{\"n\":3}\n");
   EXPECT_THAT(run_tool({"cat", store}).out, testing::StartsWith(R"({"frame":0,)"));
   EXPECT_THAT(run_tool({"follow", "--from", "1", "--idle-exit", "1", store}).err,
               testing::HasSubstr("record 1 was dropped"));

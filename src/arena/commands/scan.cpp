@@ -42,9 +42,6 @@ Result<LogRequest> log_request(const ScanRequest& request, const StoreMap& map) 
     return number_dropped(from, first, map.path);
   }
   out.first_frame = from - first;
-  if (wants(LogColumn::number) || request.options.contains("numbers")) {
-    out.first_number = first;
-  }
   return out;
 }
 
@@ -80,9 +77,6 @@ class RowMaker {
   Batch batch(const std::shared_ptr<LogRows>& rows) const {
     if (request_.wants_mutations) {
       rows->decode(payloads_);
-    }
-    if (request_.first_number) {
-      rows->number_from(*request_.first_number);
     }
     return rows->batch(rows);
   }
@@ -480,8 +474,12 @@ void ArenaView::render(Face face, const Batch& batch, const RenderOptions& optio
     return render_state(batch, options, out);
   }
   PayloadScratch scratch;
+  std::optional<std::uint64_t> first_number;
+  if (options_.options.contains("numbers")) {
+    first_number = first_record_number(map_.live_name);
+  }
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    append_log_line(out, payloads_, batch, row, options, scratch);
+    append_log_line(out, payloads_, batch, row, options, scratch, first_number);
   }
 }
 

@@ -198,7 +198,8 @@ class TenantsView final : public StoreView {
 
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
-    if (request.options.contains("from") || options_.options.contains("from")) {
+    if (request.options.contains("from") || options_.options.contains("from") ||
+        options_.options.contains("numbers")) {
       return refusal();
     }
     ScanRequest inner = request;

@@ -46,18 +46,12 @@ const Schema& log_schema() {
        .computed = true,
        .role = ColumnRole::derived,
        .on_request = true},
-      {.name = "number",
-       .type = ColumnType::uint64,
-       .computed = true,
-       .role = ColumnRole::position,
-       .on_request = true},
   }};
   return schema;
 }
 
 void LogRows::clear() {
   frame_.clear();
-  number_.clear();
   seq_.clear();
   raw_len_.clear();
   comp_len_.clear();
@@ -141,13 +135,6 @@ void LogRows::decode(const PayloadContext& context) {
   }
 }
 
-void LogRows::number_from(std::uint64_t first_number) {
-  number_ = frame_;
-  for (std::uint64_t& number : number_) {
-    number += first_number;
-  }
-}
-
 Batch LogRows::batch(std::shared_ptr<const void> owner) const {
   Batch out;
   out.schema = &log_schema();
@@ -165,9 +152,6 @@ Batch LogRows::batch(std::shared_ptr<const void> owner) const {
   fixed(LogColumn::segment, segment_.data());
   fixed(LogColumn::offset, offset_.data());
   fixed(LogColumn::global, global_.data());
-  if (!number_.empty()) {
-    fixed(LogColumn::number, number_.data());
-  }
   Column& payload = out.columns[static_cast<std::size_t>(LogColumn::payload)];
   payload.layout = Column::Layout::variable;
   payload.offsets = payload_offsets_.data();
@@ -261,10 +245,12 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
 }  // namespace
 
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
-                     std::size_t row, const RenderOptions& options, PayloadScratch& scratch) {
+                     std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
+                     std::optional<std::uint64_t> first_number) {
   model::JsonLine line(out, options);
-  if (batch.columns[index_of(LogColumn::number)].layout != Column::Layout::absent) {
-    line.column(batch, index_of(LogColumn::number), row);
+  if (first_number) {
+    const Column& frames = batch.columns[index_of(LogColumn::frame)];
+    line.number("number", *first_number + frames.value<std::uint64_t>(row));
   }
   line.columns(batch, index_of(LogColumn::frame), index_of(LogColumn::comp_len), row);
   const base::ByteSpan payload =

@@ -26,9 +26,8 @@ enum class LogColumn : std::uint8_t {
   offset,
   global,
   mutations,  // computed: a JSON array; null unless the payload is a transaction
-  number,     // computed: the record number, which survives drops
 };
-inline constexpr std::size_t k_log_columns = 10;
+inline constexpr std::size_t k_log_columns = 9;
 const Schema& log_schema();
 
 // What of the rows a scan wants.
@@ -36,8 +35,7 @@ struct LogRequest {
   bool wants_payload = true;
   std::vector<std::string> ids;  // rows whose transaction names one of these; empty: all
   bool wants_mutations = false;
-  std::optional<std::uint64_t> first_number = {};  // of the log, if the column `number` is wanted
-  std::uint64_t first_frame = 0;                   // earlier frames make no row
+  std::uint64_t first_frame = 0;  // earlier frames make no row
 };
 
 // The rows of one chunk. Payloads are decompressed into their place in the column.
@@ -57,8 +55,6 @@ class LogRows {
   void reverse();
   // Fills the column `mutations` from the payloads, once all rows are in their order.
   void decode(const PayloadContext& context);
-  // The same for the column `number`.
-  void number_from(std::uint64_t first_number);
   // Columns that point into this object, which `owner` keeps alive.
   Batch batch(std::shared_ptr<const void> owner) const;
 
@@ -66,7 +62,6 @@ class LogRows {
   void reserve(std::size_t bytes);
 
   std::vector<std::uint64_t> frame_;
-  std::vector<std::uint64_t> number_;  // empty unless number_from() was called
   std::vector<std::uint32_t> seq_;
   std::vector<std::uint32_t> raw_len_;
   std::vector<std::uint32_t> comp_len_;
@@ -83,8 +78,10 @@ class LogRows {
 std::optional<bool> names_an_id(const PayloadContext& context, base::ByteSpan payload,
                                 const std::vector<std::string>& ids, PayloadScratch& scratch);
 
-// Appends one row as a line of CONTRACT section 5.
+// Appends one row as a line of CONTRACT section 5. With the `first_number` of the log, the line
+// starts with the record's number.
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
-                     std::size_t row, const RenderOptions& options, PayloadScratch& scratch);
+                     std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
+                     std::optional<std::uint64_t> first_number = {});
 
 }  // namespace varve::arena

@@ -88,6 +88,55 @@ TEST(ReplaceWhole, ANewTargetIsDurable) {
   expect_durable(files);
 }
 
+TEST(ReplaceWhole, SucceedsOnlyIfTheSwapIsDurable) {
+  for (std::uint64_t call = 0, faults = 1; faults != 0; ++call) {
+    io::SimulatedFileSystem files;
+    io::FixedEnvironment environment;
+    ASSERT_TRUE(write_version(files, "/d/s", "old"));
+    files.settle();
+    files.set_fault(
+        io::Fault{call, io::FaultKind::io_error, true, mask_of(io::CallKind::directory_sync)});
+    if (replace_whole(files, environment, new_version(files, "/d/s", OldTarget::keep))) {
+      expect_durable(files);
+    }
+    faults = files.faults_met();
+  }
+}
+
+// A run is killed after an exchange, or after two of its three renames. The power fails while the
+// next run cleans up.
+TEST(SwapNote, SettlingSurvivesAPowerCut) {
+  for (const bool exchanged : {true, false}) {
+    io::SimulatedFileSystem files(io::SimulatedFileSystem::Options{.mount = io::Mount::local});
+    ASSERT_TRUE(write_version(files, "/d/s", "old"));
+    ASSERT_TRUE(write_version(files, exchanged ? "/d/aside" : "/d/aside.new", "new"));
+    files.settle();
+    const auto parent = files.open_directory("/d").value();
+    ASSERT_TRUE(exchanged ? parent->exchange("s", "aside") : parent->rename("s", *parent, "aside"));
+    const auto settle = [](io::SimulatedFileSystem& disk) {
+      SwapNote note{0, 0, false, "aside"};
+      const auto home = disk.open_directory("/d").value();
+      for (const io::DirectoryEntry& entry :
+           home->list().value_or(std::vector<io::DirectoryEntry>())) {
+        const auto data = disk.get("/d/" + entry.name + "/data").value_or(base::Bytes());
+        if (!data.empty()) {
+          (base::as_text(data) == "old" ? note.old_inode : note.new_inode) = entry.identity.inode;
+        }
+      }
+      return note.settle(*home, "s");
+    };
+    ASSERT_TRUE(settle(files));
+    const auto report = io::for_each_crash(files.recording(), {}, [&](const auto& state) {
+      const auto after = state.restart();
+      EXPECT_TRUE(settle(*after));
+      EXPECT_THAT(versions_in(*after), ::testing::ContainsRegex("s=(old|new) "))
+          << to_text(state.selection);
+      return !::testing::Test::HasFailure();
+    });
+    EXPECT_GT(report.states, 2U);
+  }
+}
+
 TEST(ReplaceWhole, ASecondRunLeavesTheStagingOfALiveOneAlone) {
   io::SimulatedFileSystem files;
   io::FixedEnvironment environment;
@@ -142,6 +191,10 @@ TEST(StoreGuard, NoticesAChangeOrAWriterAfterItWasTaken) {
   io::FileSystem& files = io::posix_file_system();
   const Format& format = *find_format("jss");
   test::make_probe_store(format, files, scratch / "s");
+  {
+    const StoreGuard guard = StoreGuard::take(format, files, scratch / "s", {}).value();
+    EXPECT_FALSE(format.open_appender(files, scratch / "s", {}));
+  }
   ASSERT_TRUE(format.seal(files, scratch / "s", {}));
   {
     StoreGuard guard = StoreGuard::take(format, files, scratch / "s", {}).value();

@@ -181,6 +181,9 @@ class ContinuedScan::Pass final : public model::ResumableSink {
       if (last >= gap.first) {
         gap.first = last.value_or(0) + 1;
       }
+      if (const std::uint64_t had = scan_.known_gaps_end_; had >= gap.first && had < gap.last) {
+        gap.first = had + 1;
+      }
       const model::Cursor next =
           gap.last ? model::cursor_before(*gap.last + 1, extent_) : scan_.cursor_;
       VARVE_TRY(scan_.on_break_({Continuity::Kind::hole, gap, next}));

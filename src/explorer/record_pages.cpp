@@ -5,7 +5,7 @@
 #include <deque>
 #include <utility>
 
-#include "model/batch_slice.hpp"
+#include "engine/batch_slice.hpp"
 #include "output/report_json.hpp"
 #include "store/row_stream.hpp"
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "model/batch_slice.hpp"
+#include "engine/batch_slice.hpp"
 #include "model/column_types.hpp"
 #include "varve/json.hpp"
 

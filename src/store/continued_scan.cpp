@@ -7,7 +7,7 @@
 #include <cassert>
 #include <utility>
 
-#include "model/batch_slice.hpp"
+#include "engine/batch_slice.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::store {

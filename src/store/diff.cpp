@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "model/batch_slice.hpp"
+#include "engine/batch_slice.hpp"
 #include "model/column_types.hpp"
 #include "model/unit_cache.hpp"
 #include "store/row_stream.hpp"

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "engine/batch_slice.hpp"
 #include "engine/get.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -13,7 +14,6 @@
 #include "jss/read/walker.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/tombstones.hpp"
-#include "model/batch_slice.hpp"
 
 namespace varve::jss {
 

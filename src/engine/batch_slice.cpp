@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "model/batch_slice.hpp"
+#include "engine/batch_slice.hpp"
 
 #include <cassert>
 #include <cstdint>

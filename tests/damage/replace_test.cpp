@@ -4,6 +4,7 @@
 #include <map>
 
 #include "engine/salvage_in_place.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/support.hpp"
@@ -34,7 +35,7 @@ class Replace : public ::testing::TestWithParam<const char*> {
   }
 
   // Changes the last byte that is not zero in the largest file, which is the log.
-  static void damage_last_record(io::FileSystem& files, const std::string& path) {
+  void damage_last_record(io::FileSystem& files, const std::string& path) const {
     std::string log = path;
     while (files.identity_of(log).value().type == io::FileType::directory) {
       const auto entries = files.open_directory(log).value()->list().value();
@@ -48,6 +49,9 @@ class Replace : public ::testing::TestWithParam<const char*> {
     bytes.resize(file->read_at(bytes, 0).value());
     while (bytes.back() == std::byte{0}) {
       bytes.pop_back();
+    }
+    if (format.name() == "kladde") {
+      bytes.resize(bytes.size() - kladde::k_record_count_bytes);  // which readers may ignore
     }
     bytes.back() ^= std::byte{0x55};
     ASSERT_TRUE(file->write_at(std::span(bytes).last(1), bytes.size() - 1));

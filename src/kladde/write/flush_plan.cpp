@@ -341,6 +341,7 @@ void FlushPlanner::tidy(PlannedId& plan) {
   }
   std::ranges::sort(plan.content, {}, &PlannedContent::start);
   OneOrMany<PlannedContent> out;
+  out.reserve(plan.content.size());
   for (PlannedContent& content : plan.content) {
     if (!out.empty() && content.start < out.back().end()) {
       continue;  // statements of a foreign page that claim a byte twice

@@ -32,6 +32,7 @@ class OneOrMany {
   T* end() { return begin() + size_; }
   const T* end() const { return begin() + size_; }
   const T& operator[](std::size_t i) const { return begin()[i]; }
+  void reserve(std::size_t count) { many_.reserve(count); }
   T& back() { return end()[-1]; }
   T& emplace_back() {
     if (size_ == 1) {

@@ -15,7 +15,6 @@ namespace varve::kladde::detail {
 namespace {
 
 constexpr std::size_t k_prefetch_lag = 16;  // keys between a prefetch and its use
-constexpr std::uint64_t k_group_keys = 8;
 
 bool is_word(base::ByteSpan key) {
   return key.size() == sizeof(std::uint32_t) || key.size() == sizeof(std::uint64_t);
@@ -24,14 +23,11 @@ std::uint64_t word_of(base::ByteSpan key) {
   return key.size() == sizeof(std::uint32_t) ? base::u32le(key.data()) : base::u64le(key.data());
 }
 
-// Integer keys often ascend, so those of one group get neighbouring cells. The group's hash is the
-// finalizer of SplitMix64, which saves a call into the hash library.
-std::uint64_t hash_of_word(std::uint64_t word) {
-  std::uint64_t x = word / k_group_keys;
+// The finalizer of SplitMix64, which saves integer keys a call into the hash library.
+std::uint64_t hash_of_word(std::uint64_t x) {
   x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9;
   x = (x ^ (x >> 27)) * 0x94D049BB133111EB;
-  const std::uint64_t in_group = word % k_group_keys;
-  return x ^ (x >> 31) ^ in_group ^ std::rotr(in_group, std::countr_zero(k_group_keys));
+  return x ^ (x >> 31);
 }
 
 std::uint64_t hash_of_key(base::ByteSpan key) {
@@ -130,7 +126,9 @@ void MapIndex::insert(std::uint32_t slot) noexcept {
   const base::ByteSpan key = key_in(slot);
   place(hash_of_key(key), slot);
   if (is_word(key)) {
-    __builtin_prefetch(&cells_[home(hash_of_word(word_of(key) + k_group_keys))]);
+    // Integer keys often ascend, and then this is the cell of an insertion soon to come.
+    constexpr std::uint64_t k_keys_ahead = 8;
+    __builtin_prefetch(&cells_[home(hash_of_word(word_of(key) + k_keys_ahead))]);
   }
 }
 

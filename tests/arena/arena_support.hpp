@@ -122,6 +122,20 @@ class MemorySegment {
   std::unique_ptr<SegmentImage> image_;
 };
 
+// A refusal's message in the words of the vectors: ", reason crc, proof: frame at 41".
+inline std::string reason_and_proof(const std::string& message) {
+  if (const std::size_t at = message.find(", reason"); at != message.npos) {
+    return message.substr(at);
+  }
+  const auto between = [&](std::string_view before, std::string_view after) {
+    const std::size_t begin = message.find(before) + before.size();
+    return message.substr(begin, message.find(after, begin) - begin);
+  };
+  return fmt::format(", reason {}, proof: {} at {}", between("fails its ", " check"),
+                     message.contains("intact end marker") ? "marker" : "frame",
+                     between(" at byte ", " "));
+}
+
 // "3 frame(s), log end 90 (end marker), next seq 3", or "refused: ..." as in the vectors.
 inline std::string opened(const SegmentImage& image, unsigned threads = 1) {
   WalkOptions options;
@@ -129,7 +143,7 @@ inline std::string opened(const SegmentImage& image, unsigned threads = 1) {
   const auto state = examine_tail(image, options);
   if (!state) {
     return "refused: " + state.error().reason + " at " + std::to_string(state.error().offset) +
-           state.error().message.substr(state.error().message.find(", reason"));
+           reason_and_proof(state.error().message);
   }
   std::string kind(to_text(state->kind));
   if (state->kind == TailState::Kind::torn) {

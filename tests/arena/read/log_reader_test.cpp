@@ -109,7 +109,7 @@ TEST_F(ArenaPositions, AScanFromOneGivesTheSameRowsAsTheWholeLog) {
   EXPECT_EQ(rows_from(fmt::format("vectors_data.bin@{}", k_step_bytes + 21)), std::vector{all[5]});
   EXPECT_EQ(rows_from("vectors_data.bin@1").at(0), "position");
   EXPECT_EQ(rows_from("gen-1-2@0").at(0), "stale-position");
-  EXPECT_EQ(rows_from("7").at(0), "from");
+  EXPECT_EQ(rows_from("seven").at(0), "from");
   request.reverse = true;
   EXPECT_EQ(rows_from(positions_[3].text()), std::vector(all.rbegin(), all.rend() - 3));
 }

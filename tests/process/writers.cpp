@@ -129,8 +129,19 @@ class OfNumberedJournal final : public OfJournal {
   Result<void> upkeep() override {
     VARVE_ASSIGN(const arena::RecordNumbers numbers, journal().numbers());
     VARVE_TRY(journal().drop_before_number(numbers.first));
+    VARVE_TRY(add(k_truncated));
     return journal().truncate_after(numbers.end - 1);
   }
+
+  // An upkeep that fails halfway may leave its record.
+  static RecordNumbers stored_but_truncated(const std::string& path) {
+    RecordNumbers numbers = stored(path);
+    numbers.erase(k_truncated);
+    return numbers;
+  }
+
+ private:
+  static constexpr unsigned k_truncated = k_max_records - 1;
 };
 
 // A record is two allocations, written by one transaction.
@@ -383,7 +394,8 @@ std::vector<WriterKind> writer_kinds() {
     kind.takes_callback = takes_callback;
     return kinds.emplace_back(std::move(kind));
   };
-  add_like("Journal", "Journal_numbered", open_writer<OfNumberedJournal>, true);
+  add_like("Journal", "Journal_numbered", open_writer<OfNumberedJournal>, true).stored =
+      OfNumberedJournal::stored_but_truncated;
   add_like("JobStore", "JobStore_listening", open_writer<OfJobServer>, true).has_thread = true;
   add_like("jss_Appender", "varve_writer", open_c_writer, false);
   add_like("Journal", "varve_log", open_c_log, false);

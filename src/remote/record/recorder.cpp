@@ -74,6 +74,10 @@ Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
       if (last.cause == Cause::too_old) {
         const std::uint64_t at = position_.seq().value_or(0);
         if (std::exchange(attempt_.too_old_at, at) == at && host().has_listed_archive) {
+          if (position_.anchor() && position_.anchor()->seq == at &&
+              !std::exchange(attempt_.skips_anchor, true)) {
+            return {};  // the host may have lost only rows that are recorded
+          }
           return fail(ErrorCode::io, "network",
                       "the next events are too old for the stream, and not yet in a sealed segment",
                       host().name);

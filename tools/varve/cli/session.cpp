@@ -56,13 +56,25 @@ void Session::print_json(const Json& json) {
   out_.print(text + '\n');
 }
 
+void Session::note_printed_fault(const std::string& text) {
+  if (printed_fault_.empty()) {
+    printed_fault_ = text;
+  }
+}
+
 int Session::report(const Error& error, const std::string& path, std::optional<int> code) {
   Error full = error;
   if (full.path.empty()) {
     full.path = path;
   }
   const int ends_with = code.value_or(exit_code(full));
-  message(error_with_remedy(*this, error, path));
+  Error shown = error;
+  const std::string fault = std::exchange(printed_fault_, {});
+  if (const std::size_t at = shown.message.find(fault); !fault.empty() && at != std::string::npos) {
+    shown.message.replace(at, fault.size(), "stopped at the fault above");
+    shown.expected = shown.actual = {};
+  }
+  message(error_with_remedy(*this, shown, path));
   if (json()) {
     print_json(output::error_json(full, ends_with));
   }

@@ -59,8 +59,11 @@ class Session {
   // Says what went wrong: on stderr, and with --json also as varve.error/1 on stdout. Gives the
   // exit code: `code`, or that of the error. `path` is used where the error names none.
   int report(const Error& error, const std::string& path = {}, std::optional<int> code = {});
+  // The next report() refers to the first such fault on stderr instead of repeating it.
+  void note_printed_fault(const std::string& text);
 
  private:
+  std::string printed_fault_;
   const Context& context_;
   const Command& command_;
   Arguments arguments_;

@@ -18,8 +18,8 @@ void FindingPrinter::add(Finding finding) {
   if (++seen_ > limit_) {
     return;
   }
-  if (finding.severity == Severity::error && first_error_.empty()) {
-    first_error_ = finding.message;
+  if (finding.severity == Severity::error) {
+    session_.note_printed_fault(finding.message);
   }
   std::string text = fmt::format("{}: {}: {}: {}", store_, place_of(finding),
                                  to_text(finding.severity), finding.code);
@@ -37,15 +37,6 @@ void FindingPrinter::finish() {
     session_.message(fmt::format("{}: and {} more; `varve verify` lists them", store_,
                                  terminal::counted(seen_ - limit_, "finding")));
   }
-}
-
-Error FindingPrinter::without_repetition(Error error) const {
-  const std::size_t at = error.message.find(first_error_);
-  if (!first_error_.empty() && at != std::string::npos) {
-    error.message.replace(at, first_error_.size(), "stopped at the fault above");
-    error.expected = error.actual = {};
-  }
-  return error;
 }
 
 Result<ScanRequest> scan_request(const Session& session, const Target& target, Face face) {
@@ -80,8 +71,7 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   session.out().flush();
   findings.finish();
   if (!summary) {
-    return std::unexpected(session.json() ? summary.error()
-                                          : findings.without_repetition(summary.error()));
+    return std::unexpected(summary.error());
   }
   return exit_code(summary->verdict);
 }

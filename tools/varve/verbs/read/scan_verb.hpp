@@ -36,11 +36,7 @@ class FindingPrinter final : public FindingSink {
   // The worst of what was found.
   Verdict verdict() const { return verdict_; }
 
-  // Shortens an error that repeats a finding which was printed.
-  Error without_repetition(Error error) const;
-
  private:
-  std::string first_error_;  // its message
   Session& session_;
   std::string store_;
   std::size_t limit_;

@@ -31,13 +31,14 @@ HttpResponse answer_of(const Error& error) {
   return error_answer(500, told.text());
 }
 
-// Whether a gap lies in the segment, or between it and the one before, which is null for the first.
+// Whether a gap lies in the segment, or between it and the one before. That is null for the first,
+// which lists all earlier gaps, because its bounds do not show that it has lost its first rows.
 bool is_gap_of(const model::Gap& gap, const jss::Header& header, const jss::Header* before) {
   if (header.max_seq == 0) {
     return false;
   }
   if (gap.first) {
-    return gap.overlaps(before != nullptr ? before->max_seq + 1 : header.min_seq, header.max_seq) &&
+    return gap.overlaps(before != nullptr ? before->max_seq + 1 : 0, header.max_seq) &&
            (gap.last || before == nullptr || gap.first > before->max_seq);
   }
   const std::int64_t time_us = gap.until_us.value_or(gap.since_us.value_or(INT64_MIN));

@@ -106,6 +106,12 @@ class InterruptedExport final : public ExportingReader {
     const auto [earlier, added] = std::ranges::mismatch(written_, lines);
     EXPECT_EQ(earlier, written_.end());
     EXPECT_EQ(fs::exists(path_ + ".gaps.json"), !done->gaps.empty());
+    if (!oracle.continues() && got.breaks.empty()) {
+      // The rewrite kept the rows that were written, so this is the file of an uninterrupted run.
+      EXPECT_FALSE(written_.empty());
+      EXPECT_EQ(lines, wanted_lines());
+      return false;
+    }
     got.lines.assign(added, lines.end());
     const std::vector<LifeRecord>& records = store_.log.records;
     for (std::size_t at = 0; at < records.size() && !done->complete; ++at) {
@@ -119,6 +125,11 @@ class InterruptedExport final : public ExportingReader {
 
  private:
   bool wants_stop() override { return --batches_left_ == 0; }
+  std::vector<std::string> wanted_lines() const {
+    std::vector<std::string> lines = store_.read(store_.path);
+    std::erase_if(lines, [&](const std::string& line) { return !oracle.wants({.line = line}); });
+    return lines;
+  }
   bool is_unchanged() const {
     std::vector<std::string> lines;
     for (const LifeRecord& record : store_.log.records) {

@@ -30,14 +30,15 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
       }
       idle_.acquire();
       if (open_) {
-        replacements_ = store_.done("restore salvage");
         is_new_ = false;
         got_.by_payload = true;
         oracle.judge(std::exchange(got_, {}));
         return true;
       }
       thread_.join();
-      if (last_frame_.contains("the archive was replaced")) {
+      // A paused stream may still have the file open that was corrupted before its salvage.
+      if (last_frame_.contains("the archive was replaced") ||
+          last_frame_.contains("the archive cannot be read")) {
         oracle.note("refused");
         EXPECT_NE(replacements_, store_.done("restore salvage"));
         return false;
@@ -80,6 +81,7 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
       return false;
     }
     open_ = true;
+    replacements_ = store_.done("restore salvage");
     thread_ = std::jthread([this, session = std::get<serve::WebSocketSession>(accepted)] {
       session(*this);
       open_ = false;
@@ -107,7 +109,7 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
   std::string last_frame_;
   std::uint64_t cursor_ = 1;
   bool is_new_ = true;
-  int replacements_ = store_.done("restore salvage");
+  int replacements_ = 0;  // when it connected
   std::atomic<bool> open_ = false;
   std::counting_semaphore<> resume_{0};
   std::counting_semaphore<> idle_{0};
@@ -148,6 +150,9 @@ class PausedMirror final : public CopyingReader {
     if (end == 0) {
       return true;  // the server lists nothing
     }
+    if (has_lost_its_witness()) {
+      return false;
+    }
     const Result<void> first = round(false);
     if (!first && first.error().reason != model::k_gap_reason) {
       // After a restore, a segment that the copy has can be active again.
@@ -184,10 +189,23 @@ class PausedMirror final : public CopyingReader {
     }
     last_seq_ = store_.log.records[end - 1].number;
     replacements_ = store_.done("restore salvage");
+    restores_ = store_.done("restore");
     return true;
   }
 
  private:
+  // A restore can make the copy's last segment active again. If that grows and is then removed,
+  // nothing shows the rows that it gained.
+  bool has_lost_its_witness() const {
+    const auto extent =
+        model::read_extent(*store_.format.open(store_.files, store_.path, {}).value());
+    if (last_seq_ == 0 || restores_ == store_.done("restore") || extent->first <= last_seq_ + 1) {
+      return false;
+    }
+    const auto own = model::read_extent(*store_.format.open(store_.files, path_, {}).value());
+    return !own->segments.empty() && own->segments.back().id + 1 == extent->first_segment;
+  }
+
   Result<void> round(bool allow_gap) {
     serve::MirrorOptions options;
     options.allow_gap = allow_gap;
@@ -203,6 +221,7 @@ class PausedMirror final : public CopyingReader {
   std::uint64_t first_seq_ = 0;
   std::uint64_t last_seq_ = 0;
   int replacements_ = 0;
+  int restores_ = 0;
 };
 
 // Each run ends at the number of rows that the model expects, so none depends on a timeout.
@@ -244,7 +263,7 @@ class PausedRecorder final : public CopyingReader {
     got.breaks = new_gaps();
     EXPECT_EQ(first.has_value(), got.breaks.empty());
     if (!oracle.continues()) {
-      return expect_merged(got);
+      return expect_merged(got, std::span(lines).first(rows_));
     }
     rows_ = lines.size();
     last_seq_ = records[got.end - 1].number;
@@ -255,7 +274,7 @@ class PausedRecorder final : public CopyingReader {
  private:
   // After a restore, the recorder finds its place by content, and its seqs are no longer the
   // server's.
-  bool expect_merged(const CaughtUp& got) {
+  bool expect_merged(const CaughtUp& got, std::span<const std::string> earlier) {
     oracle.note("went back");
     std::vector<std::string> expected;
     for (const LifeRecord& record : std::span(store_.log.records).first(got.end)) {
@@ -265,6 +284,16 @@ class PausedRecorder final : public CopyingReader {
     }
     std::vector<std::string> payloads;
     std::ranges::transform(got.lines, std::back_inserter(payloads), ReaderOracle::payload_of);
+    // The restore may have brought back records of a gap. They count towards the run's limit.
+    const std::size_t revived = std::erase_if(payloads, [&](const std::string& payload) {
+      const auto is_it = [&](const std::string& line) {
+        return ReaderOracle::payload_of(line) == payload;
+      };
+      const auto record = std::ranges::find_if(store_.log.records, is_it, &LifeRecord::line);
+      return record != store_.log.records.end() && oracle.has_passed(*record) &&
+             std::ranges::none_of(earlier, is_it);
+    });
+    expected.resize(expected.size() - std::min(revived, expected.size()));
     EXPECT_EQ(payloads, expected);
     return false;
   }

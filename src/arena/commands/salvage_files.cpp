@@ -8,11 +8,27 @@
 #include "arena/commands/store_entries.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "io/publish.hpp"
 
 namespace varve::arena {
 
 namespace {
+
+// The same damage gives the same name. Two copies of a generation that lose other records get other
+// numbers, so that a reader of one does not continue in the other.
+std::string salvaged_generation_name(const std::string& old_name, const SalvageReport& report) {
+  std::string kept = old_name;
+  for (const SalvageRange& range : report.ranges) {
+    if (range.fate == Fate::kept && range.records != 0) {
+      kept.append(" ").append(std::to_string(range.offset));
+      kept.append("+").append(std::to_string(range.records));
+    }
+  }
+  const std::uint64_t earliest = first_record_number(renumbered_generation_name(old_name, 0, 0));
+  const auto shift = static_cast<std::uint32_t>(base::xxh3_64(base::as_bytes(kept)));
+  return renumbered_generation_name(old_name, report.kept.records, earliest + shift);
+}
 
 bool keeps_manifest(const StoreMap& map) {
   return map.live && map.manifest && !map.manifest_lost && is_intact(map, k_manifest_name);
@@ -117,9 +133,7 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
                                base::Bytes checkpoint, const std::string& path) {
   const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
-  // In place of a process id, the count distinguishes two salvages of one generation.
-  std::string name =
-      moved ? renumbered_generation_name(map.live_name, report.kept.records, 0) : map.live_sub;
+  std::string name = moved ? salvaged_generation_name(map.live_name, report) : map.live_sub;
   if (moved && !checkpoint.empty()) {
     VARVE_ASSIGN(base::Bytes rebound, rebind_checkpoint(checkpoint, map.live_name, name,
                                                         PayloadContext::of(map.schema, map.key)));

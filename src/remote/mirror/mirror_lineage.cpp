@@ -93,7 +93,10 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
   }
   const auto before = std::ranges::lower_bound(listed, segment.index, {}, &RemoteSegment::index);
   if (before == listed.begin()) {
-    return false;
+    // It concerns the copy only if it follows the copy's last earlier row.
+    const auto own =
+        std::ranges::lower_bound(both.segments, segment.index, {}, &model::SegmentBounds::id);
+    return own == both.segments.begin() || std::prev(own)->last >= gap.last;
   }
   const std::uint64_t after = std::prev(before)->index;
   const auto copied = std::ranges::count_if(both.segments, [&](const model::SegmentBounds& one) {

@@ -253,9 +253,12 @@ Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
 
 // Whether the stream could have replayed the events after the position.
 Flow<> Recorder::check_reach(const std::optional<RowMark>& first) {
-  VARVE_ASSIGN(std::optional<RowMark> oldest,
-               host().subscriber.first_event(k_min_time_cursor,
-                                             first ? in_us(options_.silence) : k_anchor_wait_us));
+  auto probed = host().subscriber.first_event(k_min_time_cursor,
+                                              first ? in_us(options_.silence) : k_anchor_wait_us);
+  if (!probed && probed.error().reason == model::k_gap_reason) {
+    return {};  // a server that reports its gaps would have reported one after the position
+  }
+  VARVE_ASSIGN(std::optional<RowMark> oldest, std::move(probed));
   if (first && (!oldest || first->seq < oldest->seq)) {
     oldest = first;
   }
@@ -285,7 +288,11 @@ Flow<std::optional<RowMark>> Recorder::row_of_host(SourceArchive* source, std::u
     VARVE_ASSIGN(const auto row, source->row_near(seq));
     return row;
   }
-  VARVE_ASSIGN(const auto row, host().subscriber.first_event(seq, k_anchor_wait_us));
+  auto probed = host().subscriber.first_event(seq, k_anchor_wait_us);
+  if (!probed && probed.error().reason == model::k_gap_reason) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto row, std::move(probed));
   return row;
 }
 

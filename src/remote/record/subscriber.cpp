@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::serve {
 
@@ -200,6 +201,10 @@ Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64
       mark = RowMark::of(jss::event_at(chunk.rows.columns(), 0));
     } else if (remote_.interrupted()) {
       return fail(ErrorCode::io, "interrupted", "interrupted");
+    } else if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
+                 return other.name == k_cursor_too_old;
+               })) {
+      return fail(ErrorCode::io, model::k_gap_reason, "the server's stream begins with a gap");
     }
     return mark || world_.steady_us() >= deadline_us ? turn(Cause::ready) : Flow<>();
   });

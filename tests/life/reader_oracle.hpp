@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/cursor.hpp"
+#include "model/descriptor.hpp"
 #include "tests/life/life_store.hpp"
 
 namespace varve::test {
@@ -37,7 +38,14 @@ class ReaderOracle {
     const bool is_enclosed = store_.is_sparse() && store_.sealed_end() != 0 &&
                              records[store_.sealed_end() - 1].number > last_delivered_number_ &&
                              std::ranges::count(records, last_number_, &LifeRecord::number) == 0;
-    return went_back() && (std::ranges::any_of(records, is_gone) || is_enclosed);
+    // A restore can also reopen the segment that the reader had finished, which then grows.
+    const auto next = std::ranges::upper_bound(records, last_number_, {}, &LifeRecord::number);
+    const bool may_have_grown =
+        restores_at_sealed_end_ && restores_at_sealed_end_ != store_.done("restore") &&
+        next != records.end() && next->fate == Fate::lost &&
+        std::ranges::count(records.begin(), next, Fate::present, &LifeRecord::fate) == 0;
+    return may_have_grown ||
+           (went_back() && (std::ranges::any_of(records, is_gone) || is_enclosed));
   }
 
   bool continues() const {
@@ -117,6 +125,11 @@ class ReaderOracle {
         last_ = record.id;
         last_number_ = record.number;
       }
+    }
+    restores_at_sealed_end_.reset();
+    if (const std::size_t end = store_.format.descriptor().log.sparse ? store_.sealed_end() : 0;
+        end != 0 && store_.log.records[end - 1].number == last_number_) {
+      restores_at_sealed_end_ = store_.done("restore");
     }
   }
 
@@ -204,6 +217,7 @@ class ReaderOracle {
   std::uint64_t last_delivered_ = 0;
   std::uint64_t last_number_ = 0;
   std::uint64_t last_delivered_number_ = 0;
+  std::optional<int> restores_at_sealed_end_;  // so far, if it stopped at the end of a segment
 };
 
 class LifeServer;

@@ -150,9 +150,6 @@ class PausedMirror final : public CopyingReader {
     if (end == 0) {
       return true;  // the server lists nothing
     }
-    if (has_lost_its_witness()) {
-      return false;
-    }
     const Result<void> first = round(false);
     if (!first && first.error().reason != model::k_gap_reason) {
       // After a restore, a segment that the copy has can be active again.
@@ -189,23 +186,10 @@ class PausedMirror final : public CopyingReader {
     }
     last_seq_ = store_.log.records[end - 1].number;
     replacements_ = store_.done("restore salvage");
-    restores_ = store_.done("restore");
     return true;
   }
 
  private:
-  // A restore can make the copy's last segment active again. If that grows and is then removed,
-  // nothing shows the rows that it gained.
-  bool has_lost_its_witness() const {
-    const auto extent =
-        model::read_extent(*store_.format.open(store_.files, store_.path, {}).value());
-    if (last_seq_ == 0 || restores_ == store_.done("restore") || extent->first <= last_seq_ + 1) {
-      return false;
-    }
-    const auto own = model::read_extent(*store_.format.open(store_.files, path_, {}).value());
-    return !own->segments.empty() && own->segments.back().id + 1 == extent->first_segment;
-  }
-
   Result<void> round(bool allow_gap) {
     serve::MirrorOptions options;
     options.allow_gap = allow_gap;
@@ -221,7 +205,6 @@ class PausedMirror final : public CopyingReader {
   std::uint64_t first_seq_ = 0;
   std::uint64_t last_seq_ = 0;
   int replacements_ = 0;
-  int restores_ = 0;
 };
 
 // Each run ends at the number of rows that the model expects, so none depends on a timeout.

@@ -90,7 +90,7 @@ TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {
     return text != nullptr ? std::stoull(text) : otherwise;
   };
   const std::uint64_t first = setting("VARVE_LIFE_FIRST", 1);
-  const std::uint64_t end = first + setting("VARVE_LIFE_SEEDS", 3);
+  const std::uint64_t end = first + setting("VARVE_LIFE_SEEDS", 4);
   LifeTally tally;
   for (std::uint64_t seed = first; seed < end && !HasFailure(); ++seed) {
     live(GetParam(), seed, tally);

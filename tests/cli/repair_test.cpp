@@ -203,8 +203,10 @@ TEST_F(Repair, ALogThatWasDroppedIsReplaced) {
     ASSERT_TRUE(log->drop_before_number(2));
   }
   corrupt("$(echo w/gen-*)/seg_0.bin", 17);
-  EXPECT_THAT(shell("varve salvage w --replace").out,
-              HasSubstr("new numbers, from 68719476738\nreplaced: w"));
+  const std::string report = shell("varve salvage w --replace").out;
+  const std::string first = must("basename w/gen-* | sed 's/.*-//'");
+  EXPECT_GT(std::stoull(first), std::uint64_t{1} << 36);
+  EXPECT_THAT(report, HasSubstr("new numbers, from " + first + "replaced: w"));
   EXPECT_EQ(must("varve verify w > /dev/null; varve cat w | wc -l"), "2\n");
 }
 

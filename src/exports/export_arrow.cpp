@@ -5,6 +5,7 @@
 #include "exports/export_staged.hpp"
 #include "exports/export_typed.hpp"
 #include "output/arrow/arrow_ipc.hpp"
+#include "output/arrow/owned_array.hpp"
 
 namespace varve::exports {
 
@@ -53,11 +54,9 @@ class ArrowExport final : public StagedExporter, private BatchSink {
 
  private:
   Result<bool> consume(Batch batch) override {
-    ArrowArray array{};
-    VARVE_TRY(output::export_arrow_array(std::move(batch), layout_, &array));
-    auto more = writer_.write(array);
-    array.release(&array);
-    return more;
+    output::OwnedArrowArray rows;
+    VARVE_TRY(output::export_arrow_array(std::move(batch), layout_, &rows.array));
+    return writer_.write(rows.array);
   }
 
   ExportJob job_;

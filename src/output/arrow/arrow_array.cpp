@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "output/arrow/arrow_layout.hpp"
+#include "output/arrow/owned_array.hpp"
 #include "output/column_traits.hpp"
 #include "output/text_list.hpp"
 
@@ -216,11 +217,10 @@ Result<void> export_arrow_array(Batch batch, const ArrowNode& root, ArrowArray* 
   if (root.text == ArrowText::dictionaries) {
     code_repeated_texts(batch);
   }
-  auto done = export_node(batch, root, root.text, out);
-  if (!done) {
-    out->release(out);
-  }
-  return done;
+  OwnedArrowArray built;
+  VARVE_TRY(export_node(batch, root, root.text, &built.array));
+  *out = std::exchange(built.array, {});
+  return {};
 }
 
 }  // namespace varve::output

@@ -195,7 +195,7 @@ typedef struct varve_verify_summary {
 typedef struct varve_store varve_store;   /* open for reading */
 typedef struct varve_writer varve_writer; /* open for appending */
 
-/* "0.1.0". Lives as long as the library. Since 0.1. */
+/* Such as "0.2.0". Lives as long as the library. Since 0.1. */
 const char* varve_version(void);
 
 /* Frees an error; NULL is fine. Since 0.1. */

@@ -37,7 +37,10 @@ set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/t
                             PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp
                             PROPERTIES UNITY_GROUP query_program)
-target_compile_definitions(varve_objects PRIVATE VARVE_VERSION="${PROJECT_VERSION}")
+set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
+                            COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")
+# Otherwise g++ inlines no function that a shared library could export.
+target_compile_options(varve_objects PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
 
 function(varve_form target)
   target_include_directories(${target} PUBLIC

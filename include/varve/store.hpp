@@ -364,7 +364,7 @@ Result<const Format*> detect_format(io::FileSystem& files, const std::string& pa
 Result<std::unique_ptr<StoreView>> open_store(const std::string& path,
                                               const OpenOptions& options = {});
 
-// "0.1.0", and the codec libraries with the CPU path they take, one a line.
+// The version, and the codec libraries with the CPU path they take, one a line.
 std::string_view version();
 std::string version_details();
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
+#include <iterator>
 #include <limits>
 #include <span>
 #include <vector>
@@ -63,7 +64,7 @@ struct Head {
 
 void put_head(base::Bytes& out, Major major, std::uint64_t value) {
   const Head head(major, value);
-  out.insert(out.end(), head.bytes.begin(), head.bytes.begin() + head.size);
+  std::copy_n(head.bytes.begin(), head.size, std::back_inserter(out));
 }
 
 void put_string(base::Bytes& out, Major major, base::ByteSpan content) {

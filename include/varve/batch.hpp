@@ -92,7 +92,7 @@ struct Column {
     return static_cast<const T*>(values)[row];
   }
   // The bytes of a text or bytes value, in any of the three layouts that can hold one.
-  std::string_view bytes(std::size_t row) const {
+  [[gnu::always_inline]] std::string_view bytes(std::size_t row) const {
     switch (layout) {
       case Layout::variable:
         return {data + offsets[row], offsets[row + 1] - offsets[row]};

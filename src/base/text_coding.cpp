@@ -30,37 +30,44 @@ constexpr std::array<std::int8_t, 256> inverse_of(std::string_view alphabet) {
 }
 constexpr auto k_base64_inverse = inverse_of(k_base64);
 constexpr auto k_base32_inverse = inverse_of(k_base32);
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-// Reads digits of `bits` bits each; leftover bits must be fewer than a digit and zero.
-std::optional<Bytes> from_digits(std::string_view text, const std::array<std::int8_t, 256>& inverse,
-                                 unsigned bits) {
-  Bytes out;
-  out.reserve(text.size() * bits / 8);
-  std::uint32_t pending = 0;
-  unsigned pending_bits = 0;
-  for (const char c : text) {
-    const int digit = inverse[static_cast<unsigned char>(c)];
-    if (digit < 0) {
-      return std::nullopt;
-    }
-    pending = (pending << bits) | static_cast<std::uint32_t>(digit);
-    pending_bits += bits;
-    if (pending_bits >= 8) {
-      pending_bits -= 8;
-      out.push_back(static_cast<std::byte>(pending >> pending_bits));
-      pending &= (1U << pending_bits) - 1;
-    }
+constexpr auto k_hex_inverse = [] {
+  auto table = inverse_of(k_hex);
+  for (std::size_t i = 0; i < 6; ++i) {
+    table['A' + i] = table['a' + i];
   }
-  if (pending_bits >= bits || pending != 0) {
+  return table;
+}();
+
+// Reads digits of `Bits` bits each; leftover bits must be fewer than a digit and zero.
+template <unsigned Bits>
+std::optional<Bytes> from_digits(std::string_view text,
+                                 const std::array<std::int8_t, 256>& inverse) {
+  const std::size_t size = text.size() * Bits / 8;
+  Bytes out(size + sizeof(std::uint64_t));
+  std::byte* to = out.data();
+  std::int8_t any_invalid = 0;
+  // Eight digits make `Bits` bytes. They are stored as a whole word, with zeros after them.
+  const auto take = [&](std::string_view digits) {
+    std::uint64_t group = 0;
+    for (const char c : digits) {
+      const std::int8_t digit = inverse[static_cast<unsigned char>(c)];
+      any_invalid |= digit;
+      group = group << Bits | static_cast<std::uint8_t>(digit);
+    }
+    store_be(to, group << (64 - Bits * digits.size()));
+    to += Bits;
+  };
+  const std::size_t spare_bits = text.size() * Bits % 8;
+  for (; text.size() >= 8; text.remove_prefix(8)) {
+    take({text.data(), 8});
+  }
+  if (!text.empty()) {
+    take(text);
+  }
+  if (any_invalid < 0 || spare_bits >= Bits || out[size] != std::byte{0}) {
     return std::nullopt;
   }
+  out.resize(size);
   return out;
 }
 
@@ -159,22 +166,7 @@ std::string to_hex(ByteSpan bytes) {
   return out;
 }
 
-std::optional<Bytes> from_hex(std::string_view text) {
-  if (text.size() % 2 != 0) {
-    return std::nullopt;
-  }
-  Bytes out;
-  out.reserve(text.size() / 2);
-  for (std::size_t i = 0; i < text.size(); i += 2) {
-    const int high = hex_digit(text[i]);
-    const int low = hex_digit(text[i + 1]);
-    if (high < 0 || low < 0) {
-      return std::nullopt;
-    }
-    out.push_back(static_cast<std::byte>(high * 16 + low));
-  }
-  return out;
-}
+std::optional<Bytes> from_hex(std::string_view text) { return from_digits<4>(text, k_hex_inverse); }
 
 char* write_base64(char* to, ByteSpan bytes) {
   std::size_t i = 0;
@@ -216,7 +208,7 @@ std::optional<Bytes> from_base64(std::string_view text) {
       text.remove_suffix(1);
     }
   }
-  return from_digits(text, k_base64_inverse, 6);
+  return from_digits<6>(text, k_base64_inverse);
 }
 
 char* write_base32(char* to, ByteSpan bytes) {
@@ -242,7 +234,7 @@ void append_base32(std::string& out, ByteSpan bytes) {
 }
 
 std::optional<Bytes> from_base32(std::string_view text) {
-  return from_digits(text, k_base32_inverse, 5);
+  return from_digits<5>(text, k_base32_inverse);
 }
 
 bool is_utf8(std::string_view text) {

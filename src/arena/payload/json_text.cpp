@@ -2,6 +2,7 @@
 #include "arena/payload/json_text.hpp"
 
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cmath>
 
@@ -40,15 +41,15 @@ int hex4(std::string_view text, std::size_t at) {
 bool is_high_surrogate(int unit) { return unit >= 0xD800 && unit < 0xDC00; }
 bool is_low_surrogate(int unit) { return unit >= 0xDC00 && unit < 0xE000; }
 
-// True if a byte of the eight is a quote, a backslash or a control character.
-bool has_special(std::uint64_t word) {
+// The number of bytes before the first quote, backslash or control character; 8 if there is none.
+std::size_t plain_bytes(std::uint64_t word) {
   constexpr std::uint64_t k_ones = 0x0101010101010101ULL;
   constexpr std::uint64_t k_highs = 0x8080808080808080ULL;
   const auto has_zero = [](std::uint64_t v) { return (v - k_ones) & ~v & k_highs; };
   const std::uint64_t quote = has_zero(word ^ (k_ones * 0x22));
   const std::uint64_t backslash = has_zero(word ^ (k_ones * 0x5C));
   const std::uint64_t control = (word - k_ones * 0x20) & ~word & k_highs;
-  return (quote | backslash | control) != 0;
+  return static_cast<std::size_t>(std::countr_zero(quote | backslash | control)) / 8;
 }
 
 void append_utf8(std::string& out, std::uint32_t code) {
@@ -93,8 +94,8 @@ bool JsonReader::string(std::string_view& token) {
   }
   const std::size_t begin = position_ - 1;
   for (;;) {
-    while (position_ + 8 <= text_.size() && !has_special(base::u64le(text_.data() + position_))) {
-      position_ += 8;
+    for (std::size_t plain = 8; plain == 8 && position_ + 8 <= text_.size(); position_ += plain) {
+      plain = plain_bytes(base::u64le(text_.data() + position_));
     }
     if (position_ >= text_.size()) {
       return false;

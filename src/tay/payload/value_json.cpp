@@ -228,6 +228,7 @@ Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
     std::size_t end;
   };
   std::vector<Pair> pairs;
+  pairs.reserve(object.size());
   const std::size_t begin = out_.size();
   writer_.map(0);
   bool sorted = true;
@@ -249,6 +250,7 @@ Result<void> JsonEncoder::object(simdjson::dom::object object, bool with_id) {
   }
   std::ranges::sort(pairs, {}, &Pair::key);
   base::Bytes ordered;
+  ordered.reserve(out_.size() - begin);
   for (std::size_t i = 0; i < pairs.size(); ++i) {
     if (i != 0 && pairs[i].key == pairs[i - 1].key) {
       return bad_json("the key \"" + std::string(pairs[i].key) + "\" appears twice in one object");

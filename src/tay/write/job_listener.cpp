@@ -24,6 +24,7 @@ constexpr std::uint64_t k_max_poll_ms = 1000;
 constexpr std::chrono::seconds k_hello_timeout(10);
 constexpr std::chrono::milliseconds k_path_check_interval(500);
 constexpr std::chrono::milliseconds k_accept_pause(100);
+constexpr std::chrono::microseconds k_longest_producer_wait(2000);
 
 }  // namespace
 
@@ -231,6 +232,28 @@ bool JobListener::send_output(Connection& connection) {
   return was_blocked && output.size() < k_max_unsent_bytes;
 }
 
+// Busy producers come back at once. Waiting for them, at most as long as the round took, lets them
+// share the next sync, and lets the workers compute during that sync instead of delaying it.
+void JobListener::serve_producers_first(Clock::duration round_time) {
+  std::vector<pollfd> awaited;
+  for (Connection& connection : connections_) {
+    const std::size_t unsent = connection.peer.output.size();
+    if (connection.peer.capacity == 0 && unsent != 0 && unsent < k_max_unsent_bytes) {
+      send_output(connection);
+      awaited.push_back({connection.socket.get(), POLLIN, 0});
+    }
+  }
+  if (awaited.size() < 2) {
+    return;
+  }
+  const auto until = Clock::now() + std::min<Clock::duration>(round_time, k_longest_producer_wait);
+  for (auto now = Clock::now(); now < until && !awaited.empty(); now = Clock::now()) {
+    const timespec left{0, std::chrono::nanoseconds(until - now).count()};
+    ::ppoll(awaited.data(), awaited.size(), &left, nullptr);
+    std::erase_if(awaited, [](const pollfd& socket) { return socket.revents != 0; });
+  }
+}
+
 Result<void> JobListener::serve(const std::stop_token& stop) {
   std::optional<std::uint64_t> idle_ms = 0;
   std::vector<JobPeer*> peers;
@@ -251,7 +274,9 @@ Result<void> JobListener::serve(const std::stop_token& stop) {
     if (stop.stop_requested()) {
       return {};
     }
+    const Clock::time_point begun = Clock::now();
     VARVE_TRY(transact_(round));
+    serve_producers_first(Clock::now() - begun);
     for (Connection& connection : connections_) {
       if (send_output(connection)) {
         idle_ms = 0;

@@ -4,7 +4,7 @@
 // 1. Wait until a socket is ready, a job has changed, or a time has come.
 // 2. Read what has arrived.
 // 3. In one transaction, answer all complete requests and start jobs for all free slots.
-// 4. After its commit, send the replies and the jobs.
+// 4. After its commit, send the replies to producers, and then the jobs.
 //
 // All peers thus share one sync, and a new job for an idle worker needs no second one.
 #pragma once
@@ -70,6 +70,7 @@ class JobListener {
   void answer(Connection& connection);
   // True if the connection has work for another round.
   static bool send_output(Connection& connection);
+  void serve_producers_first(Clock::duration round_time);
   void write_log();
 
   // Used by the thread alone once it runs; `protocol_` and `root_` only within a transaction.

@@ -188,6 +188,7 @@ Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
     return {};
   }
   VARVE_ASSIGN(const auto database, output::DuckdbDatabase::open(1));
+  VARVE_TRY(database->run(output::k_keep_columns_optional));
   // Successive files have the same name.
   VARVE_TRY(database->run("SET enable_external_file_cache = false"));
   VARVE_ASSIGN(const auto files, directory.files());

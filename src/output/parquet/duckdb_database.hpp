@@ -14,6 +14,10 @@ namespace varve::output {
 inline constexpr const char* k_parquet_options =
     "FORMAT parquet, COMPRESSION zstd, COMPRESSION_LEVEL 1, DICTIONARY_SIZE_LIMIT 4096, "
     "USE_TMP_FILE false";
+// To be run before COPY. With statistics, DuckDB 2 declares a column required if it has no null,
+// so the schema would differ between files.
+inline constexpr const char* k_keep_columns_optional =
+    "SET disabled_optimizers = 'statistics_propagation'";
 
 // The result of a statement.
 class DuckdbRows {

@@ -66,6 +66,7 @@ Result<std::unique_ptr<RowGroupMaker>> RowGroupMaker::open(const Schema& schema,
 Result<void> RowGroupMaker::set_up() {
   // One thread, and with it the order of the rows; others have databases of their own.
   VARVE_ASSIGN(database_, DuckdbDatabase::open(1));
+  VARVE_TRY(database_->run(k_keep_columns_optional));
   DuckdbHandle function = duckdb().create_table_function();
   duckdb().table_function_set_name(function, "varve_rows");
   duckdb().table_function_set_extra_info(function, this, nullptr);

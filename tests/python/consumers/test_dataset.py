@@ -120,6 +120,9 @@ class Dataset(ArchiveTest):
                 for file in inodes.keys() - concerned:
                     self.assertEqual(os.stat(file).st_ino, inodes[file])
                 self.assertEqual(len(pandas.read_parquet(self.lake)), after.height)
+                for file in self.lake.rglob("*.parquet"):
+                    schema = pyarrow.parquet.read_schema(file)
+                    self.assertEqual([field.name for field in schema if not field.nullable], [])
                 self.assertIn("removed 0", self.export(ARCHIVE, "--apply-deletes", *options, by=by))
         self.export(ARCHIVE, "--force", "--apply-deletes", "--columns", "seq,did", code=64)
 

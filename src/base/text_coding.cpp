@@ -152,11 +152,12 @@ bool is_ascii(std::string_view text) {
 }  // namespace
 
 void append_hex(std::string& out, ByteSpan bytes) {
-  std::size_t at = out.size();
+  const std::size_t at = out.size();
   out.resize(at + bytes.size() * 2);
+  char* to = out.data() + at;
   for (const std::byte b : bytes) {
-    out[at++] = k_hex[u8(b) >> 4];
-    out[at++] = k_hex[u8(b) & 15];
+    *to++ = k_hex[u8(b) >> 4];
+    *to++ = k_hex[u8(b) & 15];
   }
 }
 

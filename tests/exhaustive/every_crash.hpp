@@ -2,6 +2,8 @@
 // All crash states of a writer within the bound of io/crash.hpp.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <concepts>
 #include <cstdlib>
@@ -75,14 +77,23 @@ struct CrashOutcome {
   }
 };
 
-// Runs the writer on `image` and checks each state that a crash during the run may leave. Where a
-// crash point has more candidates than `options` allows, VARVE_CRASH_CANDIDATES may allow more.
+// For a test that checks the states itself, and ends at the first problem.
+inline void publish_crashes(const std::string& writer, const std::string& operation,
+                            const io::CrashReport& report) {
+  EXPECT_TRUE(publish_row(writer, operation, CrashOutcome{report, report.stopped ? 1U : 0U, {}}));
+}
+
+// `usual`, unless VARVE_CRASH_CANDIDATES allows more.
+inline std::uint64_t crash_candidates(std::uint64_t usual) {
+  const char* const wanted = std::getenv("VARVE_CRASH_CANDIDATES");
+  return wanted != nullptr ? std::max<std::uint64_t>(usual, std::atoll(wanted)) : usual;
+}
+
+// Runs the writer on `image` and checks each state that a crash during the run may leave.
 template <WritesAStore Run, ChecksAStore Check>
 CrashOutcome every_crash(const io::simulated::Image& image, Run run, Check check,
                          io::CrashOptions options = {}) {
-  if (const char* wanted = std::getenv("VARVE_CRASH_CANDIDATES")) {
-    options.max_candidates = std::max<std::uint64_t>(options.max_candidates, std::atoll(wanted));
-  }
+  options.max_candidates = crash_candidates(options.max_candidates);
   io::SimulatedFileSystem files(image, {});
   files.settle();
   Promises promises(files);

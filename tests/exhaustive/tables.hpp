@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -92,6 +93,15 @@ class Table {
   std::vector<std::vector<Json>> rows_;
   std::vector<std::string> notes_;
 };
+
+// Publishes one operation's outcome as a table of its own. scripts/prove adds up the tables of a
+// writer.
+template <class Outcome>
+bool publish_row(const std::string& writer, const std::string& operation, const Outcome& outcome) {
+  Table table = Outcome::make_table(writer);
+  outcome.add_row(table, operation);
+  return table.publish("row-" + std::to_string(std::hash<std::string>()(table.markdown())));
+}
 
 // "17" or "17..42".
 inline std::string range_text(std::uint64_t first, std::uint64_t last) {

@@ -251,6 +251,30 @@ TEST_F(DocumentLife, AClosedFileSaysSo) {
   }
 }
 
+TEST_F(DocumentLife, AMissingOrSharedAllocationIsRefused) {
+  using Texts = std::vector<std::string>;
+  for (const bool shared : {false, true}) {
+    const std::string path = shared ? "/shared" : "/missing";
+    must(Document<Texts>::create(files_, path, {std::string(301, 'a'), std::string(301, 'b')}));
+    auto store = must(Store::open(files_, path));
+    // The vector's allocation is created after those of its elements.
+    const std::vector<Id> ids = store->ids();
+    ASSERT_EQ(store->size(ids.at(1)), 301U);
+    Transaction change;
+    if (shared) {
+      base::Bytes element(store->size(ids.at(2)) / 2);
+      must(store->read(ids.at(2), 0, element));
+      change.write(ids.at(2), static_cast<std::uint32_t>(element.size()), element);
+    } else {
+      change.free(ids.at(1));
+    }
+    must(store->commit(change));
+    must(store->close());
+    EXPECT_EQ(snapshot_of<Texts>(files_, path).error().reason,
+              shared ? word::cycle : word::dangling);
+  }
+}
+
 TEST_F(DocumentLife, JsonKeepsInfinitiesAndNaN) {
   using Limits = std::numeric_limits<float>;
   must(Document<std::vector<float>>::create(
@@ -421,6 +445,8 @@ TEST_F(DocumentLife, AMigrationAndAPurgeSurviveEveryCrashAndFailingCall) {
   call_options.crash_candidates = small_run() ? 0 : 1;
   const auto calls = varve::test::every_call(before.image(), run, check, call_options);
   EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "migrate and purge", crashes));
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "migrate and purge", calls));
 }
 
 TEST(DocumentReaders, APinnedSnapshotKeepsItsPagesAndReleasesThem) {

@@ -154,6 +154,31 @@ void record_and_expire(io::SimulatedFileSystem& files, varve::test::Promises& pr
   (void)(*archive)->close();
 }
 
+TEST(RecordCrashes, KeepTheRowsThatPrecedeANote) {
+  io::SimulatedFileSystem start;
+  make_four_segments(start);
+  const auto run = [](io::SimulatedFileSystem& files, varve::test::Promises& promises) {
+    RecordOptions options;
+    options.threads = 1;
+    options.seal_age = std::chrono::years(100);
+    options.notify = [](const std::string&) {};
+    RecordCounters counters;
+    RecordWorld world(files, io::system_environment());
+    const auto archive = RecordedArchive::open(world, k_recorded_path, options, counters).value();
+    const jss::test::Row row = jss::test::crash_row(17);
+    ASSERT_TRUE(archive->resume() && archive->append(std::array{row.event()}));
+    ASSERT_TRUE(archive->set_note({}));
+    promises.acknowledge(17);
+  };
+  const auto check = [](io::SimulatedFileSystem& files, const varve::test::Claim& claim) {
+    const bool lost = Sight::of(files, k_recorded_path).lines.size() < claim.owed();
+    return std::string(lost ? "a row was lost" : "");
+  };
+  const auto outcome = varve::test::every_crash(start.image(), run, check);
+  EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
+  EXPECT_TRUE(varve::test::publish_row("jss: recording with retention", "note", outcome));
+}
+
 TEST(RecordCrashes, LeaveAnUnbrokenRunOfRowsThatEndsAfterTheDurableOnes) {
   io::SimulatedFileSystem start;
   make_four_segments(start);
@@ -172,6 +197,8 @@ TEST(RecordCrashes, LeaveAnUnbrokenRunOfRowsThatEndsAfterTheDurableOnes) {
   const auto outcome = varve::test::every_crash(start.image(), record_and_expire, check, options);
   EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
   EXPECT_GT(outcome.report.states, 20U);
+  EXPECT_TRUE(
+      varve::test::publish_row("jss: recording with retention", "record and expire", outcome));
 }
 
 }  // namespace

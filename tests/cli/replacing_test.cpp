@@ -13,7 +13,7 @@
 #include "base/words.hpp"
 #include "cli/session.hpp"
 #include "io/posix_calls.hpp"
-#include "tests/sim/crash.hpp"
+#include "tests/exhaustive/every_crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/store/probe_stores.hpp"
 #include "varve/kladde_store.hpp"
@@ -290,12 +290,16 @@ TEST_P(ReplacingCommand, SurvivesAKillAtEveryStep) {
   io::CrashOptions options;
   options.power_cuts =
       row_.name.starts_with("restore");  // the others have enumerations of their own
-  options.max_candidates = options.power_cuts ? scaled(400) : options.max_candidates;
+  options.max_candidates =
+      options.power_cuts ? crash_candidates(scaled(400)) : options.max_candidates;
   const auto report = for_each_crash(recording_, options, [&](const io::CrashState& state) {
     expect_old_or_new_then_tidy(*state.restart(), to_text(state.selection));
     return !HasFailure();
   });
   EXPECT_GT(report.states, 2U);
+  publish_crashes(options.power_cuts ? "all formats: restore"
+                                     : "all formats: commands that replace data, kills only",
+                  row_.format + ' ' + row_.name, report);
 }
 
 TEST_P(ReplacingCommand, IsDurableWhenItEnds) {

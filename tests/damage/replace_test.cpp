@@ -188,6 +188,8 @@ TEST_P(Replace, EveryCrashAndFailureLeavesTheOldStoreOrTheNew) {
   const CallOutcome failures = every_call(image, run, check, calls);
   EXPECT_GT(failures.runs, 20U);
   EXPECT_EQ(failures.problems, 0U) << failures.first_problem;
+  EXPECT_TRUE(publish_row("all formats: salvage in place", GetParam(), crashes));
+  EXPECT_TRUE(publish_row("all formats: salvage in place", GetParam(), failures));
 }
 
 INSTANTIATE_TEST_SUITE_P(Formats, Replace, ::testing::Values("arena", "kladde", "tay", "jss"));

@@ -2,8 +2,6 @@
 // One sequence of operations, many ways to write it: the log and the state do not depend on them.
 #include <gtest/gtest.h>
 
-#include <regex>
-
 #include "output/text/json_lines.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/metamorphic/operations.hpp"
@@ -137,8 +135,14 @@ class Metamorphic : public testing::TestWithParam<std::string> {
     Text out;
     output::LineSink sink(renderer, out);
     VARVE_TRY(view->scan(request, sink, findings));
-    static const std::regex k_places(",\"at\":\\{\"segment[^}]*\\}");
-    return std::regex_replace(out.text, k_places, "");
+    // Without the places, which depend on the settings.
+    std::string rows;
+    std::string_view rest = out.text;
+    for (std::size_t at = 0; (at = rest.find(R"(,"at":{"segment)")) != std::string_view::npos;) {
+      rows += rest.substr(0, at);
+      rest.remove_prefix(rest.find('}', at) + 1);
+    }
+    return rows.append(rest);
   }
 
   // Compaction drops rows of a log, a kladde flush folds it: there the state alone is compared.

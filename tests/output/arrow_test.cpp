@@ -15,7 +15,7 @@ namespace varve::test {
 namespace {
 
 // All rows of a scan as text, one line a row, and how the scan ended.
-struct Table {
+struct ArrowRows {
   std::vector<std::string> rows;
   std::vector<std::string> findings;
   std::string error;
@@ -116,7 +116,7 @@ std::string joined(std::vector<std::pair<std::string, std::string>> cells) {
 
 class TableSink final : public BatchSink {
  public:
-  explicit TableSink(Table& table) : table_(table) {}
+  explicit TableSink(ArrowRows& table) : table_(table) {}
   Result<bool> consume(Batch batch) override {
     for (std::size_t row = 0; row < batch.rows; ++row) {
       std::vector<std::pair<std::string, std::string>> cells;
@@ -132,17 +132,17 @@ class TableSink final : public BatchSink {
   }
 
  private:
-  Table& table_;
+  ArrowRows& table_;
 };
 
-void keep(const FindingList& list, Table& table) {
+void keep(const FindingList& list, ArrowRows& table) {
   for (const Finding& finding : list.findings()) {
     table.findings.push_back(finding.code + "@" + std::to_string(finding.offset));
   }
 }
 
-Table scanned(StoreView& view, const ScanRequest& request) {
-  Table table;
+ArrowRows scanned(StoreView& view, const ScanRequest& request) {
+  ArrowRows table;
   TableSink sink(table);
   FindingList findings;
   const auto summary = view.scan(request, sink, findings);
@@ -155,8 +155,8 @@ Table scanned(StoreView& view, const ScanRequest& request) {
 
 // Reads the stream to its end, releases it, and only then looks at the arrays: their children are
 // moved out, the parents released, the last array first.
-Table imported(std::shared_ptr<StoreView> view, const ScanRequest& request) {
-  Table table;
+ArrowRows imported(std::shared_ptr<StoreView> view, const ScanRequest& request) {
+  ArrowRows table;
   auto findings = std::make_shared<FindingList>();
   ArrowArrayStream stream{};
   if (auto made = export_arrow_stream(std::move(view), request, findings, &stream); !made) {
@@ -229,8 +229,8 @@ TEST(Arrow, EachFixtureReadsBackAsItsScanGivesIt) {
       ScanRequest request;
       request.face = face;
       request.threads = 2;
-      const Table expected = scanned(*view, request);
-      const Table actual = imported(view, request);
+      const ArrowRows expected = scanned(*view, request);
+      const ArrowRows actual = imported(view, request);
       ASSERT_EQ(actual.rows, expected.rows);
       ASSERT_EQ(actual.findings, expected.findings);
       ASSERT_EQ(actual.error, expected.error);

@@ -9,7 +9,7 @@
 #include "base/bytes.hpp"
 #include "output/parquet/dataset_directory.hpp"
 #include "output/parquet/dataset_rows.hpp"
-#include "tests/sim/crash.hpp"
+#include "tests/exhaustive/every_crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 
 namespace varve::test {
@@ -60,6 +60,7 @@ TEST(Dataset, ResumesToTheSameFilesAfterEveryCrash) {
     return !testing::Test::HasFailure();
   });
   EXPECT_TRUE(report.exhaustive());
+  publish_crashes("Parquet datasets", "extend", report);
   EXPECT_GT(report.states, 20U);
 }
 
@@ -101,6 +102,7 @@ TEST(Dataset, NoCrashShowsAPartialFileToReaders) {
     return !testing::Test::HasFailure();
   });
   EXPECT_TRUE(report.exhaustive());
+  publish_crashes("Parquet datasets", "replace a file", report);
 }
 
 TEST(Dataset, RefusesOtherOptions) {
@@ -130,6 +132,7 @@ TEST(Dataset, NeverPassesAGapBeforeItIsRecorded) {
     return !testing::Test::HasFailure();
   });
   EXPECT_TRUE(report.exhaustive());
+  publish_crashes("Parquet datasets", "record a gap", report);
   EXPECT_GT(passed, 0);
 }
 

@@ -7,7 +7,7 @@
 #include "exports/export.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "store/change_watch.hpp"
-#include "tests/sim/crash.hpp"
+#include "tests/exhaustive/every_crash.hpp"
 #include "tests/store/probe_stores.hpp"
 
 namespace varve::test {
@@ -204,6 +204,7 @@ TEST(RecordedGap, IsDurableAndKeepsTheEarlierOnes) {
     return !testing::Test::HasFailure();
   });
   EXPECT_TRUE(report.exhaustive());
+  publish_crashes("jss: recording gaps", "record a gap", report);
 }
 
 TEST(ChangeWatch, SeesAWriteInAnEpochOfAQuietStore) {

@@ -215,6 +215,9 @@ TEST(ArenaDropCrashes, LeaveTheOldLogOrExactlyTheKeptRecords) {
   EXPECT_GT(crashes.report.states, 20U);
   const CallOutcome calls = every_call(image, run, check, call_options());
   EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  const std::string writer = "arena: dropping, truncating and creating a log";
+  EXPECT_TRUE(varve::test::publish_row(writer, "drop", crashes));
+  EXPECT_TRUE(varve::test::publish_row(writer, "drop", calls));
 }
 
 }  // namespace

@@ -125,6 +125,9 @@ TEST(JssCrashes, MergingKeepsEveryRowAtEveryCrashAndFailingCall) {
     calls.kinds = {io::FaultKind::io_error};
     const auto failed = varve::test::every_call(start.image(), run, check, calls);
     EXPECT_EQ(failed.problems, 0U) << failed.first_problem;
+    const char* const segment = sealed ? "sealed" : "active";
+    EXPECT_TRUE(varve::test::publish_row("jss: merging blocks", segment, crashed));
+    EXPECT_TRUE(varve::test::publish_row("jss: merging blocks", segment, failed));
   }
 }
 

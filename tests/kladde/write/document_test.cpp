@@ -400,6 +400,7 @@ TEST(Containers, CreationIsAtomic) {
       options);
   EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
   EXPECT_GT(outcome.report.states, 3U);
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", "create", outcome));
 }
 
 TEST(Containers, AnotherTypeIsRefusedWithoutWriting) {

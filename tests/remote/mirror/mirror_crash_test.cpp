@@ -88,6 +88,8 @@ TEST_F(MirrorCrash, WhatIsInPlaceIsWholeAndTheNextRoundCompletesIt) {
     EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
     EXPECT_GT(outcome.report.states, 20U);
   }
+  EXPECT_TRUE(varve::test::publish_row("jss: mirror", "first round", outcomes[0]));
+  EXPECT_TRUE(varve::test::publish_row("jss: mirror", "replacing", outcomes[1]));
 }
 
 // Whatever is tried on the file after that fails with an error that says less.
@@ -125,6 +127,7 @@ TEST_F(MirrorCrash, NoRecordIsMissingInBetween) {
       options);
   EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
   EXPECT_GT(outcome.report.states, 20U);
+  EXPECT_TRUE(varve::test::publish_row("jss: mirror", "after a compaction", outcome));
 }
 
 }  // namespace

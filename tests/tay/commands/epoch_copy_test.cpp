@@ -189,6 +189,8 @@ TEST_F(EpochCopy, ASalvagedStoreIsDurableOnceItAppears) {
     few.max_candidates = 16;
     const auto outcome = varve::test::every_crash(simulated.image(), run, check, few);
     EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
+    EXPECT_TRUE(varve::test::publish_row(
+        "tay: Store v2", options.empty() ? "salvage" : "salvage --renumber", outcome));
   }
 }
 

@@ -40,7 +40,8 @@ struct RemoteSegment {
   std::uint64_t rows = 0;
   SegmentBounds bounds;
   // Only Varve's server lists these. The first is the seq after the removed segment that preceded
-  // this one, or 0. The gaps are those that the archive records in it or directly before it.
+  // this one, or 0. The gaps are those that the archive records in it or directly before it;
+  // the first segment lists all earlier ones.
   std::uint64_t kept_from_seq = 0;
   std::vector<model::Gap> gaps = {};
 };

@@ -251,30 +251,6 @@ TEST_F(DocumentLife, AClosedFileSaysSo) {
   }
 }
 
-TEST_F(DocumentLife, AMissingOrSharedAllocationIsRefused) {
-  using Texts = std::vector<std::string>;
-  for (const bool shared : {false, true}) {
-    const std::string path = shared ? "/shared" : "/missing";
-    must(Document<Texts>::create(files_, path, {std::string(301, 'a'), std::string(301, 'b')}));
-    auto store = must(Store::open(files_, path));
-    // The vector's allocation is created after those of its elements.
-    const std::vector<Id> ids = store->ids();
-    ASSERT_EQ(store->size(ids.at(1)), 301U);
-    Transaction change;
-    if (shared) {
-      base::Bytes element(store->size(ids.at(2)) / 2);
-      must(store->read(ids.at(2), 0, element));
-      change.write(ids.at(2), static_cast<std::uint32_t>(element.size()), element);
-    } else {
-      change.free(ids.at(1));
-    }
-    must(store->commit(change));
-    must(store->close());
-    EXPECT_EQ(snapshot_of<Texts>(files_, path).error().reason,
-              shared ? word::cycle : word::dangling);
-  }
-}
-
 TEST_F(DocumentLife, JsonKeepsInfinitiesAndNaN) {
   using Limits = std::numeric_limits<float>;
   must(Document<std::vector<float>>::create(

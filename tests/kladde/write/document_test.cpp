@@ -412,6 +412,31 @@ TEST(Containers, AnotherTypeIsRefusedWithoutWriting) {
   EXPECT_EQ(files.hash(), before);
 }
 
+TEST(Containers, AMissingOrSharedAllocationIsRefused) {
+  io::SimulatedFileSystem files;
+  using Texts = std::vector<std::string>;
+  for (const bool shared : {false, true}) {
+    const std::string path = shared ? "/shared" : "/missing";
+    must(Document<Texts>::create(files, path, {std::string(301, 'a'), std::string(301, 'b')}));
+    auto store = must(Store::open(files, path));
+    // The vector's allocation is created after those of its elements.
+    const std::vector<Id> ids = store->ids();
+    ASSERT_EQ(store->size(ids.at(1)), 301U);
+    Transaction change;
+    if (shared) {
+      base::Bytes element(store->size(ids.at(2)) / 2);
+      must(store->read(ids.at(2), 0, element));
+      change.write(ids.at(2), static_cast<std::uint32_t>(element.size()), element);
+    } else {
+      change.free(ids.at(1));
+    }
+    must(store->commit(change));
+    must(store->close());
+    EXPECT_EQ(Document<Texts>::open(files, path).error().reason,
+              shared ? word::cycle : word::dangling);
+  }
+}
+
 TEST(Containers, FailedMutationsChangeNothing) {
   io::SimulatedFileSystem files({nullptr, false});
   const Garden initial{"é", {"a", "b"}, {}, {}, {}};

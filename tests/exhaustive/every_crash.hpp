@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <concepts>
-#include <cstdlib>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tests/exhaustive/tables.hpp"
+#include "tests/from_environment.hpp"
 #include "tests/sim/crash.hpp"
 
 namespace varve::test {
@@ -85,8 +85,7 @@ inline void publish_crashes(const std::string& writer, const std::string& operat
 
 // `usual`, unless VARVE_CRASH_CANDIDATES allows more.
 inline std::uint64_t crash_candidates(std::uint64_t usual) {
-  const char* const wanted = std::getenv("VARVE_CRASH_CANDIDATES");
-  return wanted != nullptr ? std::max<std::uint64_t>(usual, std::atoll(wanted)) : usual;
+  return std::max(usual, from_environment("VARVE_CRASH_CANDIDATES", usual));
 }
 
 // Runs the writer on `image` and checks each state that a crash during the run may leave.

@@ -32,6 +32,19 @@ inline CallOptions call_options() {
   return options;
 }
 
+// Checks every crash and failing call of an operation that drops, truncates or creates a log.
+void expect_no_problem(const std::string& operation, const io::simulated::Image& image,
+                       const auto& run, const auto& check, std::uint64_t more_states_than) {
+  const CrashOutcome crashes = every_crash(image, run, check, crash_options());
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_GT(crashes.report.states, more_states_than);
+  const CallOutcome calls = every_call(image, run, check, call_options());
+  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  const std::string writer = "arena: dropping, truncating and creating a log";
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
+}
+
 // How the reopened stores looked.
 struct Tally {
   std::uint64_t opened = 0;

@@ -210,14 +210,7 @@ TEST(ArenaDropCrashes, LeaveTheOldLogOrExactlyTheKeptRecords) {
   const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) {
     return run.check(files, claim);
   };
-  const CrashOutcome crashes = every_crash(image, run, check, crash_options());
-  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
-  EXPECT_GT(crashes.report.states, 20U);
-  const CallOutcome calls = every_call(image, run, check, call_options());
-  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
-  const std::string writer = "arena: dropping, truncating and creating a log";
-  EXPECT_TRUE(varve::test::publish_row(writer, "drop", crashes));
-  EXPECT_TRUE(varve::test::publish_row(writer, "drop", calls));
+  expect_no_problem("drop", image, run, check, 20);
 }
 
 }  // namespace

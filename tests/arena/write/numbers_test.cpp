@@ -250,18 +250,6 @@ TEST(ArenaDrop, ReadsLittleOfWhatItDrops) {
   EXPECT_EQ(journal->numbers().value(), (RecordNumbers{399, 400}));
 }
 
-void expect_no_problem(const std::string& operation, const io::simulated::Image& image,
-                       const auto& run, const auto& check) {
-  const CrashOutcome crashes = every_crash(image, run, check, crash_options());
-  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
-  EXPECT_GT(crashes.report.states, 5U);
-  const CallOutcome calls = every_call(image, run, check, call_options());
-  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
-  const std::string writer = "arena: dropping, truncating and creating a log";
-  EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
-  EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
-}
-
 TEST(ArenaNumberCrashes, ATruncationLeavesTheOldLogOrExactlyTheKeptRecords) {
   io::SimulatedFileSystem before;
   put_bare_arena(before, k_small_fixed);
@@ -295,15 +283,11 @@ TEST(ArenaNumberCrashes, ATruncationLeavesTheOldLogOrExactlyTheKeptRecords) {
                ? ""
                : "neither the old nor the new log";
   };
-  expect_no_problem("truncate", before.image(), run, check);
+  expect_no_problem("truncate", before.image(), run, check, 5);
 }
 
 TEST(ArenaNumberCrashes, AnInterruptedCreationIsCompleted) {
   const auto run = [](io::SimulatedFileSystem& files, Promises& promises) {
-    // The program has made the directory, and not synced it.
-    if (const auto root = files.open_directory("/")) {
-      std::ignore = (*root)->make_directory("log", 0700);
-    }
     const auto journal = Journal::open_or_create(files, "/log", quiet_options());
     if (journal && append_next(**journal, 1, Durability::synced)) {
       promises.acknowledge(1);
@@ -315,7 +299,15 @@ TEST(ArenaNumberCrashes, AnInterruptedCreationIsCompleted) {
            : (*journal)->numbers().value().end >= claim.owed() ? ""
                                                                : "the record is gone";
   };
-  expect_no_problem("create", io::SimulatedFileSystem().image(), run, check);
+  const auto in_unsynced_directory = [&](io::SimulatedFileSystem& files, Promises& promises) {
+    if (const auto root = files.open_directory("/")) {
+      std::ignore = (*root)->make_directory("log", 0700);
+    }
+    run(files, promises);
+  };
+  const auto empty = io::SimulatedFileSystem().image();
+  expect_no_problem("create", empty, run, check, 5);
+  expect_no_problem("create in an unsynced directory", empty, in_unsynced_directory, check, 5);
 }
 
 TEST(ArenaFullDisk, ALogFreesItsOwnSpaceTenTimesOver) {

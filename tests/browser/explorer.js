@@ -5,6 +5,7 @@
 "use strict";
 const assert = require("assert");
 const path = require("path");
+const { setTimeout: sleep } = require("timers/promises");
 const { chromium } = require("playwright-core");
 const [executablePath, directory, url] = process.argv.slice(2);
 
@@ -13,11 +14,10 @@ const sizes = [
   { name: "narrow", viewport: { width: 390, height: 844 }, colorScheme: "dark" },
 ];
 
-// Ready: nothing is asked for any more and the view has drawn something.
+// Waits until the view of the current address is complete.
 async function settled(page) {
-  await page.waitForLoadState("networkidle");
-  await page.waitForFunction(() => document.querySelector("#panel > *") &&
-    document.querySelector("#progress").hidden && !/…$/.test(document.querySelector("#panel").textContent.trim()));
+  await page.waitForFunction(() => document.querySelector("#progress").hidden &&
+    document.querySelector("#panel:not([aria-busy])")?.dataset.address === location.hash);
   const width = await page.evaluate("document.documentElement.scrollWidth");
   assert(width <= page.viewportSize().width, `${page.url()}: ${width} pixels wide`);
 }
@@ -31,7 +31,7 @@ const focused = (page) => page.evaluate(() => {
 async function overview(page, damaged) {
   await page.waitForSelector(".card.verdict strong");
   assert.strictEqual(await page.textContent(".card.verdict strong"), damaged ? "damaged" : "clean");
-  await page.waitForFunction(() => document.querySelector("#verdict").textContent !== "being checked");
+  await page.waitForFunction(() => !["", "being checked"].includes(document.querySelector("#verdict").textContent));
   assert.strictEqual(await page.textContent("#verdict"), damaged ? "damaged" : "clean");
   assert((await page.locator(".tile").count()) >= 4);
   if (damaged) await page.waitForSelector(".finding .chip.error");
@@ -67,10 +67,9 @@ async function map(page, shot, damaged) {
   const box = await canvas.boundingBox();
   await page.mouse.move(box.x + box.width / 2, box.y + box.height / 2);
   assert.match(await page.textContent(".tip"), /bytes?$/);
-  const keyed = await spanOf();
-  await page.mouse.wheel(0, -300);
-  await settled(page);
-  assert.notStrictEqual(await spanOf(), keyed, "the map is zoomed by the wheel");
+  const keyed = await page.textContent(".axis");
+  await page.mouse.wheel(0, -300); // returns before the page has the event
+  await page.waitForFunction((text) => document.querySelector(".axis").textContent !== text, keyed);
   assert((await page.locator("details tbody tr").count()) > 0, "the map has a table");
   await shot("map-zoomed");
   await canvas.focus();
@@ -118,6 +117,7 @@ async function records(page, shot, format) {
   await settled(page);
   await page.keyboard.press("Escape");
   await rows.first().waitFor();
+  await settled(page);
 
   await page.getByRole("link", { name: "State", exact: true }).focus();
   await page.keyboard.press("Enter");
@@ -153,7 +153,6 @@ async function findings(page, shot, damaged) {
   const errors = page.locator(".finding:has(.chip.error)");
   assert.strictEqual((await errors.count()) > 0, damaged);
   if (!damaged) return;
-  assert((await page.locator("#tab-findings .count").count()) === 1);
   await errors.first().focus();
   await page.keyboard.press("Enter");
   await page.waitForSelector("table.bytes");
@@ -258,6 +257,13 @@ async function use(browser, size, store) {
   page.on("request", (request) => {
     if (!request.url().startsWith(url)) complaints.push(request.url());
   });
+  if (store === "tay-damaged") {
+    // A late answer must not change what the page shows meanwhile, or where the focus is.
+    await page.route("**/api/*/overview", async (route) => {
+      await sleep(120);
+      await route.continue();
+    });
+  }
   const shot = (what) => page.screenshot({ path: path.join(directory, `explorer-${store}-${what}-${size.name}.png`) });
   await page.goto(`${url}#/${store}/overview`);
   await page.waitForSelector(".card.verdict strong");
@@ -272,7 +278,8 @@ async function use(browser, size, store) {
   for (const [key, view] of Object.entries(views)) {
     await page.evaluate(() => document.activeElement.blur());
     await page.keyboard.press(key);
-    await page.waitForSelector(`[role="tab"]:nth-child(${key})[aria-selected="true"]`);
+    await page.waitForSelector(`[role="tab"]:nth-child(${key})[aria-selected="true"]:focus`);
+    assert.strictEqual(await page.locator("#tab-findings .count").count(), Number(damaged));
     await settled(page);
     await contrast(page);
     await view();
@@ -283,6 +290,7 @@ async function use(browser, size, store) {
   await page.keyboard.press("ArrowRight");
   await page.waitForSelector('#tab-overview[aria-selected="true"]');
   assert.deepStrictEqual(complaints, [], store);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
   await page.close();
 }
 

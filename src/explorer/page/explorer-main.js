@@ -40,21 +40,34 @@ function route() {
   return { store, view: view in views ? view : "overview", parameters };
 }
 
+function openTab(index) {
+  const link = byId("tabs").children[index];
+  link?.focus();
+  link?.click();
+}
+
+// The tabs outlive the views, so they keep the focus and the number of errors.
 function drawTabs() {
-  const { store, view } = current;
-  const links = tabs.map(([name, title]) => el("a", {
-    href: addressOf(store.id, name), role: "tab", id: `tab-${name}`, "aria-controls": "panel",
-    "aria-selected": String(tabOf(view) === name), tabindex: tabOf(view) === name ? 0 : -1 }, title));
+  const links = tabs.map(([name, title]) =>
+    el("a", { role: "tab", id: `tab-${name}`, "aria-controls": "panel" }, title));
   byId("tabs").replaceChildren(...links);
-  byId("panel").setAttribute("aria-labelledby", `tab-${tabOf(view)}`);
   links.forEach((link, i) => link.addEventListener("keydown", (event) => {
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
     if (!step) return;
     event.preventDefault();
-    const next = (i + step + tabs.length) % tabs.length;
-    location.hash = links[next].hash;
-    requestAnimationFrame(() => byId(`tab-${tabs[next][0]}`)?.focus());
+    openTab((i + step + tabs.length) % tabs.length);
   }));
+}
+
+function selectTab() {
+  const selected = tabOf(current.view);
+  for (const [name] of tabs) {
+    const link = byId(`tab-${name}`);
+    link.href = addressOf(current.store.id, name);
+    link.tabIndex = name === selected ? 0 : -1;
+    link.setAttribute("aria-selected", String(name === selected));
+  }
+  byId("panel").setAttribute("aria-labelledby", `tab-${selected}`);
 }
 
 // What every view shows of the check: the verdict in the head, the number of errors at the tab.
@@ -85,7 +98,9 @@ async function watch() {
   } catch {
     // The view that is shown says what is wrong.
   }
-  if (store === current.store) watching = setTimeout(watch, running ? 300 : 4000);
+  if (store !== current.store) return;
+  clearTimeout(watching);
+  watching = setTimeout(watch, running ? 300 : 4000);
 }
 
 function show() {
@@ -99,7 +114,8 @@ function show() {
   current = next;
   leave?.abort();
   leave = new AbortController();
-  drawTabs();
+  if (!sameStore) drawTabs();
+  selectTab();
   byId("title").textContent = next.store.path;
   byId("title").title = next.store.path;
   byId("format").textContent = next.store.format;
@@ -111,13 +127,20 @@ function show() {
     go: (view, p) => { location.hash = addressOf(next.store.id, view, p); },
     // The same view with other parameters, without a step in the history.
     become: (p) => {
+      // The address changes before the event that ends this view.
+      if (panel.dataset.address !== location.hash) return;
       history.replaceState(null, "", addressOf(next.store.id, next.view, p));
+      panel.dataset.address = location.hash;
       current.parameters = p;
     } };
   panel.replaceChildren();
+  panel.dataset.address = location.hash;
+  panel.setAttribute("aria-busy", "true");
   watch();
   views[next.view](context).catch((error) => {
     if (!context.signal.aborted) panel.append(problem(error));
+  }).finally(() => {
+    if (!context.signal.aborted) panel.removeAttribute("aria-busy");
   });
   say(`${document.title}`);
 }
@@ -151,8 +174,7 @@ function keys(event) {
   if (field || byId("keys").open) return;
   const number = "12345".indexOf(event.key);
   if (number >= 0) {
-    location.hash = addressOf(current.store.id, tabs[number][0]);
-    requestAnimationFrame(() => byId(`tab-${tabs[number][0]}`)?.focus());
+    openTab(number);
   } else if (event.key === "/") {
     const first = byId("panel").querySelector("input:not([type=checkbox]), select");
     first?.closest("details")?.setAttribute("open", "");

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/store_guard.hpp"
@@ -155,19 +156,32 @@ class InPlaceSalvage {
     if (other.options == request_.options || (reading.value.empty() && !chosen)) {
       return {};
     }
-    FindingList ignored(0);
-    const auto report = format_.salvage(files_, path_, other, ignored);
+    ReadingJudge judge(reading);
+    const auto report = format_.salvage(files_, path_, other, judge);
     if (!report) {
       return report.error().code == ErrorCode::io ? std::unexpected(report.error())
                                                   : Result<void>();
     }
-    const std::string how = reading.value.empty()
-                                ? "without --" + option
-                                : "with --" + option + ' ' + std::string(reading.value);
+    if (judge.refuted()) {
+      return {};
+    }
+    const std::string how =
+        reading.value.empty() ? "without --" + option : "with " + option_text(reading);
     if (needs_no_salvage(*report)) {
       return cannot_replace(path_, "it is clean " + how +
                                        "; read it that way, or salvage it into "
                                        "a new store with -o");
+    }
+    ReadingJudge given(reading);
+    if (!reading.refuted_by.empty()) {
+      judge_reading(format_, files_, path_,
+                    {request_.threads, request_.max_memory_bytes, request_.options}, given);
+    }
+    if (given.refuted()) {
+      return cannot_replace(path_, "it parses only " + how + "; pass that option");
+    }
+    if (given.ambiguous()) {
+      return cannot_replace(path_, "it has other contents " + how + "; choose with --" + option);
     }
     if (!chosen && report->missing_bytes() < report_.missing_bytes()) {
       return cannot_replace(path_, "less is lost " + how + "; choose with --" + option);

@@ -171,7 +171,8 @@ Result<void> check_loss(const SalvageReport& report, const MaxLoss& most) {
   }
   return fail(ErrorCode::damaged, "max_loss",
               "the new store would lack " + std::to_string(missing) + " of " +
-                  std::to_string(report.all_bytes()) + " bytes, more than --max-loss allows",
+                  std::to_string(report.all_bytes()) +
+                  " bytes, more than --max-loss allows, so nothing was written",
               report.path);
 }
 

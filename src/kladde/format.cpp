@@ -63,7 +63,11 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   bool has_time() const override { return false; }
   const model::FormatDescriptor& descriptor() const override {
     static constexpr std::string_view k_state_key[] = {"id"};
-    static constexpr model::OtherReading k_readings[] = {{"dialect", "b"}, {"dialect"}, {"world"}};
+    // These are faults of table pages that match their checksums, so no corruption explains them.
+    constexpr std::string_view k_wrong_dialect =
+        "malformed-table-page byte-without-statement conflicting-sizes content-without-size";
+    static constexpr model::OtherReading k_readings[] = {
+        {"dialect", "b", k_wrong_dialect}, {"dialect", "a", k_wrong_dialect}, {"world"}};
     static const model::FormatDescriptor described{
         .may_be_one_file = true,
         .sql = {.queries = {}, .prefix_filters = {}, .state_key = k_state_key},

@@ -34,6 +34,8 @@ using OpenRemoteFiles = std::function<Result<std::unique_ptr<io::FileSystem>>(
 struct OtherReading {
   std::string_view option;
   std::string_view value = {};
+  // The finding codes, separated by spaces, which show that `option` has the wrong value.
+  std::string_view refuted_by = {};
 };
 
 // A key `file` of a store that may be kept elsewhere and named by `option`.

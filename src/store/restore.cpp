@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "engine/catalogue_check.hpp"
+#include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/store_guard.hpp"
@@ -110,7 +111,9 @@ class Restorer {
     const std::string& target = request_.target;
     VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
-    VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
+    if (const auto found = locate(formats_, files_, target); !found || found->format == format_) {
+      VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
+    }
     VARVE_TRY(keep_output_outside({}, files_, directory_, target));
     VARVE_TRY(keep_out_of_stores(formats_, files_, target));
     const auto source = files_.identity_of(source_);
@@ -189,6 +192,15 @@ class Restorer {
 
   bool is_listed(const std::string& path) const { return listed_.contains(path); }
 
+  Result<SalvageReport> dry_salvage(const std::string& path) const {
+    SalvageRequest request;
+    if (const auto* const reading = model::required_reading(*format_, files_, path, {})) {
+      request.options.emplace(reading->option, reading->value);
+    }
+    FindingList ignored(0);
+    return format_->salvage(files_, path, request, ignored);
+  }
+
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
   // and the store may have been damaged before.
   Result<void> check_records() {
@@ -208,11 +220,9 @@ class Restorer {
     if (!guard_) {
       return {};
     }
-    FindingList ignored(0);
-    const auto salvage = format_->salvage(files_, source_, {}, ignored);
-    // Another dialect looks damaged too, and then so does the store that is replaced.
+    const auto salvage = dry_salvage(source_);
     if (salvage && salvage->verdict == Verdict::damaged && salvage->lost.bytes != 0) {
-      const auto old = format_->salvage(files_, request_.target, {}, ignored);
+      const auto old = dry_salvage(request_.target);
       if (old && old->verdict != Verdict::damaged) {
         return fail(ErrorCode::damaged, "replace",
                     "this backup is damaged and the store is not, so nothing was replaced; restore "

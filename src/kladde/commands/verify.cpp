@@ -260,9 +260,9 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
     for (Finding& finding : dangling_roots(*world, state)) {
       findings.add(std::move(finding));
     }
-    if (!options_.options.contains("dialect")) {
-      VARVE_TRY(note_ambiguous(*file_, *world, load, findings));
-    }
+  }
+  if (table_whole && !options_.options.contains("dialect")) {
+    VARVE_TRY(note_ambiguous(*file_, *world, load, findings));
   }
   if (!request.quick) {
     VARVE_TRY(note_unreached(*file_, *world, journal, findings));

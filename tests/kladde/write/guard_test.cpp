@@ -5,6 +5,7 @@
 
 #include <fstream>
 
+#include "engine/salvage_in_place.hpp"
 #include "tests/kladde/foreign.hpp"
 #include "tests/kladde/load.hpp"
 #include "varve/salvage.hpp"
@@ -62,6 +63,21 @@ TEST(Dialects, AnAmbiguousFileIsWrittenOnlyInANamedDialect) {
     EXPECT_TRUE(format.open_appender(*files, k_path, request)) << dialect;
   }
   EXPECT_EQ(must(Store::open(*files, k_path))->size(1), 9U);
+
+  {
+    const auto store = must(Store::open(*files, k_path));
+    commit_write(*store, 7, 0, "rot");
+    commit_write(*store, 8, 0, "later");
+  }
+  corrupt_text(*files, "rot");
+  FindingList findings;
+  SalvageRequest salvage;
+  const auto refused = model::salvage_in_place(format, *files, k_path, salvage, findings);
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("other contents with --dialect b"));
+  salvage.options["dialect"] = "a";
+  EXPECT_EQ(must(model::salvage_in_place(format, *files, k_path, salvage, findings)).target,
+            k_path);
 }
 
 void expect_span_revision(const base::Bytes& bytes) {

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 
+#include "engine/other_reading.hpp"
 #include "io/disk_reserve.hpp"
 #include "model/descriptor.hpp"
 #include "remote/remote_http.hpp"
@@ -42,18 +43,22 @@ std::string other_reading_remedy(const Session& session, const std::string& stor
     return {};
   }
   for (const model::OtherReading& reading : found->format->descriptor().other_readings) {
-    if (reading.value.empty()) {
-      continue;
-    }
-    OpenOptions options;
-    options.options.emplace(reading.option, reading.value);
-    const auto view = found->format->open(context.files, found->path, options);
-    FindingList ignored(0);
-    if (view && session.arguments().value(std::string(reading.option)) != reading.value) {
-      if (const auto report = (*view)->verify({}, ignored);
-          report && report->verdict == Verdict::clean) {
-        return fmt::format("it is clean with --{} {}", reading.option, reading.value);
+    const auto is_clean_with = [&](std::string_view value) {
+      OpenOptions options;
+      if (!value.empty()) {
+        options.options.emplace(reading.option, value);
       }
+      const auto view = found->format->open(context.files, found->path, options);
+      if (!view) {
+        return false;
+      }
+      model::ReadingJudge judge(reading);
+      const auto report = (*view)->verify({}, judge);
+      return report && report->verdict == Verdict::clean && !judge.refuted();
+    };
+    if (!reading.value.empty() && is_clean_with(reading.value) &&
+        !is_clean_with(session.arguments().value(std::string(reading.option)))) {
+      return "it is clean with " + model::option_text(reading);
     }
   }
   return {};
@@ -80,6 +85,16 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     return fmt::format("`varve init --format FORMAT {}` creates a store", shell_word(store));
   }
+  if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
+    return "the store comes first: `varve sql STORE QUERY`";
+  }
+  if (broken && verb.name == "get") {
+    return command_on(session, "verify", store) + " lists the faults";
+  }
+  if (error.code == ErrorCode::locked && error.reason == "locked" && verb.group == Group::write &&
+      !error.message.contains(';')) {
+    return "stop the other writer, or try again later";
+  }
   if (io::is_out_of_space(error) && !error.message.contains("; free ") &&
       lists_word("backup compact convert salvage", verb.name)) {
     return space_remedy(session, store);
@@ -93,7 +108,7 @@ std::string error_with_remedy(const Session& session, const Error& error,
                               const std::string& store) {
   // An error in an option has nothing to do with the store.
   const bool of_argument = error.path.empty() && error.code == ErrorCode::invalid_argument;
-  if (store.empty() || (of_argument && error.message.starts_with("--"))) {
+  if (store.empty() || (of_argument && error.message.starts_with('-'))) {
     return error.text();
   }
   if (of_argument && session.has(error.reason)) {
@@ -113,7 +128,7 @@ std::string error_with_remedy(const Session& session, const Error& error,
     text = store + ": " + text;
   }
   if (of_content && error.code != ErrorCode::unsupported &&
-      lists_word("compact convert recover seal", session.command().name)) {
+      lists_word("append compact convert recover seal", session.command().name)) {
     text = session.command().name + " refused: " + text;
   }
   const std::string next = next_step(session, error, store);

@@ -6,6 +6,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "engine/other_reading.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "engine/staging_directory.hpp"
 #include "terminal/numbers.hpp"
@@ -30,12 +31,12 @@ constexpr std::size_t k_most_ranges_shown = 200;
 // "4096", "64K" or "2.5%".
 Result<MaxLoss> parse_max_loss(const std::string& text) {
   MaxLoss out;
-  if (!text.ends_with('%')) {
-    VARVE_ASSIGN(out.bytes, parse_size("max-loss", text));
+  if (const auto bytes = parse_size("max-loss", text)) {
+    out.bytes = *bytes;
     return out;
   }
   double value = 0;
-  const char* last = text.data() + text.size() - 1;
+  const char* last = text.data() + (text.ends_with('%') ? text.size() - 1 : 0);
   const auto [end, error] = std::from_chars(text.data(), last, value);
   if (error != std::errc() || end != last || !(value >= 0 && value <= 100)) {
     return fail(ErrorCode::invalid_argument, "max-loss",
@@ -134,6 +135,23 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                            printable(report.target), printable(report.lost_and_found));
 }
 
+// A copy in the wrong dialect would be clean and have other records, so the user must ask for it.
+Result<void> check_reading(const Session& session, const Target& target) {
+  const auto* const required =
+      model::required_reading(*target.format, session.context().files, target.path,
+                              {target.threads, target.max_memory_bytes, target.options});
+  if (required == nullptr) {
+    return {};
+  }
+  const std::string advice =
+      "the store parses only with " + model::option_text(*required) + "; pass that option";
+  if (session.has("output") && !session.has(std::string(required->option))) {
+    return fail(ErrorCode::invalid_argument, "usage", advice, target.path);
+  }
+  session.warn_once(target.path + ": " + advice);
+  return {};
+}
+
 int run_salvage(Session& session) {
   const std::string& path = session.arguments().operands.front();
   const bool replace = session.has("replace");
@@ -166,6 +184,11 @@ int run_salvage(Session& session) {
   if (!request.target.empty()) {
     if (const auto free = check_new_path(session.context().files, request.target); !free) {
       return report(session, free.error());
+    }
+  }
+  if (!replace) {
+    if (const auto checked = check_reading(session, *target); !checked) {
+      return session.report(checked.error(), path);
     }
   }
   FindingPrinter findings(session, target->path, *limit);

@@ -85,7 +85,12 @@ class Follower {
         request_(request),
         output_(output),
         findings_(findings),
-        scan_(format, {}, std::bind_front(&Follower::on_break, this)) {}
+        scan_(format, {}, std::bind_front(&Follower::on_break, this)) {
+    // A given start resumes an earlier run, which has not seen the gaps after it.
+    if (const auto first = request.scan.predicate.seq_first) {
+      scan_.repeat_up_to(std::max<std::uint64_t>(*first, 1) - 1);
+    }
+  }
 
   Result<Verdict> run() {
     ChangeWatch store(files_, request_.path);

@@ -13,6 +13,7 @@
 #include "engine/verdict_sink.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/salvage_bounds.hpp"
 #include "jss/commands/salvage_choice.hpp"
 #include "jss/commands/salvage_log.hpp"
 #include "jss/commands/salvage_segment.hpp"
@@ -126,7 +127,9 @@ class MemberSalvage {
   std::vector<Envelope> taken_bounds() const {
     std::vector<Envelope> out;
     const Header& old = segment_.head.header;
-    if (segment_.trusted() && old.min_seq <= old.max_seq &&
+    const bool lost_its_end = sealed_ && old.max_seq > shared_.last_seq &&
+                              has_credible_bounds(segment_.head, file_.size());
+    if ((segment_.trusted() || lost_its_end) && old.min_seq <= old.max_seq &&
         old.min_witnessed_at <= old.max_witnessed_at &&
         (!seq_before_ || old.min_seq > *seq_before_) && old.max_seq < choice_.seq_behind) {
       out.push_back({old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at});
@@ -427,6 +430,10 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     VARVE_ASSIGN(auto hole, hole_before(archive, i));
     if (hole && !hole->gap.recorded) {
       findings.add(std::move(hole->finding));
+      // A missing segment has no range in the report, and its number of rows is not known.
+      if (i != 0 && archive.members()[i - 1].number.value_or(0) + 1 < member.number) {
+        ++report.unknown_records;
+      }
     }
     const bool single = !archive.is_directory();
     // With nothing but files of an unknown version there would be no store to show for it.

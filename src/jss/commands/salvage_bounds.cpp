@@ -58,6 +58,18 @@ Result<void> seal_with_bounds(io::Directory& archive, const BoundedSegment& segm
 
 }  // namespace
 
+bool has_credible_bounds(const SegmentHead& head, std::uint64_t file_bytes) {
+  const Header& header = head.header;
+  if (!head.magic_holds || header.event_count == 0 || header.min_seq == 0 ||
+      header.min_seq > header.max_seq || header.max_seq >= std::uint64_t{INT64_MAX}) {
+    return false;
+  }
+  const std::uint64_t numbers = header.max_seq - header.min_seq + 1;
+  const bool truncated =
+      header.footer_offset > file_bytes && header.footer_offset == header.block_index_offset;
+  return numbers == header.event_count || (numbers > header.event_count && truncated);
+}
+
 Result<void> cover_gaps(io::FileSystem& files, io::Directory& archive,
                         std::uint64_t server_last_seq) {
   VARVE_ASSIGN(const auto salvaged, Archive::open(files, archive.path()));

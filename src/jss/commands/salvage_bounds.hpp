@@ -5,9 +5,14 @@
 
 #include <cstdint>
 
+#include "jss/read/segment_file.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::jss {
+
+// Whether the sequence bounds of a header whose checksum cannot be verified are credible: they
+// agree exactly with its row count, or they allow that count and the file was truncated.
+bool has_credible_bounds(const SegmentHead& head, std::uint64_t file_bytes);
 
 // Raises the highest sequence number in the header before each gap, after sealing the segment if
 // necessary. The gap up to `server_last_seq` counts too, and is recorded. No block changes. The

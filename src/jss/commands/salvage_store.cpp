@@ -2,6 +2,7 @@
 // `salvage` of a store as a whole. Each log and each other file keeps its place, so the salvage of
 // a server's data directory is again one.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "io/join.hpp"
@@ -45,6 +46,36 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
   return last != 0;
 }
 
+// Records the rows that only the header of a segment shows, because its index was lost with them.
+Result<void> record_lost_ends(Archive& log, const Archive& salvaged,
+                              std::span<const SalvageRange> ranges, io::Directory& out) {
+  std::map<std::string, std::uint64_t> last_kept;  // by file
+  for (const SalvageRange& range : ranges) {
+    if (range.fate == Fate::kept && range.last_seq) {
+      last_kept[range.file] = *range.last_seq;
+    }
+  }
+  VARVE_ASSIGN(const auto recorded, read_gaps(out));
+  for (std::size_t i = 0; i < log.members().size(); ++i) {
+    const Member& old = log.members()[i];
+    const Header& header = old.head.header;
+    const model::Gap gap{.first = std::max(last_kept[old.name] + 1, header.min_seq),
+                         .last = header.max_seq,
+                         .cause = "salvage could not read them from " + old.name};
+    if (gap.first > gap.last || !has_credible_bounds(old.head, old.identity.size_bytes) ||
+        std::ranges::any_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
+      continue;
+    }
+    const auto copy = std::ranges::find(salvaged.members(), old.label, &Member::label);
+    VARVE_ASSIGN(const auto segment, log.open_segment(i, {}));
+    if (!segment->trusted() && copy != salvaged.members().end() &&
+        copy->head.header.max_seq == gap.last) {
+      VARVE_TRY(record_gap(out, gap, copy->label));
+    }
+  }
+  return {};
+}
+
 // The new archive lists the rows that it lacks, which would otherwise look like a compaction's
 // work.
 Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, io::Directory& out) {
@@ -69,8 +100,8 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
     if (range->fate != Fate::lost) {
       continue;
     }
-    // The next row can be in a later segment. Without it or an index, the lost numbers will be
-    // used again.
+    // The next row can be in a later segment. Without it or an index, only the header may know
+    // where the gap ends.
     const auto next = std::find_if(range, ranges.end(), [](const SalvageRange& one) {
       return one.fate == Fate::kept && one.records != 0 && one.first_seq;
     });
@@ -92,7 +123,7 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       VARVE_TRY(record_gap(out, hole, like));
     }
   }
-  return {};
+  return record_lost_ends(log, *salvaged, ranges, out);
 }
 
 // If `log` is the archive of a server, lets that server replay the salvaged one in `out`, which is
@@ -106,7 +137,6 @@ Result<void> keep_replayable(const Archive& log, io::Directory* out, model::Verd
   if (ahead) {
     ahead->severity = Severity::error;
     ahead->verdict = Verdict::damaged;
-    ahead->message.resize(ahead->message.find(';'));
     findings.add(*std::move(ahead));
   }
   if (out == nullptr || findings.verdict() == Verdict::clean) {

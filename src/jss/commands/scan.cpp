@@ -12,6 +12,7 @@
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/read/row_batch.hpp"
 #include "jss/read/scan_plan.hpp"
@@ -426,10 +427,18 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   if (request.limit == 0) {
     return ScanSummary{};
   }
-  // Not from a seq on: a reader that follows the log would get these warnings with every poll.
+  // From a seq on, only the gaps that lie ahead: a reader that follows the log would otherwise get
+  // the same warnings with every poll.
   for (const Finding& note : archive_->notes()) {
     if (note.severity == Severity::warning && !query.seq_first) {
       findings.add(note);
+    }
+  }
+  if (query.seq_first) {
+    for (const model::Gap& gap : archive_->gaps()) {
+      if (is_own_loss(gap) && gap.may_hold(request.predicate)) {
+        findings.add(recorded_gap_finding(gap, std::string(k_gaps_note_name)));
+      }
     }
   }
   TaskSource source(*archive_, query, request);

@@ -134,9 +134,7 @@ Result<std::optional<Finding>> check_server_position(const Archive& archive,
   }
   return server_warning(
       "server-ahead", now->members().back().name,
-      fmt::format("the server stored rows up to seq {}, but the archive ends at {}; the server "
-                  "does not fetch the others again, and its replay fails there; `varve restore` "
-                  "the whole data directory, or accept the loss with `varve salvage --replace`",
+      fmt::format("the server stored rows up to seq {}, but the archive ends at {}",
                   database.last_seq, end->last_seq_before));
 }
 
@@ -154,6 +152,9 @@ Result<std::vector<Finding>> check_server_database(const Archive& archive) {
   }
   VARVE_ASSIGN(auto ahead, check_server_position(archive, *database));
   if (ahead) {
+    ahead->message +=
+        "; the server does not fetch the others again, and its replay fails there; `varve restore` "
+        "the whole data directory, or accept the loss with `varve salvage --replace`";
     findings.push_back(*std::move(ahead));
   }
   return findings;

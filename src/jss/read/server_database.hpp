@@ -25,12 +25,12 @@ struct ServerDatabase {
 // cannot be read are skipped.
 std::optional<ServerDatabase> read_server_database(const Archive& archive);
 
-// The warning `server-ahead`, if the archive ends before database.last_seq. The archive is listed
-// again for this, so a running server cannot cause it.
+// The warning `server-ahead`, without a remedy, if the archive ends before database.last_seq. The
+// archive is listed again for this, so a running server cannot cause it.
 Result<std::optional<Finding>> check_server_position(const Archive& archive,
                                                      const ServerDatabase& database);
 
-// That warning and `server-database`, as far as they apply.
+// That warning and `server-database`, with their remedies, as far as they apply.
 Result<std::vector<Finding>> check_server_database(const Archive& archive);
 
 }  // namespace varve::jss

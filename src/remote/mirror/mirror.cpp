@@ -13,6 +13,7 @@
 #include "engine/safe_change.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "remote/mirror/mirror_directory.hpp"
 #include "remote/mirror/mirror_download.hpp"
 #include "remote/mirror/mirror_lineage.hpp"
@@ -152,9 +153,9 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
   bool touched = false;
   report.present = 0;
   lacking.clear();
+  VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory->place()));
   for (const RemoteSegment& segment : listed) {
     VARVE_ASSIGN(const auto local, directory->look(segment.name));
-    VARVE_ASSIGN(const bool has_lost_rows, predates_loss(directory->place(), segment));
     bool has_all = local.has_value();
     if (local && local->mark == SegmentMark{segment.checksum, segment.size_bytes}) {
       VARVE_ASSIGN(has_all, is_whole(segment, *local));
@@ -163,7 +164,7 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
     } else if (local && !local->own) {
       has_all = is_earlier_generation(directory->place(), segment);
       tell({segment.name, SegmentFate::foreign, segment.size_bytes});
-    } else if (local && has_lost_rows) {
+    } else if (local && predates_loss(recorded, segment)) {
       tell({.name = segment.name,
             .fate = SegmentFate::kept,
             .bytes = local->mark.size_bytes,

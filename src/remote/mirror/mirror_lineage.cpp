@@ -209,11 +209,7 @@ Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
   return std::nullopt;
 }
 
-Result<bool> predates_loss(const io::Directory& directory, const RemoteSegment& segment) {
-  if (segment.gaps.empty()) {
-    return false;
-  }
-  VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
+bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment) {
   return std::ranges::any_of(segment.gaps, [&](const model::Gap& gap) {
     return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&
            std::ranges::count(recorded, gap) == 0;

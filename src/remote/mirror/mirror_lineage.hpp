@@ -2,6 +2,7 @@
 // Whether the segments of a directory and those that a server lists are of one archive.
 #pragma once
 
+#include <span>
 #include <vector>
 
 #include "model/cursor.hpp"
@@ -36,9 +37,9 @@ Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded);
 
-// Whether the directory's version of the segment is from before a salvage on the server, and so
-// still has rows that the listed one has lost.
-Result<bool> predates_loss(const io::Directory& directory, const RemoteSegment& segment);
+// Whether the version of the segment in a copy with the `recorded` gaps is from before a salvage on
+// the server, and so still has rows that the listed one has lost.
+bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment);
 
 // Whether a file of the directory has every row of the listed segment because it is an earlier
 // generation of it. Believed only where header and footer are whole.

@@ -57,12 +57,12 @@ Result<std::string> export_form(const ExportOptions& options) {
     for (const NamedForm& known : k_forms) {
       names.append(names.empty() ? "" : ", ").append(known.name);
     }
-    return usage_error("export: pass --to with one of " + names +
+    return usage_error("--to: pass one of " + names +
                        "; or -o FILE with an ending such as .parquet or .csv");
   }
   const std::size_t scheme = options.output.find("://");
   if (scheme != std::string::npos && options.output.find('/') == scheme + 1) {
-    return usage_error("export: -o takes a local path, not a URL; export there and then upload it");
+    return usage_error("-o takes a local path, not a URL; export there and then upload it");
   }
   if (options.partition_by && form != "parquet") {
     return usage_error("--partition-by applies only to --to parquet");

@@ -28,7 +28,9 @@ constexpr std::string_view k_mark_magic = "varve export 1";
 std::expected<std::unique_ptr<io::Directory>, output::OutputError> directory_for(
     io::FileSystem& files, const std::string& path, bool force) {
   if (!force) {
-    if (const auto free = output::check_new_path(files, path); !free) {
+    if (auto free = output::check_new_path(files, path); !free) {
+      Error& error = free.error().error;
+      error.message += error.system_errno == EEXIST ? ", or pass --force" : "";
       return std::unexpected(free.error());
     }
   }

@@ -140,6 +140,9 @@ std::unexpected<Error> SqlConnection::error(int code) const {
       if (text.starts_with("no such table: ")) {
         return refuse(text + "; the tables are " + table_names_);
       }
+      if (text.starts_with("no such column: ")) {
+        return refuse(text + "; `select name from pragma_table_xinfo('TABLE')` lists the columns");
+      }
       return refuse(text.starts_with("sql: ") ? text.substr(5) : text);
   }
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/words.hpp"
 #include "model/descriptor.hpp"
 #include "query/report_rows.hpp"
 
@@ -24,17 +25,6 @@ class LineMapper final : public BatchMapper {
   const StoreView& view_;
   Face face_;
 };
-
-bool lists_word(std::string_view words, std::string_view word) {
-  for (std::size_t at = 0; at < words.size();) {
-    const std::size_t end = std::min(words.find(' ', at), words.size());
-    if (words.substr(at, end - at) == word) {
-      return true;
-    }
-    at = end + 1;
-  }
-  return false;
-}
 
 // A filter stands for the column of its name, or of its name with what such a column holds:
 // "job" for job_id, "queue" for queue_key.
@@ -139,7 +129,7 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   const bool log = face == Face::log;
   std::vector<const FilterSpec*> unused;
   for (const FilterSpec& filter : format.filters()) {
-    if (lists_word(filter.verbs, log ? "cat" : "state")) {
+    if (base::lists_word(filter.verbs, log ? "cat" : "state")) {
       unused.push_back(&filter);
     }
   }
@@ -210,7 +200,7 @@ Predicate StoreTables::own_predicate(Face face) const {
     const auto filters = source_.format->filters();
     const auto filter = std::ranges::find(filters, term.name, &FilterSpec::name);
     return filter == filters.end() ||
-           !lists_word(filter->verbs, face == Face::log ? "cat" : "state");
+           !base::lists_word(filter->verbs, face == Face::log ? "cat" : "state");
   });
   return out;
 }

@@ -9,7 +9,8 @@ Result<GetResult> get(StoreView& view, const std::string& key, const RenderOptio
                       FindingSink& findings) {
   model::VerdictSink judged(&findings);
   auto result = view.get(key, options, judged);
-  if (!result && result.error().reason == "not_found" && judged.verdict() != Verdict::clean) {
+  if (!result && result.error().reason == "not_found" && judged.verdict() != Verdict::clean &&
+      result.error().code != error_code(judged.verdict())) {
     Error& error = result.error();
     error.code = error_code(judged.verdict());
     error.message += " in the readable part of the store; some of the store cannot be read";

@@ -229,6 +229,103 @@ TEST_F(Repair, AFileOfTheOtherDialectIsNotReplaced) {
   }
 }
 
+TEST_F(Repair, ADamagedFileIsRepairedOnlyInItsOwnDialect) {
+  VARVE_REQUIRE_SHARED();
+  copy_tree(shared_path("fixtures/kladde/06-many-epochs.kladde"), scratch_ / "a");
+  copy_tree(shared_path("fixtures/kladde/dialect-b/06-many-epochs.kladde"), scratch_ / "b");
+  must("cp b intact");
+  corrupt("a", 8300);
+  corrupt("b", 8300);
+  refuses("varve salvage a --replace --dialect b", 64, "parses only with --dialect a");
+  refuses("varve salvage b --replace", 64, "parses only with --dialect b");
+  refuses("varve salvage b -o new", 64, "parses only with --dialect b");
+  refuses("varve salvage b", 2, "parses only with --dialect b");
+  must("varve backup b --dialect b -o copy");
+  refuses("varve restore copy -o intact --replace", 2, "this backup is damaged");
+  for (const std::string store : {"a", "b --dialect b"}) {
+    EXPECT_THAT(shell("varve salvage --replace " + store).out, HasSubstr("replaced: "));
+    EXPECT_EQ(must("varve state " + store + " | wc -l"), "117\n");
+  }
+}
+
+TEST_F(Repair, TheNumbersOfATruncatedSegmentAreNotUsedAgain) {
+  const std::string rows = R"(yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append)";
+  must("varve init --format jss j; " + rows + " j");
+  const auto first_block_end = std::filesystem::file_size(scratch_ / "j/seg_0000000000.jss");
+  must(rows + " j; varve seal j");
+  for (const auto size : {first_block_end - 5, first_block_end, first_block_end + 20}) {
+    must("rm -rf cut new; mkdir cut; head -c " + std::to_string(size) +
+         " j/seg_0000000000.jss > cut/seg_0000000000.jss");
+    must("varve salvage cut -o new || test $? = 2; " + rows + " new; varve verify new");
+    EXPECT_EQ(must("varve cat new --seq 9..12 | wc -l"), "4\n") << size;
+    refuses("varve follow new --from 1 --limit 5 --idle-exit 1", 2,
+            size < first_block_end ? "records 1 to 8" : "records 5 to 8");
+  }
+}
+
+TEST_F(Repair, AnOffsetInACorruptJobRecordIsDamage) {
+  must("varve init --format tay q; for n in 1 2 3 4; do varve job add q --worker mail; done");
+  refuses("varve get q @999999", 64, "no intact record");
+  corrupt("$(echo q/segments/*1.tay)", 600);
+  refuses("varve get q @600", 2, "`varve verify");
+}
+
+// Read as dialect b, such a file has no data pages and so no corrupt one.
+TEST_F(Repair, ACorruptDataPageIsNotTakenForAnotherDialect) {
+  must(R"(varve init --format kladde k
+          printf '{"op":"write","id":1,"offset":0,"bytes":{"$bytes":"%s"}}' \
+            $(printf 'B%.0s' $(seq 200)) | varve append k)");
+  corrupt("k", 12400);
+  ASSERT_THAT(must("varve verify --dialect b k"), HasSubstr("content-without-size"));
+  for (const std::string verb : {"append", "compact", "recover"}) {
+    refuses("varve " + verb + " k </dev/null", 2, verb + " refused: k");
+    refuses("varve " + verb + " k </dev/null", 2, "`varve salvage k`");
+  }
+  refuses("varve get k 1", 2, "`varve verify k`");
+  EXPECT_EQ(shell("varve salvage k --replace").exit_code, 2);
+  EXPECT_THAT(must("ls k.before-salvage-*; varve state k"), HasSubstr(R"("size":150)"));
+}
+
+TEST_F(Repair, AReadFromInsideASalvagedLogNamesItsLoss) {
+  must(R"(varve init --format jss j
+          for n in 1 2 3; do
+            yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append j; varve seal j
+          done
+          rm j/seg_0000000001.jss; varve salvage j -o s || test $? = 2)");
+  EXPECT_THAT(shell("varve salvage j").out, HasSubstr("1 record unknown"));
+  const std::string loss = "records 5 to 8 are missing";
+  refuses("varve cat s --seq 3..", 0, loss);
+  refuses("varve follow s --limit 8", 0, loss);
+  refuses("varve follow s --from 3 --limit 6 --allow-gap", 0, loss);
+  const RunResult resumed = shell("varve follow s --from 3 --limit 6");
+  EXPECT_EQ(resumed.exit_code, 2);
+  EXPECT_EQ(lines_of(resumed.out).size(), 2U);
+  EXPECT_EQ(must("(varve cat s --seq 9..; varve follow s --from 9 --limit 4) 2>&1 | wc -l"), "8\n");
+}
+
+TEST_F(Repair, OrdinaryMistakesGetASuggestion) {
+  make("arena", "a");
+  make("jss", "j");
+  make("tay", "t");
+  must("touch old.csv; varve backup j -o copy");
+  refuses("varve restore copy -o t --replace", 73, "is not a store like");
+  refuses("varve dump j", 64, "`varve cat`");
+  refuses("varve tail j", 64, "`varve follow`");
+  refuses("varve cat j -n 5", 64, "--limit");
+  refuses("varve follow j --seq 5", 64, "--from");
+  refuses("varve cat a --seq 1..2", 64, "--from");
+  refuses("varve export j --format csv", 64, "--to selects");
+  refuses("varve export j -o x.xlsx", 64, "varve: --to");
+  refuses("varve export j -o old.csv", 73, "--force");
+  refuses("varve salvage j --max-loss x", 64, "100%");
+  refuses("varve sql 'select 1' j", 66, "STORE QUERY");
+  refuses("varve sql j 'select foo from log'", 64, "pragma_table_xinfo");
+  refuses("varve verify --format tay j", 2, "its content is jss");
+  refuses("flock a/.hms.lock '" VARVE_TEST_TOOL "' compact a", 75, "the other writer");
+  EXPECT_THAT(must("varve verify --quick j"), Not(HasSubstr("intact")));
+  EXPECT_THAT(must("varve verify --quick --json j"), HasSubstr(R"("quick":true)"));
+}
+
 TEST_F(Repair, CompactionKeepsWhatARestoreByCopyingLeftBehind) {
   for (const std::string format : {"tay", "arena"}) {
     // The later log has a record of its own in its tail, or only in its base.

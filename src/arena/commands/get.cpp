@@ -131,7 +131,7 @@ Result<GetResult> ArenaView::get_by_index(std::uint64_t index, const RenderOptio
   auto missing = model::nothing_under(std::to_string(index), map_.path);
   if (checked.verdict() > Verdict::torn) {
     missing.error().code = error_code(checked.verdict());
-    missing.error().message += ", but part of the log is unreadable; run `varve verify`";
+    missing.error().message += ", but part of the log is unreadable";
   }
   return missing;
 }

@@ -57,7 +57,7 @@ void report_unfiltered(std::uint64_t payloads, const StoreMap& map, ScanSummary&
   finding.file = map.live_prefix;
   finding.message = fmt::format(
       "the id filter left out {} payload(s) that are encrypted, malformed or of an unknown form; "
-      "supply the key, or read without the filter",
+      "read without the filter, or supply the key of an encrypted store",
       payloads);
   summary.verdict = worse(summary.verdict, finding.verdict);
   findings.add(std::move(finding));

@@ -23,7 +23,7 @@ Finding refusal_of(const SegmentContext& segment, std::uint64_t offset, std::uin
       break;
     case PayloadClass::opaque:
       fault = {"unsupported-payload", 0,
-               "the payload is not a transaction, so the log has no state"};
+               "the payload is not a transaction, so the log has no state; `cat` prints it"};
       break;
     default:
       fault = *view.fault;

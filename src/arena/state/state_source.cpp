@@ -14,7 +14,9 @@ std::optional<Error> refusal_to_compact(const StoreMap& map) {
     return fail(ErrorCode::unsupported, word, message, map.path).error();
   };
   if (!map.schema) {
-    return refuse("no-schema", "payloads cannot be interpreted without store.json");
+    return refuse("no-schema",
+                  "payloads cannot be interpreted without store.json; restore that file, or "
+                  "shorten a bare log with the library's drop_before");
   }
   if (map.schema->encrypted && !map.key) {
     return refuse(

@@ -69,6 +69,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     VARVE_ASSIGN(const std::optional<std::uint64_t> at,
                  sequence_at(place->segment_id, place->offset));
     if (!at) {
+      VARVE_TRY(verify({}, findings));  // the byte may belong to a corrupt record
       return nothing(key, "there is no intact record at");
     }
     request.predicate.seq_first = request.predicate.seq_last = *at;

@@ -69,7 +69,7 @@ Error state_refused(const Refusal& refusal) {
     error.code = ErrorCode::damaged;
   }
   error.message = "the format refuses this log, so its state is not known: " + error.message +
-                  "; --partial folds what can be read";
+                  "; `state --partial` folds what can be read";
   return error;
 }
 

@@ -164,9 +164,10 @@ std::string exit_code_help(const Style& style, std::size_t width) {
   }
   std::string out = style.bold("Exit codes, the same for every verb") + '\n' + table.text(width, 2);
   out += '\n' + terminal::wrap_words(
-                    "With several stores, the exit code is the first of 74, 77 and 66 that "
-                    "occurred; otherwise 2 takes precedence over 3, then 1, then 0. A closed "
-                    "output pipe (`| head`) gives 0.",
+                    "With several stores, the exit code is the first of 70, 74, 77, 66, 73, 75 and "
+                    "64 that occurred; otherwise 2 takes precedence over 3, then 1, then 0. A "
+                    "closed output pipe (`| head`) gives 0, except for codes from 64 up and verbs "
+                    "that write.",
                     width, 0);
   return out + '\n';
 }

@@ -85,7 +85,10 @@ Result<void> take_log_options(const Session& session, Target& target) {
   const Format& format = *target.format;
   if (arguments.has("seq")) {
     if (!format.has_seq()) {
-      return usage("seq", fmt::format("--seq: {} records have no sequence numbers", format.name()));
+      const auto options = format.options();
+      const bool has_from = std::ranges::count(options, "from", &OptionSpec::name) != 0;
+      return usage("seq", fmt::format("--seq: {} records have no sequence numbers{}", format.name(),
+                                      has_from ? "; `cat --from N` starts at a record" : ""));
     }
     VARVE_ASSIGN(const SeqRange range, parse_seq(arguments.value("seq")));
     target.predicate.seq_first = range.first;
@@ -177,6 +180,13 @@ Result<Target> locate_target(const Session& session, const std::string& path) {
     }
   }
   VARVE_ASSIGN(const store::Located located, std::move(found));
+  if (located.confidence != Confidence::by_content && session.has("format")) {
+    if (const auto detected = store::locate(context.formats, context.files, path);
+        detected && detected->confidence == Confidence::by_content) {
+      session.warn_once(fmt::format("{}: its content is {}, but --format says {}", path,
+                                    detected->format->name(), located.format->name()));
+    }
+  }
   VARVE_TRY(keep_outputs_outside(session, located.path));
   return target_of(session, *located.format, located.path);
 }

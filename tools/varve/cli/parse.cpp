@@ -57,9 +57,13 @@ const std::string* option_without_value(const std::vector<std::string>& words) {
 std::string unknown_option(const std::string& word, std::span<const Option> options) {
   std::string name = word.substr(0, word.find('='));
   name.erase(0, name.find_first_not_of('-'));
+  constexpr std::pair<const char*, const char*> k_synonyms[] = {
+      {"port host bind address", "listen"}, {"n head lines", "limit"}, {"seq", "from"}};
   const Option* nearest = nearest_option(name, options);
-  if (nearest == nullptr && lists_word("port host bind address", name)) {
-    nearest = nearest_option("listen", options);
+  for (const auto& [words, meant] : k_synonyms) {
+    if (nearest == nullptr && lists_word(words, name)) {
+      nearest = nearest_option(meant, options);
+    }
   }
   return fmt::format("unknown option {}{}", word,
                      nearest != nullptr ? "; did you mean --" + nearest->name + '?' : "");
@@ -104,9 +108,11 @@ Result<void> check_values(const Command& command, const Option& option,
       return command_usage(command, fmt::format("--{} requires a value", option.name));
     }
     if (!option.choices.empty() && !lists_word(option.choices, value)) {
-      return command_usage(command,
-                           fmt::format("--{} '{}': expected one of: {}", option.name, value,
-                                       fmt::join(split_words(option.choices), ", ")));
+      const bool means_output = option.name == "format" && command.name == "export";
+      return command_usage(
+          command, fmt::format("--{} '{}': expected one of: {}{}", option.name, value,
+                               fmt::join(split_words(option.choices), ", "),
+                               means_output ? "; --to selects the form of the output" : ""));
     }
   }
   return {};

@@ -62,6 +62,22 @@ int print_text(const Context& context, const Command& command, Arguments argumen
   return finish(session, k_done);
 }
 
+// The verb that other tools call `word`, or else the one that it may misspell; empty if none.
+std::string verb_meant_by(const std::string& word) {
+  constexpr std::pair<const char*, const char*> k_synonyms[] = {
+      {"dump list ls print read show", "cat"},
+      {"tail watch", "follow"},
+      {"query select", "sql"},
+      {"create new", "init"}};
+  for (const auto& [words, verb] : k_synonyms) {
+    if (lists_word(words, word)) {
+      return verb;
+    }
+  }
+  const Command* const nearest = nearest_command(word);
+  return nearest != nullptr ? nearest->name : std::string();
+}
+
 std::string unknown_verb(const std::string& word) {
   std::string message = fmt::format("unknown verb '{}'", word);
   if (lists_word("check fsck validate test", word)) {
@@ -70,8 +86,8 @@ std::string unknown_verb(const std::string& word) {
     message +=
         "; `varve verify STORE` says what is wrong, and `varve salvage STORE` shows what can be "
         "recovered; neither writes";
-  } else if (const Command* nearest = nearest_command(word)) {
-    message += fmt::format("; did you mean `varve {}`?", nearest->name);
+  } else if (const std::string meant = verb_meant_by(word); !meant.empty()) {
+    message += fmt::format("; did you mean `varve {}`?", meant);
   }
   return message + " (`varve --help` lists the verbs)";
 }

@@ -180,6 +180,9 @@ Result<int> verify_store(Session& session, const std::string& path) {
     if (!unchecked.empty()) {
       json.set("not_checked", Json::Array(unchecked.begin(), unchecked.end()));
     }
+    if (session.has("quick")) {
+      json.set("quick", true);
+    }
     session.print_json(json);
   } else {
     session.out().print(verify_text(session, *target.format, outcome.report, findings, unchecked,

@@ -66,13 +66,14 @@ std::string findings_text(const Session& session, const FindingList& findings) {
   return out;
 }
 
-std::string counts_text(const VerifyReport& report, double elapsed_s) {
+std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s) {
   const Counts& counts = report.counts;
   std::string out =
-      fmt::format("checked {} in {}, {}, {}; {}: {} intact, {} lost", counted(counts.bytes, "byte"),
+      fmt::format("checked {} in {}, {}, {}; {}: {} {}, {} lost", counted(counts.bytes, "byte"),
                   counted(counts.files, "file"), counted(counts.segments, "segment"),
                   counted(counts.units, "unit"), counted(counts.records, "record"),
-                  grouped(report.intact_records), grouped(report.lost_records));
+                  grouped(report.intact_records), quick ? "not fully checked (--quick)" : "intact",
+                  grouped(report.lost_records));
   if (report.unknown_records != 0) {
     out += fmt::format(", {} unknown", grouped(report.unknown_records));
   }
@@ -284,7 +285,7 @@ std::string verify_text(const Session& session, const Format& format, const Veri
     out += '\n' + findings_text(session, findings) + '\n';
   }
   out += segments_text(session, report);
-  out += counts_text(report, elapsed_s);
+  out += counts_text(report, session.has("quick"), elapsed_s);
   if (!unchecked.empty()) {
     out += "not checked: " + entries_text(unchecked) + '\n';
   }

@@ -201,5 +201,29 @@ TEST(RecordCrashes, LeaveAnUnbrokenRunOfRowsThatEndsAfterTheDurableOnes) {
       varve::test::publish_row("jss: recording with retention", "record and expire", outcome));
 }
 
+// The note of each removal cannot be written, so its sync does not order the removals.
+TEST(RecordCrashes, RetentionOnAFullDiskLeavesNoHole) {
+  io::SimulatedFileSystem start;
+  make_four_segments(start);
+  const auto run = [](io::SimulatedFileSystem& files, varve::test::Promises&) {
+    files.set_fault(io::Fault{.kind = io::FaultKind::no_space,
+                              .for_good = true,
+                              .calls = io::mask_of(io::CallKind::write)});
+    Retention keep;
+    keep.bytes = 1;
+    EXPECT_EQ(retain(files, keep).value(), 3U);
+  };
+  const auto check = [](io::SimulatedFileSystem& files, const varve::test::Claim&) {
+    const jss::test::Lines& all = jss::test::crash_lines(16);
+    const jss::test::Lines seen = Sight::of(files, k_recorded_path).lines;
+    const bool is_suffix =
+        !seen.empty() && std::ranges::equal(seen, std::span(all).last(seen.size()));
+    return std::string(is_suffix ? "" : "the rows are not the newest ones");
+  };
+  const auto outcome = varve::test::every_crash(start.image(), run, check);
+  EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
+  EXPECT_TRUE(varve::test::publish_row("jss: recording with retention", "full disk", outcome));
+}
+
 }  // namespace
 }  // namespace varve::serve::test

@@ -10,6 +10,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import tomllib
 
 EXPECTED = {
     "varve": ["usr/bin/varve", "usr/lib*/libvarve.so.*", "usr/share/man/man1/varve.1.gz",
@@ -42,6 +43,20 @@ def pack(build, target):
     return {path.name: path for path in target.glob("*.deb")}
 
 
+def wrong_versions(packages, root):
+    """The program, the packages and the SONAME must have the version of the Python package."""
+    project = pathlib.Path(__file__).parents[2] / "pyproject.toml"
+    version = tomllib.loads(project.read_text(encoding="utf-8"))["project"]["version"]
+    if run(root / "usr/bin/varve", "--version").split()[:2] != ["varve", version]:
+        yield f"the program's version is not {version}"
+    for name, path in packages.items():
+        if run("dpkg-deb", "-f", path, "Version").strip() != version:
+            yield f"{name}: the version is not {version}"
+    soname = f"libvarve.so.{version.rpartition('.')[0]}"
+    if f"[{soname}]" not in run("readelf", "--dynamic", next(root.glob("usr/lib*/libvarve.so"))):
+        yield f"the SONAME is not {soname}"
+
+
 def wrong(packages, root, with_duckdb):
     """What is not as it should be in the packages, which are unpacked into `root`."""
     for name, wanted in EXPECTED.items():
@@ -59,8 +74,7 @@ def wrong(packages, root, with_duckdb):
         depends = run("dpkg-deb", "-f", str(found[0]), "Depends")
         if ("libc6" if name == "varve" else "varve (= ") not in depends:
             yield f"{name}: depends on '{depends.strip()}'"
-    if "varve 0." not in run(str(root / "usr/bin/varve"), "--version"):
-        yield "the program does not say its version"
+    yield from wrong_versions(packages, root)
     if (root / "usr/lib/varve/libduckdb.so").exists() != with_duckdb:
         yield "the package lacks DuckDB's library"
     elif with_duckdb:

@@ -68,7 +68,7 @@ Result<const jss::BlockColumns*> StreamReader::next() {
     }
     const std::uint64_t last = *std::max_element(columns.seq, columns.seq + columns.rows);
     if (!segment_->footer && last < view_.next_seq) {
-      mark_ = Mark{segment_->file->identity(), frame.end(), last};
+      mark_ = Mark{segment_->file->name(), segment_->file->identity(), frame.end(), last};
     }
     if (last >= query_.seq_first.value_or(0)) {
       return &columns;
@@ -120,8 +120,9 @@ Result<void> StreamReader::select(const StreamSegment& segment) {
   jss::WalkOptions options;
   options.policy = jss::WalkPolicy::strict;
   options.live = true;
-  if (mark_ && mark_->file.same_object(opened->file->identity()) &&
-      mark_->offset <= opened->file->size() && mark_->seq < query_.seq_first.value_or(0)) {
+  if (mark_ && mark_->name == opened->file->name() &&
+      mark_->file.same_object(opened->file->identity()) && mark_->offset <= opened->file->size() &&
+      mark_->seq < query_.seq_first.value_or(0)) {
     options.from = mark_->offset;
   }
   VARVE_ASSIGN(jss::SegmentWalk walk,

@@ -57,6 +57,7 @@ class StreamReader {
 
   // Where the reader came to in an active segment: the frames before are below the rows to come.
   struct Mark {
+    std::string name;  // a later segment can get the inode that a compaction has freed
     io::FileIdentity file;
     std::uint64_t offset = 0;
     std::uint64_t seq = 0;  // of the last row before

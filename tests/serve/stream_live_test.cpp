@@ -192,6 +192,45 @@ TEST(StreamLive, NorThroughCompaction) { follow_and_check(true, std::uint64_t{64
 // Nearly nothing is kept, so that clients change between the tail and the archive all the time.
 TEST(StreamLive, NorBetweenTailAndArchive) { follow_and_check(true, 4000); }
 
+TEST(StreamLive, ASegmentWithAReusedInodeIsReadFromItsStart) {
+  const BusyArchive archive(0);
+  io::FileSystem& files = io::posix_file_system();
+  jss::test::RowMaker maker(5);
+  const auto append = [&](int rows, bool new_segment) {
+    const auto writer = jss::Writer::open(files, archive.path.string(), {.threads = 1}).value();
+    ASSERT_TRUE(!new_segment || writer->seal());
+    for (int i = 0; i < rows; ++i) {
+      ASSERT_TRUE(writer->append(maker.next().event()));
+    }
+    ASSERT_TRUE(writer->sync());
+  };
+  append(2, false);
+  const auto service = StreamService::open(files, archive.path.string(), quick(0)).value();
+  StreamReader reader(service->tail().archive());
+  const auto rows_from = [&](std::uint64_t seq) {
+    jss::RowQuery query;
+    query.seq_first = seq;
+    reader.begin(service->tail().look_now().value(), std::move(query));
+    std::uint64_t rows = 0;
+    while (const auto* block = reader.next().value()) {
+      rows += block->rows;
+    }
+    return rows;
+  };
+  ASSERT_EQ(rows_from(1), 2U);
+  append(40, true);
+  ASSERT_EQ(service->tail().look_now().value().next_seq, 43U);
+
+  const auto first = archive.path / "seg_0000000000.jss";
+  const auto second = archive.path / "seg_0000000001.jss";
+  std::filesystem::create_hard_link(first, archive.scratch / "inode");
+  std::filesystem::copy_file(first, archive.scratch / "copy");
+  std::filesystem::rename(archive.scratch / "copy", first);
+  std::ofstream(archive.scratch / "inode", std::ios::binary) << varve::test::read_file(second);
+  std::filesystem::rename(archive.scratch / "inode", second);
+  EXPECT_EQ(rows_from(3), 40U);
+}
+
 TEST(StreamLive, AHundredSubscribersGetTheSame) {
   BusyArchive archive(1500);
   const auto service =

@@ -17,6 +17,7 @@ const sizes = [
 // Waits until the view of the current address is complete.
 async function settled(page) {
   await page.waitForFunction(() => document.querySelector("#progress").hidden &&
+    document.querySelector("#panel > *") && !/…$/.test(document.querySelector("#panel").textContent.trim()) &&
     document.querySelector("#panel:not([aria-busy])")?.dataset.address === location.hash);
   const width = await page.evaluate("document.documentElement.scrollWidth");
   assert(width <= page.viewportSize().width, `${page.url()}: ${width} pixels wide`);

@@ -263,7 +263,15 @@ Result<std::shared_ptr<OpenSegment>> Archive::open_file(std::size_t index) {
   Member& member = members_[index];
   VARVE_ASSIGN(auto file, file_of(member));
   VARVE_ASSIGN(const io::FileIdentity now, file->identity());
-  const bool same = now.same_object(member.identity);
+  bool same = now.same_object(member.identity);
+  // A rewrite frees the inode, and the next one may get it back. Then only the header differs.
+  if (same && !io::same_state(now, member.identity) &&
+      (member.head.state == SegmentState::sealed || now.size_bytes < member.identity.size_bytes)) {
+    VARVE_ASSIGN(auto again, file_of(member));
+    VARVE_ASSIGN(const auto whole, SegmentFile::adopt(std::move(again), member.name));
+    VARVE_ASSIGN(const SegmentHead head, read_head(*whole));
+    same = head.state != SegmentState::sealed || head.raw == member.head.raw;
+  }
   auto segment = std::make_shared<OpenSegment>();
   VARVE_ASSIGN(segment->file,
                SegmentFile::adopt(std::move(file), member.name,

@@ -388,7 +388,7 @@ TEST(JssLive, AMemberReplacedByARewriteIsTakenAsItIsNow) {
 
 // A compaction drops a row for a newer one, which a reader that opened the archive before it does
 // not look at: the record is there all the same.
-TEST(JssLive, ARecordUpdatedBeforeACompactionIsNotMissed) {
+void read_update_after_compaction(bool reuse_inode) {
   io::SimulatedFileSystem files;
   ASSERT_TRUE(Writer::create(files, "/archive"));
   const auto write = [&](std::uint8_t kind, const char* payload) {
@@ -406,7 +406,21 @@ TEST(JssLive, ARecordUpdatedBeforeACompactionIsNotMissed) {
   const auto view = format().open(files, "/archive", {});
   ASSERT_TRUE(view);
   write(2, "\x02");
+  const auto directory = files.open_directory("/archive").value();
+  const char* const name = "seg_0000000000.jss";
+  const auto copy = [&](const char* from, const char* to, io::OpenMode mode) {
+    std::vector<std::byte> bytes(directory->identity_of(from).value().size_bytes);
+    ASSERT_TRUE(directory->open_file(from, io::OpenMode::read).value()->read_at(bytes, 0));
+    const auto file = directory->open_file(to, mode).value();
+    ASSERT_TRUE(file->truncate(0) && file->write_at(bytes, 0));
+  };
+  ASSERT_TRUE(directory->rename(name, *directory, "inode"));
+  copy("inode", name, io::OpenMode::create);
   ASSERT_EQ(compact(files, "/archive", {.threads = 1}).value().rewritten.size(), 1U);
+  if (reuse_inode) {
+    copy(name, "inode", io::OpenMode::read_write);
+    ASSERT_TRUE(directory->rename("inode", *directory, name));
+  }
   ScanRequest request;
   request.face = Face::state;
   FindingList findings;
@@ -420,6 +434,9 @@ TEST(JssLive, ARecordUpdatedBeforeACompactionIsNotMissed) {
   ASSERT_TRUE(record) << record.error().text();
   EXPECT_EQ(record->raw, "\x02");
 }
+
+TEST(JssLive, ARecordUpdatedBeforeACompactionIsNotMissed) { read_update_after_compaction(false); }
+TEST(JssLive, NorIfTheRewriteGetsTheOldInode) { read_update_after_compaction(true); }
 
 }  // namespace
 }  // namespace varve::jss::test

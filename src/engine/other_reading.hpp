@@ -3,52 +3,77 @@
 // damage and so look clean, or turn intact bytes into other records.
 #pragma once
 
+#include <algorithm>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "base/words.hpp"
 #include "model/descriptor.hpp"
+#include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-// Takes the findings of a reading.
+// Takes the findings of one reading, and passes them on to `next`, if there is one.
 class ReadingJudge final : public FindingSink {
  public:
-  explicit ReadingJudge(const OtherReading& reading) : reading_(reading) {}
+  explicit ReadingJudge(FindingSink* next = nullptr) : next_(next) {}
   void add(Finding finding) override {
-    refuted_ = refuted_ || base::lists_word(reading_.refuted_by, finding.code);
-    ambiguous_ = ambiguous_ || finding.code == "ambiguous-" + std::string(reading_.option);
+    codes_.insert(finding.code);
+    if (next_ != nullptr) {
+      next_->add(std::move(finding));
+    }
   }
-  bool refuted() const { return refuted_; }
-  // Whether another value of the option is valid too, and gives other contents.
-  bool ambiguous() const { return ambiguous_; }
+  // Whether the option of `reading` had the wrong value.
+  bool refuted(const OtherReading& reading) const {
+    return std::ranges::any_of(codes_, [&](const std::string& code) {
+      return base::lists_word(reading.refuted_by, code);
+    });
+  }
+  // Whether another value of that option is valid too, and gives other contents.
+  bool ambiguous(const OtherReading& reading) const {
+    return codes_.contains("ambiguous-" + std::string(reading.option));
+  }
 
  private:
-  OtherReading reading_;
-  bool refuted_ = false;
-  bool ambiguous_ = false;
+  FindingSink* next_;
+  std::set<std::string> codes_;
 };
 
-// Passes the findings of a quick check to `judge`. Returns false if the store cannot be checked.
-inline bool judge_reading(const Format& format, io::FileSystem& files, const std::string& path,
-                          const OpenOptions& open, ReadingJudge& judge) {
-  VerifyRequest request;
-  request.quick = true;
-  const auto view = format.open(files, path, open);
-  return view && (*view)->verify(request, judge);
+// An error of the system or a concurrent change, which says nothing about the store's contents. A
+// guard that meets one must stop the command.
+inline bool is_inconclusive(const Error& error) {
+  return error.code == ErrorCode::io || error.code == ErrorCode::locked;
 }
 
-// If the files refute the reading that `open` selects, the one that they allow; otherwise null.
-inline const OtherReading* required_reading(const Format& format, io::FileSystem& files,
-                                            const std::string& path, const OpenOptions& open) {
+inline Result<VerifyReport> judge_reading(const Format& format, io::FileSystem& files,
+                                          const std::string& path, const OpenOptions& open,
+                                          const VerifyRequest& request, ReadingJudge& judge) {
+  VARVE_ASSIGN(const auto view, format.open(files, path, open));
+  return view->verify(request, judge);
+}
+
+// If `given`, which has the findings of `request`, refutes its reading: the one that the files
+// allow. Otherwise null, and nothing is read.
+inline Result<const OtherReading*> required_reading(const Format& format, io::FileSystem& files,
+                                                    const std::string& path,
+                                                    const SalvageRequest& request,
+                                                    const ReadingJudge& given) {
+  VerifyRequest quick;
+  quick.quick = true;
   for (const OtherReading& reading : format.descriptor().other_readings) {
-    OpenOptions other = open;
+    OpenOptions other{request.threads, request.max_memory_bytes, request.options};
     other.options[std::string(reading.option)] = reading.value;
-    ReadingJudge given(reading);
-    ReadingJudge instead(reading);
-    if (!reading.refuted_by.empty() && judge_reading(format, files, path, open, given) &&
-        given.refuted() && judge_reading(format, files, path, other, instead) &&
-        !instead.refuted()) {
+    if (!given.refuted(reading) || other.options == request.options) {
+      continue;
+    }
+    ReadingJudge instead;
+    const auto report = judge_reading(format, files, path, other, quick, instead);
+    if (!report && is_inconclusive(report.error())) {
+      return std::unexpected(report.error());
+    }
+    if (report && !instead.refuted(reading)) {
       return &reading;
     }
   }
@@ -58,6 +83,10 @@ inline const OtherReading* required_reading(const Format& format, io::FileSystem
 // "--dialect b"
 inline std::string option_text(const OtherReading& reading) {
   return "--" + std::string(reading.option) + ' ' + std::string(reading.value);
+}
+
+inline std::string advice_to_use(const OtherReading& reading) {
+  return "the store parses only with " + option_text(reading) + "; pass that option";
 }
 
 }  // namespace varve::model

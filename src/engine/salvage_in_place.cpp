@@ -72,13 +72,14 @@ class InPlaceSalvage {
                  StoreGuard::take(format_, files_, path_,
                                   {request_.environment, request_.threads,
                                    request_.max_memory_bytes, true, request_.options}));
-    SortedFaults faults(&findings, format_.descriptor().outside_key.file);
+    ReadingJudge given(&findings);
+    SortedFaults faults(&given, format_.descriptor().outside_key.file);
     VARVE_ASSIGN(report_, format_.salvage(files_, path_, request_, faults));
     if (needs_no_salvage(report_)) {
       return std::move(report_);
     }
     request_.max_loss = {};  // the dry run has checked it
-    VARVE_TRY(check_damage(faults));
+    VARVE_TRY(check_damage(faults, given));
     if (approve) {
       VARVE_TRY(approve(report_));
     }
@@ -121,7 +122,7 @@ class InPlaceSalvage {
   }
 
   // Refuses a store that may only look damaged because of how it was read.
-  Result<void> check_damage(const SortedFaults& faults) const {
+  Result<void> check_damage(const SortedFaults& faults, const ReadingJudge& given) const {
     if (report_.verdict == Verdict::unknown) {
       return fail(ErrorCode::unsupported, "replace",
                   "the store holds data that this build does not understand, so it is not "
@@ -141,12 +142,12 @@ class InPlaceSalvage {
                                        std::string(key.option));
     }
     for (const OtherReading& reading : format_.descriptor().other_readings) {
-      VARVE_TRY(refuse_if_better(reading));
+      VARVE_TRY(refuse_if_better(reading, given));
     }
     return {};
   }
 
-  Result<void> refuse_if_better(const OtherReading& reading) const {
+  Result<void> refuse_if_better(const OtherReading& reading, const ReadingJudge& given) const {
     const std::string option(reading.option);
     SalvageRequest other = request_;
     const bool chosen = other.options.erase(option) != 0;
@@ -156,13 +157,12 @@ class InPlaceSalvage {
     if (other.options == request_.options || (reading.value.empty() && !chosen)) {
       return {};
     }
-    ReadingJudge judge(reading);
+    ReadingJudge judge;
     const auto report = format_.salvage(files_, path_, other, judge);
     if (!report) {
-      return report.error().code == ErrorCode::io ? std::unexpected(report.error())
-                                                  : Result<void>();
+      return is_inconclusive(report.error()) ? std::unexpected(report.error()) : Result<void>();
     }
-    if (judge.refuted()) {
+    if (judge.refuted(reading)) {
       return {};
     }
     const std::string how =
@@ -172,15 +172,10 @@ class InPlaceSalvage {
                                        "; read it that way, or salvage it into "
                                        "a new store with -o");
     }
-    ReadingJudge given(reading);
-    if (!reading.refuted_by.empty()) {
-      judge_reading(format_, files_, path_,
-                    {request_.threads, request_.max_memory_bytes, request_.options}, given);
-    }
-    if (given.refuted()) {
+    if (given.refuted(reading)) {
       return cannot_replace(path_, "it parses only " + how + "; pass that option");
     }
-    if (given.ambiguous()) {
+    if (given.ambiguous(reading)) {
       return cannot_replace(path_, "it has other contents " + how + "; choose with --" + option);
     }
     if (!chosen && report->missing_bytes() < report_.missing_bytes()) {

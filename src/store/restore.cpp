@@ -194,11 +194,15 @@ class Restorer {
 
   Result<SalvageReport> dry_salvage(const std::string& path) const {
     SalvageRequest request;
-    if (const auto* const reading = model::required_reading(*format_, files_, path, {})) {
-      request.options.emplace(reading->option, reading->value);
+    model::ReadingJudge given;
+    auto report = format_->salvage(files_, path, request, given);
+    VARVE_ASSIGN(const model::OtherReading* const reading,
+                 model::required_reading(*format_, files_, path, request, given));
+    if (reading == nullptr) {
+      return report;
     }
-    FindingList ignored(0);
-    return format_->salvage(files_, path, request, ignored);
+    request.options.emplace(reading->option, reading->value);
+    return format_->salvage(files_, path, request, given);
   }
 
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
@@ -221,8 +225,14 @@ class Restorer {
       return {};
     }
     const auto salvage = dry_salvage(source_);
+    if (!salvage && model::is_inconclusive(salvage.error())) {
+      return std::unexpected(salvage.error());
+    }
     if (salvage && salvage->verdict == Verdict::damaged && salvage->lost.bytes != 0) {
       const auto old = dry_salvage(request_.target);
+      if (!old && model::is_inconclusive(old.error())) {
+        return std::unexpected(old.error());
+      }
       if (old && old->verdict != Verdict::damaged) {
         return fail(ErrorCode::damaged, "replace",
                     "this backup is damaged and the store is not, so nothing was replaced; restore "

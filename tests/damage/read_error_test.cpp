@@ -3,6 +3,9 @@
 // damage, whichever read it is.
 #include <gtest/gtest.h>
 
+#include "base/bytes.hpp"
+#include "engine/salvage_in_place.hpp"
+#include "store/restore.hpp"
 #include "tests/damage/sample_stores.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "tests/support.hpp"
@@ -112,6 +115,47 @@ TEST_P(ReadError, IsNotTakenForTheEndOfTheState) {
   const Format& format = *find_format(GetParam().format);
   with_each_call_failing(
       [&](io::FileSystem& files) { return scan_once(format, files, Face::state); });
+}
+
+TEST(RepairGuards, AFailingReadDoesNotSkipThem) {
+  VARVE_REQUIRE_SHARED();
+  const Format* const kladde = find_format("kladde");
+  const WriteRequest dialect_b{.options = {{"dialect", "b"}}};
+  io::SimulatedFileSystem made(image_of("kladde/dialect-b/06-many-epochs.kladde"),
+                               {nullptr, false});
+  ASSERT_TRUE(kladde->backup(made, "/store", "/good", dialect_b));
+  ASSERT_TRUE(store::restore({&kladde, 1}, made, {"/good", "/intact"}));
+  ASSERT_TRUE(made.open_file("/store", io::OpenMode::read_write)
+                  .value()
+                  ->write_at(base::as_bytes(std::string_view("XXXX")), 8300));
+  ASSERT_TRUE(kladde->backup(made, "/store", "/bad", dialect_b));
+
+  const auto always_refuses = [&](const char* message, auto command) {
+    for (std::uint64_t call = 0;; ++call) {
+      io::SimulatedFileSystem files(made.image(), {nullptr, false});
+      files.set_fault(io::Fault{call, io::FaultKind::io_error, false, k_reading_calls});
+      const auto result = command(files);
+      ASSERT_FALSE(result) << message << ", call " << call;
+      if (files.faults_met() == 0) {
+        EXPECT_TRUE(result.error().message.contains(message)) << result.error().text();
+        return;
+      }
+    }
+  };
+  FindingList findings(0);
+  SalvageRequest request;
+  request.threads = 1;
+  request.target = "/new";
+  always_refuses("the store parses only with --dialect b", [&](io::FileSystem& files) {
+    return kladde->salvage(files, "/store", request, findings);
+  });
+  request.options = {{"dialect", "a"}};
+  always_refuses("it parses only with --dialect b", [&](io::FileSystem& files) {
+    return model::salvage_in_place(*kladde, files, "/store", request, findings);
+  });
+  always_refuses("this backup is damaged", [&](io::FileSystem& files) {
+    return store::restore({&kladde, 1}, files, {"/bad", "/intact", true});
+  });
 }
 
 GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(ReadError);

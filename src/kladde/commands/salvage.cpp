@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/other_reading.hpp"
 #include "engine/salvage_output.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/salvage_pages.hpp"
+#include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
 #include "varve/kladde_store.hpp"
 
@@ -303,7 +305,8 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   view->keep_world();
   VerifyRequest verify;
   verify.threads = request.threads;
-  LimitSink limits(&findings);
+  model::ReadingJudge given(&findings);
+  LimitSink limits(&given);
   VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, limits));
   if (!limits.said().empty()) {
     return fail(ErrorCode::limit, word::limit, limits.said(), path);
@@ -311,6 +314,15 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (verified.verdict == Verdict::unknown) {
     return fail(ErrorCode::unsupported, "unsupported",
                 "this build does not understand the file, so none of it can be verified", path);
+  }
+  // A copy in the wrong dialect would be clean and have other records, so the caller must ask for
+  // it.
+  if (!request.target.empty() && !request.options.contains("dialect")) {
+    VARVE_ASSIGN(const model::OtherReading* const required,
+                 model::required_reading(format(), files, path, request, given));
+    if (required != nullptr) {
+      return fail(ErrorCode::invalid_argument, "usage", model::advice_to_use(*required), path);
+    }
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
   if (const auto version = source.taken.world.header.format_version; version != k_format_version) {

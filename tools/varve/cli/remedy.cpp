@@ -48,13 +48,10 @@ std::string other_reading_remedy(const Session& session, const std::string& stor
       if (!value.empty()) {
         options.options.emplace(reading.option, value);
       }
-      const auto view = found->format->open(context.files, found->path, options);
-      if (!view) {
-        return false;
-      }
-      model::ReadingJudge judge(reading);
-      const auto report = (*view)->verify({}, judge);
-      return report && report->verdict == Verdict::clean && !judge.refuted();
+      model::ReadingJudge judge;
+      const auto report =
+          model::judge_reading(*found->format, context.files, found->path, options, {}, judge);
+      return report && report->verdict == Verdict::clean && !judge.refuted(reading);
     };
     if (!reading.value.empty() && is_clean_with(reading.value) &&
         !is_clean_with(session.arguments().value(std::string(reading.option)))) {

@@ -135,23 +135,6 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                            printable(report.target), printable(report.lost_and_found));
 }
 
-// A copy in the wrong dialect would be clean and have other records, so the user must ask for it.
-Result<void> check_reading(const Session& session, const Target& target) {
-  const auto* const required =
-      model::required_reading(*target.format, session.context().files, target.path,
-                              {target.threads, target.max_memory_bytes, target.options});
-  if (required == nullptr) {
-    return {};
-  }
-  const std::string advice =
-      "the store parses only with " + model::option_text(*required) + "; pass that option";
-  if (session.has("output") && !session.has(std::string(required->option))) {
-    return fail(ErrorCode::invalid_argument, "usage", advice, target.path);
-  }
-  session.warn_once(target.path + ": " + advice);
-  return {};
-}
-
 int run_salvage(Session& session) {
   const std::string& path = session.arguments().operands.front();
   const bool replace = session.has("replace");
@@ -186,19 +169,20 @@ int run_salvage(Session& session) {
       return report(session, free.error());
     }
   }
-  if (!replace) {
-    if (const auto checked = check_reading(session, *target); !checked) {
-      return session.report(checked.error(), path);
-    }
-  }
   FindingPrinter findings(session, target->path, *limit);
   io::FileSystem& files = session.context().files;
+  model::ReadingJudge given(&findings);
   const auto report =
       replace ? model::salvage_in_place(*target->format, files, target->path, request, findings)
-              : target->format->salvage(files, target->path, request, findings);
+              : target->format->salvage(files, target->path, request, given);
   findings.finish();
   if (!report) {
     return session.report(report.error(), path);
+  }
+  if (const auto* const required =
+          model::required_reading(*target->format, files, target->path, request, given)
+              .value_or(nullptr)) {
+    session.warn_once(target->path + ": " + model::advice_to_use(*required));
   }
   if (session.json()) {
     session.print_json(to_json(*report));

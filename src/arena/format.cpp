@@ -40,7 +40,7 @@ constexpr OptionSpec k_options[] = {
     {"passphrase-file",
      "FILE",
      "read and write an encrypted store with the passphrase in FILE",
-     "verify cat state get explain stats export sql diff append compact",
+     "verify cat state get explain stats export sql follow diff append compact salvage",
      {}},
     {"key-file",
      "FILE",

@@ -233,7 +233,13 @@ class InPlaceSalvage {
       }
     }
     SortedFaults faults(nullptr, format_.descriptor().outside_key.file);
-    VARVE_ASSIGN(const SalvageReport copy, format_.salvage(files_, staged, reading, faults));
+    auto read_back = format_.salvage(files_, staged, reading, faults);
+    if (!read_back && !is_inconclusive(read_back.error())) {
+      read_back.error().path = path_;
+      read_back.error().message.insert(0,
+                                       "nothing was replaced, because the copy would not open: ");
+    }
+    VARVE_ASSIGN(const SalvageReport copy, std::move(read_back));
     const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& fault) {
       return before.beyond_salvage.contains(fault.first);
     });

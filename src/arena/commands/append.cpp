@@ -45,17 +45,6 @@ JournalOptions journal_options(const WriteRequest& request) {
   return options;
 }
 
-// Records under a wrong key would lock the engine out, so the key must open the store's data. The
-// format has no other check of a passphrase: in a store without data, the first record sets it.
-Result<KeyTrial> refuse_wrong_passphrase(const StoreMap& map, const Key& key) {
-  VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
-  if (trial == KeyTrial::fails) {
-    return fail(ErrorCode::invalid_argument, "decrypt-failed",
-                "this passphrase does not open the store's records", map.path);
-  }
-  return trial;
-}
-
 // The key of `--passphrase-file`, if that is given.
 Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& map,
                                         const WriteRequest& request) {

@@ -11,6 +11,7 @@
 #include "arena/commands/view.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
+#include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
@@ -35,11 +36,18 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
     return base::Bytes();
   }
   VARVE_ASSIGN(base::Bytes bytes, read_checkpoint_file(map, max_bytes));
+  if (!map.schema) {  // it becomes readable again when store.json is restored
+    report.add(model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint"));
+    return bytes;
+  }
   SalvageRange range = model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint",
                                          Fate::set_aside, "schema-mismatch");
   if (map.starts_with_checkpoint()) {
     VARVE_ASSIGN(const CheckpointOutcome outcome,
                  check_checkpoint(map, PayloadContext::of(map.schema, map.key), max_bytes));
+    if (outcome.locked) {
+      findings.add(locked_checkpoint_finding(map));
+    }
     if (!outcome.fault) {
       report.add(model::make_range(map.checkpoint_path(), 0, bytes.size(), "checkpoint"));
       return bytes;
@@ -408,6 +416,12 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   if (unusable != for_engine.end() || !is_intact(map, k_schema_name)) {
     map.schema.reset();  // it may be wrong about the payloads, and the new store must not have it
+  }
+  if (const auto file = request.options.find("passphrase-file");
+      file != request.options.end() && !map.key) {
+    VARVE_ASSIGN(const Key key, passphrase_key(files, map, file->second));
+    VARVE_ASSIGN(const KeyTrial trial, refuse_wrong_passphrase(map, key));
+    map.key = trial == KeyTrial::opens ? std::optional(key) : std::nullopt;
   }
   const auto rule = [&](const model::TreeEntry& entry) { return salvage_treatment(map, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*map.store, rule));

@@ -115,6 +115,10 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
       return Treatment{kept ? Treatment::handled : Treatment::aside};
     }
     case EntryRole::checkpoint:
+      if (entry.path == live_entry(map, entry.name)) {
+        return Treatment{Treatment::handled};
+      }
+      [[fallthrough]];
     case EntryRole::inactive_segment:
       return Treatment{Treatment::leave, "inactive-generation"};
     case EntryRole::cache:
@@ -134,7 +138,9 @@ Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, Salva
                                base::Bytes checkpoint, const std::string& path) {
   const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
   std::string name = moved ? salvaged_generation_name(map.live_name, report) : map.live_sub;
-  if (moved && !checkpoint.empty()) {
+  if (!checkpoint.empty() && !map.schema) {
+    name = map.live_sub;  // to which the checkpoint is bound
+  } else if (moved && !checkpoint.empty()) {
     VARVE_ASSIGN(base::Bytes rebound, rebind_checkpoint(checkpoint, map.live_name, name,
                                                         PayloadContext::of(map.schema, map.key)));
     if (rebound.empty()) {

@@ -309,11 +309,7 @@ Result<void> verify_checkpoint(const StoreMap& map, const PayloadContext& payloa
     report.verdict = worse(report.verdict, fault->verdict);
     findings.add(*std::move(fault));
   } else if (outcome.locked) {
-    Finding finding = note_finding(
-        "encrypted", map.checkpoint_path(),
-        "the checkpoint is encrypted, and only its header can be verified without the key");
-    finding.severity = Severity::warning;
-    findings.add(std::move(finding));
+    findings.add(locked_checkpoint_finding(map));
   }
   return {};
 }

@@ -224,4 +224,12 @@ std::string damage_text(const Damage& damage) {
   return {};
 }
 
+Finding locked_checkpoint_finding(const StoreMap& map) {
+  Finding finding = note_finding(
+      "encrypted", map.checkpoint_path(),
+      "the checkpoint is encrypted, and only its header can be verified without the key");
+  finding.severity = Severity::warning;
+  return finding;
+}
+
 }  // namespace varve::arena

@@ -25,4 +25,6 @@ Finding note_finding(std::string code, std::string file, std::string message,
 // The sentence of section 7 for a bad frame: what it is, its reason, the proof.
 std::string damage_text(const Damage& damage);
 
+Finding locked_checkpoint_finding(const StoreMap& map);
+
 }  // namespace varve::arena

@@ -74,6 +74,15 @@ Result<KeyTrial> try_key(const StoreMap& map, const Key& key) {
   return map.document_checkpoint ? try_on_checkpoint(map, key) : KeyTrial::untested;
 }
 
+Result<KeyTrial> refuse_wrong_passphrase(const StoreMap& map, const Key& key) {
+  VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
+  if (trial == KeyTrial::fails) {
+    return fail(ErrorCode::invalid_argument, "decrypt-failed",
+                "this passphrase does not open the store's records", map.path);
+  }
+  return trial;
+}
+
 Result<Key> passphrase_key(io::FileSystem& files, const StoreMap& map,
                            const std::string& passphrase_file) {
   VARVE_ASSIGN(const auto salt, read_small_file(*map.store, k_salt_name));

@@ -17,6 +17,10 @@ enum class KeyTrial : std::uint8_t {
 };
 Result<KeyTrial> try_key(const StoreMap& map, const Key& key);
 
+// Records under a wrong key would lock the engine out, so the key must open the store's data. The
+// format has no other check of a passphrase: in a store without data, the first record sets it.
+Result<KeyTrial> refuse_wrong_passphrase(const StoreMap& map, const Key& key);
+
 // Derives the key from the store's salt and the passphrase in `passphrase_file`, which may be
 // anything that io::read_secret() accepts. One final line feed is not part of the passphrase.
 Result<Key> passphrase_key(io::FileSystem& files, const StoreMap& map,

@@ -193,6 +193,9 @@ Result<void> check_sidecars(StoreMap& map) {
 }
 
 Result<void> read_keys(io::FileSystem& files, const std::string& key_file, StoreMap& map) {
+  map.keys_without_schema =
+      !map.schema_present && !map.store_is_arena &&
+      (map.store->identity_of(k_key_check_name) || map.store->identity_of(k_salt_name));
   const bool encrypted = map.schema && map.schema->encrypted;
   if (encrypted && map.schema->key_scheme == "master-key") {
     auto outcome = read_master_key(files, key_file, map);

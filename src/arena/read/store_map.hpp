@@ -66,8 +66,9 @@ struct StoreMap {
   bool arena_has_segments = false;      // seg_*.bin in the arena directory itself
   std::vector<std::string> abandoned;   // ".compact-*" directories in the store
   bool document_checkpoint = false;
-  std::optional<Key> key;          // the master key, if it opens key.check or a record
-  bool key_check_damaged = false;  // `key` opens records, but not key.check
+  std::optional<Key> key;            // the master key, if it opens key.check or a record
+  bool key_check_damaged = false;    // `key` opens records, but not key.check
+  bool keys_without_schema = false;  // an encrypted store that has lost store.json
   bool has_committed_end = false;
   std::optional<LogPlace> committed_end;  // read before the segments were listed; unset if invalid
   std::vector<SegmentFile> segments;      // sorted by number

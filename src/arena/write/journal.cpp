@@ -217,6 +217,12 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
   if (opening.frames_behind_end) {
     return hidden_frames_error(map, map.segments.size() - 1);
   }
+  if (options.check_payloads && map.keys_without_schema &&
+      form_of(payload) != TransactionForm::unknown) {
+    return refuse("no-schema",
+                  "the store has key files, but without store.json the record would not be "
+                  "encrypted; restore that file from a backup");
+  }
   if (!options.check_payloads || !payloads.rules_apply) {
     return {};
   }

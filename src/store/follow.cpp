@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/whole_number.hpp"
 #include "store/change_watch.hpp"
 #include "store/continued_scan.hpp"
 
@@ -112,7 +113,8 @@ class Follower {
           wait = k_shortest_wait;
         }
       }
-      if ((request_.idle_exit && FollowClock::now() - last_news >= *request_.idle_exit) ||
+      if ((request_.idle_exit && !failing_since_ &&
+           FollowClock::now() - last_news >= *request_.idle_exit) ||
           !output_.wait(wait)) {
         break;
       }
@@ -159,6 +161,39 @@ class Follower {
     if (summary.verdict != Verdict::torn) {
       verdict_ = worse(verdict_, summary.verdict);
     }
+    if (!has_looked_ && left_ == request_.scan.limit) {
+      VARVE_TRY(warn_if_start_is_ahead(*view));
+    }
+    has_looked_ = true;
+    return {};
+  }
+
+  // Waiting for a later record is allowed, but a resumed run is ahead only if the log went back.
+  Result<void> warn_if_start_is_ahead(StoreView& view) {
+    const auto from = request_.scan.options.find("from");
+    const auto start = from != request_.scan.options.end()
+                           ? base::whole_number<std::uint64_t>(from->second)
+                           : request_.scan.predicate.seq_first;
+    if (!start) {
+      return {};
+    }
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
+    VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, format_, view));
+    std::optional<std::uint64_t> last = end ? end->last : std::nullopt;
+    if (!extent.segments.empty()) {  // a compaction may have dropped its last records
+      last = std::max(last.value_or(0), extent.segments.back().last);
+    }
+    const std::uint64_t next =
+        last ? *last + 1 : std::max<std::uint64_t>(extent.first, format_.has_seq() ? 1 : 0);
+    if (*start > next && last != UINT64_MAX) {
+      Finding finding;
+      finding.severity = Severity::warning;
+      finding.code = "start-unavailable";
+      finding.message = "the log has not reached this start, and may have gone back; records " +
+                        std::to_string(next) + " to " + std::to_string(*start - 1) +
+                        " will not be printed";
+      findings_.add(std::move(finding));
+    }
     return {};
   }
 
@@ -179,6 +214,7 @@ class Follower {
   FollowOutput& output_;
   NewFindings findings_;
   ContinuedScan scan_;
+  bool has_looked_ = false;
   bool broken_ = false;
   std::uint64_t left_ = request_.scan.limit;
   std::optional<FollowClock::time_point> failing_since_;

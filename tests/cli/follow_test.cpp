@@ -120,6 +120,7 @@ TEST(Follow, ShowsAndTakesTheRecordNumbersOfALog) {
               testing::HasSubstr("record 1 was dropped"));
 
   Running follow("follow --numbers --from 5 --limit 1 --idle-exit 20 '" + store + "' 2>&1");
+  EXPECT_THAT(follow.line(), testing::HasSubstr("records 4 to 4 will not be printed"));
   change_log(store, [](arena::Journal& log) { return log.drop_before_number(4); });
   RunOptions options;
   options.input = last.out + last.out;

@@ -20,6 +20,7 @@ class FollowPrinter final : public store::FollowOutput {
   Result<bool> write(std::string_view line) override { return session_.out().write(line); }
   bool flush() override {
     session_.out().flush();
+    session_.err().flush();
     return !session_.out().closed_by_reader();
   }
   void interrupted(const model::Continuity& how) override {

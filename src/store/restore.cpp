@@ -192,17 +192,36 @@ class Restorer {
 
   bool is_listed(const std::string& path) const { return listed_.contains(path); }
 
-  Result<SalvageReport> dry_salvage(const std::string& path) const {
+  enum class Health : std::uint8_t { sound, not_understood, damaged };
+
+  // By a dry run of salvage. A key that is missing may be kept elsewhere, and does not count.
+  Result<Health> health_of(const std::string& path) const {
     SalvageRequest request;
-    model::ReadingJudge given;
+    FindingList findings;
+    model::ReadingJudge given(&findings);
     auto report = format_->salvage(files_, path, request, given);
     VARVE_ASSIGN(const model::OtherReading* const reading,
                  model::required_reading(*format_, files_, path, request, given));
-    if (reading == nullptr) {
-      return report;
+    if (reading != nullptr) {
+      request.options.emplace(reading->option, reading->value);
+      report = format_->salvage(files_, path, request, findings);
     }
-    request.options.emplace(reading->option, reading->value);
-    return format_->salvage(files_, path, request, given);
+    if (!report && model::is_inconclusive(report.error())) {
+      return std::unexpected(report.error());
+    }
+    if (!report) {
+      return report.error().code == ErrorCode::limit ? Health::sound : Health::damaged;
+    }
+    if (report->verdict != Verdict::damaged) {
+      return report->verdict == Verdict::unknown ? Health::not_understood : Health::sound;
+    }
+    const std::string_view key = format_->descriptor().outside_key.file;
+    const bool only_key =
+        !key.empty() && std::ranges::all_of(findings.findings(), [&](const Finding& finding) {
+          return finding.severity != Severity::error || finding.verdict == Verdict::torn ||
+                 finding.file == key;
+        });
+    return only_key ? Health::sound : Health::damaged;
   }
 
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
@@ -224,21 +243,16 @@ class Restorer {
     if (!guard_) {
       return {};
     }
-    const auto salvage = dry_salvage(source_);
-    if (!salvage && model::is_inconclusive(salvage.error())) {
-      return std::unexpected(salvage.error());
+    VARVE_ASSIGN(const Health backup, health_of(source_));
+    if (backup == Health::sound) {
+      return {};
     }
-    if (salvage && salvage->verdict == Verdict::damaged && salvage->lost.bytes != 0) {
-      const auto old = dry_salvage(request_.target);
-      if (!old && model::is_inconclusive(old.error())) {
-        return std::unexpected(old.error());
-      }
-      if (old && old->verdict != Verdict::damaged) {
-        return fail(ErrorCode::damaged, "replace",
-                    "this backup is damaged and the store is not, so nothing was replaced; restore "
-                    "it to a new path, where `varve verify` lists the faults",
-                    directory_);
-      }
+    VARVE_ASSIGN(const Health old, health_of(request_.target));
+    if (old < backup) {
+      return fail(ErrorCode::damaged, "replace",
+                  "this backup is damaged or unreadable and the store is not, so nothing was "
+                  "replaced; restore it to a new path, where `varve verify` lists the faults",
+                  directory_);
     }
     return {};
   }

@@ -96,6 +96,7 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       VARVE_TRY(record_gap(out, hole, like));
     }
   }
+  VARVE_ASSIGN(const auto recorded, read_gaps(out));
   for (auto range = ranges.begin(); range != ranges.end(); ++range) {
     if (range->fate != Fate::lost) {
       continue;
@@ -111,7 +112,8 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
     }
     VARVE_ASSIGN(const bool had_rows, narrow_by_index(log, *range, gap));
-    if (had_rows && gap.first <= gap.last) {
+    if (had_rows && gap.first <= gap.last &&
+        std::ranges::none_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
       VARVE_TRY(record_gap(out, gap, like));
     }
   }

@@ -115,6 +115,12 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
   // Held to the end of the copy. Without a lock file nobody can own the store.
   const auto owner = Ownership::take(files, path);
   const bool busy = !owner && owner.error().kind == RefusalKind::ownership_busy;
+  if (!owner && !busy) {
+    const auto snapshot = take_snapshot(files, path, k_entry_limit);
+    if (const auto refusal = snapshot ? snapshot->only_a_part : std::nullopt) {
+      return std::unexpected(*refusal);
+    }
+  }
   copy.detail.set("lock", owner ? "held" : busy ? "busy" : std::string_view(owner.error().word));
   if (busy) {
     VARVE_TRY(add_what_is_whole(files, path, request.threads, copy));

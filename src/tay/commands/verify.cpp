@@ -46,6 +46,9 @@ void warn_of_kept_epochs(const Snapshot& snapshot, const Examination& found, con
 }  // namespace
 
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
+  if (snapshot_.only_a_part) {
+    return std::unexpected(*snapshot_.only_a_part);
+  }
   const bool memory_limited = budgets_.budgets.payload_bytes < k_max_payload_bytes;
   VerifyReport report;
   report.path = snapshot_.path;

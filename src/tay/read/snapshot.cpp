@@ -150,6 +150,14 @@ Result<Snapshot> take_snapshot_once(io::FileSystem& files, const std::string& pa
   out.problems = out.listing.problems;
   if (!out.listing.store && is_judged(out, "")) {
     out.problems.push_back(missing_store(out));
+    if (out.root->identity_of(k_manifest_name) &&
+        files.identity_of(path + "/../../" + std::string(k_store_v2_name))) {
+      out.only_a_part =
+          fail(ErrorCode::invalid_argument, "usage",
+               "this is only one epoch of a Store v2; name the directory that contains epochs/",
+               path)
+              .error();
+    }
   }
   if (out.listing.store) {
     VARVE_TRY(read_marker(*out.root, k_store_name, k_store_name, k_store_bytes, out));

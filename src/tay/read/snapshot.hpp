@@ -38,6 +38,8 @@ struct Snapshot {
   // All that is wrong before any segment is opened, in the order of the specification.
   std::vector<Refusal> problems;
   std::shared_ptr<const V2State> v2;  // of a Store v2
+  // Set if the path is an epoch of a Store v2, which would look like a damaged Store v1.
+  std::optional<Error> only_a_part;
   bool lock_missing = false;
   bool lock_held = false;  // by another process, as far as can be told
 

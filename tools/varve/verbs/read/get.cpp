@@ -84,7 +84,8 @@ const Registration k_get({
                    "unreadable part of the store, the exit code is that of the fault.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"KEY",
-                  "a sequence number, an id, an at:// URI, or @OFFSET for the item at that byte; "
+                  "a sequence number, an id, an at:// URI, or @OFFSET (tay: @SEGMENT:OFFSET) for "
+                  "the item at that byte; "
                   "optional when a format option such as --root selects the item",
                   true}},
     .examples = {{"get events.jss 4711", "the record with that sequence number"},

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Repairs in combination with checkpoints, keys, epochs and readers.
+#include "tests/cli/repair_fixture.hpp"
+
+namespace varve::test {
+namespace {
+
+using ::testing::HasSubstr;
+
+TEST_F(Repair, ACheckpointOutlivesAnUntrustedSchema) {
+  VARVE_REQUIRE_SHARED();
+  copy_tree(shared_path("samples/arena/v4-schema4-checkpoint"), scratch_ / "good");
+  must("mkdir in; cp -r good in/s; echo 00000000 > in/s/store.json.crc32");
+  const RunResult in_place = shell("varve salvage in/s --replace");
+  EXPECT_EQ(in_place.exit_code, 3);
+  EXPECT_THAT(in_place.err, HasSubstr("in/s: nothing was replaced"));
+  EXPECT_EQ(must("ls -A in"), "s\n");
+  EXPECT_THAT(must("varve salvage in/s -o new || test $? = 2"),
+              ::testing::Not(HasSubstr("inactive-generation")));
+  EXPECT_EQ(must("cp good/store.json* new; varve state new"), must("varve state good"));
+}
+
+TEST_F(Repair, SalvageAndFollowTakeAPassphrase) {
+  VARVE_REQUIRE_SHARED();
+  copy_tree(shared_path("samples/arena/warm065-encrypted-checkpoint"), scratch_ / "s");
+  must("echo sample-passphrase > right; echo other > wrong");
+  EXPECT_EQ(must("varve follow s --passphrase-file right --idle-exit 0"),
+            must("varve cat s --passphrase-file right"));
+  corrupt("$(echo s/vectors_data.bin/gen*/documents.ckpt)", 40);
+  refuses("varve salvage s", 0, "only its header can be verified");
+  refuses("varve salvage s -o new --passphrase-file wrong", 64, "does not open");
+  EXPECT_THAT(shell("varve salvage s --replace --passphrase-file right").out,
+              HasSubstr("replaced: "));
+  must("varve verify s --passphrase-file right");
+}
+
+TEST_F(Repair, AnEncryptedStoreWithoutItsSchemaGetsNoPlaintext) {
+  const std::string append =
+      R"(echo '{"payload":{"mutations":[{"Delete":{"id":"secret"}}]}}' | varve append s)";
+  must("varve init --format arena --format-version 3 s; rm s/store.json*; " + append);
+  for (const std::string key : {"s/key.check", "s/encryption.salt"}) {
+    must("touch " + key);
+    EXPECT_THAT(shell(append).err, HasSubstr("would not be encrypted"));
+    EXPECT_EQ(must("rm " + key + "; varve cat s | wc -l"), "1\n");
+  }
+}
+
+TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
+  must(R"(varve init --format arena --format-version 3 s
+          rm -f s/store.json.crc32
+          sed -i -E 's/"encrypted": ?false/"encrypted":true,"key_scheme":"master-key"/' s/store.json
+          printf 'k%.0s' $(seq 32) > key
+          echo AAECAwQFBgcICQoLHbyGQyS95wY3/iGqD6BxeJuG3wf3Ruq0zPSx6hBCAwqvJC6agdcImA== |
+            base64 -d > s/key.check
+          yes '{"payload":{"mutations":[{"Delete":{"id":"a"}}]}}' | head -n 3 |
+            varve append s --key-file key
+          varve backup s -o good --key-file key; cp -r s broken)");
+  corrupt("broken/vectors_data.bin/seg_0.bin", 40);
+  must("varve backup broken -o bad --key-file key");
+  refuses("varve restore bad -o s --replace", 2, "this backup is damaged");
+  must("cp key s/master.key; varve restore good -o s --replace; varve verify s --key-file key");
+}
+
+TEST_F(Repair, APartOfAJobStoreIsNotTakenForTheWhole) {
+  must("varve init --format tay --format-version 2 q; varve job add q --worker mail");
+  refuses("varve verify q/epochs/e-*", 64, "only one epoch");
+  refuses("varve backup q/epochs/e-* -o copy", 64, "only one epoch");
+  must("cp -r q/epochs/e-* epoch; cp -r q headless; rm headless/CURRENT");
+  for (const std::string part : {"epoch", "headless"}) {
+    must("rm -rf copy; varve backup -o copy " + part);
+    refuses("varve restore copy -o q --replace", 2, "this backup is damaged");
+  }
+}
+
+TEST_F(Repair, AStartPastTheEndOfARestoredLogIsAWarning) {
+  for (const std::string format : {"arena", "tay", "jss"}) {
+    SCOPED_TRACE(format);
+    make(format, format);
+    const int next =
+        std::stoi(must("varve cat " + format + " | wc -l")) + (format == "arena" ? 0 : 1);
+    const std::string follow = "varve follow --idle-exit 0 " + format + " --from ";
+    EXPECT_EQ(must(follow + std::to_string(next) + " 2>&1"), "");
+    refuses(follow + std::to_string(next + 1), 0, "may have gone back");
+  }
+}
+
+TEST_F(Repair, ADeletedStoreIsNotAnIdleOne) {
+  make("jss", "s");
+  const RunResult run =
+      shell("set -o pipefail; varve follow s --idle-exit 4 | (read -r _; mv s away; cat)");
+  EXPECT_EQ(run.exit_code, 66) << run.err;
+}
+
+TEST_F(Repair, ATruncatedMiddleSegmentIsOneGap) {
+  must(R"(rows() { yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append j; }
+          varve init --format jss j; rows; size=$(stat -c %s j/*0.jss)
+          rows; varve seal j; rows; truncate -s $((size + 20)) j/*0.jss
+          varve salvage j -o new || test $? = 2)");
+  EXPECT_EQ(must("cut -d , -f 1,2 new/varve-gaps.jsonl"), "{\"first\":5,\"last\":8\n");
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -186,6 +186,17 @@ TEST_F(MirrorProgram, WatchesUntilItIsTold) {
   EXPECT_EQ(run_tool({"verify", copy_.string()}).exit_code, 0);
 }
 
+TEST_F(MirrorProgram, AWatcherReportsAFailedRoundWhileItRuns) {
+  ArchiveServer server(make_archive(scratch_ / "archive"));
+  const RunResult run =
+      varve::test::run_command({"bash", "-c",
+                                R"(exec 3< <(exec "$0" mirror --watch 600 "$1" "$2" 2>&1 >/dev/null)
+          read -r -t 60 -u 3 line; kill $! && echo "$line"; wait $!)",
+                                VARVE_TEST_TOOL, server.url() + "/elsewhere", copy_.string()});
+  EXPECT_TRUE(run.out.starts_with("varve: ")) << run.out << run.err;
+  EXPECT_EQ(run.exit_code, 143);
+}
+
 TEST_F(MirrorProgram, AnotherStoreInThePlaceOfTheCopyIsLeftAlone) {
   const fs::path archive = make_archive(scratch_ / "archive");
   ArchiveServer server(archive);

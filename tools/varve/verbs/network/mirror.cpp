@@ -191,6 +191,7 @@ Result<int> mirror(Session& session) {
   for (;;) {
     bool broken = false;
     const int code = run_round(session, *mirror, broken);
+    session.err().flush();
     if (watch_seconds == 0 || broken || SignalGuard::pending() != 0 ||
         session.out().closed_by_reader()) {
       return code;

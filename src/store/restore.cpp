@@ -25,6 +25,27 @@ namespace varve::store {
 
 namespace {
 
+enum class Health : std::uint8_t { sound, not_understood, damaged };
+
+// A torn tail and a reader's limit do not count, nor does a key, which may be kept elsewhere.
+class HealthSink final : public FindingSink {
+ public:
+  explicit HealthSink(std::string_view key_file) : key_file_(key_file) {}
+  void add(Finding finding) override {
+    if (finding.severity == Severity::error && finding.verdict != Verdict::torn &&
+        !finding.code.ends_with("limit") &&
+        (key_file_.empty() || !finding.file.ends_with(key_file_))) {
+      health = std::max(
+          health, finding.verdict == Verdict::unknown ? Health::not_understood : Health::damaged);
+    }
+  }
+
+  Health health = Health::sound;
+
+ private:
+  std::string_view key_file_;
+};
+
 class Restorer {
  public:
   Restorer(std::span<const Format* const> formats, io::FileSystem& files,
@@ -192,36 +213,23 @@ class Restorer {
 
   bool is_listed(const std::string& path) const { return listed_.contains(path); }
 
-  enum class Health : std::uint8_t { sound, not_understood, damaged };
-
-  // By a dry run of salvage. A key that is missing may be kept elsewhere, and does not count.
-  Result<Health> health_of(const std::string& path) const {
-    SalvageRequest request;
-    FindingList findings;
+  Result<Health> health_of(const std::string& path, const OpenOptions& open = {}) const {
+    HealthSink findings(format_->descriptor().outside_key.file);
     model::ReadingJudge given(&findings);
-    auto report = format_->salvage(files_, path, request, given);
-    VARVE_ASSIGN(const model::OtherReading* const reading,
-                 model::required_reading(*format_, files_, path, request, given));
-    if (reading != nullptr) {
-      request.options.emplace(reading->option, reading->value);
-      report = format_->salvage(files_, path, request, findings);
-    }
+    const auto report = model::judge_reading(*format_, files_, path, open, {}, given);
     if (!report && model::is_inconclusive(report.error())) {
       return std::unexpected(report.error());
     }
-    if (!report) {
-      return report.error().code == ErrorCode::limit ? Health::sound : Health::damaged;
+    if (open.options.empty()) {
+      VARVE_ASSIGN(const model::OtherReading* const reading,
+                   model::required_reading(*format_, files_, path, {}, given));
+      if (reading != nullptr) {
+        OpenOptions other;
+        other.options.emplace(reading->option, reading->value);
+        return health_of(path, other);
+      }
     }
-    if (report->verdict != Verdict::damaged) {
-      return report->verdict == Verdict::unknown ? Health::not_understood : Health::sound;
-    }
-    const std::string_view key = format_->descriptor().outside_key.file;
-    const bool only_key =
-        !key.empty() && std::ranges::all_of(findings.findings(), [&](const Finding& finding) {
-          return finding.severity != Severity::error || finding.verdict == Verdict::torn ||
-                 finding.file == key;
-        });
-    return only_key ? Health::sound : Health::damaged;
+    return report || report.error().code == ErrorCode::limit ? findings.health : Health::damaged;
   }
 
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,

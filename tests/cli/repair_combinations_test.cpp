@@ -14,6 +14,7 @@ TEST_F(Repair, ACheckpointOutlivesAnUntrustedSchema) {
   const RunResult in_place = shell("varve salvage in/s --replace");
   EXPECT_EQ(in_place.exit_code, 3);
   EXPECT_THAT(in_place.err, HasSubstr("in/s: nothing was replaced"));
+  EXPECT_THAT(in_place.err, HasSubstr("the salvaged store lacks this file"));
   EXPECT_EQ(must("ls -A in"), "s\n");
   EXPECT_THAT(must("varve salvage in/s -o new || test $? = 2"),
               ::testing::Not(HasSubstr("inactive-generation")));
@@ -61,6 +62,24 @@ TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
   must("cp key s/master.key; varve restore good -o s --replace; varve verify s --key-file key");
 }
 
+TEST_F(Repair, RestoreJudgesStoresThatSalvageDoesNotTake) {
+  VARVE_REQUIRE_SHARED();
+  copy_tree(shared_path("samples/kladde/derived-shop.kladde"), scratch_ / "span");
+  copy_tree(shared_path("fixtures/kladde/edge/b05-both-headers-bad.kladde"), scratch_ / "wreck");
+  make("kladde", "plain");
+  must(
+      "varve backup span -o good; varve backup wreck -o bad; varve restore good -o plain "
+      "--replace");
+  refuses("varve restore bad -o span --replace", 2, "this backup is damaged");
+
+  must("mkdir -p data/tenants");
+  make("arena", "data/tenants/61");
+  must("cp -r data broken");
+  corrupt("$(find broken -name seg_0.bin)", 30);
+  must("varve backup broken -o tenants-backup");
+  refuses("varve restore tenants-backup -o data --replace", 2, "this backup is damaged");
+}
+
 TEST_F(Repair, APartOfAJobStoreIsNotTakenForTheWhole) {
   must("varve init --format tay --format-version 2 q; varve job add q --worker mail");
   refuses("varve verify q/epochs/e-*", 64, "only one epoch");
@@ -97,6 +116,8 @@ TEST_F(Repair, ATruncatedMiddleSegmentIsOneGap) {
           rows; varve seal j; rows; truncate -s $((size + 20)) j/*0.jss
           varve salvage j -o new || test $? = 2)");
   EXPECT_EQ(must("cut -d , -f 1,2 new/varve-gaps.jsonl"), "{\"first\":5,\"last\":8\n");
+  must("truncate -s 0 j/*1.jss; varve salvage j -o endless || test $? = 2");
+  refuses("varve follow endless --from 3 --idle-exit 0", 2, "records 5 to 8");
 }
 
 }  // namespace

@@ -49,7 +49,7 @@ JournalOptions journal_options(const WriteRequest& request) {
 Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& map,
                                         const WriteRequest& request) {
   const auto file = request.options.find("passphrase-file");
-  if (file == request.options.end() || map.key || map.refusal) {
+  if (file == request.options.end() || map.key || map.refusal || map.keys_without_schema) {
     return map.key;
   }
   if (!map.schema || !map.schema->encrypted) {

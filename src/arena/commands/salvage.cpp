@@ -417,6 +417,14 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   if (unusable != for_engine.end() || !is_intact(map, k_schema_name)) {
     map.schema.reset();  // it may be wrong about the payloads, and the new store must not have it
   }
+  if (map.schema_present && !map.schema) {
+    Finding finding =
+        note_finding("no-schema", map.store_file(k_schema_name),
+                     "the salvaged store lacks this file, which the engine, checkpoints and "
+                     "encrypted records need; restore it from a backup");
+    finding.severity = Severity::warning;
+    map.findings.push_back(std::move(finding));
+  }
   if (const auto file = request.options.find("passphrase-file");
       file != request.options.end() && !map.key) {
     VARVE_ASSIGN(const Key key, passphrase_key(files, map, file->second));

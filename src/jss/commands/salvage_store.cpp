@@ -46,6 +46,15 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
   return last != 0;
 }
 
+// A listed gap without an end stops no reader, so it does not stand for one that has an end.
+Result<void> record_once(io::Directory& out, const model::Gap& gap, std::string_view like) {
+  VARVE_ASSIGN(const auto recorded, read_gaps(out));
+  const bool listed = std::ranges::any_of(recorded, [&](const model::Gap& one) {
+    return one.covers(gap) && one.source.empty() && (one.last || !gap.last);
+  });
+  return listed ? Result<void>() : record_gap(out, gap, like);
+}
+
 // Records the rows that only the header of a segment shows, because its index was lost with them.
 Result<void> record_lost_ends(Archive& log, const Archive& salvaged,
                               std::span<const SalvageRange> ranges, io::Directory& out) {
@@ -55,22 +64,20 @@ Result<void> record_lost_ends(Archive& log, const Archive& salvaged,
       last_kept[range.file] = *range.last_seq;
     }
   }
-  VARVE_ASSIGN(const auto recorded, read_gaps(out));
   for (std::size_t i = 0; i < log.members().size(); ++i) {
     const Member& old = log.members()[i];
     const Header& header = old.head.header;
     const model::Gap gap{.first = std::max(last_kept[old.name] + 1, header.min_seq),
                          .last = header.max_seq,
                          .cause = "salvage could not read them from " + old.name};
-    if (gap.first > gap.last || !has_credible_bounds(old.head, old.identity.size_bytes) ||
-        std::ranges::any_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
+    if (gap.first > gap.last || !has_credible_bounds(old.head, old.identity.size_bytes)) {
       continue;
     }
     const auto copy = std::ranges::find(salvaged.members(), old.label, &Member::label);
     VARVE_ASSIGN(const auto segment, log.open_segment(i, {}));
     if (!segment->trusted() && copy != salvaged.members().end() &&
         copy->head.header.max_seq == gap.last) {
-      VARVE_TRY(record_gap(out, gap, copy->label));
+      VARVE_TRY(record_once(out, gap, copy->label));
     }
   }
   return {};
@@ -93,10 +100,9 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
              hole.overlaps(*range.first_seq, *range.last_seq);
     });
     if (!hole.recorded && !found) {
-      VARVE_TRY(record_gap(out, hole, like));
+      VARVE_TRY(record_once(out, hole, like));
     }
   }
-  VARVE_ASSIGN(const auto recorded, read_gaps(out));
   for (auto range = ranges.begin(); range != ranges.end(); ++range) {
     if (range->fate != Fate::lost) {
       continue;
@@ -112,9 +118,8 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
     }
     VARVE_ASSIGN(const bool had_rows, narrow_by_index(log, *range, gap));
-    if (had_rows && gap.first <= gap.last &&
-        std::ranges::none_of(recorded, [&](const model::Gap& one) { return one.covers(gap); })) {
-      VARVE_TRY(record_gap(out, gap, like));
+    if (had_rows && gap.first <= gap.last) {
+      VARVE_TRY(record_once(out, gap, like));
     }
   }
   // Rows that were set aside can leave a hole that the source did not have.
@@ -122,7 +127,7 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
   VARVE_ASSIGN(const model::LogExtent left, log_extent(*salvaged));
   for (const model::Gap& hole : left.holes) {
     if (!hole.recorded) {
-      VARVE_TRY(record_gap(out, hole, like));
+      VARVE_TRY(record_once(out, hole, like));
     }
   }
   return record_lost_ends(log, *salvaged, ranges, out);

@@ -150,7 +150,7 @@ Result<Snapshot> take_snapshot_once(io::FileSystem& files, const std::string& pa
   out.problems = out.listing.problems;
   if (!out.listing.store && is_judged(out, "")) {
     out.problems.push_back(missing_store(out));
-    if (out.root->identity_of(k_manifest_name) &&
+    if (out.listing.has_segments &&
         files.identity_of(path + "/../../" + std::string(k_store_v2_name))) {
       out.only_a_part =
           fail(ErrorCode::invalid_argument, "usage",

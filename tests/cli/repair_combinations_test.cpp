@@ -41,6 +41,7 @@ TEST_F(Repair, AnEncryptedStoreWithoutItsSchemaGetsNoPlaintext) {
   must("varve init --format arena --format-version 3 s; rm s/store.json*; " + append);
   for (const std::string key : {"s/key.check", "s/encryption.salt"}) {
     must("touch " + key);
+    refuses("varve append s --passphrase-file /dev/null </dev/null", 64, "without store.json");
     EXPECT_THAT(shell(append).err, HasSubstr("would not be encrypted"));
     EXPECT_EQ(must("rm " + key + "; varve cat s | wc -l"), "1\n");
   }

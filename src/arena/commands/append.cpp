@@ -49,8 +49,12 @@ JournalOptions journal_options(const WriteRequest& request) {
 Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& map,
                                         const WriteRequest& request) {
   const auto file = request.options.find("passphrase-file");
-  if (file == request.options.end() || map.key || map.refusal || map.keys_without_schema) {
+  if (file == request.options.end() || map.key || map.refusal) {
     return map.key;
+  }
+  if (map.keys_without_schema) {
+    return fail(ErrorCode::invalid_argument, "passphrase-file",
+                "nothing can be encrypted without store.json; restore it from a backup", map.path);
   }
   if (!map.schema || !map.schema->encrypted) {
     return fail(ErrorCode::invalid_argument, "passphrase-file",

@@ -11,8 +11,8 @@ namespace fs = std::filesystem;
 using varve::test::run_tool;
 using varve::test::RunResult;
 
-// Starts the program with its output thrown away; gives its process.
-pid_t start(const std::vector<std::string>& arguments) {
+// Starts the program and returns its process. Without a descriptor, the output is discarded.
+pid_t start(const std::vector<std::string>& arguments, std::optional<int> output = {}) {
   const pid_t child = ::fork();
   if (child == 0) {
     std::vector<char*> words;
@@ -21,7 +21,7 @@ pid_t start(const std::vector<std::string>& arguments) {
     }
     words.push_back(nullptr);
     const int nowhere = ::open("/dev/null", O_RDWR);
-    ::dup2(nowhere, 1);
+    ::dup2(output.value_or(nowhere), 1);
     ::dup2(nowhere, 2);
     ::execv(words[0], words.data());
     ::_exit(127);
@@ -184,6 +184,30 @@ TEST_F(MirrorProgram, WatchesUntilItIsTold) {
   EXPECT_TRUE(WIFEXITED(status));
   EXPECT_EQ(WEXITSTATUS(status), 143);
   EXPECT_EQ(run_tool({"verify", copy_.string()}).exit_code, 0);
+}
+
+TEST_F(MirrorProgram, AWatcherSignalledAtTheEndOfARoundExitsWithTheSignal) {
+  ArchiveServer server(make_archive(scratch_ / "archive"));
+  // A full pipe holds the watcher between the round and the pause.
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
+  std::string filling(static_cast<std::size_t>(::fcntl(ends[1], F_GETPIPE_SZ)), ' ');
+  ASSERT_EQ(::write(ends[1], filling.data(), filling.size()), std::ssize(filling));
+  const pid_t watcher =
+      start({VARVE_TEST_TOOL, "mirror", "--watch", "600", server.url(), copy_.string()}, ends[1]);
+  ::close(ends[1]);
+  for (int i = 0; i < 3000 && !fs::exists(copy_ / "seg_0000000003.jss"); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  ::kill(watcher, SIGTERM);
+  while (::read(ends[0], filling.data(), filling.size()) > 0) {
+  }
+  ::close(ends[0]);
+  int status = 0;
+  ::waitpid(watcher, &status, 0);
+  EXPECT_TRUE(WIFEXITED(status));
+  EXPECT_EQ(WEXITSTATUS(status), 143);
 }
 
 TEST_F(MirrorProgram, AWatcherReportsAFailedRoundWhileItRuns) {

@@ -192,8 +192,7 @@ Result<int> mirror(Session& session) {
     bool broken = false;
     const int code = run_round(session, *mirror, broken);
     session.err().flush();
-    if (watch_seconds == 0 || broken || SignalGuard::pending() != 0 ||
-        session.out().closed_by_reader()) {
+    if (watch_seconds == 0 || broken || session.out().closed_by_reader()) {
       return code;
     }
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(watch_seconds);

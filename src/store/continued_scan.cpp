@@ -175,7 +175,7 @@ class ContinuedScan::Pass final : public model::ResumableSink {
           std::max(scan_.cursor_.last, scan_.passed_ ? scan_.passed_->last : std::nullopt);
       if ((gap.last && gap.last <= last) || !gap.may_hold(request_.predicate) ||
           (!gap.last && gap.first == scan_.open_hole_) ||
-          (gap.recorded && is_first_ && gap.last <= scan_.known_gaps_end_)) {
+          (gap.recorded && is_first_ && std::max(gap.first, gap.last) <= scan_.known_gaps_end_)) {
         continue;
       }
       if (last >= gap.first) {

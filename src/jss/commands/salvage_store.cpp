@@ -46,7 +46,7 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
   return last != 0;
 }
 
-// A listed gap without an end stops no reader, so it does not stand for one that has an end.
+// A listed gap without an end does not name the lost rows, so it stands for none that has an end.
 Result<void> record_once(io::Directory& out, const model::Gap& gap, std::string_view like) {
   VARVE_ASSIGN(const auto recorded, read_gaps(out));
   const bool listed = std::ranges::any_of(recorded, [&](const model::Gap& one) {

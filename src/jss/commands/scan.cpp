@@ -436,7 +436,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   if (query.seq_first) {
     for (const model::Gap& gap : archive_->gaps()) {
-      if (is_own_loss(gap) && gap.may_hold(request.predicate)) {
+      if ((is_own_loss(gap) || gap.first >= query.seq_first) && gap.may_hold(request.predicate)) {
         findings.add(recorded_gap_finding(gap, std::string(k_gaps_note_name)));
       }
     }

@@ -88,7 +88,9 @@ Result<Key> passphrase_key(io::FileSystem& files, const StoreMap& map,
   VARVE_ASSIGN(const auto salt, read_small_file(*map.store, k_salt_name));
   if (!salt) {
     return fail(ErrorCode::invalid_argument, "decrypt-failed",
-                "the store has no encryption.salt, so it does not use a passphrase", map.path);
+                "the store has no encryption.salt, so either it uses no passphrase or that file "
+                "was lost; `varve verify` tells which",
+                map.path);
   }
   auto passphrase = io::read_secret(files, passphrase_file, k_max_small_file_bytes + 1);
   if (!passphrase && is_missing(passphrase.error())) {

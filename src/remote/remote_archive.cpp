@@ -5,11 +5,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <utility>
 
 #include "base/bytes.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/gap_notes.hpp"
 
 namespace varve::serve {
 
@@ -24,6 +26,11 @@ constexpr unsigned k_max_empty_pages = 1000;  // in a row
 
 bool is_same_segment(const jss::Header& header, const RemoteSegment& listed) {
   return header.max_seq != 0 && listed.bounds == bounds_of(header);
+}
+
+io::FileIdentity gaps_note_identity(const std::string& text) {
+  const std::uint64_t version = std::hash<std::string>()(text);
+  return remote_file_identity(version, text.size(), version);
 }
 
 // All zero unless `start` begins as a segment does.
@@ -46,6 +53,17 @@ Result<void> check_not_cut(const RemoteAnswer& answer) {
 
 SegmentBounds bounds_of(const jss::Header& header) {
   return {header.min_seq, header.max_seq, header.min_witnessed_at, header.max_witnessed_at};
+}
+
+std::vector<model::Gap> listed_gaps(std::span<const RemoteSegment> segments) {
+  std::vector<model::Gap> gaps;
+  std::set<std::string> seen;
+  for (const RemoteSegment& segment : segments) {
+    std::ranges::copy_if(segment.gaps, std::back_inserter(gaps), [&](const model::Gap& gap) {
+      return seen.insert(gap.json().text()).second;
+    });
+  }
+  return gaps;
 }
 
 bool has_all_rows(const jss::Header& header, const RemoteSegment& listed) {
@@ -121,6 +139,10 @@ Result<std::vector<RemoteSegment>> RemoteArchive::list() {
   listed_.clear();
   for (const RemoteSegment& segment : out) {
     listed_.emplace(segment.name, segment);
+  }
+  gaps_note_.clear();
+  for (const model::Gap& gap : listed_gaps(out)) {
+    gaps_note_ += gap.json().text() + '\n';
   }
   return out;
 }
@@ -200,7 +222,23 @@ RemoteRequest RemoteArchive::file_request(const std::string& name) const {
 }
 
 bool RemoteArchive::may_be_file(const std::string& name) {
-  return jss::segment_number(name).has_value();
+  return name == jss::k_gaps_note_name ? !gaps_note().empty()
+                                       : jss::segment_number(name).has_value();
+}
+
+std::string RemoteArchive::gaps_note() {
+  const std::lock_guard lock(mutex_);
+  return gaps_note_;
+}
+
+Result<RangeAnswer> RemoteArchive::probe(const std::string& name, std::uint64_t length,
+                                         std::uint64_t max_whole_bytes) {
+  if (name != jss::k_gaps_note_name) {
+    return RemoteSource::probe(name, length, max_whole_bytes);
+  }
+  RangeAnswer note{.generation = {}, .bytes = gaps_note(), .whole = true};
+  note.generation.size_bytes = note.bytes.size();
+  return note;
 }
 
 Result<std::vector<io::DirectoryEntry>> RemoteArchive::entries(const std::string&) {
@@ -209,6 +247,9 @@ Result<std::vector<io::DirectoryEntry>> RemoteArchive::entries(const std::string
   out.reserve(segments.size());
   for (const RemoteSegment& one : segments) {
     out.push_back({one.name, remote_file_identity(one.checksum, one.size_bytes, one.checksum)});
+  }
+  if (const std::string note = gaps_note(); !note.empty()) {
+    out.push_back({std::string(jss::k_gaps_note_name), gaps_note_identity(note)});
   }
   return out;
 }
@@ -223,6 +264,9 @@ std::optional<RemoteSegment> RemoteArchive::listed(const std::string& name) {
 // cache may have, passes for it, because its extra rows hide nothing. A later one lacks rows that
 // were dropped for newer ones, which may not be listed yet.
 io::FileIdentity RemoteArchive::identify(const std::string& name, const RangeAnswer& start) {
+  if (name == jss::k_gaps_note_name) {
+    return gaps_note_identity(start.bytes);
+  }
   const jss::Header header = header_in(start.bytes);
   const auto segment = listed(name);
   const bool as_listed = segment && has_all_rows(header, *segment);

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,8 @@ struct RemoteSegment {
   std::uint64_t kept_from_seq = 0;
   std::vector<model::Gap> gaps = {};
 };
+// Each gap once, although every segment that it touches lists it.
+std::vector<model::Gap> listed_gaps(std::span<const RemoteSegment> segments);
 
 // A compaction leaves a segment's bounds as they were and only drops rows, so that of two
 // generations the one with fewer is the later one.
@@ -79,10 +82,13 @@ class RemoteArchive final : public RemoteSource {
   // that leave the question open, such as a network failure.
   Result<bool> responds(const std::string& segment);
 
-  // One directory, whose listing is listSegments.
+  // One directory, whose listing is listSegments. The listed gaps appear in it as the file that a
+  // local archive has.
   Result<bool> is_directory(const std::string& name) override { return name.empty(); }
   bool may_be_file(const std::string& name) override;
   Result<std::vector<io::DirectoryEntry>> entries(const std::string& directory) override;
+  Result<RangeAnswer> probe(const std::string& name, std::uint64_t length,
+                            std::uint64_t max_whole_bytes) override;
   io::FileIdentity identify(const std::string& name, const RangeAnswer& start) override;
   // A segment must have the listed size, or visibly be another generation.
   Result<void> check_delivery(const std::string& name, const RemoteAnswer& answer,
@@ -95,10 +101,12 @@ class RemoteArchive final : public RemoteSource {
   std::string target(std::string_view service, std::string_view query) const;
   Result<SegmentPage> list_page(const std::string& cursor, unsigned limit);
   std::optional<RemoteSegment> listed(const std::string& name);
+  std::string gaps_note();
 
   std::string base_path_;
   std::mutex mutex_;
   std::map<std::string, RemoteSegment> listed_;  // by the newest listing
+  std::string gaps_note_;                        // likewise
 };
 
 // Readers of answers, apart from the network. `what` of errors is the rule that is broken.

@@ -48,29 +48,23 @@ model::LogExtent listed_extent(std::span<const RemoteSegment> segments) {
       extent.first = std::min(extent.first, kept);
     }
   }
-  std::vector<model::Gap> recorded;
-  for (const RemoteSegment& segment : segments) {
-    recorded.insert(recorded.end(), segment.gaps.begin(), segment.gaps.end());
-  }
-  jss::add_recorded_gaps(recorded, extent);
+  jss::add_recorded_gaps(listed_gaps(segments), extent);
   return extent;
 }
 
 Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
                      BatchSink& sink, FindingSink& findings) {
   model::LogExtent extent = listed_extent(segments);
+  if (request.limit != 0) {
+    jss::warn_of_gaps(listed_gaps(segments), extent.segments, request.predicate, "", findings);
+  }
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(std::move(extent));
     return Verdict::clean;
   }
   Verdict verdict = Verdict::clean;
   for (const model::Gap& hole : extent.holes) {
-    if (request.limit == 0 || !hole.may_hold(request.predicate)) {
-      continue;
-    }
-    if (hole.recorded) {
-      findings.add(jss::recorded_gap_finding(hole, ""));
-    } else {
+    if (request.limit != 0 && !hole.recorded && hole.may_hold(request.predicate)) {
       findings.add(jss::make_finding(model::k_hole_reason, jss::k_stage_verify, "", 0, 0, "segment",
                                      hole.text()));
       verdict = Verdict::damaged;

@@ -12,8 +12,8 @@ namespace varve::serve {
 
 model::LogExtent listed_extent(std::span<const RemoteSegment> segments);
 
-// Gives the extent to a sink that takes it. For any other sink, reports the holes that may hold
-// rows of the request as findings, and returns their verdict.
+// Warns of recorded gaps, and gives the extent to a sink that takes it. For any other sink, reports
+// the other holes that may hold rows of the request as findings, and returns their verdict.
 Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
                      BatchSink& sink, FindingSink& findings);
 

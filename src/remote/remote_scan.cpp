@@ -474,7 +474,7 @@ Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanR
     BatchSink& next;
     bool wants_more = true;
   } forward(sink);
-  ScanSummary total;
+  ScanSummary total{0, report_holes(source.segments, request, forward, findings)};
   for (unsigned pass = 0; pass < k_max_catch_up_passes; ++pass) {
     PlannedEntries planned(*source.archive,
                            plan_request_of(request.predicate).value_or(jss::SnapshotRequest()));

@@ -61,8 +61,8 @@ class RemoteSource {
 
   // The first `length` bytes of the current generation. A reply that ignores the range is accepted
   // if it has at most `max_whole_bytes`.
-  Result<RangeAnswer> probe(const std::string& name, std::uint64_t length,
-                            std::uint64_t max_whole_bytes);
+  virtual Result<RangeAnswer> probe(const std::string& name, std::uint64_t length,
+                                    std::uint64_t max_whole_bytes);
   // A range of exactly that generation, entirely inside it. Abandoned once `cancelled` is true.
   Result<std::string> range(const std::string& name, const Generation& generation,
                             std::uint64_t offset, std::uint64_t length,

@@ -70,6 +70,8 @@ TEST_F(RemoteServed, AHoleThatTheArchiveRecordsIsNoDamageForItsClients) {
   const auto scanned = try_scan(*open_url(server_.url()));
   EXPECT_EQ(scanned.summary.value().verdict, Verdict::clean);
   EXPECT_EQ(scanned.findings.at(0).code, "recorded-gap");
+  EXPECT_EQ(varve::test::run_tool({"verify", server_.url()}).exit_code, 0);
+  EXPECT_EQ(varve::test::run_tool({"cat", "--plan", server_.url()}).exit_code, 0);
 
   const std::string copy = scratch_ / "copy";
   EXPECT_EQ(varve::test::run_tool({"mirror", server_.url(), copy}).exit_code, 0);
@@ -77,6 +79,43 @@ TEST_F(RemoteServed, AHoleThatTheArchiveRecordsIsNoDamageForItsClients) {
   EXPECT_EQ(verified.exit_code, 0);
   EXPECT_TRUE(verified.out.contains("records 601 to 1200")) << verified.out;
   EXPECT_FALSE(verified.out.contains("private"));
+}
+
+TEST_F(RemoteServed, EveryReaderNamesARecordedGapInItsRange) {
+  const auto directory = io::posix_file_system().open_directory(archive_.string()).value();
+  const std::string output = scratch_ / "export.jsonl";
+  const auto names_gap = [&](std::vector<std::string> words, bool expected) {
+    words.emplace_back();
+    for (const std::string& store : {archive_.string(), server_.url()}) {
+      words.back() = store;
+      std::filesystem::remove(output);
+      const auto run = varve::test::run_tool(words);
+      EXPECT_EQ(run.exit_code, 0) << run.err;
+      const std::string report = words[0] == "verify" || words[0] == "info" ? run.out : run.err;
+      EXPECT_EQ(report.contains("gap"), expected) << testing::PrintToString(words) << report;
+    }
+  };
+  names_gap({"verify"}, false);
+  names_gap({"info"}, false);
+  // Those of a salvage, of a recorder, without an end, without numbers, and of a corrupt line.
+  const std::vector<model::Gap> gaps = {{.first = 700, .last = 800},
+                                        {.first = 700, .last = 800, .source = "wss://host"},
+                                        {.first = 700},
+                                        {.since_us = 1'783'000'000'700'000, .source = "wss://host"},
+                                        {}};
+  for (const model::Gap& gap : gaps) {
+    SCOPED_TRACE(gap.json().text());
+    std::filesystem::remove(archive_ / jss::k_gaps_note_name);
+    ASSERT_TRUE(jss::record_gap(*directory, gap, "seg_0000000000.jss"));
+    for (const char* const verb : {"cat", "verify", "info", "state"}) {
+      names_gap({verb}, true);
+    }
+    names_gap({"state", "--collection", "app.bsky.feed.post"}, true);
+    names_gap({"export", "--resume", "-o", output}, true);
+    names_gap({"cat", "--seq", "750..760"}, true);
+    names_gap({"cat", "--seq", "..699"}, !gap.first);
+    names_gap({"cat", "--seq", "1300.."}, !gap.first && !gap.since_us);
+  }
 }
 
 TEST_F(RemoteServed, AMirrorFollowsCompaction) {

@@ -427,20 +427,13 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   if (request.limit == 0) {
     return ScanSummary{};
   }
-  // From a seq on, only the gaps that lie ahead: a reader that follows the log would otherwise get
-  // the same warnings with every poll.
+  // Not from a seq on: a reader that follows the log would get the same warnings with every poll.
   for (const Finding& note : archive_->notes()) {
-    if (note.severity == Severity::warning && !query.seq_first) {
+    if (note.severity == Severity::warning && note.code != k_recorded_gap && !query.seq_first) {
       findings.add(note);
     }
   }
-  if (query.seq_first) {
-    for (const model::Gap& gap : archive_->gaps()) {
-      if ((is_own_loss(gap) || gap.first >= query.seq_first) && gap.may_hold(request.predicate)) {
-        findings.add(recorded_gap_finding(gap, std::string(k_gaps_note_name)));
-      }
-    }
-  }
+  VARVE_TRY(warn_of_gaps(*archive_, request.predicate, findings));
   TaskSource source(*archive_, query, request);
   LogScan scan(*archive_, query, request, projection, sink, findings, tell_order);
   if (follower != nullptr && source.resume(follower->bookmark<BlockBookmark>())) {

@@ -91,10 +91,27 @@ Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string
 }
 
 Finding recorded_gap_finding(const model::Gap& gap, const std::string& file) {
-  Finding finding = make_finding("recorded-gap", k_stage_verify, file, 0, 0, "file",
+  Finding finding = make_finding(k_recorded_gap, k_stage_verify, file, 0, 0, "file",
                                  gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")"));
   finding.severity = Severity::warning;
   return finding;
+}
+
+void warn_of_gaps(std::span<const model::Gap> recorded,
+                  std::span<const model::SegmentBounds> sealed, const Predicate& predicate,
+                  const std::string& file, FindingSink& findings) {
+  // A gap of unknown length ends before any segment that starts after it.
+  const auto start = std::find_if(sealed.rbegin(), sealed.rend(), [&](const auto& segment) {
+    return segment.first <= predicate.seq_first;
+  });
+  for (const model::Gap& gap : recorded) {
+    const std::int64_t time_us = gap.until_us.value_or(gap.since_us.value_or(INT64_MAX));
+    const bool is_behind = !gap.last && start != sealed.rend() &&
+                           (gap.first ? gap.first < start->first : time_us < start->earliest_us);
+    if (!is_behind && gap.may_hold(predicate)) {
+      findings.add(recorded_gap_finding(gap, file));
+    }
+  }
 }
 
 Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory) {

@@ -16,6 +16,7 @@
 namespace varve::jss {
 
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
+inline constexpr const char* k_recorded_gap = "recorded-gap";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
 // The reverse of Gap::json(). A line that is not understood is a gap without bounds.
@@ -40,6 +41,10 @@ Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string
 
 // The warning `recorded-gap`.
 Finding recorded_gap_finding(const model::Gap& gap, const std::string& file);
+// Gives that warning for each gap that may hold rows of the predicate's ranges.
+void warn_of_gaps(std::span<const model::Gap> recorded,
+                  std::span<const model::SegmentBounds> sealed, const Predicate& predicate,
+                  const std::string& file, FindingSink& findings);
 
 // The newest segment that retention removed. Sequence numbers are not dense, so without this a
 // reader that stopped in that segment cannot know whether it had read all of it.

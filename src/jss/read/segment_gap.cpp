@@ -62,6 +62,15 @@ Result<std::uint64_t> first_kept_seq(std::span<const ListedSegment> segments,
   return 0;
 }
 
+std::vector<ListedSegment> listed_members(const Archive& archive) {
+  std::vector<ListedSegment> listed;
+  for (const Member& member : archive.members()) {
+    const bool sealed = member.head.state == SegmentState::sealed;
+    listed.push_back({member.number.value_or(0), sealed ? &member.head.header : nullptr});
+  }
+  return listed;
+}
+
 }  // namespace
 
 model::Gap RowGap::gap(std::string cause) const {
@@ -158,11 +167,7 @@ Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
 }
 
 Result<model::LogExtent> log_extent(Archive& archive) {
-  std::vector<ListedSegment> listed;
-  for (const Member& member : archive.members()) {
-    const bool sealed = member.head.state == SegmentState::sealed;
-    listed.push_back({member.number.value_or(0), sealed ? &member.head.header : nullptr});
-  }
+  const std::vector<ListedSegment> listed = listed_members(archive);
   VARVE_ASSIGN(model::LogExtent extent,
                listed_extent(listed, archive.directory(),
                              [&](std::size_t at) { return archive.open_segment(at, {}); }));
@@ -183,6 +188,17 @@ Result<model::LogExtent> log_extent(Archive& archive) {
   }
   add_recorded_gaps(archive.gaps(), extent);
   return extent;
+}
+
+Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
+                          FindingSink& findings) {
+  const auto note = std::ranges::find(archive.notes(), k_recorded_gap, &Finding::code);
+  if (note != archive.notes().end()) {
+    VARVE_ASSIGN(const model::LogExtent extent,
+                 listed_extent(listed_members(archive), nullptr, {}));
+    warn_of_gaps(archive.gaps(), extent.segments, predicate, note->file, findings);
+  }
+  return {};
 }
 
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document) {

@@ -55,6 +55,10 @@ struct ListedSegment {
 Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
                                        const io::Directory* directory, const SegmentOpener& open);
 Result<model::LogExtent> log_extent(Archive& archive);
+
+// Warns of the recorded gaps that may hold rows of the predicate's ranges.
+Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
+                          FindingSink& findings);
 // Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);
 

@@ -78,7 +78,7 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
     stopped_at_gap = !job.options.allow_gap;
     return history.pass(how);
   });
-  scan.repeat_up_to(history.last().value_or(UINT64_MAX));
+  scan.repeat_up_to(history.last().value_or(job.options.allow_gap ? 0 : UINT64_MAX));
   CountingSink counted(table, job.observer);
   auto summary = scan.run(job.view, request, counted, job.observer);
   if (summary || stopped_at_gap) {

@@ -188,8 +188,20 @@ Result<void> stop_at_until(const ExportJob& job, ScanRequest& request) {
   backwards.limit = 1;
   FindingList ignored(0);  // with damage the request stays as it is, and the export reports it
   VARVE_ASSIGN(const ScanSummary found, job.view.scan(backwards, last, ignored));
-  if (found.verdict <= Verdict::torn) {
-    request.predicate.seq_last = last.seq;
+  if (found.verdict > Verdict::torn) {
+    return {};
+  }
+  request.predicate.seq_last = last.seq;
+  // The shortened request misses a recorded gap that follows its last row.
+  if (ignored.warnings() != 0 && last.seq != UINT64_MAX) {
+    backwards.predicate.seq_first = last.seq + 1;
+    FindingList later;
+    VARVE_TRY(job.view.scan(backwards, last, later));
+    for (Finding& finding : later.findings()) {
+      if (finding.code == model::k_recorded_gap) {
+        job.observer.add(std::move(finding));
+      }
+    }
   }
   return {};
 }
@@ -260,6 +272,9 @@ class DatasetExport final : public BatchSink, public FindingSink {
       cursor = {.last = before_.last_seq, .time_us = std::bit_cast<std::int64_t>(before_.check)};
     }
     store::ContinuedScan scan(job_.format, cursor, std::bind_front(&DatasetExport::on_break, this));
+    if (job_.options.allow_gap) {
+      scan.repeat_up_to(0);  // a new dataset records the gaps that the store lists, too
+    }
     note_place_ = [&] { state_.cursor = scan.cursor(); };
     // A dataset that already lacks damaged rows has to be rebuilt in any case.
     stops_at_damage_ = !job_.options.allow_gap && !before_.has_gaps;

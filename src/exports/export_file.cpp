@@ -155,7 +155,8 @@ class FileExport {
     start_ = plan_.skipped ? marked.value_or(MarkedPlace()) : MarkedPlace{extent.first};
     job_.report.gaps = start_.gaps;
     scan_.emplace(job_.format, start_.cursor, std::bind_front(&FileExport::on_break, this));
-    scan_->repeat_up_to(marked ? marked->cursor.last.value_or(0) : UINT64_MAX);
+    const std::uint64_t had = marked ? marked->cursor.last.value_or(0) : UINT64_MAX;
+    scan_->repeat_up_to(job_.options.allow_gap ? 0 : had);
     plan_.place = [this] {
       // A torn tail is not lasting.
       const Verdict met =

@@ -56,6 +56,7 @@ struct Continuity {
 
 inline constexpr const char* k_gap_reason = "gap";
 inline constexpr const char* k_hole_reason = "segment-gap";
+inline constexpr const char* k_recorded_gap = "recorded-gap";
 inline constexpr const char* k_went_back_reason = "log-went-back";
 inline constexpr const char* k_another_store_reason = "different-source";
 

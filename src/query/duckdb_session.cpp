@@ -42,7 +42,7 @@ std::string call_of_table(const std::string& name) {
 }
 
 // The number of rows in a whole log, as its headers and indexes state it. nullopt if they cannot
-// tell, or show a fault, which only a scan reports.
+// tell, or show a fault or a gap, which only a scan reports.
 std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& request) {
   if (request.strict || !request.predicate.empty()) {
     return std::nullopt;
@@ -52,7 +52,9 @@ std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& re
     return std::nullopt;
   }
   const auto info = view.info();
-  return info && info->detail.find("problems") == nullptr ? info->records : std::nullopt;
+  return info && info->detail.find("problems") == nullptr && info->detail.find("gaps") == nullptr
+             ? info->records
+             : std::nullopt;
 }
 
 }  // namespace

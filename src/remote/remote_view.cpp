@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "jss/commands/view.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "remote/reconnecting_view.hpp"
+#include "remote/remote_extent.hpp"
 #include "remote/remote_files.hpp"
 #include "remote/remote_scan.hpp"
 #include "varve/salvage.hpp"
@@ -227,7 +229,7 @@ class ArchiveView final : public GuardedView {
     return GuardedView::get(key, options, findings);
   }
 
-  // The server's own answer, one page.
+  // The server's own answer, one page, with the holes that its listing shows.
   Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override {
     for (const char* name : {"max-entries", "whole-segment-share"}) {
       if (request.options.contains(name)) {
@@ -238,7 +240,12 @@ class ArchiveView final : public GuardedView {
     VARVE_ASSIGN(const jss::SnapshotRequest wanted,
                  jss::snapshot_request_of(request.predicate, body));
     VARVE_ASSIGN(const jss::SnapshotPlan page, source_.archive->plan(wanted));
-    return page.to_json();
+    Json document = page.to_json();
+    Predicate range;
+    range.seq_first = wanted.after_seq.value_or(0) + 1;
+    range.seq_last = wanted.before_seq;
+    jss::add_holes(listed_extent(source_.segments), range, document);
+    return document;
   }
 
  private:

@@ -121,6 +121,32 @@ TEST_F(Repair, ATruncatedMiddleSegmentIsOneGap) {
   refuses("varve follow endless --from 3 --idle-exit 0", 2, "records 5 to 8");
 }
 
+TEST_F(Repair, FirstExportsAndCountsNameARecordedGap) {
+  must(R"(varve init --format jss j
+          for second in 10 20 30; do
+            echo '{"kind":"sync","did":"did:plc:a","witnessed_at":17830000'$second'000000}' |
+              varve append j
+            varve seal j
+          done
+          rm j/*1.jss; varve salvage j -o new || test $? = 2
+          sed -i '1s/^/\xef\xbb\xbf/' new/varve-gaps.jsonl)");
+  EXPECT_THAT(must("varve export new --resume --allow-gap -o f.jsonl; cat f.jsonl.gaps.json"),
+              HasSubstr(R"("first":2,"last":2)"));
+  EXPECT_EQ(must("wc -l < f.jsonl"), "2\n");
+  const RunResult counted = shell("varve sql new --engine duckdb 'select count(*) from log'");
+  if (counted.err.contains("libduckdb")) {
+    GTEST_SKIP() << "the rest needs DuckDB's library";
+  }
+  EXPECT_THAT(counted.err, HasSubstr("record 2 is missing"));
+  const std::string dataset = "varve export new --partition-by day 2>&1 ";
+  for (const char* const options : {"--allow-gap -o d", "--allow-gap -o d --force"}) {
+    EXPECT_THAT(must(dataset + options), HasSubstr("added 2 rows"));
+    EXPECT_THAT(must("varve info d"), HasSubstr("record 2 is missing"));
+  }
+  EXPECT_THAT(must(dataset + "--until @1783000025 -o u"), HasSubstr("record 2 is missing"));
+  EXPECT_THAT(must(dataset + "--until @1783000005 -o v"), ::testing::Not(HasSubstr("missing")));
+}
+
 TEST_F(Repair, ARecordedGapWithoutAnEndIsNotPassedSilently) {
   must(R"(varve init --format jss j; cp j/*0.jss empty
           yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append j

@@ -64,6 +64,8 @@ TEST_F(RemoteServed, RowsAreThoseOfTheDisk) {
 
 TEST_F(RemoteServed, AHoleThatTheArchiveRecordsIsNoDamageForItsClients) {
   std::filesystem::remove(archive_ / "seg_0000000001.jss");
+  EXPECT_EQ(varve::test::run_tool({"plan", server_.url()}).exit_code, 2);
+  EXPECT_EQ(varve::test::run_tool({"plan", "--seq", "1201..", server_.url()}).exit_code, 0);
   const model::Gap gap{.first = 601, .last = 1200, .cause = "a reason", .source = "wss://private"};
   ASSERT_TRUE(jss::record_gap(*io::posix_file_system().open_directory(archive_.string()).value(),
                               gap, "seg_0000000000.jss"));

@@ -12,11 +12,11 @@
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
-#include "jss/read/gap_notes.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/read/row_batch.hpp"
 #include "jss/read/scan_plan.hpp"
 #include "jss/read/segment_gap.hpp"
+#include "model/cursor.hpp"
 #include "model/resumable_sink.hpp"
 #include "model/unit_cache.hpp"
 
@@ -429,7 +429,8 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   // Not from a seq on: a reader that follows the log would get the same warnings with every poll.
   for (const Finding& note : archive_->notes()) {
-    if (note.severity == Severity::warning && note.code != k_recorded_gap && !query.seq_first) {
+    if (note.severity == Severity::warning && note.code != model::k_recorded_gap &&
+        !query.seq_first) {
       findings.add(note);
     }
   }

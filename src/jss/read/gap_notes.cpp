@@ -8,6 +8,7 @@
 
 #include "jss/read/note_file.hpp"
 #include "jss/read/segment_file.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -58,7 +59,8 @@ Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
   VARVE_ASSIGN(const std::string text,
                read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
   std::vector<model::Gap> gaps;
-  for (std::size_t at = 0; at < text.size();) {
+  // An editor may have added a byte order mark.
+  for (std::size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size();) {
     const std::size_t end = std::min(text.find('\n', at), text.size());
     if (end != at) {
       gaps.push_back(parse_gap(std::string_view(text).substr(at, end - at)));
@@ -91,7 +93,7 @@ Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string
 }
 
 Finding recorded_gap_finding(const model::Gap& gap, const std::string& file) {
-  Finding finding = make_finding(k_recorded_gap, k_stage_verify, file, 0, 0, "file",
+  Finding finding = make_finding(model::k_recorded_gap, k_stage_verify, file, 0, 0, "file",
                                  gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")"));
   finding.severity = Severity::warning;
   return finding;

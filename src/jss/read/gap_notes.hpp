@@ -16,7 +16,6 @@
 namespace varve::jss {
 
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
-inline constexpr const char* k_recorded_gap = "recorded-gap";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
 // The reverse of Gap::json(). A line that is not understood is a gap without bounds.

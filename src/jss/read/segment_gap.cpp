@@ -192,7 +192,7 @@ Result<model::LogExtent> log_extent(Archive& archive) {
 
 Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
                           FindingSink& findings) {
-  const auto note = std::ranges::find(archive.notes(), k_recorded_gap, &Finding::code);
+  const auto note = std::ranges::find(archive.notes(), model::k_recorded_gap, &Finding::code);
   if (note != archive.notes().end()) {
     VARVE_ASSIGN(const model::LogExtent extent,
                  listed_extent(listed_members(archive), nullptr, {}));
@@ -201,13 +201,17 @@ Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
   return {};
 }
 
-Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document) {
-  VARVE_ASSIGN(model::LogExtent extent, log_extent(archive));
+void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document) {
   std::erase_if(extent.holes,
                 [&](const model::Gap& hole) { return hole.recorded || !hole.may_hold(predicate); });
   if (!extent.holes.empty()) {
     document.set("gaps", model::gaps_json(extent.holes));
   }
+}
+
+Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document) {
+  VARVE_ASSIGN(model::LogExtent extent, log_extent(archive));
+  add_holes(std::move(extent), predicate, document);
   return {};
 }
 

@@ -60,6 +60,7 @@ Result<model::LogExtent> log_extent(Archive& archive);
 Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
                           FindingSink& findings);
 // Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
+void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document);
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);
 
 // One `segment-gap` error for each place where the archive may have lost rows with a seq in

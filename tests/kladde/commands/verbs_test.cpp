@@ -5,6 +5,7 @@
 
 #include <fstream>
 
+#include "store/follow.hpp"
 #include "tests/kladde/helpers.hpp"
 #include "varve/kladde_store.hpp"
 #include "varve/store.hpp"
@@ -187,14 +188,30 @@ TEST_F(Verbs, APartialStateSaysThatItMayBeOlder) {
 // The writer folds its journal when it closes, before anybody looks again: both logs are empty.
 TEST_F(Verbs, FollowTellsThatALogCameAndWent) {
   out({"init", "--format", "kladde", path("s")});
-  const std::string tool = std::string("'") + VARVE_TEST_TOOL + "' ";
-  const std::string store = " '" + path("s") + "'";
-  const RunResult followed = varve::test::run_command(
-      {"sh", "-c",
-       "(sleep 1; echo '{\"op\":\"resize\",\"id\":5,\"size\":8}' | " + tool + "append" + store +
-           " 2>/dev/null) & " + tool + "follow --idle-exit 4" + store});
-  EXPECT_EQ(followed.exit_code, 66) << followed.err;  // the record was never printed
-  EXPECT_THAT(followed.err, HasSubstr("record 0 is missing"));
+  struct WriterBetweenPolls final : store::FollowOutput {
+    Result<bool> write(std::string_view line) override {
+      ADD_FAILURE() << line;
+      return true;
+    }
+    bool flush() override { return true; }
+    void interrupted(const model::Continuity& how) override { ADD_FAILURE() << how.text(); }
+    bool wait(std::chrono::milliseconds) override {
+      if (++polls == 1) {
+        EXPECT_EQ(run({"append", file}, "{\"op\":\"resize\",\"id\":5,\"size\":8}\n").exit_code, 0);
+      }
+      return polls == 1;
+    }
+    std::string file;
+    int polls = 0;
+  } writer;
+  store::FollowRequest request;
+  request.path = writer.file = path("s");
+  FindingList findings;
+  const auto followed =
+      store::follow(*find_format("kladde"), io::posix_file_system(), request, writer, findings);
+  ASSERT_FALSE(followed);
+  EXPECT_EQ(followed.error().reason, model::k_gap_reason);
+  EXPECT_THAT(followed.error().message, HasSubstr("record 0 is missing"));
 }
 
 TEST_F(Verbs, BackupCopiesAStoreWithItsJournal) {

@@ -112,6 +112,8 @@ class InterruptedExport final : public ExportingReader {
       EXPECT_EQ(lines, wanted_lines());
       return false;
     }
+    // The list of gaps covers the whole file, including what the store lacked at the first run.
+    std::erase_if(got.breaks, [&](const auto& how) { return lies_in_written_part(how.gap); });
     got.lines.assign(added, lines.end());
     const std::vector<LifeRecord>& records = store_.log.records;
     for (std::size_t at = 0; at < records.size() && !done->complete; ++at) {
@@ -129,6 +131,16 @@ class InterruptedExport final : public ExportingReader {
     std::vector<std::string> lines = store_.read(store_.path);
     std::erase_if(lines, [&](const std::string& line) { return !oracle.wants({.line = line}); });
     return lines;
+  }
+  // Whether the gap names records, all of which are lost and were passed without being written.
+  bool lies_in_written_part(const model::Gap& gap) const {
+    std::vector<LifeRecord> named = store_.log.records;
+    std::erase_if(named, [&](const auto& one) { return !gap.overlaps(one.number, one.number); });
+    const auto was_lacking = [&](const LifeRecord& record) {
+      return record.fate != LifeRecord::Fate::present && oracle.has_passed(record) &&
+             std::ranges::count(written_, record.line) == 0;
+    };
+    return gap.recorded && !named.empty() && std::ranges::all_of(named, was_lacking);
   }
   bool is_unchanged() const {
     std::vector<std::string> lines;

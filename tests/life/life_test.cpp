@@ -82,6 +82,22 @@ void live(const std::string& kind, std::uint64_t seed, LifeTally& tally) {
   EXPECT_FALSE(testing::Test::HasFailure()) << story << '\n' << store.text();
 }
 
+TEST(RareLife, ARecorderRewindsAfterARestoreThatLeftNoEventInCommon) {
+  LifeTally tally;
+  live("feed", 51, tally);
+  live("feed", 60, tally);
+}
+
+TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
+  LifeTally tally;
+  live("feed", 70, tally);
+}
+
+TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
+  LifeTally tally;
+  live("jss", 131, tally);
+}
+
 class Life : public testing::TestWithParam<std::string> {};
 
 TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {

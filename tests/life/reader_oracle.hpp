@@ -65,6 +65,7 @@ class ReaderOracle {
                gaps[0].kind != BreakKind::missing) {
       note("went back");
       passed_.clear();
+      last_delivered_ = 0;
       gaps = gaps.subspan(1);
     } else if (went_back()) {
       // Only a filter that none of the undone records matched leaves nothing to report.

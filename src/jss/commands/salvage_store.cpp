@@ -47,8 +47,15 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
 }
 
 // A listed gap without an end does not name the lost rows, so it stands for none that has an end.
-Result<void> record_once(io::Directory& out, const model::Gap& gap, std::string_view like) {
+Result<void> record_once(io::Directory& out, model::Gap gap, std::string_view like) {
   VARVE_ASSIGN(const auto recorded, read_gaps(out));
+  // An earlier loss is not named again: a mirror may still have its rows.
+  for (const model::Gap& one : recorded) {
+    if (one.source.empty() && one.first && one.last && one.first <= gap.first &&
+        gap.first <= one.last && one.last < gap.last) {
+      gap.first = *one.last + 1;
+    }
+  }
   const bool listed = std::ranges::any_of(recorded, [&](const model::Gap& one) {
     return one.covers(gap) && one.source.empty() && (one.last || !gap.last);
   });

@@ -73,7 +73,8 @@ Flow<> Recorder::backfill() {
       attempt_.skips_gap = false;
     }
     const std::uint64_t from = std::max(*position_.seq() + 1, run->first_seq);
-    const std::optional<model::Gap> loss = source->loss_from(from);
+    // The bounds of a segment exclude the first rows that it has lost.
+    const std::optional<model::Gap> loss = source->loss_from(*position_.seq() + 1);
     if (loss && loss->first <= from) {
       VARVE_TRY(cross({"the source has lost them", loss->last.value_or(from) + 1}));
       attempt_.skips_gap = false;
@@ -330,6 +331,7 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
           fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
     }
   }
+  bool has_older_rows = source != nullptr && !source->empty();
   std::optional<std::uint64_t> compared;
   for (const std::uint64_t distance : k_compared_distances) {
     VARVE_ASSIGN(const auto recorded,
@@ -338,6 +340,7 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
       continue;
     }
     VARVE_ASSIGN(const auto row, row_of_host(source, recorded->seq));
+    has_older_rows = has_older_rows || (row && row->seq < anchor.seq);
     if (!row || row->seq != recorded->seq) {
       continue;
     }
@@ -355,7 +358,9 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
   if (!contradiction.empty() && !may_rewind) {
     return refuse(contradiction);
   }
-  if (!contradiction.empty() || differs || options_.switch_source) {
+  // A restored host of a filtered feed may have none of the recorded seqs.
+  const bool lost_anchor = was_asked_for && last && has_older_rows && !attempt_.foreign;
+  if (!contradiction.empty() || differs || lost_anchor || options_.switch_source) {
     return turn(Cause::seqs_unusable);
   }
   return Identity::unknown;

@@ -98,6 +98,12 @@ TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
   live("jss", 131, tally);
 }
 
+TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
+  LifeTally tally;
+  live("jss", 403, tally);
+  live("feed", 749, tally);
+}
+
 class Life : public testing::TestWithParam<std::string> {};
 
 TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {

@@ -194,10 +194,11 @@ Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
     }
     if (!options.allow_gap && !(one.is_listed && is_new)) {
       // --allow-gap would accept a log that went back too, so the user must hear of that first.
-      const MirrorBreak& end = breaks.back();
-      const bool went_back = end.how.kind == model::Continuity::Kind::went_back &&
-                             end.next_segment <= options.last_segment;
-      return MirrorBreak{went_back ? end.how : one.how, one.next_segment};
+      const auto back = std::ranges::find_if(breaks, [&](const MirrorBreak& other) {
+        return other.how.kind == model::Continuity::Kind::went_back &&
+               other.next_segment <= options.last_segment;
+      });
+      return MirrorBreak{back != breaks.end() ? back->how : one.how, one.next_segment};
     }
     const bool is_repeat = std::ranges::count(recorded, one.how.gap) != 0;
     if (one.how.kind != model::Continuity::Kind::went_back && !is_repeat) {

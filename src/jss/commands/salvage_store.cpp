@@ -51,9 +51,9 @@ Result<void> record_once(io::Directory& out, model::Gap gap, std::string_view li
   VARVE_ASSIGN(const auto recorded, read_gaps(out));
   // An earlier loss is not named again: a mirror may still have its rows.
   for (const model::Gap& one : recorded) {
-    if (one.source.empty() && one.first && one.last && one.first <= gap.first &&
-        gap.first <= one.last && one.last < gap.last) {
-      gap.first = *one.last + 1;
+    if (is_own_loss(one) && one.first <= gap.first && gap.first <= one.last &&
+        one.last < gap.last) {
+      gap.first = one.last.value_or(0) + 1;
     }
   }
   const bool listed = std::ranges::any_of(recorded, [&](const model::Gap& one) {

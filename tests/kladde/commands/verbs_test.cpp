@@ -210,6 +210,7 @@ TEST_F(Verbs, FollowTellsThatALogCameAndWent) {
   const auto followed =
       store::follow(*find_format("kladde"), io::posix_file_system(), request, writer, findings);
   ASSERT_FALSE(followed);
+  EXPECT_EQ(exit_code(followed.error()), 66);
   EXPECT_EQ(followed.error().reason, model::k_gap_reason);
   EXPECT_THAT(followed.error().message, HasSubstr("record 0 is missing"));
 }

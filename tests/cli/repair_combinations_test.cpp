@@ -121,6 +121,17 @@ TEST_F(Repair, ATruncatedMiddleSegmentIsOneGap) {
   refuses("varve follow endless --from 3 --idle-exit 0", 2, "records 5 to 8");
 }
 
+TEST_F(Repair, ASegmentThatHadLostItsFirstRowsGoesMissing) {
+  must(R"(varve init --format jss j
+          for segment in 0 1 2; do
+            yes '{"kind":"sync","did":"did:plc:a"}' | head -n 4 | varve append j
+            varve seal j
+          done
+          echo '{"first":5,"last":6,"cause":"salvage","source":""}' > j/varve-gaps.jsonl
+          rm j/*1.jss; varve salvage j -o new || test $? = 2)");
+  EXPECT_EQ(shell("varve verify new").exit_code, 0);
+}
+
 TEST_F(Repair, FirstExportsAndCountsNameARecordedGap) {
   must(R"(varve init --format jss j
           for second in 10 20 30; do

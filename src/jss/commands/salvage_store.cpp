@@ -47,15 +47,8 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
 }
 
 // A listed gap without an end does not name the lost rows, so it stands for none that has an end.
-Result<void> record_once(io::Directory& out, model::Gap gap, std::string_view like) {
+Result<void> record_once(io::Directory& out, const model::Gap& gap, std::string_view like) {
   VARVE_ASSIGN(const auto recorded, read_gaps(out));
-  // An earlier loss is not named again: a mirror may still have its rows.
-  for (const model::Gap& one : recorded) {
-    if (is_own_loss(one) && one.first <= gap.first && gap.first <= one.last &&
-        one.last < gap.last) {
-      gap.first = one.last.value_or(0) + 1;
-    }
-  }
   const bool listed = std::ranges::any_of(recorded, [&](const model::Gap& one) {
     return one.covers(gap) && one.source.empty() && (one.last || !gap.last);
   });
@@ -125,6 +118,13 @@ Result<void> record_losses(Archive& log, std::span<const SalvageRange> ranges, i
       gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
     }
     VARVE_ASSIGN(const bool had_rows, narrow_by_index(log, *range, gap));
+    // An earlier loss is not named again: a mirror may still have its rows.
+    for (const model::Gap& one : log.gaps()) {
+      if (is_own_loss(one) && one.first <= gap.first && gap.first <= one.last &&
+          one.last < gap.last) {
+        gap.first = one.last.value_or(0) + 1;
+      }
+    }
     if (had_rows && gap.first <= gap.last) {
       VARVE_TRY(record_once(out, gap, like));
     }

@@ -415,8 +415,9 @@ Result<void> Mirror::Impl::look_at_vanished() {
       // A file that somebody else removed or changed is no longer the mirror's.
       if (local && local->own && std::ranges::count(listed, name, &RemoteSegment::name) == 0) {
         tell({name, SegmentFate::kept, local->mark.size_bytes});
-        if (options.prune && server_has_any && !stop &&
-            may_lose_rows(jss::segment_number(name).value_or(0))) {
+        const std::uint64_t number = jss::segment_number(name).value_or(0);
+        if (options.prune && server_has_any && !stop && may_lose_rows(number) &&
+            !is_lost_segment(number, listed)) {
           removals.push_back({name, local->mark.size_bytes});
         }
       }

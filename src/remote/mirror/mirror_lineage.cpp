@@ -210,6 +210,14 @@ Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
   return std::nullopt;
 }
 
+bool is_lost_segment(std::uint64_t number, std::span<const RemoteSegment> listed) {
+  const auto next = std::ranges::lower_bound(listed, number, {}, &RemoteSegment::index);
+  return next != listed.begin() && next != listed.end() &&
+         std::ranges::any_of(next->gaps, [&](const model::Gap& gap) {
+           return jss::is_own_loss(gap) && gap.first < next->bounds.min_seq;
+         });
+}
+
 bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment) {
   return std::ranges::any_of(segment.gaps, [&](const model::Gap& gap) {
     return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&

@@ -45,4 +45,7 @@ bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& se
 // generation of it. Believed only where header and footer are whole.
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment);
 
+// Whether the server records a loss at this unlisted segment, between two that it still has.
+bool is_lost_segment(std::uint64_t number, std::span<const RemoteSegment> listed);
+
 }  // namespace varve::serve

@@ -158,6 +158,8 @@ Flow<> Recorder::rewind() {
     attempt_.plans.push_back({(quiet ? quiet_us : last_us) - margin_us, false});
   }
   attempt_.too_old_at.reset();
+  // A readable archive that was tried by seq has yet to be tried by time.
+  attempt_.tried_archive = attempt_.tried_archive && !attempt_.listed_archive;
   return begin_next_plan();
 }
 

@@ -314,6 +314,7 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
   // Only sealed rows are compacted, so a host that has the older rows must have the anchor.
   const bool was_asked_for = !is_sealed && position_.seq() == anchor.seq &&
                              !attempt_.skips_anchor && position_.expects_anchor(is_legacy());
+  const bool needs_anchor = was_asked_for || (is_sealed && source->never_had(anchor.seq));
   // The anchor was accepted, so an event that is rejected in its place is another one.
   const bool differs =
       (last && last->seq <= anchor.seq) || (was_asked_for && attempt_.began_with_rejection);
@@ -349,7 +350,7 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
       break;
     }
     const bool has_anchor = row->seq == anchor.seq && anchor.is_repeated_by(*row);
-    if (!has_anchor && (differs || was_asked_for)) {
+    if (!has_anchor && (differs || needs_anchor)) {
       attempt_.foreign = false;
       return turn(Cause::seqs_unusable);
     }
@@ -359,7 +360,7 @@ Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
     return refuse(contradiction);
   }
   // A restored host of a filtered feed may have none of the recorded seqs.
-  const bool lost_anchor = was_asked_for && last && has_older_rows && !attempt_.foreign;
+  const bool lost_anchor = needs_anchor && last && has_older_rows && !attempt_.foreign;
   if (!contradiction.empty() || differs || lost_anchor || options_.switch_source) {
     return turn(Cause::seqs_unusable);
   }

@@ -89,6 +89,14 @@ std::optional<SourceArchive::Run> SourceArchive::run_after(std::uint64_t seq) co
   return run == runs_.end() ? std::nullopt : std::optional(*run);
 }
 
+bool SourceArchive::never_had(std::uint64_t seq) const {
+  const auto surround = [&](const RemoteSegment& one, const RemoteSegment& next) {
+    return one.index + 1 == next.index && one.bounds.max_seq < seq && seq < next.bounds.min_seq;
+  };
+  return std::ranges::adjacent_find(segments_, surround) != segments_.end() &&
+         std::ranges::none_of(losses_, [&](const auto& gap) { return gap.overlaps(seq, seq); });
+}
+
 std::optional<std::uint64_t> SourceArchive::segment_of(std::uint64_t seq) const {
   const auto segment = std::ranges::partition_point(
       segments_, [&](const RemoteSegment& one) { return one.bounds.max_seq < seq; });

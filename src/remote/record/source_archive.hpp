@@ -31,6 +31,8 @@ class SourceArchive {
   std::uint64_t first_seq() const { return empty() ? 0 : segments_.front().bounds.min_seq; }
   std::uint64_t last_seq() const { return empty() ? 0 : runs_.back().last_seq; }
   std::int64_t first_time_us() const { return segments_.front().bounds.min_witnessed_at; }
+  // Whether `seq` lies between two adjacent segments, and in no loss. A compaction keeps bounds.
+  bool never_had(std::uint64_t seq) const;
   // The number of the first segment that ends at or after `seq`.
   std::optional<std::uint64_t> segment_of(std::uint64_t seq) const;
   // The records after `seq` that have been removed from the archive's start by now, if any.

@@ -44,6 +44,35 @@ def stream_url(server, path):
 
 
 class FromServer(RecordTest):
+    def add_segments(self, *ranges):
+        for first, last in ranges:
+            append(self.source, first, last)
+            varve("seal", self.source)
+
+    def test_rewinds_if_its_cursor_lies_between_the_segments_of_a_restored_server(self):
+        self.add_segments((1, 5), (20, 22))
+        server = self.serve(self.source)
+        self.record(server.url, "--from", 1, "--limit", 8)
+        server.stop()
+        shutil.rmtree(self.source)
+        self.add_segments((1, 5), (10, 12), (30, 32))
+        self.start("serve", "--listen", f"127.0.0.1:{server.port}", self.source).wait_for("http://")
+        self.record(server.url, "--limit", 6, "--idle-exit", "30s")
+        self.assertEqual([json.loads(row + "}")["rkey"] for row in rows(self.copy)[8:]],
+                         ["k10", "k11", "k12", "k30", "k31", "k32"])
+
+    def test_a_mirror_does_not_prune_a_segment_that_the_server_lost(self):
+        self.add_segments((1, 5), (6, 10), (11, 15))
+        server = self.serve(self.source)
+        varve("mirror", server.url, self.copy)
+        server.stop()
+        segments(self.source)[1].unlink()
+        salvaged = self.directory / "salvaged"
+        varve("salvage", self.source, "-o", salvaged, code=2)
+        self.start("serve", "--listen", f"127.0.0.1:{server.port}", salvaged).wait_for("http://")
+        varve("mirror", "--prune", server.url, self.copy)
+        self.assertEqual(len(rows(self.copy)), 15)
+
     def test_a_full_stderr_stops_neither_the_work_nor_the_exit(self):
         def start(*words):
             child = self.enterContext(subprocess.Popen([VARVE, *map(str, words)], stderr=full,

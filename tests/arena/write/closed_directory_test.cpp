@@ -25,11 +25,11 @@ class ClosedDirectory : public ::testing::Test {
     fs::create_directory(above_);
   }
   void TearDown() override {
-    fs::current_path(before_);
     for (const fs::path& closed : closed_) {
       fs::permissions(closed, fs::perms::owner_all);
     }
     ASSERT_EQ(::seteuid(::getuid()), 0);
+    fs::current_path(before_);
   }
 
   void init(const char* name, bool bare) {

@@ -11,7 +11,7 @@
 
 #include "bench/harness.hpp"
 #include "bench/scans.hpp"
-#include "output/text/json_lines.hpp"
+#include "encoders/text/json_lines.hpp"
 
 namespace {
 

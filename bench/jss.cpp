@@ -13,11 +13,11 @@
 
 #include "bench/harness.hpp"
 #include "bench/scans.hpp"
+#include "encoders/text/json_lines.hpp"
 #include "jss/codec/block.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
-#include "output/text/json_lines.hpp"
 #include "tests/jss/dag_cbor_reference.hpp"
 
 namespace {

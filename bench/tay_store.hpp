@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "bench/harness.hpp"
+#include "tay/queue/job_engine.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/initialize.hpp"
-#include "tay/write/job_engine.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::bench {

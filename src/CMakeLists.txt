@@ -2,7 +2,7 @@
 # One library. The objects are compiled once and serve the static and the shared form.
 file(GLOB_RECURSE varve_sources CONFIGURE_DEPENDS
      base/*.cpp io/*.cpp model/*.cpp engine/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
-     store/*.cpp query/*.cpp output/*.cpp exports/*.cpp
+     store/*.cpp query/*.cpp encoders/*.cpp exports/*.cpp
      "${PROJECT_SOURCE_DIR}/bindings/c/*.cpp")
 # The client of remote stores needs HTTP's message types and nothing else of the server.
 file(GLOB client_sources CONFIGURE_DEPENDS remote/*.cpp http/http.cpp)
@@ -29,7 +29,7 @@ set_source_files_properties(tay/state/recurrence.cpp PROPERTIES SKIP_UNITY_BUILD
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
 # These set up a library's header by a macro, before anybody else may have read it.
-set_source_files_properties(base/compression.cpp output/arrow/arrow_codes.cpp
+set_source_files_properties(base/compression.cpp encoders/arrow/arrow_codes.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
@@ -63,7 +63,7 @@ endif()
 
 # The server, and the clients that keep local copies, belong to the program, not to the library.
 if(VARVE_BUILD_TOOL)
-  file(GLOB remote_sources CONFIGURE_DEPENDS remote/*/*.cpp)
+  file(GLOB remote_sources CONFIGURE_DEPENDS mirror/*.cpp record/*.cpp)
   add_library(varve_remote STATIC ${remote_sources})
   target_include_directories(varve_remote PUBLIC "${PROJECT_SOURCE_DIR}/src")
   target_link_libraries(varve_remote PUBLIC varve PRIVATE varve_settings wslay)

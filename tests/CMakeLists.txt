@@ -64,7 +64,7 @@ if(VARVE_THREADED_TESTS_ONLY AND TARGET varve_tool)
   varve_test_program(test_races
     base/pipeline_test.cpp io/group_commit_test.cpp store/row_stream_test.cpp
     store/view_pool_test.cpp arena/write/compaction_live_test.cpp kladde/read/ahead_test.cpp
-    tay/write/job_store_test.cpp serve/stream_live_test.cpp cli/append_pipeline_test.cpp
+    tay/queue/job_store_test.cpp serve/stream_live_test.cpp cli/append_pipeline_test.cpp
     cli/fake_format.cpp process/exports_test.cpp process/failing_allocations.cpp)
   target_link_libraries(test_races PRIVATE varve_serve varve_cli)
   add_dependencies(test_races varve_tool)
@@ -72,8 +72,8 @@ endif()
 
 set(also_in_io sim)
 set(also_in_model engine)
-set(also_in_store output query)
-set(also_in_serve http remote explorer)
+set(also_in_store encoders exports query)
+set(also_in_serve http remote mirror record explorer)
 foreach(folder base io model jss tay arena kladde store cli exhaustive damage metamorphic docs serve
                process life)
   set(patterns ${folder} ${also_in_${folder}})
@@ -172,7 +172,7 @@ if(TARGET varve_tool)
   set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   foreach(name record endurance unattended)
     add_test(NAME record.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/remote/record/${name}_test.py")
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/record/${name}_test.py")
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()

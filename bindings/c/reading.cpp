@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "base/time_text.hpp"
+#include "encoders/report_json.hpp"
 #include "handles.hpp"
-#include "output/report_json.hpp"
 #include "store/backup_directory.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"

@@ -2,9 +2,9 @@
 // The C interface's calls that write: create, append through a writer, upkeep.
 #include <memory>
 
+#include "encoders/report_json.hpp"
 #include "handles.hpp"
 #include "io/fork.hpp"
-#include "output/report_json.hpp"
 #include "store/output_place.hpp"
 
 using namespace varve;

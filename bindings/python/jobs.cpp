@@ -10,8 +10,8 @@
 #include "requests.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
-#include "tay/write/job_client.hpp"
-#include "tay/write/job_protocol.hpp"
+#include "tay/queue/job_client.hpp"
+#include "tay/queue/job_protocol.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::python {

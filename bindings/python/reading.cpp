@@ -8,14 +8,14 @@
 #include <memory>
 
 #include "base/time_text.hpp"
+#include "encoders/arrow/arrow_stream.hpp"
+#include "encoders/column_traits.hpp"
+#include "encoders/report_json.hpp"
 #include "engine/json_line.hpp"
 #include "exporting.hpp"
 #include "jss/commands/partitions.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "model/typed_tables.hpp"
-#include "output/arrow/arrow_stream.hpp"
-#include "output/column_traits.hpp"
-#include "output/report_json.hpp"
 #include "query/store_tables.hpp"
 #include "requests.hpp"
 #include "store/get.hpp"

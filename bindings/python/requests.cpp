@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 
 namespace varve::python {
 

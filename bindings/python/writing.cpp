@@ -2,8 +2,8 @@
 // Making stores, appending to them, keeping them up.
 #include <memory>
 
+#include "encoders/report_json.hpp"
 #include "io/writer_guard.hpp"
-#include "output/report_json.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 
 namespace varve::serve {
 

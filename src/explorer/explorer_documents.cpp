@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "encoders/report_json.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
-#include "output/report_json.hpp"
 #include "store/explain_store.hpp"
 #include "store/get.hpp"
 

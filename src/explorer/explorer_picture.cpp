@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "encoders/report_json.hpp"
 #include "explorer/explorer_documents.hpp"
 #include "http/parameters.hpp"
-#include "output/report_json.hpp"
 
 namespace varve::serve {
 

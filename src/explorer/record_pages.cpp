@@ -5,8 +5,8 @@
 #include <deque>
 #include <utility>
 
+#include "encoders/report_json.hpp"
 #include "engine/batch_slice.hpp"
-#include "output/report_json.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve::serve {

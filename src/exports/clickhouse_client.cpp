@@ -8,7 +8,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "output/clickhouse/clickhouse.hpp"
+#include "encoders/clickhouse/clickhouse.hpp"
 #include "remote/remote_view.hpp"
 
 namespace varve::exports {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
+#include "encoders/clickhouse/clickhouse.hpp"
 #include "exports/export_target.hpp"
-#include "output/clickhouse/clickhouse.hpp"
 
 namespace varve::exports {
 

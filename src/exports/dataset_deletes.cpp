@@ -13,11 +13,11 @@
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "encoders/parquet/duckdb_database.hpp"
+#include "encoders/parquet/memory_file.hpp"
+#include "encoders/parquet/parquet_file.hpp"
 #include "model/deletion_keys.hpp"
 #include "model/descriptor.hpp"
-#include "output/parquet/duckdb_database.hpp"
-#include "output/parquet/memory_file.hpp"
-#include "output/parquet/parquet_file.hpp"
 
 namespace varve::exports {
 

@@ -2,9 +2,9 @@
 // `export --apply-deletes`: removes from a dataset what the source's log has deleted since.
 #pragma once
 
+#include "exports/dataset_directory.hpp"
+#include "exports/dataset_rows.hpp"
 #include "exports/export_target.hpp"
-#include "output/parquet/dataset_directory.hpp"
-#include "output/parquet/dataset_rows.hpp"
 
 namespace varve::exports {
 

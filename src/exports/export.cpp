@@ -5,8 +5,8 @@
 #include <cctype>
 #include <utility>
 
+#include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/export_file.hpp"
-#include "output/sqlite/sqlite_file.hpp"
 
 namespace varve::exports {
 

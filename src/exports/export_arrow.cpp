@@ -2,10 +2,10 @@
 // The export targets `arrow`, Arrow's IPC stream, and `feather`, its IPC file format.
 #include <utility>
 
+#include "encoders/arrow/arrow_ipc.hpp"
+#include "encoders/arrow/owned_array.hpp"
 #include "exports/export_staged.hpp"
 #include "exports/export_typed.hpp"
-#include "output/arrow/arrow_ipc.hpp"
-#include "output/arrow/owned_array.hpp"
 
 namespace varve::exports {
 

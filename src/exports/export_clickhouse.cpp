@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "encoders/clickhouse/clickhouse.hpp"
 #include "exports/clickhouse_client.hpp"
 #include "exports/clickhouse_history.hpp"
 #include "exports/export_typed.hpp"
-#include "output/clickhouse/clickhouse.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {

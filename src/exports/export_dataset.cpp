@@ -15,15 +15,15 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "encoders/column_traits.hpp"
 #include "engine/replace_whole.hpp"
 #include "exports/dataset_deletes.hpp"
+#include "exports/dataset_directory.hpp"
+#include "exports/dataset_rows.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
-#include "output/column_traits.hpp"
-#include "output/output_file.hpp"
-#include "output/parquet/dataset_directory.hpp"
-#include "output/parquet/dataset_rows.hpp"
+#include "exports/output_file.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {

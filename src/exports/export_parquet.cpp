@@ -13,12 +13,12 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "encoders/parquet/duckdb_api.hpp"
+#include "encoders/parquet/parquet.hpp"
+#include "encoders/parquet/parquet_file.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_staged.hpp"
 #include "exports/export_typed.hpp"
-#include "output/parquet/duckdb_api.hpp"
-#include "output/parquet/parquet.hpp"
-#include "output/parquet/parquet_file.hpp"
 
 namespace varve::exports {
 

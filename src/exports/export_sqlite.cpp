@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export target `sqlite`: a table with indexes in a database of its own.
+#include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/staged_output.hpp"
-#include "output/sqlite/sqlite_file.hpp"
 #include "query/store_tables.hpp"
 
 namespace varve::exports {

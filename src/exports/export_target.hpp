@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
+#include "encoders/byte_sink.hpp"
 #include "exports/export.hpp"
 #include "exports/export_mark.hpp"
 #include "model/cursor.hpp"
-#include "output/byte_sink.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::exports {

@@ -2,10 +2,10 @@
 // The export targets that are text: `jsonl`, the lines of `cat` and `state`, and `csv`.
 #include <utility>
 
+#include "encoders/text/csv.hpp"
+#include "encoders/text/json_lines.hpp"
 #include "exports/export_staged.hpp"
 #include "exports/export_typed.hpp"
-#include "output/text/csv.hpp"
-#include "output/text/json_lines.hpp"
 
 namespace varve::exports {
 

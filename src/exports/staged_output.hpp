@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
+#include "encoders/byte_sink.hpp"
 #include "engine/replace_file.hpp"
 #include "exports/export_mark.hpp"
-#include "output/byte_sink.hpp"
-#include "output/output_file.hpp"
+#include "exports/output_file.hpp"
 
 namespace varve::exports {
 

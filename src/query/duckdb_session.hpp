@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "output/parquet/duckdb_database.hpp"
+#include "encoders/parquet/duckdb_database.hpp"
 #include "query/duckdb_plan.hpp"
 #include "query/sql_connection.hpp"
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "output/parquet/duckdb_rows.hpp"
+#include "encoders/parquet/duckdb_rows.hpp"
 
 namespace varve::query {
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "output/parquet/duckdb_api.hpp"
+#include "encoders/parquet/duckdb_api.hpp"
 #include "query/store_tables.hpp"
 
 namespace varve::query {

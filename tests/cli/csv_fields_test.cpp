@@ -5,7 +5,7 @@
 #include <random>
 
 #include "base/in_quotes.hpp"
-#include "output/text/csv.hpp"
+#include "encoders/text/csv.hpp"
 
 namespace varve::output {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 #include "tests/cli/fake_format.hpp"
 
 namespace varve::test {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "output/report_json.hpp"
-#include "output/text/json_lines.hpp"
+#include "encoders/report_json.hpp"
+#include "encoders/text/json_lines.hpp"
 #include "tests/explorer/explorer_support.hpp"
 
 namespace varve {

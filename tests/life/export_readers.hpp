@@ -2,8 +2,8 @@
 // The exports of a life. Each runs first without --allow-gap and then, if that fails, with it.
 #pragma once
 
+#include "exports/dataset_directory.hpp"
 #include "exports/export.hpp"
-#include "output/parquet/dataset_directory.hpp"
 #include "tests/life/life_server.hpp"
 #include "tests/life/reader_oracle.hpp"
 

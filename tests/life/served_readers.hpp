@@ -5,9 +5,9 @@
 #include <semaphore>
 #include <thread>
 
-#include "remote/mirror/mirror.hpp"
-#include "remote/record/record.hpp"
-#include "remote/record/record_world.hpp"
+#include "mirror/mirror.hpp"
+#include "record/record.hpp"
+#include "record/record_world.hpp"
 #include "tests/life/life_server.hpp"
 #include "tests/life/reader_oracle.hpp"
 

@@ -26,20 +26,26 @@ ALLOWED = {
     "store": CORE | FORMATS | {"remote"},
     "http": CORE,
     "remote": CORE | {"store", "http", "jss"},
-    "query": CORE | {"store", "output"},
-    "output": CORE | {"store"},
-    "exports": CORE | {"store", "query", "output", "remote"},
+    "query": CORE | {"store", "encoders"},
+    "encoders": CORE | {"store"},
+    "exports": CORE | {"store", "query", "encoders", "remote"},
     "serve": CORE | {"store", "http", "explorer", "jss"},
-    "explorer": CORE | {"store", "http", "remote", "output", "jss"},
+    **{name: CORE | {"store", "http", "remote", "jss"} for name in ("mirror", "record")},
+    "explorer": CORE | {"store", "http", "remote", "encoders", "jss"},
 }
+CLIENTS = {"remote", "mirror", "record"}
 # The folders above the formats that may use jss directly; the others go through the registry.
-JSS_USERS = {"remote", "serve", "explorer"}
+JSS_USERS = {*CLIENTS, "serve", "explorer"}
 FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
+# The products that are built on a format's writer.
+PRODUCT_FOLDERS = {"tay": {"queue"}, "kladde": {"document"}}
+ABOVE_WRITE = {"commands"}.union(*PRODUCT_FOLDERS.values())
 COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
 # The folders of a format that each of its folders may not include.
 NOT_INCLUDED = {
-    **{folder: {"write", "commands"} for folder in ("codec", "payload", "read")},
-    **{folder: {"commands"} for folder in ("state", "write")},
+    **{folder: {"write", *ABOVE_WRITE} for folder in ("codec", "payload", "read")},
+    **{folder: ABOVE_WRITE for folder in ("state", "write")},
+    **{folder: {"commands"} for folder in ("queue", "document")},
 }
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
@@ -72,7 +78,7 @@ def check_includes(path, text):
         target = header.split("/")[0]
         if target == "varve":
             owner = public_format(header)
-            if owner and room not in {owner, "store", "query", "output", *JSS_USERS}:
+            if owner and room not in {owner, "store", "query", "encoders", *JSS_USERS}:
                 yield f"{room} may not include the public header of {owner}: {header}"
             if room == "base" and header[6:] not in PUBLIC_BASE:
                 yield f"base may only include varve/result.hpp, not {header}"
@@ -80,7 +86,7 @@ def check_includes(path, text):
                 yield f"io may not include {header}"
         elif target == "tests":
             yield f"the product may not include {header}"
-        elif room == "remote" and target == "http" and header != "http/http.hpp":
+        elif room in CLIENTS and target == "http" and header != "http/http.hpp":
             yield f"the client may not include the server: {header}"
         elif target == room and room in FORMATS:
             if header.split("/")[1] in NOT_INCLUDED.get(parts[2], ()):
@@ -100,7 +106,7 @@ def check_neutrality(path, text):
         for name in FORMATS:
             if re.search(rf"\b{name}\b", code):
                 yield f"names the format {name}"
-    engines = {"store", "query", "output", "exports"}
+    engines = {"store", "query", "encoders", "exports"}
     neutral = parts[0] == "tools" or (parts[0] == "src" and parts[1] in engines)
     if neutral and path.name != "registry.cpp":
         for name in FORMATS:
@@ -127,7 +133,7 @@ def check_formats(root):
     for name in sorted(FORMATS):
         top = root / "src" / name
         found = {path.name for path in top.iterdir() if path.is_dir()}
-        for folder in sorted(found ^ FORMAT_FOLDERS):
+        for folder in sorted(found ^ (FORMAT_FOLDERS | PRODUCT_FOLDERS.get(name, set()))):
             yield f"src/{name}: the folder {folder} is missing or unexpected"
         for command in sorted(COMMANDS):
             if not (top / "commands" / f"{command}.cpp").exists():

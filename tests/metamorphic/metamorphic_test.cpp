@@ -2,7 +2,7 @@
 // One sequence of operations, many ways to write it: the log and the state do not depend on them.
 #include <gtest/gtest.h>
 
-#include "output/text/json_lines.hpp"
+#include "encoders/text/json_lines.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/metamorphic/operations.hpp"
 #include "tests/sim/simulated.hpp"

@@ -5,7 +5,7 @@
 #include <random>
 #include <set>
 
-#include "remote/mirror/mirror.hpp"
+#include "mirror/mirror.hpp"
 #include "serve/context.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/remote/remote_support.hpp"

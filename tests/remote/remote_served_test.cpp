@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Both ends together: the client of remote archives against the server of this program.
 #include "jss/read/gap_notes.hpp"
-#include "remote/mirror/mirror.hpp"
+#include "mirror/mirror.hpp"
 #include "serve/context.hpp"
 #include "tests/remote/remote_support.hpp"
 

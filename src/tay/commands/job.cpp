@@ -12,7 +12,7 @@
 #include "tay/commands/scan.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
-#include "tay/write/job_client.hpp"
+#include "tay/queue/job_client.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "tay/format_options.hpp"
-#include "tay/write/job_engine.hpp"
+#include "tay/queue/job_engine.hpp"
 
 namespace varve::tay {
 

@@ -6,8 +6,8 @@
 
 #include <random>
 
+#include "encoders/text/json_lines.hpp"
 #include "jss/payload/log_schema.hpp"
-#include "output/text/json_lines.hpp"
 #include "tests/jss/fixture_rows.hpp"
 #include "tests/jss/view_support.hpp"
 

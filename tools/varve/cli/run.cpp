@@ -13,7 +13,7 @@
 #include "cli/read_progress.hpp"
 #include "cli/remote_session.hpp"
 #include "cli/session.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 
 namespace varve::cli {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cli/remedy.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 
 namespace varve::cli {
 

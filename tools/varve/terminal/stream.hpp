@@ -11,7 +11,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "output/byte_sink.hpp"
+#include "encoders/byte_sink.hpp"
 
 namespace varve::terminal {
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/session.hpp"
-#include "output/output_file.hpp"
+#include "exports/output_file.hpp"
 
 namespace varve::cli {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 #include "terminal/style.hpp"
 
 namespace varve::cli {

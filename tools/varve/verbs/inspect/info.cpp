@@ -4,8 +4,8 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
-#include "output/parquet/dataset_directory.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
+#include "exports/dataset_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/inspect/map_page.hpp"
 
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 
 namespace varve::cli {
 

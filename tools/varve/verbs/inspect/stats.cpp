@@ -7,7 +7,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/scan_verb.hpp"

@@ -6,8 +6,8 @@
 #include <algorithm>
 
 #include "cli/store_entries.hpp"
+#include "encoders/report_json.hpp"
 #include "model/beyond_salvage.hpp"
-#include "output/report_json.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve mirror`: a local copy of a remote archive, kept up.
-#include "remote/mirror/mirror.hpp"
+#include "mirror/mirror.hpp"
 
 #include <fmt/format.h>
 

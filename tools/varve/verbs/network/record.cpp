@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve record`: a local archive that follows a Jetstream server.
-#include "remote/record/record.hpp"
+#include "record/record.hpp"
 
 #include <fmt/format.h>
 #include <malloc.h>
@@ -12,7 +12,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/output_place.hpp"
-#include "remote/record/record_world.hpp"
+#include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
 #include "terminal/log_relay.hpp"

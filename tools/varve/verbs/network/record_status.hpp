@@ -12,7 +12,7 @@
 #include "cli/session.hpp"
 #include "http/http_server.hpp"
 #include "http/metrics.hpp"
-#include "remote/record/record.hpp"
+#include "record/record.hpp"
 
 namespace varve::cli {
 

@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
-#include "output/text/json_lines.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
 

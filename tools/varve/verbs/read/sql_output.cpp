@@ -10,7 +10,7 @@
 
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
-#include "output/text/csv.hpp"
+#include "encoders/text/csv.hpp"
 #include "terminal/numbers.hpp"
 
 namespace varve::cli {

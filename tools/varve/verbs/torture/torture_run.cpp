@@ -6,7 +6,7 @@
 #include <random>
 
 #include "cli/command.hpp"
-#include "output/text/json_lines.hpp"
+#include "encoders/text/json_lines.hpp"
 #include "verbs/torture/torture_writer.hpp"
 
 namespace varve::cli {

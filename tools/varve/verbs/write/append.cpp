@@ -6,8 +6,8 @@
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
+#include "encoders/report_json.hpp"
 #include "engine/caches.hpp"
-#include "output/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/write/feed.hpp"
 

@@ -5,7 +5,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/store_entries.hpp"
-#include "output/report_json.hpp"
+#include "encoders/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/gap_warnings.hpp"

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "encoders/text/csv.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <string_view>
+
+#if defined(__x86_64__)
+#include <tmmintrin.h>
+#endif
+
+#include "base/bytes.hpp"
+#include "base/escaped_text.hpp"
+#include "base/text_coding.hpp"
+
+namespace varve::output {
+
+namespace {
+
+bool starts_formula(char first) {
+  return first == '=' || first == '+' || first == '-' || first == '@' || first == '\t' ||
+         first == '\r';
+}
+
+bool needs_quotes(char c) { return c == ',' || c == '"' || c == '\r' || c == '\n'; }
+
+// Copies `text` unless it needs quotes; then it returns false, and what was copied means nothing.
+bool copy_unquoted(char* to, std::string_view text) {
+  using base::detail::load;
+  using base::detail::TwoWords;
+  const auto plain = [](TwoWords words) {
+    const auto c = reinterpret_cast<base::detail::SixteenBytes>(words);
+    return base::detail::all_set(~((c == ',') | (c == '"') | (c == '\r') | (c == '\n')));
+  };
+  const char* const from = text.data();
+  const std::size_t size = text.size();
+  if (size < 8) {
+    return std::ranges::none_of(text, [&](char c) { return needs_quotes(*to++ = c); });
+  }
+  if (size < 16) {
+    const TwoWords words = {load<std::uint64_t>(from), load<std::uint64_t>(from + size - 8)};
+    base::detail::store(to, words[0]);
+    base::detail::store(to + size - 8, words[1]);
+    return plain(words);
+  }
+  for (std::size_t next = 0; next < size; next += 16) {
+    const std::size_t at = std::min(next, size - 16);  // the last piece overlaps
+    const auto words = load<TwoWords>(from + at);
+    base::detail::store(to + at, words);
+    if (!plain(words)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+#if defined(__x86_64__)
+// For each set of quotes among eight bytes: the shuffle that doubles them, and its length.
+struct QuoteShuffles {
+  std::array<std::array<std::uint8_t, 16>, 256> sources{};
+  std::array<std::uint8_t, 256> lengths{};
+};
+constexpr QuoteShuffles k_quote_shuffles = [] {
+  QuoteShuffles table;
+  for (std::size_t quotes = 0; quotes < 256; ++quotes) {
+    for (std::uint8_t i = 0; i < 8; ++i) {
+      for (std::size_t copy = 0; copy <= ((quotes >> i) & 1); ++copy) {
+        table.sources[quotes][table.lengths[quotes]++] = i;
+      }
+    }
+  }
+  return table;
+}();
+
+// JSON has a quote every few bytes, so this does not branch on them. Leaves the rest in `text`.
+__attribute__((target("ssse3"))) char* double_quotes_in_vectors(char* to, std::string_view& text) {
+  const char* from = text.data();
+  for (std::size_t words = text.size() / 8; words > 0; --words, from += 8) {
+    const __m128i word = _mm_loadl_epi64(reinterpret_cast<const __m128i*>(from));
+    const auto quotes =
+        static_cast<std::size_t>(_mm_movemask_epi8(_mm_cmpeq_epi8(word, _mm_set1_epi8('"'))));
+    const __m128i sources =
+        _mm_loadu_si128(reinterpret_cast<const __m128i*>(k_quote_shuffles.sources[quotes].data()));
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to), _mm_shuffle_epi8(word, sources));
+    to += k_quote_shuffles.lengths[quotes];
+  }
+  text.remove_prefix(text.size() / 8 * 8);
+  return to;
+}
+#endif
+
+char* double_quotes(char* to, std::string_view text) {
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("ssse3") != 0) {
+    to = double_quotes_in_vectors(to, text);
+  }
+#endif
+  for (const char c : text) {
+    to[0] = to[1] = c;
+    to += c == '"' ? 2 : 1;
+  }
+  return to;
+}
+
+// write(to) writes at most `most` bytes and returns their end.
+template <class Write>
+void append_written(std::string& out, std::size_t most, Write write) {
+  const std::size_t before = out.size();
+  out.resize_and_overwrite(before + most, [&](char* data, std::size_t) {
+    return static_cast<std::size_t>(write(data + before) - data);
+  });
+}
+
+}  // namespace
+
+char* FormulaGuard::write_text(char* to, std::string_view text) const {
+  const bool formula = !text.empty() && starts_formula(text.front());
+  if (formula && !defuse_ && !wrote_formula_) {
+    wrote_formula_ = true;
+  }
+  const std::size_t apostrophes = formula && defuse_ ? 1 : 0;
+  *to = '\'';
+  if (!text.empty() && copy_unquoted(to + apostrophes, text)) {
+    return to + apostrophes + text.size();
+  }
+  to[0] = '"';
+  to[1] = '\'';
+  to = double_quotes(to + 1 + apostrophes, text);
+  *to = '"';
+  return to + 1;
+}
+
+char* FormulaGuard::write_bytes(char* to, std::string_view bytes) const {
+  if (bytes.empty()) {
+    return write_text(to, bytes);
+  }
+  // Base64 may start with '+', its digit 62, but cannot call anything: no warning.
+  if (defuse_ && static_cast<unsigned char>(bytes.front()) >> 2 == 62) {
+    *to++ = '\'';
+  }
+  return base::write_base64(to, base::as_bytes(bytes));
+}
+
+void FormulaGuard::append_text(std::string& out, std::string_view text) const {
+  append_written(out, max_field_bytes(text.size()), [&](char* to) { return write_text(to, text); });
+}
+
+void FormulaGuard::append_bytes(std::string& out, std::string_view bytes) const {
+  append_written(out, max_field_bytes(bytes.size()),
+                 [&](char* to) { return write_bytes(to, bytes); });
+}
+
+void end_csv_line(std::string& out, std::size_t begin) {
+  out += out.size() == begin ? "\"\"\r\n" : "\r\n";
+}
+
+namespace {
+
+template <class T>
+char* write_csv_number(char* to, const Column& column, std::size_t row) {
+  return std::to_chars(to, to + 21, column.value<T>(row)).ptr;
+}
+
+char* write_csv_value(char* to, ColumnType type, const Column& column, std::size_t row,
+                      const FormulaGuard& guard) {
+  if (column.layout == Column::Layout::absent || column.is_null(row)) {
+    return to;
+  }
+  switch (type) {
+    case ColumnType::boolean:
+      return guard.write_text(to, column.value<std::uint8_t>(row) != 0 ? "true" : "false");
+    case ColumnType::uint8:
+      return write_csv_number<std::uint8_t>(to, column, row);
+    case ColumnType::uint16:
+      return write_csv_number<std::uint16_t>(to, column, row);
+    case ColumnType::uint32:
+      return write_csv_number<std::uint32_t>(to, column, row);
+    case ColumnType::uint64:
+      return write_csv_number<std::uint64_t>(to, column, row);
+    case ColumnType::int64:
+    case ColumnType::timestamp_us:
+      return write_csv_number<std::int64_t>(to, column, row);
+    case ColumnType::text:
+      return guard.write_text(to, column.bytes(row));
+    case ColumnType::bytes:
+      return guard.write_bytes(to, column.bytes(row));
+  }
+  return to;
+}
+
+// Enough for all fields of a column, each with its separator.
+std::size_t max_column_bytes(const Column& column, std::size_t rows) {
+  std::size_t bytes = 0;
+  if (column.layout == Column::Layout::variable) {
+    bytes = column.offsets[rows] - column.offsets[0];
+  } else if (column.dictionary != nullptr) {
+    for (std::size_t row = 0; row < rows; ++row) {
+      bytes += column.is_null(row) ? 0 : column.bytes(row).size();
+    }
+  }
+  return FormulaGuard::max_field_bytes(bytes) + rows * FormulaGuard::max_field_bytes(0);
+}
+
+}  // namespace
+
+std::string CsvRenderer::header() const {
+  std::string out;
+  for (const std::size_t at : columns_) {
+    if (!out.empty()) {
+      out += ',';
+    }
+    guard_.append_text(out, schema_.fields[at].name);
+  }
+  return out + "\r\n";
+}
+
+void CsvRenderer::map(Batch& batch) const {
+  std::size_t most = 4 * batch.rows;
+  for (const std::size_t at : columns_) {
+    most += max_column_bytes(batch.columns[at], batch.rows);
+  }
+  batch.mapped.clear();
+  append_written(batch.mapped, most, [&](char* to) {
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      const char* const begin = to;
+      for (const std::size_t at : columns_) {
+        to = write_csv_value(to, schema_.fields[at].type, batch.columns[at], row, guard_);
+        *to++ = ',';
+      }
+      to -= columns_.empty() ? 0 : 1;
+      if (to == begin) {
+        to = guard_.write_text(to, {});  // see end_csv_line()
+      }
+      to = std::copy_n("\r\n", 2, to);
+    }
+    return to;
+  });
+}
+
+}  // namespace varve::output

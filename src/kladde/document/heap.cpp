@@ -1,0 +1,366 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/document/heap.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cstring>
+
+#include "kladde/codec/layout.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+// Grows geometrically, as an insertion would.
+template <class Vector>
+void reserve_for(Vector& vector, std::size_t size) {
+  if (size > vector.capacity()) {
+    vector.reserve(std::max(size, 2 * vector.size()));
+  }
+}
+
+void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
+  auto& bytes = image.bytes;
+  const auto at = bytes.begin() + static_cast<std::ptrdiff_t>(offset);
+  if (removed == inserted.size()) {
+    std::ranges::copy(inserted, at);
+    return;
+  }
+  const std::size_t after = bytes.size() - offset - removed;
+  const std::size_t size = offset + inserted.size() + after;
+  bytes.resize(std::max(size, bytes.size()));
+  if (after > 0) {
+    std::memmove(&bytes[offset + inserted.size()], &bytes[offset + removed], after);
+  }
+  base::copy_bytes(bytes.data() + offset, inserted.data(), inserted.size());
+  bytes.resize(size);
+  while (!image.ends.empty() && image.ends.back() >= offset) {
+    image.ends.pop_back();
+  }
+}
+
+TypeTable with_variant_structs(TypeTable table) {
+  for (std::size_t type = table.size(); type-- > 0;) {
+    for (std::size_t variant = 0; variant < table[type].variants.size(); ++variant) {
+      Type fields;
+      fields.kind = TypeKind::structure;
+      fields.fields = table[type].variants[variant].fields;
+      table[type].references.push_back(static_cast<std::uint32_t>(table.size()));
+      table.push_back(std::move(fields));
+    }
+  }
+  return table;
+}
+
+std::unexpected<Error> allocation_too_large(const std::string& path) {
+  return fail(ErrorCode::limit, word::limit, "a container would exceed 2^32-1 bytes", path);
+}
+
+}  // namespace
+
+Heap::Heap(io::FileSystem& files, std::string path, TypeTable table, const StoreOptions& options,
+           std::unique_ptr<Store> store)
+    : files_(files.anchored()),
+      path_(std::move(path)),
+      options_(options),
+      table_(with_variant_structs(std::move(table))),
+      scanner_(table_),
+      guard_(path_),
+      store_(std::move(store)) {
+  for (std::uint32_t type = 0; type < table_.size(); ++type) {
+    const auto size = scanner_.reader().fixed_size(type);
+    sizes_.push_back(static_cast<std::uint32_t>(size.value_or(0)));
+    fixed_.push_back(size ? 1 : 0);
+  }
+  for (const Type& type : table_) {
+    SlotLayout& layout = slots_.emplace_back();
+    if (type.kind == TypeKind::pointer && scanner_.slot_bytes(type.references.front()) != 0) {
+      const std::uint32_t slot = table_[type.references.front()].references.front();
+      const std::vector<TypeField>& fields = table_[slot].fields;
+      const Type& key = table_[fields[1].type];
+      const bool points = key.kind == TypeKind::pointer;
+      const bool is_text = points && table_[key.references.front()].kind == TypeKind::packed;
+      layout = {sizes_[slot], sizes_[fields[1].type], points, is_text, slot, fields[2].type};
+    }
+  }
+  if (options.read_only) {
+    guard_.allow_in_child();
+  }
+}
+
+std::size_t Heap::packed_length(std::uint32_t type, base::ByteSpan bytes) const {
+  base::ByteCursor cursor(bytes);
+  scanner_.reader().take(type, Encoding::packed, cursor, false);
+  return cursor.position();
+}
+
+Result<Store*> Heap::idle_store() const {
+  if (open_scopes_ > 0) {
+    return fail(ErrorCode::invalid_argument, "transaction",
+                "sync, flush, compact, purge and close are not allowed inside a transaction",
+                path_);
+  }
+  return store_.get();
+}
+
+// After this, logging an edit with so many bytes cannot throw.
+void Heap::prepare_log(std::size_t bytes) {
+  reserve_for(logged_, logged_.size() + bytes);
+  reserve_for(edits_, edits_.size() + 1);
+}
+
+void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
+               base::ByteSpan inserted) {
+  assert(open_scopes_ > 0 || !store_);
+  prepare_log(removed.size() + inserted.size());
+  edits_.emplace_back() = {kind,
+                           id,
+                           static_cast<std::uint32_t>(offset),
+                           static_cast<std::uint32_t>(removed.size()),
+                           static_cast<std::uint32_t>(inserted.size()),
+                           0,
+                           logged_.size(),
+                           charge_bytes_};
+  if (!removed.empty()) {
+    logged_.insert(logged_.end(), removed.begin(), removed.end());
+  }
+  logged_.insert(logged_.end(), inserted.begin(), inserted.end());
+}
+
+Result<Id> Heap::create(base::ByteSpan bytes) {
+  if (bytes.size() > k_max_u32) {
+    return allocation_too_large(path_);
+  }
+  Id id = 0;
+  if (!store_) {
+    do {
+      id = ++last_id_;
+    } while (std::ranges::binary_search(reserved_ids_, id));
+  } else {
+    if (spare_ids_.empty()) {
+      VARVE_ASSIGN(id, store_->fresh_id());
+    } else {
+      id = spare_ids_.back();
+      spare_ids_.pop_back();
+    }
+    log(EditKind::create, id, 0, {}, bytes);  // undone whether or not the image exists
+  }
+  std::ranges::copy(bytes, images_.add(id, bytes.size()).begin());
+  charge_bytes_ += bytes.size() + k_allocation_charge_bytes;
+  return id;
+}
+
+void Heap::free(Id id) {
+  const std::size_t size = bytes(id).size();
+  prepare_log(0);
+  images_.detach(id);
+  log(EditKind::free, id, 0, {}, {});
+  charge_bytes_ -= size + k_allocation_charge_bytes;
+}
+
+Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
+  Image& image = *find(id);
+  const std::size_t new_size = image.bytes.size() - removed + inserted.size();
+  if (new_size > k_max_u32) {
+    return allocation_too_large(path_);
+  }
+  reserve_for(image.bytes, new_size);
+  const base::ByteSpan old = image.bytes;
+  const bool at_end = offset + removed == old.size();
+  const EditKind kind = at_end && removed == 0       ? EditKind::append
+                        : at_end && inserted.empty() ? EditKind::truncate
+                                                     : EditKind::splice;
+  log(kind, id, offset, old.subspan(offset, removed), inserted);
+  splice_bytes(image, offset, removed, inserted);
+  charge_bytes_ = charge_bytes_ + inserted.size() - removed;
+  return {};
+}
+
+void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
+  if (!scanner_.owns(type)) {
+    return;
+  }
+  owned_.clear();
+  scanner_.scan(type, packed, value, owned_);  // valid since load()
+  while (!owned_.empty()) {
+    const PointerUse next = owned_.back();
+    owned_.pop_back();
+    if (scanner_.owns(next.type)) {
+      scanner_.scan(next.type, false, bytes(next.target), owned_);
+    }
+    free(next.target);
+  }
+}
+
+void Heap::index_slot(Image& map, std::uint32_t slot) noexcept {
+  edits_.back().indexed = slot + 1;
+  if (map.index->fits(slot)) {
+    map.index->insert(slot);
+  } else {
+    map.index.reset();
+  }
+}
+
+void Heap::unindex_slot(Id map, std::uint32_t slot) {
+  prepare_log(0);
+  find(map)->index->erase(slot);
+  log(EditKind::unindex, map, slot, {}, {});
+}
+
+void Heap::enter(Walk& walk) {
+  walks_.push_back(&walk);
+  walk.serial = ++walk_serial_;
+  images_.pin();
+}
+
+void Heap::leave(Walk& walk) noexcept {
+  std::erase(walks_, &walk);
+  images_.unpin();
+}
+
+void Heap::move_walk(Walk& walk, std::size_t next) {
+  log(EditKind::walk, walk.serial, walk.next, {}, {});
+  walk.next = next;
+}
+
+std::size_t Heap::begin() {
+  ++open_scopes_;
+  return edits_.size();
+}
+
+// Appends to one allocation become one record, also across the edits of others.
+void Heap::make_transaction() {
+  transaction_.clear();
+  base::Bytes& appended = scratch();
+  const Edit* first_append = nullptr;
+  const auto end_appends = [&] {
+    if (first_append != nullptr) {
+      transaction_.write(first_append->id, first_append->offset, appended);
+      first_append = nullptr;
+      appended.clear();
+    }
+  };
+  for (const Edit& edit : edits_) {
+    if (edit.kind >= EditKind::unindex) {
+      continue;
+    }
+    const bool same_id = first_append != nullptr && first_append->id == edit.id;
+    if (same_id != (edit.kind == EditKind::append)) {
+      end_appends();
+    }
+    const auto inserted =
+        base::ByteSpan(logged_).subspan(edit.logged_at + edit.removed, edit.inserted);
+    if (edit.kind == EditKind::append) {
+      first_append = first_append != nullptr ? first_append : &edit;
+      appended.insert(appended.end(), inserted.begin(), inserted.end());
+    } else if (edit.kind == EditKind::free) {
+      transaction_.free(edit.id);
+    } else if (edit.kind == EditKind::truncate) {
+      transaction_.resize(edit.id, edit.offset);
+    } else if (edit.kind == EditKind::splice && edit.removed != edit.inserted) {
+      transaction_.splice(edit.id, edit.offset, edit.removed, inserted);
+    } else {
+      transaction_.write(edit.id, edit.offset, inserted);
+    }
+  }
+  end_appends();
+}
+
+Result<void> Heap::check_charge() const {
+  if (charge_bytes_ <= options_.max_memory_bytes) {
+    return {};
+  }
+  return fail(ErrorCode::limit, word::limit,
+              "the value would exceed the memory limit of " +
+                  std::to_string(options_.max_memory_bytes) +
+                  " bytes, and the file would not open; erase values or raise "
+                  "StoreOptions::max_memory_bytes",
+              path_);
+}
+
+void Heap::forget_edits() noexcept {
+  edits_.clear();
+  logged_.clear();
+  images_.drop_detached();
+}
+
+Result<void> Heap::commit() {
+  VARVE_TRY(guard_.check());
+  if (open_scopes_ == 1 && !edits_.empty()) {
+    VARVE_TRY(check_charge());
+    make_transaction();
+    VARVE_TRY(store_->commit(transaction_));
+    forget_edits();
+  }
+  --open_scopes_;
+  return {};
+}
+
+void Heap::undo(const Edit& edit) {
+  switch (edit.kind) {
+    case EditKind::create:
+      images_.remove(edit.id);
+      spare_ids_.push_back(edit.id);
+      break;
+    case EditKind::free:
+      images_.reattach(edit.id);
+      break;
+    case EditKind::unindex:
+      if (const auto& index = find(edit.id)->index) {
+        index->insert(edit.offset);
+      }
+      break;
+    case EditKind::walk:
+      for (Walk* walk : walks_) {
+        walk->next = walk->serial == edit.id ? edit.offset : walk->next;
+      }
+      break;
+    default: {
+      Image& image = *find(edit.id);
+      if (edit.indexed != 0 && image.index) {
+        image.index->erase(edit.indexed - 1);
+      }
+      splice_bytes(image, edit.offset, edit.inserted,
+                   base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
+      if (edit.id != root_) {
+        invalidate(image);
+      }
+    }
+  }
+  logged_.resize(edit.logged_at);
+  charge_bytes_ = edit.charge_before;
+}
+
+void Heap::roll_back(std::size_t mark) {
+  try {
+    for (; guard_.usable() && edits_.size() > mark; edits_.pop_back()) {
+      undo(edits_.back());
+    }
+  } catch (const std::bad_alloc&) {
+    guard_.abandon();
+  }
+  --open_scopes_;
+}
+
+Scope::Scope(Heap& heap) : heap_(heap), mark_(heap.begin()) {}
+
+Scope::~Scope() {
+  if (!committed_) {
+    heap_.roll_back(mark_);
+  }
+}
+
+Result<void> Scope::commit() {
+  VARVE_TRY(heap_.commit());
+  committed_ = true;
+  return {};
+}
+
+void HeapDeleter::operator()(Heap* heap) const {
+  std::unique_ptr<Heap> owned(heap);
+  heap->guard().leak_if_inherited(owned);
+}
+
+Result<Store*> idle_store(Heap& heap) { return heap.idle_store(); }
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The allocations of an open document, all in memory, with transactions over them.
+//
+// 1. A mutation changes the images at once, so a transaction reads its own writes.
+// 2. Each change is logged with the bytes that it removed and inserted. Changes of a map's index
+//    and of an iteration's position are logged too.
+// 3. A rollback applies the log backwards; the outermost commit turns it into one transaction of
+//    the store.
+// 4. A change allocates before it logs or edits, so a lack of memory is rolled back too. If the
+//    rollback itself runs out of memory, the heap is abandoned.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "io/writer_guard.hpp"
+#include "kladde/document/images.hpp"
+#include "kladde/document/value_scan.hpp"
+#include "varve/kladde_document.hpp"
+
+namespace varve::kladde::detail {
+
+class Heap {
+ public:
+  // `table` must break no rule. Without a store the heap can build a value but not commit it.
+  Heap(io::FileSystem& files, std::string path, TypeTable table, const StoreOptions& options,
+       std::unique_ptr<Store> store);
+
+  // The calls on whole files, in heap_file.cpp. Reads and validates all that the root reaches.
+  Result<void> load();
+  Result<void> write_new_file(const TypeTable& schema, Encoder initial);
+  // Replaces the file by one with this type and value, and closes the heap.
+  Result<void> migrate(const TypeTable& schema, Encoder value);
+  Result<void> purge();
+
+  // The document's types, then one struct per variant of an enum, named by the enum's references.
+  const TypeTable& table() const { return table_; }
+  const std::string& path() const { return path_; }
+  std::uint32_t size_of(std::uint32_t type) const { return sizes_[type]; }
+  bool is_fixed(std::uint32_t type) const { return fixed_[type] != 0; }
+  // `type` must be that of a map.
+  const SlotLayout& slots_of(std::uint32_t type) const { return slots_[type]; }
+  // The length of the packed value that `bytes` begin with.
+  std::size_t packed_length(std::uint32_t type, base::ByteSpan bytes) const;
+  // An empty buffer, which the next call takes back.
+  base::Bytes& scratch() {
+    scratch_.clear();
+    return scratch_;
+  }
+  io::WriterGuard& guard() { return guard_; }
+  Id root() const { return root_; }
+  // Fails inside a transaction.
+  Result<Store*> idle_store() const;
+  const Images& images() const { return images_; }
+  // Null if there is no such allocation. Valid until the allocation is freed.
+  Image* find(Id id) { return images_.open(id); }
+  base::ByteSpan bytes(Id id) const { return images_.bytes(id); }
+  // Makes references into the allocation stale.
+  void invalidate(Image& image) { images_.invalidate(image); }
+
+  // Changes; they need an open scope. `inserted` must not point into the image.
+  Result<Id> create(base::ByteSpan bytes);
+  void free(Id id);
+  Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted);
+  // Frees everything that `bytes`, a value of that type, owns.
+  void release(std::uint32_t type, bool packed, base::ByteSpan bytes);
+  // For a map that has an index: right after the splice that wrote the slot.
+  void index_slot(Image& map, std::uint32_t slot) noexcept;
+  // The same, before the slot is released.
+  void unindex_slot(Id map, std::uint32_t slot);
+
+  // The iterations in progress, outermost first.
+  const std::vector<Walk*>& walks() const { return walks_; }
+  void enter(Walk& walk);
+  void leave(Walk& walk) noexcept;
+  // Needs an open scope.
+  void move_walk(Walk& walk, std::size_t next);
+
+  // Scopes nest. begin() returns the mark that roll_back() takes; either end closes the scope.
+  std::size_t begin();
+  Result<void> commit();  // leaves the scope open if it fails
+  void roll_back(std::size_t mark);
+
+ private:
+  // What an allocation counts against StoreOptions::max_memory_bytes, beside its bytes.
+  static constexpr std::uint64_t k_allocation_charge_bytes = 128;
+  enum class EditKind : std::uint8_t {
+    create,
+    free,
+    splice,
+    append,
+    truncate,
+    // These change nothing in the store.
+    unindex,  // `offset` is the slot
+    walk,     // `id` is the walk's serial number and `offset` its former position
+  };
+  struct Edit {
+    EditKind kind = EditKind::create;
+    Id id = 0;
+    std::uint32_t offset = 0;
+    std::uint32_t removed = 0;
+    std::uint32_t inserted = 0;
+    std::uint32_t indexed = 0;        // the slot of a map that it wrote, plus 1
+    std::size_t logged_at = 0;        // in logged_: the removed bytes, then the inserted ones
+    std::uint64_t charge_before = 0;  // charge_bytes_ before the edit
+  };
+  void prepare_log(std::size_t bytes);
+  void log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
+           base::ByteSpan inserted);
+  void undo(const Edit& edit);
+  void make_transaction();
+  // Makes the logged changes final in memory.
+  void forget_edits() noexcept;
+  Result<void> check_charge() const;
+
+  Result<void> load_one(const PointerUse& use, std::vector<PointerUse>& found);
+  Result<Roots> build(const TypeTable& schema, Encoder value);
+  Result<void> drop_dead_slots();
+  Result<std::vector<Id>> foreign_ids() const;
+  Result<std::uint64_t> replace_file(const Images& images, const std::vector<Id>& carried,
+                                     const Roots& roots);
+
+  io::FileSystem& files_;
+  std::string path_;
+  StoreOptions options_;
+  TypeTable table_;
+  ValueScanner scanner_;
+  std::vector<std::uint32_t> sizes_;  // by type; 0 without a fixed encoding
+  std::vector<std::uint8_t> fixed_;   // by type: whether it has a fixed encoding
+  std::vector<SlotLayout> slots_;     // by type, for maps
+  io::WriterGuard guard_;
+  std::unique_ptr<Store> store_;
+  Id root_ = 0;
+  Images images_;
+  std::uint64_t charge_bytes_ = 0;  // what opening would count for the value
+  std::vector<Walk*> walks_;
+  std::uint32_t walk_serial_ = 0;
+
+  unsigned open_scopes_ = 0;
+  std::vector<Edit> edits_;
+  base::Bytes logged_;
+  base::Bytes scratch_;
+  std::vector<PointerUse> owned_;  // release()'s stack
+  std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back
+  Id last_id_ = 0;                 // without a store
+  std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
+  Transaction transaction_;
+};
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The bytes of a document's allocations in memory, by id.
+//
+// Most allocations are short strings. They are packed into blocks and cost 8 bytes beside their
+// own; one becomes an Image only when it is edited in place or a reference points into it.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "base/bytes.hpp"
+#include "kladde/document/map_index.hpp"
+#include "kladde/state/large_vector.hpp"
+#include "varve/kladde.hpp"
+
+namespace varve::kladde::detail {
+
+struct Image {
+  LargeVector<std::byte> bytes;
+  std::uint64_t generation = 0;     // changes when references into it become stale
+  std::unique_ptr<MapIndex> index;  // of a map, once it is needed
+  std::vector<std::uint32_t> ends;  // of a packed vector's first elements, as far as known
+};
+
+// A call that throws has changed nothing.
+class Images {
+ public:
+  Images() = default;
+  ~Images();
+  Images(const Images&) = delete;
+  Images& operator=(const Images&) = delete;
+
+  // About so many allocations will be added, in any order.
+  void expect(std::size_t count) { expected_ = count; }
+  bool contains(Id id) const { return handle_of(id) != 0; }
+  // Empty if there is no such allocation.
+  base::ByteSpan bytes(Id id) const { return bytes_of(handle_of(id)); }
+  // Null if there is no such allocation. Valid until the allocation is removed.
+  Image* open(Id id) {
+    const Handle handle = handle_of(id);
+    return is_short(handle) ? unpack(id, handle) : image_of(handle);
+  }
+  // Makes references into the allocation stale.
+  void invalidate(Image& image) { image.generation = ++generations_; }
+  std::vector<Id> ids() const;
+
+  // The id must be unused. The caller fills the result.
+  std::span<std::byte> add(Id id, std::size_t size);
+  void remove(Id id) noexcept;
+  // Removes an allocation so that reattach() can bring it back, last one first, as it was.
+  void detach(Id id);
+  void reattach(Id id) noexcept;
+  void drop_detached() noexcept;
+
+  // While pinned, the bytes of removed allocations stay readable. Pins nest.
+  void pin() { ++pins_; }
+  void unpin() noexcept;
+
+ private:
+  // 0 is none. An odd handle is a place in the blocks; an even one is the address of an Image.
+  using Handle = std::uint64_t;
+  static constexpr std::size_t k_page_ids = 1024;
+  static constexpr std::size_t k_block_bytes = std::size_t{64} << 10;
+  static constexpr std::size_t k_max_short_bytes = 256;
+  static constexpr std::size_t k_class_bytes = 4;  // short sizes are rounded up to this
+  using Page = std::array<Handle, k_page_ids>;
+
+  static bool is_short(Handle handle) { return (handle & 1) != 0; }
+  static Image* image_of(Handle handle) { return reinterpret_cast<Image*>(handle); }
+  static std::size_t size_of(Handle handle) { return (handle & 0xFFFF) >> 1; }
+  static std::size_t class_of(std::size_t size) {
+    return (size + k_class_bytes - 1) / k_class_bytes;
+  }
+  std::span<std::byte> bytes_of(Handle handle) const {
+    if (is_short(handle)) {
+      return {blocks_[handle >> 32].get() + ((handle >> 16) & 0xFFFF), size_of(handle)};
+    }
+    return handle != 0 ? std::span(image_of(handle)->bytes) : std::span<std::byte>();
+  }
+  const Handle* find(Id id) const {
+    if (id / k_page_ids < pages_.size() && pages_[id / k_page_ids] && far_.empty()) {
+      return &(*pages_[id / k_page_ids])[id % k_page_ids];
+    }
+    return find_anywhere(id);
+  }
+  const Handle* find_anywhere(Id id) const;
+  Handle handle_of(Id id) const {
+    const Handle* const handle = find(id);
+    return handle != nullptr ? *handle : 0;
+  }
+  Handle& cell(Id id);
+  Image* unpack(Id id, Handle handle);
+  Handle make_short(std::size_t size);
+  Handle make_image(std::size_t size);
+  void retire(Handle handle) noexcept;
+  void dispose(Handle handle) noexcept;
+
+  std::vector<std::unique_ptr<Page>> pages_;
+  std::unordered_map<Id, Handle> far_;  // ids far above the others, as a foreign file may have
+  std::size_t count_ = 0;
+  std::size_t expected_ = 0;
+  std::vector<std::unique_ptr<std::byte[]>> blocks_;
+  std::size_t block_used_ = k_block_bytes;
+  std::array<std::vector<Handle>, k_max_short_bytes / k_class_bytes + 1> unused_;  // by class
+  std::vector<Handle> detached_;
+  std::vector<Handle> retired_;  // removed while pinned
+  unsigned pins_ = 0;
+  std::uint64_t generations_ = 0;
+};
+
+}  // namespace varve::kladde::detail

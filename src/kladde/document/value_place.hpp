@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Finds the values of a document in its allocations, and edits their bytes.
+//
+//   container        in its place                              the elements
+//   vector, map      a pointer                                 at multiples of their fixed size
+//   packed, string   a pointer                                 packed, back to back
+//   small            a length byte and the elements, or        packed, back to back
+//                    255 and a pointer once it has spilled
+//
+// A pointer is 0 until the container gets its first element.
+#pragma once
+
+#include <vector>
+
+#include "kladde/document/heap.hpp"
+
+namespace varve::kladde::detail {
+
+inline constexpr const char* k_out_of_range = "the index is out of range";
+
+struct Spot {
+  Id id = 0;
+  std::size_t offset = 0;
+};
+
+// Where a value is now. Valid until the next change of the heap.
+struct ValuePlace {
+  Spot spot;
+  const std::byte* bytes = nullptr;  // at the spot
+  std::uint32_t type = 0;
+  bool packed = false;
+  std::vector<Spot> smalls = {};  // the small containers whose size includes it, outermost first
+};
+
+// Follows the steps of a location into a new `place`. Returns null, or the reason why the location
+// names no value. Moving a place instead would cost a map operation a fifth of its time.
+[[nodiscard]] const char* locate(const Location& location, ValuePlace& place);
+
+// The encoded value.
+base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place);
+
+// Heap::splice(), after which the small containers around the spot get their new lengths, spill or
+// return to their places.
+Result<void> splice_within(Heap& heap, Spot spot, std::size_t removed, base::ByteSpan inserted,
+                           std::span<const Spot> smalls);
+
+// The elements of the container at a place. A splice invalidates it.
+class Container {
+ public:
+  Container(Heap& heap, ValuePlace place);
+
+  base::ByteSpan bytes() const { return bytes_; }
+  std::uint32_t element() const { return element_; }
+  bool packed() const { return packed_; }
+  // What a reference to a packed element compares to detect that it is stale.
+  std::uint64_t generation() const { return image_ != nullptr && !small_ ? image_->generation : 0; }
+
+  std::size_t count() const { return seek(SIZE_MAX).first; }
+  // The offset of an element, or of the end if `index` is count(); nullopt beyond that.
+  std::optional<std::size_t> offset_of(std::size_t index) const;
+  ValuePlace place_at(std::size_t offset) const;
+  // A reference to a part of a slotted element.
+  Location location_at(std::size_t offset, std::uint32_t type) const {
+    return {&heap_, content_.id, static_cast<std::uint32_t>(offset),
+            type,   type,        image_->generation};
+  }
+
+  // Makes references to the elements stale.
+  void invalidate() const;
+  // Makes the allocation if the container needs one.
+  Result<void> splice(std::size_t offset, std::size_t removed, base::ByteSpan inserted) const;
+
+ private:
+  // Passes up to `index` elements; returns their number and length.
+  std::pair<std::size_t, std::size_t> seek(std::size_t index) const;
+  std::vector<Spot> smalls_of_elements() const;
+
+  Heap& heap_;
+  ValuePlace place_;
+  Spot content_;  // id 0 if there is neither an allocation nor inline content
+  base::ByteSpan bytes_;
+  Image* image_ = nullptr;
+  std::uint32_t element_ = 0;
+  bool packed_ = false;
+  bool small_ = false;
+};
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "record/feed_position.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+namespace varve::serve {
+
+Result<void> FeedPosition::load(const std::string& first_host) {
+  VARVE_ASSIGN(stored_note_, archive_.note());
+  note_ = stored_note_;
+  note_.fit_to(counters_.last_seq);
+  next_row_ = counters_.last_seq + 1;
+  if (!has_rows()) {
+    if (!options_.from.empty()) {
+      note_.from_seq = options_.from.seq;
+      note_.from_time_us = options_.from.time_us;
+      note_.quiet_until_us = 0;
+    }
+    note_.source = first_host;
+    note_.filters = filter_.hash();
+    reset_start();
+    return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
+  }
+  const auto offset = static_cast<std::uint64_t>(note_.seq_offset);
+  VARVE_TRY(archive_.scan({}, 1, true, [&](const jss::Event& last) {
+    set_anchor(last);
+    anchor_->seq -= offset;
+    counters_.last_time_us = anchor_->time_us;
+  }));
+  if (note_.exact_from_seq) {
+    seq_ = counters_.last_seq - offset;
+  } else if (anchor_) {
+    has_jumped_ = note_.jumped_at_us.has_value();
+    contiguous_us_ = note_.jumped_at_us.value_or(anchor_->time_us);
+  }
+  if (!note_.source.empty() && note_.filters != filter_.hash()) {
+    options_.notify(
+        "warning: the filters differ from those of the previous run; they apply only to new "
+        "events");
+  }
+  return {};
+}
+
+void FeedPosition::reset_start() {
+  anchor_.reset();
+  seq_.reset();
+  if (note_.from_seq) {
+    seq_ = std::max<std::uint64_t>(*note_.from_seq, 1) - 1;
+  }
+}
+
+void FeedPosition::begin_attempt(const std::string& host) {
+  assert(queue_.empty());
+  overlap_.reset();
+  trusts_replay_ = std::exchange(trusts_next_replay_, false);
+  if (!has_rows() && host != host_) {
+    reset_start();  // the progress through filtered events was in another host's seqs
+  }
+  host_ = host;
+}
+
+void FeedPosition::set_anchor(const jss::Event& event) {
+  anchor_ = RowMark::of(event);
+  anchor_kind_ = event.kind;
+  anchor_did_ = event.did;
+  anchor_collection_ = event.collection;
+}
+
+bool FeedPosition::expects_anchor(bool legacy) const {
+  return anchor_ && filter_.rows().wants(anchor_kind_, anchor_did_, anchor_collection_) &&
+         (!legacy || ((jss::k_v1_kinds >> anchor_kind_) & 1) != 0);
+}
+
+Result<void> FeedPosition::save_note() {
+  if (note_ != stored_note_) {
+    VARVE_TRY(archive_.set_note(note_));
+    stored_note_ = note_;
+  }
+  return {};
+}
+
+bool FeedPosition::at_limit() const {
+  return options_.limit && counters_.recorded + queue_.size() >= *options_.limit;
+}
+
+std::optional<std::int64_t> FeedPosition::time() const {
+  if (overlap_) {
+    return overlap_->plan().cursor_us;
+  }
+  if (!note_.from_time_us) {
+    return std::nullopt;
+  }
+  return std::max(*note_.from_time_us, note_.quiet_until_us - options_.rewind.count());
+}
+
+void FeedPosition::advance_to(std::uint64_t through) {
+  std::optional<std::uint64_t>& seq = overlap_ ? overlap_seq_ : seq_;
+  seq = std::max(seq.value_or(0), through);
+}
+
+Result<std::optional<RowMark>> FeedPosition::recorded_near(std::uint64_t seq) {
+  Predicate rows;
+  rows.seq_first = note_.exact_from_seq;
+  std::vector<RowMark> found;
+  if (static_cast<std::int64_t>(seq) + note_.seq_offset > 0) {
+    rows.seq_last = std::max(row_seq(seq), rows.seq_first.value_or(0));
+    VARVE_ASSIGN(found, archive_.marks(rows, 1, true));
+    rows.seq_last.reset();
+  }
+  if (found.empty()) {
+    VARVE_ASSIGN(found, archive_.marks(rows, 1, false));
+  }
+  if (found.empty()) {
+    return std::nullopt;
+  }
+  found.front().seq -= static_cast<std::uint64_t>(note_.seq_offset);
+  return found.front();
+}
+
+std::int64_t FeedPosition::complete_us() const {
+  const std::int64_t last_us = counters_.last_time_us;
+  return std::min({last_us, has_jumped_ ? contiguous_us_.value_or(last_us) : last_us,
+                   archive_.latest_plausible_us()});
+}
+
+Result<void> FeedPosition::begin_overlap(RewindPlan plan) {
+  assert(queue_.empty());
+  overlap_seq_.reset();
+  replayed_us_ = INT64_MIN;
+  overlap_ = std::make_unique<Overlap>(archive_, options_, plan, complete_us());
+  return overlap_->load();
+}
+
+Result<void> FeedPosition::start_live(std::int64_t time_us) {
+  note_.from_time_us = time_us;
+  return save_note();
+}
+
+Result<void> FeedPosition::set_quiet_until(std::int64_t time_us) {
+  note_.quiet_until_us = time_us;
+  note_.quiet_after_seq = next_row_ - 1;
+  return save_note();
+}
+
+Flow<> FeedPosition::offer(const jss::Event& event) {
+  // A server may start a time cursor at the beginning of its active segment (section 19.2).
+  if (!has_rows() && !seq_ && options_.from.time_us && event.witnessed_at < options_.from.time_us) {
+    return {};
+  }
+  if (event.seq == 0 && !overlap_) {
+    if (has_rows()) {
+      return turn(Cause::seqs_unusable);
+    }
+    VARVE_TRY(begin_overlap({INT64_MIN / 2, false}));
+  }
+  // While the exact cursor is valid again, the overlap lives only for the views in the queue.
+  if (overlap_ && !(overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_)) {
+    overlap_seq_ = event.seq == 0 ? overlap_seq_ : std::max(overlap_seq_.value_or(0), event.seq);
+    if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
+      take_judged(event, true);
+      return {};
+    }
+    return overlap_->offer(
+        event, [this](const jss::Event& one, bool is_new) { take_judged(one, is_new); });
+  }
+  if (seq_ && event.seq <= *seq_) {
+    const std::int64_t latest_us =
+        newest_ ? newest_->witnessed_at : anchor_.value_or(RowMark()).time_us;
+    if (anchor_ && (event.seq == anchor_->seq ? !anchor_->is_repeated_by(RowMark::of(event))
+                                              : is_much_later(event.witnessed_at, latest_us))) {
+      return turn(Cause::seqs_unusable);
+    }
+    ++counters_.repeated;
+    return {};
+  }
+  newest_ = event;
+  overlap_seq_ = seq_ = event.seq;
+  if (filter_.rows().wants(event.kind, event.did, event.collection)) {
+    enqueue(event);
+  }
+  return {};
+}
+
+void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
+  if (at_limit()) {
+    return;
+  }
+  if (event.seq == 0) {
+    watch_for_jump(clamped_time(event.witnessed_at), is_new);
+  }
+  if (!is_new) {
+    ++counters_.repeated;
+    return;
+  }
+  if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
+    return;
+  }
+  // The archive's seqs keep rising, and keep their distance to the host's where they can.
+  const auto needed = static_cast<std::int64_t>(next_row_ - event.seq);
+  if (event.seq != 0) {
+    note_.seq_offset = host_ == note_.source ? std::max(note_.seq_offset, needed) : needed;
+    has_jumped_ = false;
+    contiguous_us_.reset();
+  }
+  note_.exact_from_seq.reset();
+  seq_.reset();
+  if (event.seq != 0 && overlap_->is_past()) {
+    note_.exact_from_seq = next_row_;
+    seq_ = event.seq;
+  }
+  newest_ = event;
+  enqueue(event);
+}
+
+// A legacy server lets live events overtake its replay, and often drops the connection then. An
+// event is suspect if it comes before the replay has reached the contiguous time, or long after it.
+// The second kind is believed when it is repeated after a connection that lasted.
+void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
+  const std::int64_t max_step_us = options_.rewind.count() / 2;
+  const std::int64_t from_us = contiguous_us_.value_or(time_us);
+  const bool is_early = time_us > from_us && replayed_us_ < from_us && !trusts_replay_;
+  if (is_early || ((is_new || !trusts_replay_) && time_us > from_us + max_step_us)) {
+    if (is_new) {
+      has_jumped_ = true;
+      note_.jumped_at_us = note_.jumped_at_us.value_or(from_us);
+    }
+    return;
+  }
+  replayed_us_ = std::max(replayed_us_, time_us);
+  // A step back is followed only where it undoes a jump, so one false time moves nothing.
+  if (time_us >= from_us || (time_us < from_us - max_step_us && time_us >= previous_us_)) {
+    previous_us_ = std::min(from_us, time_us);
+    contiguous_us_ = time_us;
+    const std::int64_t last_us =
+        queue_.empty() ? counters_.last_time_us.load() : queue_.back().witnessed_at;
+    has_jumped_ = has_jumped_ && !is_new && time_us < last_us;
+  }
+}
+
+void FeedPosition::enqueue(const jss::Event& event) {
+  jss::Event& row = queue_.emplace_back(event);
+  row.seq = event.seq == 0 ? next_row_ : row_seq(event.seq);
+  if (queue_.size() == 1 && (note_.ranges.empty() || note_.source != host_)) {
+    counters_.switches += note_.ranges.empty() ? 0 : 1;
+    if (note_.ranges.size() >= jss::k_max_source_ranges) {
+      note_.ranges.erase(note_.ranges.begin());
+    }
+    note_.ranges.push_back({row.seq, host_});
+    note_.source = host_;
+  }
+  next_row_ = row.seq + 1;
+}
+
+Result<void> FeedPosition::commit() {
+  if (newest_) {
+    set_anchor(*newest_);
+    newest_.reset();
+  }
+  Result<void> done;
+  if (!queue_.empty()) {
+    note_.filters = filter_.hash();
+    done = save_note();  // before the rows that it explains
+    done = done ? archive_.append(queue_) : done;
+    queue_.clear();
+  }
+  if (overlap_ && overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_) {
+    overlap_.reset();
+  }
+  // Saved with the next rows. The delay spares a stream that jumps all the time a write per jump.
+  if (note_.jumped_at_us && !has_jumped_ &&
+      contiguous_us_.value_or(INT64_MAX) > *note_.jumped_at_us + options_.rewind.count()) {
+    note_.jumped_at_us.reset();
+  }
+  return done;
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Where the archive stands in a host's feed. Decides which events are new, numbers and appends
+// them, and keeps the note that lets the next run do the same.
+//
+// Usually a row's seq is the host's plus a fixed offset, at first 0, so the last row is an exact
+// cursor. After a rewind, and always for a host without seqs, an Overlap judges by content instead.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "record/feed_filter.hpp"
+#include "record/overlap.hpp"
+
+namespace varve::serve {
+
+// Unless a comment says otherwise, a seq is the host's. Not thread-safe.
+class FeedPosition {
+ public:
+  // The references outlive the object.
+  FeedPosition(RecordedArchive& archive, const FeedFilter& filter, const RecordOptions& options,
+               RecordCounters& counters)
+      : archive_(archive), filter_(filter), options_(options), counters_(counters) {}
+  // Reads the archive's last rows and its note. It must be called first.
+  Result<void> load(const std::string& first_host);
+
+  const jss::RecordNote& note() const { return note_; }
+  bool has_rows() const { return next_row_ > 1; }
+  bool at_limit() const;
+  // Ends an overlap. Later events come from this host.
+  void begin_attempt(const std::string& host);
+
+  // The last event that was recorded or filtered out. A host shows its identity by repeating it.
+  const std::optional<RowMark>& anchor() const { return anchor_; }
+  // Whether a stream of this version has the anchor under the current filter.
+  bool expects_anchor(bool legacy) const;
+  // The host's feed is handled through this seq. Absent while only a time is known.
+  std::optional<std::uint64_t> seq() const { return overlap_ ? overlap_seq_ : seq_; }
+  // Where to begin while seq() is absent; nullopt for the live end.
+  std::optional<std::int64_t> time() const;
+  void advance_to(std::uint64_t through);
+  // The archive's seq for one of the host.
+  std::uint64_t row_seq(std::uint64_t seq) const {
+    return seq + static_cast<std::uint64_t>(note_.seq_offset);
+  }
+  // Of the rows that have the host's seqs, the last one up to `seq`, or else the first one.
+  Result<std::optional<RowMark>> recorded_near(std::uint64_t seq);
+
+  // The time through which the rows are complete, by the clock of the host that supplied them.
+  std::int64_t complete_us() const;
+  // Whether a stream without seqs has jumped ahead, and no replay has covered the jump yet.
+  bool has_jumped() const { return has_jumped_; }
+  // After a connection that lasted, the next one is believed: a jump that it repeats was a quiet
+  // time, and another host or filter may have no event at the contiguous time.
+  void trust_next_replay() { trusts_next_replay_ = true; }
+  Result<void> begin_overlap(RewindPlan plan);
+  const Overlap* overlap() const { return overlap_.get(); }
+
+  // Remembers when an empty archive joined the live stream, so that a reconnection misses nothing.
+  Result<void> start_live(std::int64_t time_us);
+  // Remembers that the filter has matched nothing between the last row and this time.
+  Result<void> set_quiet_until(std::int64_t time_us);
+
+  // Queues the event unless it is a repeat or filtered out. Its views must live until commit().
+  // Cause::seqs_unusable if the event contradicts the position; causes of Overlap::offer().
+  Flow<> offer(const jss::Event& event);
+  Result<void> commit();
+
+ private:
+  void take_judged(const jss::Event& event, bool is_new);
+  void watch_for_jump(std::int64_t time_us, bool is_new);
+  void enqueue(const jss::Event& event);
+  void set_anchor(const jss::Event& event);
+  void reset_start();
+  Result<void> save_note();
+
+  RecordedArchive& archive_;
+  const FeedFilter& filter_;
+  const RecordOptions& options_;
+  RecordCounters& counters_;
+  jss::RecordNote note_;
+  jss::RecordNote stored_note_;
+  std::string host_;
+  std::uint64_t next_row_ = 1;  // the lowest seq that the archive can take
+
+  std::optional<RowMark> anchor_;
+  std::uint8_t anchor_kind_ = 0;
+  std::string anchor_did_;
+  std::string anchor_collection_;
+  std::optional<std::uint64_t> seq_;
+  std::unique_ptr<Overlap> overlap_;
+  std::optional<std::uint64_t> overlap_seq_;
+
+  // Of a stream without seqs: the time up to which it was contiguous, and the one before that.
+  std::optional<std::int64_t> contiguous_us_;
+  std::int64_t previous_us_ = 0;
+  std::int64_t replayed_us_ = INT64_MIN;  // how far this connection has come without a jump
+  bool has_jumped_ = false;
+  bool trusts_replay_ = false;
+  bool trusts_next_replay_ = false;
+
+  std::vector<jss::Event> queue_;
+  std::optional<jss::Event> newest_;  // since the last commit; it becomes the anchor
+};
+
+}  // namespace varve::serve

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The local side of a recording: appends rows, syncs them on time, seals, compacts and applies
+// retention.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "jss/read/segment_directory.hpp"
+#include "jss/write/record_note.hpp"
+#include "model/log_extent.hpp"
+#include "record/record_world.hpp"
+#include "record/retention.hpp"
+#include "record/row_mark.hpp"
+#include "varve/jss.hpp"
+
+namespace varve::serve {
+
+// Thread-safe. After a call that writes has failed, all later ones return that error until
+// resume().
+class RecordedArchive {
+ public:
+  // Creates the archive if needed, and locks it. The arguments outlive the object.
+  static Result<std::unique_ptr<RecordedArchive>> open(RecordWorld& world, const std::string& path,
+                                                       const RecordOptions& options,
+                                                       RecordCounters& counters);
+  // Recovers the archive and opens its writer. It must be called first, and after a failure. Rows
+  // that were not durable may then be gone.
+  Result<void> resume();
+  // Applies retention, even after a failure, and returns whether that removed a segment.
+  bool free_space();
+  // Adds to an out-of-space error how much to free.
+  Error explain(Error error) const;
+
+  // Seqs must ascend.
+  Result<void> append(std::span<const jss::Event> events);
+  // Durably saves the messages that cannot become rows, except those that are already saved.
+  // Returns the indexes of the new ones.
+  Result<std::vector<std::size_t>> set_aside(std::span<const std::string_view> messages);
+  Result<void> record_gap(const model::Gap& gap);
+  // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
+  // several times per second.
+  Result<void> maintain();
+  // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
+  void compact_if_due();
+  // Removes the events that were set aside although the archive has their deletion.
+  Result<void> compact_set_aside();
+  Result<void> close();
+  bool failed() const { return failed_; }
+
+  Result<jss::RecordNote> note();
+  // Makes all rows durable first.
+  Result<void> set_note(const jss::RecordNote& note);
+  // Both read all rows that were appended, and skip damaged ones. `visit` may not call this object.
+  Result<void> scan(const Predicate& predicate, std::uint64_t limit, bool reverse,
+                    const std::function<void(const jss::Event&)>& visit);
+  Result<std::vector<RowMark>> marks(const Predicate& predicate, std::uint64_t limit, bool reverse);
+
+  void saw_server_time(std::int64_t time_us);
+  // A later time of an event is false.
+  std::int64_t latest_plausible_us();
+
+ private:
+  RecordedArchive(RecordWorld& world, std::string path, const RecordOptions& options,
+                  RecordCounters& counters);
+  Result<void> guarded(const std::function<Result<void>()>& step);
+  Result<void> lock();
+  Result<void> open_writer();
+  Result<void> read_times();
+  Result<std::string> last_segment() const;
+  Result<void> do_due_work();
+  bool may_maintain() const;
+  Result<void> sync();
+  Result<void> seal();
+  std::uint64_t remove_expired(const Retention& keep);
+  void remove_all_saved_tails();
+  std::uint64_t seal_bytes() const;
+  Result<void> compact();
+  void report_problem(std::string& last, const char* work, const Error* error);
+
+  RecordWorld& world_;
+  std::string path_;
+  const RecordOptions& options_;
+  RecordCounters& counters_;
+  std::int64_t seal_age_us_;
+  jss::StorePlace place_;
+  std::unique_ptr<io::File> lock_;  // against a second recorder, also between two segments
+  std::atomic<bool> failed_ = false;
+
+  // Only compact_if_due() uses these. Times of this class are steady ones.
+  std::int64_t compaction_due_us_ = 0;
+  std::string compaction_problem_;  // the one that was reported last
+
+  std::mutex mutex_;  // guards all that follows
+  std::optional<Error> failure_;
+  std::unique_ptr<jss::Writer> writer_;  // null before resume() and after close()
+  std::size_t sealed_by_writer_ = 0;
+  std::optional<std::int64_t> unsynced_since_us_;
+  std::optional<std::int64_t> active_since_us_;  // when the active segment got its first row
+  RetentionClock clock_{0, 0};
+  bool clock_is_off_ = false;
+  std::int64_t retention_due_us_ = 0;
+  std::int64_t set_aside_due_us_ = 0;
+  std::string retention_problem_;
+  std::optional<std::unordered_set<std::uint64_t>> set_aside_keys_;  // read on first use
+};
+
+}  // namespace varve::serve

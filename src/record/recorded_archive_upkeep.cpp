@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a recorder removes from its archive: expired segments, and deleted records.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "jss/commands/set_aside.hpp"
+#include "jss/write/recovery.hpp"
+#include "record/recorded_archive.hpp"
+#include "varve/jss_compact.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+constexpr std::int64_t k_retention_interval_us = 10'000'000;
+// About 25 MiB. A pass with more tombstones takes several rounds.
+constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
+
+// Recovery would save a copy first, which needs space. The events are fetched again.
+// Returns the number of bytes that were cut.
+Result<std::uint64_t> cut_torn_tail(io::Directory& directory) {
+  VARVE_ASSIGN(const auto segments, jss::list_segments(directory));
+  if (segments.empty()) {
+    return 0;
+  }
+  const std::string& name = segments.back().name;
+  VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read_write));
+  VARVE_TRY(file->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(auto readable, directory.open_file(name, io::OpenMode::read));
+  VARVE_ASSIGN(const auto segment, jss::SegmentFile::adopt(std::move(readable), name));
+  VARVE_ASSIGN(const auto decision, jss::decide_recovery(*segment, {.threads = 1}));
+  if (decision.step != jss::RecoveryStep::truncate) {
+    return 0;
+  }
+  VARVE_TRY(file->truncate(decision.frames_end));
+  VARVE_TRY(file->sync());
+  return decision.size_bytes - decision.frames_end;
+}
+
+}  // namespace
+
+bool RecordedArchive::free_space() {
+  const std::lock_guard lock(mutex_);
+  if (options_.keep.empty()) {
+    return false;
+  }
+  remove_all_saved_tails();
+  writer_.reset();
+  // If this fails, recovery tries again.
+  const std::uint64_t cut_bytes = cut_torn_tail(*place_.directory).value_or(0);
+  // The active segment counts with the size that it would have reached.
+  Retention keep = options_.keep;
+  if (keep.bytes) {
+    *keep.bytes -= std::min(*keep.bytes, seal_bytes() + cut_bytes);
+  }
+  return remove_expired(keep) != 0;
+}
+
+// The torn tails that recovery saved hold records whose events are fetched again.
+void RecordedArchive::remove_all_saved_tails() {
+  const auto segments = jss::list_segments(*place_.directory);
+  for (const jss::NumberedSegment& segment :
+       segments.value_or(std::vector<jss::NumberedSegment>())) {
+    (void)remove_saved_tails(*place_.directory, segment.name);
+  }
+}
+
+// Retention or a compaction that fails is no reason to stop recording.
+void RecordedArchive::report_problem(std::string& last, const char* work, const Error* error) {
+  const std::string problem = error == nullptr ? std::string() : error->text();
+  counters_.maintenance_failures += error == nullptr ? 0 : 1;
+  if (std::exchange(last, problem) != problem && error != nullptr) {
+    options_.notify(fmt::format("warning: {} failed: {}", work, problem));
+  }
+}
+
+std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
+  const std::int64_t steady_us = world_.steady_us();
+  retention_due_us_ = steady_us + std::min(k_retention_interval_us, seal_age_us_);
+  const std::int64_t local_us = world_.environment.now_us();
+  const std::int64_t now_us = clock_.now_us(local_us, steady_us);
+  const bool is_off = options_.keep.age && counters_.state == RecordState::live &&
+                      std::abs(local_us - now_us) > RetentionClock::k_tolerance_us;
+  if (!std::exchange(clock_is_off_, is_off) && is_off) {
+    options_.notify(fmt::format(
+        "warning: this machine's clock is {} h {} the source and the archive; --keep ignores it",
+        std::abs(local_us - now_us) / in_us(std::chrono::hours(1)),
+        local_us > now_us ? "ahead of" : "behind"));
+  }
+  const auto removed = apply_retention(*place_.directory, keep, now_us);
+  counters_.segments_removed += removed.value_or(0);
+  Result<std::uint64_t> outcome = removed;
+  // This reads the whole file, so it runs only as often as a segment is sealed.
+  if (removed && keep.age && steady_us >= set_aside_due_us_) {
+    set_aside_due_us_ = steady_us + seal_age_us_;
+    outcome = jss::expire_set_aside(*place_.directory, now_us - keep.age->count());
+  }
+  report_problem(retention_problem_, "retention", outcome ? nullptr : &outcome.error());
+  return removed.value_or(0);
+}
+
+void RecordedArchive::compact_if_due() {
+  const std::int64_t steady_us = world_.steady_us();
+  if (!options_.compact_every || steady_us < compaction_due_us_ || !may_maintain() || failed_) {
+    return;
+  }
+  const Result<void> done = compact();
+  // After a failure the deletions of this period get further chances.
+  constexpr int k_retries_per_period = 8;
+  compaction_due_us_ =
+      steady_us + options_.compact_every->count() / (done ? 1 : k_retries_per_period);
+  counters_.compactions += done ? 1 : 0;
+  report_problem(compaction_problem_, "compaction", done ? nullptr : &done.error());
+}
+
+Result<void> RecordedArchive::compact() {
+  VARVE_TRY(guarded([this]() -> Result<void> {
+    if (!writer_) {
+      return {};
+    }
+    remove_all_saved_tails();
+    return active_since_us_ ? seal() : Result<void>();
+  }));
+  VARVE_TRY(jss::compact(world_.files, path_,
+                         {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
+  return compact_set_aside();
+}
+
+Result<void> RecordedArchive::compact_set_aside() {
+  VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
+  return {};
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "record/recorder.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cerrno>
+#include <utility>
+
+namespace varve::serve {
+
+namespace {
+
+// Each rewind is this many times the one before: 1 min, 16 min, 4 h and 68 h by default.
+constexpr std::int64_t k_rewind_growth = 16;
+constexpr int k_max_rewinds = 4;
+// No attempt needs this many steps at one position, whatever a host answers.
+constexpr unsigned k_max_idle_steps = 32;
+// One may be an accident. A second one without a row in between would block the feed.
+constexpr unsigned k_max_broken_messages = 2;
+
+bool is_key_refusal(const Error& error, const RemoteOptions& remote) {
+  return error.system_errno == EACCES && (error.reason == "http-401" || !remote.api_key.empty());
+}
+
+}  // namespace
+
+Recorder::Recorder(const Parts& parts)
+    : world_(parts.world),
+      archive_(parts.archive),
+      hosts_(parts.hosts),
+      filter_(parts.filter),
+      options_(parts.options),
+      counters_(parts.counters),
+      position_(archive_, filter_, options_, counters_) {}
+
+Result<void> Recorder::run() {
+  VARVE_TRY(position_.load(hosts_.first_name()));
+  hosts_.select(position_.note().source);
+  RecordStep step = RecordStep::choose_host;
+  Turn last(Cause::ready);
+  while (step != RecordStep::stopped && step != RecordStep::failed) {
+    const auto before = std::pair(position_.seq(), counters_.recorded.load());
+    const Flow<> flow = finished() ? turn(Cause::finished) : take_step(step, last);
+    last = flow ? Turn(Cause::ready) : flow.error();
+    counters_.state = RecordState::connecting;
+    const bool moved = before != std::pair(position_.seq(), counters_.recorded.load());
+    attempt_.steps = moved ? 0 : attempt_.steps + 1;
+    if (finished() && last.cause != Cause::fatal) {
+      last = Turn(Cause::finished);  // the caller reports a failure of the archive
+    } else if (attempt_.steps == k_max_idle_steps) {
+      last =
+          fail(ErrorCode::io, "network", "the server's answers contradict each other", host().name)
+              .error();
+    } else if (last.cause == Cause::lost &&
+               is_key_refusal(last.error, host().subscriber.remote())) {
+      last.cause = Cause::key_refused;
+    }
+    const std::optional<RecordStep> next = next_step(step, last.cause);
+    assert(next);
+    step = next.value_or(RecordStep::wait);
+  }
+  return step == RecordStep::failed ? std::unexpected(std::move(last.error)) : Result<void>();
+}
+
+Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
+  switch (step) {
+    case RecordStep::choose_host:
+      return choose_host();
+    case RecordStep::stream:
+      return stream();
+    case RecordStep::backfill:
+      if (last.cause == Cause::too_old) {
+        const std::uint64_t at = position_.seq().value_or(0);
+        if (std::exchange(attempt_.too_old_at, at) == at && host().has_listed_archive) {
+          if (position_.anchor() && position_.anchor()->seq == at &&
+              !std::exchange(attempt_.skips_anchor, true)) {
+            return {};  // the host may have lost only rows that are recorded
+          }
+          return fail(ErrorCode::io, "network",
+                      "the next events are too old for the stream, and not yet in a sealed segment",
+                      host().name);
+        }
+      }
+      return backfill();
+    case RecordStep::bridge:
+      return bridge(last.error);
+    case RecordStep::rewind:
+      return rewind();
+    case RecordStep::widen:
+      return widen();
+    case RecordStep::reload:
+      return reload();
+    case RecordStep::wait:
+      return wait(last);
+    case RecordStep::stopped:
+    case RecordStep::failed:
+      break;
+  }
+  return turn(Cause::finished);
+}
+
+bool Recorder::finished() const {
+  return position_.at_limit() || host().subscriber.remote().interrupted();
+}
+
+bool Recorder::was_quiet() const {
+  return !filter_.empty() && position_.note().quiet_until_us > counters_.last_time_us;
+}
+
+Flow<> Recorder::choose_host() {
+  const jss::RecordNote& note = position_.note();
+  if (!position_.has_rows() && note.from_seq > 1U) {
+    hosts_.select(hosts_.first_name());  // the seq means nothing to the others
+  }
+  attempt_ = {};
+  attempt_.rows_before = counters_.recorded;
+  attempt_.began_us = world_.steady_us();
+  position_.begin_attempt(host().name);
+  if (filter_.is_outdated()) {
+    return turn(Cause::accounts_changed);
+  }
+  if (!position_.has_rows()) {
+    return position_.seq() || position_.time() ? turn(Cause::history_needed) : Flow<>();
+  }
+  if (host().name != note.source) {
+    if (options_.switch_source || hosts_.contains(note.source)) {
+      return turn(Cause::seqs_unusable);
+    }
+    // An archive that `append` or `mirror` made names no source.
+    attempt_.foreign = !note.source.empty() || hosts_.size() > 1;
+  }
+  return note.exact_from_seq ? Flow<>() : turn(Cause::seqs_unusable);
+}
+
+Flow<> Recorder::rewind() {
+  const std::int64_t margin_us = options_.rewind.count();
+  const std::int64_t last_us = position_.complete_us();
+  const std::int64_t quiet_us = position_.note().quiet_until_us;
+  const bool quiet = was_quiet() && !attempt_.foreign;
+  const bool can_prove = position_.expects_anchor(false) || attempt_.foreign;
+  attempt_.plans.clear();
+  if (quiet && quiet_us - last_us > k_rewind_growth * margin_us) {
+    attempt_.plans.push_back({quiet_us - k_rewind_growth * margin_us, false});
+  } else if (can_prove) {
+    // Rows without exact seqs may have holes near their end, which another host's times misplace.
+    const jss::RecordNote& note = position_.note();
+    const int first_plan = !note.exact_from_seq && note.source != host().name ? 1 : 0;
+    std::int64_t length_us = margin_us;
+    for (int plan = 0; plan < k_max_rewinds; ++plan, length_us *= k_rewind_growth) {
+      if (plan >= first_plan) {
+        attempt_.plans.push_back({last_us - length_us, true});
+      }
+    }
+  }
+  if (quiet || !can_prove) {
+    attempt_.plans.push_back({(quiet ? quiet_us : last_us) - margin_us, false});
+  }
+  attempt_.too_old_at.reset();
+  // A readable archive that was tried by seq has yet to be tried by time.
+  attempt_.tried_archive = attempt_.tried_archive && !attempt_.listed_archive;
+  return begin_next_plan();
+}
+
+Flow<> Recorder::begin_next_plan() {
+  const RewindPlan plan = attempt_.plans.front();
+  attempt_.plans.pop_front();
+  attempt_.outdated = false;
+  VARVE_TRY(position_.begin_overlap(plan));
+  return {};
+}
+
+Flow<> Recorder::widen() {
+  const std::optional<RowMark> first = position_.overlap()->first_unknown();
+  const std::optional<RowMark> before = std::exchange(attempt_.first_unknown, first);
+  if (attempt_.outdated ||
+      (filter_.empty() && first && before && first->content == before->content)) {
+    // The host has nothing older.
+    std::erase_if(attempt_.plans, [](const RewindPlan& plan) { return plan.needs_proof; });
+  }
+  if (!attempt_.plans.empty()) {
+    return begin_next_plan();
+  }
+  const std::int64_t margin_us = options_.rewind.count();
+  const bool quiet = was_quiet() && !attempt_.foreign;
+  const std::int64_t last_us = quiet ? position_.note().quiet_until_us : position_.complete_us();
+  if (!attempt_.tried_archive) {
+    VARVE_TRY(
+        position_.begin_overlap({last_us - k_rewind_growth * margin_us,
+                                 !quiet && (position_.expects_anchor(false) || attempt_.foreign)}));
+    return turn(Cause::history_needed);
+  }
+  if (attempt_.foreign) {
+    return refuse("it does not repeat the last events");
+  }
+  const std::optional<RowMark> next = first ? first : before;
+  VARVE_TRY(cross({.cause = "the source does not reach back to the last recorded event",
+                   .next_us = next ? std::optional(next->time_us) : std::nullopt,
+                   .doubtful = !attempt_.listed_archive}));
+  VARVE_TRY(position_.begin_overlap({last_us - margin_us, false}));
+  return turn(Cause::history_needed);
+}
+
+Flow<> Recorder::reload() {
+  filter_.reload([this] { return finished(); });
+  quiet_connections_ = 0;
+  return {};
+}
+
+// Whether the host is unlikely to work without a person.
+bool Recorder::is_refusal(const Turn& last) {
+  if (last.cause != Cause::lost && last.cause != Cause::key_refused) {
+    return last.cause == Cause::different_source;
+  }
+  // A server that has worked may be behind a proxy that answers anything for a while.
+  const auto& ranges = position_.note().ranges;
+  const bool has_worked =
+      host().subscriber.has_connected() ||
+      (!options_.ends_by_itself() &&
+       std::ranges::find(ranges, host().name, &jss::SourceRange::source) != ranges.end());
+  return !has_worked && (last.cause == Cause::key_refused || !is_transient(last.error));
+}
+
+Flow<> Recorder::wait(const Turn& last) {
+  RecordHost& failed = host();
+  const bool had_rows = counters_.recorded != attempt_.rows_before;
+  const bool lasted =
+      world_.steady_us() - attempt_.began_us > 2 * in_us(failed.subscriber.remote().longest_pause);
+  if (lasted && last.cause == Cause::lost && connection_.checked) {
+    failed.pause_us = 0;
+  }
+  if (failed.broken_messages == k_max_broken_messages) {
+    failed.subscriber.stop_compressing();
+    failed.broken_messages = 0;
+  }
+  if (last.cause != Cause::events_missing) {
+    failed.lack.reset();
+  }
+  failed.refusal = is_refusal(last) ? std::optional(last.error) : std::nullopt;
+  if (hosts_.all_refuse()) {
+    return turn(Cause::fatal, last.error);
+  }
+  const bool key_refused = last.cause == Cause::key_refused;
+  counters_.key_refused |= key_refused ? 1U : 0U;
+  ++counters_.retries;
+  // Resuming at a seq is cheaper than a rewind, so a host that was working gets one more chance.
+  const std::int64_t wait_us = hosts_.back_off(key_refused || failed.refusal.has_value(),
+                                               !had_rows || last.cause != Cause::lost);
+  options_.notify(fmt::format(
+      "{}{}{}; {} in {:.1f} s", last.cause == Cause::lost && !failed.refusal ? "" : "warning: ",
+      last.error.text(), key_refused ? "; check the key in VARVE_API_KEY or --api-key-file" : "",
+      &host() == &failed ? "retrying" : "trying " + host().name,
+      static_cast<double>(wait_us) / 1e6));
+  world_.wait(wait_us, [this] { return finished(); });
+  return {};
+}
+
+}  // namespace varve::serve

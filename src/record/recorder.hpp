@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Runs the state machine of record_states.hpp until the recording ends or the archive fails.
+//
+//   recorder.cpp           the loop, and the steps that choose a host, rewind and wait
+//   recorder_stream.cpp    the step `stream`
+//   recorder_history.cpp   `backfill` and `bridge`, the checks of a source, and gaps
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+
+#include "record/feed_position.hpp"
+#include "record/host_pool.hpp"
+#include "record/source_archive.hpp"
+
+namespace varve::serve {
+
+class Recorder {
+ public:
+  // All outlive the recorder.
+  struct Parts {
+    RecordWorld& world;
+    RecordedArchive& archive;
+    HostPool& hosts;
+    FeedFilter& filter;
+    const RecordOptions& options;
+    RecordCounters& counters;
+  };
+  explicit Recorder(const Parts& parts);
+
+  // Errors as of record().
+  Result<void> run();
+
+ private:
+  // What is known about the current host since `choose_host`.
+  struct Attempt {
+    // It is not the archive's source, and may not replace it: it must show that it has moved here.
+    bool foreign = false;
+    bool verified = false;  // its seqs are those of the archive's source
+    bool tried_archive = false;
+    bool listed_archive = false;
+    bool skips_anchor = false;  // the anchor itself is too old for the stream
+    bool skips_gap = false;     // the events before its oldest one are given up
+    bool skips_damage = false;
+    bool began_with_rejection = false;        // a stream did, before its first event
+    std::optional<std::uint64_t> too_old_at;  // the position when the stream was too short; 0: none
+    std::deque<RewindPlan> plans;             // the rewinds that are left
+    std::optional<RowMark> first_unknown;     // of the last rewind
+    bool outdated = false;                    // the last rewind reached past the stream's start
+    unsigned steps = 0;                       // since the position last moved
+    std::uint64_t rows_before = 0;
+    std::int64_t began_us = 0;
+  };
+
+  // Times are steady ones, except `opened_at_us`.
+  struct Connection {
+    std::optional<std::uint64_t> cursor;
+    std::int64_t opened_at_us = 0;  // by the server's clock if it states one
+    std::int64_t opened_us = 0;
+    std::int64_t active_us = 0;
+    bool has_event = false;
+    bool checked = false;  // it continues the archive
+    bool vouched = false;  // its silence is in the note
+    std::int64_t lag_checked_us = 0;
+    std::optional<std::int64_t> lag_us;  // at that check
+  };
+
+  // What a comparison with the recorded rows says about a host.
+  enum class Identity : std::uint8_t { same, unknown };
+
+  // Events that the current host cannot supply. The seqs are the host's.
+  struct Hole {
+    std::string cause;
+    std::optional<std::uint64_t> next_seq = {};  // the first event after it
+    std::optional<std::int64_t> next_us = {};
+    bool doubtful = false;
+  };
+
+  Flow<> take_step(RecordStep step, const Turn& last);
+  Flow<> choose_host();
+  Flow<> rewind();
+  Flow<> widen();
+  Flow<> begin_next_plan();
+  Flow<> reload();
+  Flow<> wait(const Turn& last);
+  bool is_refusal(const Turn& last);
+
+  Flow<> stream();
+  std::optional<std::uint64_t> choose_cursor() const;
+  Flow<> take_chunk(StreamChunk& chunk);
+  Flow<> take_rows(StreamChunk& chunk);
+  Flow<> take_first(const jss::Event& event);
+  Flow<> take_notice(const StreamChunk::Other& other);
+  Result<void> set_aside(const StreamChunk& chunk);
+  Flow<> take_silence();
+  Flow<> end_quiet_connection();
+  Flow<> check_lag(std::int64_t event_us);
+
+  Flow<> backfill();
+  Flow<> find_start(SourceArchive& source);
+  Flow<> copy_run(SourceArchive& source, const SourceArchive::Run& run);
+  Flow<> bridge(const Error& archive_error);
+  Flow<> check_stream(const std::optional<RowMark>& first);
+  Flow<> check_reach(const std::optional<RowMark>& first);
+  Flow<Identity> identify(SourceArchive* source, const std::optional<RowMark>& first);
+  Flow<std::optional<RowMark>> row_of_host(SourceArchive* source, std::uint64_t seq);
+  Flow<> accept(Identity identity);
+  Flow<> cross(const Hole& hole);
+  Result<void> record_gap(const Hole& hole);
+  Result<SourceArchive> list_source();
+  std::unexpected<Turn> refuse(const std::string& why);
+
+  RecordHost& host() const { return hosts_.current(); }
+  bool is_legacy() const { return host().subscriber.address().legacy; }
+  bool finished() const;
+  // Whether a filter explains that no row was recorded for a while.
+  bool was_quiet() const;
+  std::int64_t stall_us() const;
+
+  RecordWorld& world_;
+  RecordedArchive& archive_;
+  HostPool& hosts_;
+  FeedFilter& filter_;
+  const RecordOptions& options_;
+  RecordCounters& counters_;
+  FeedPosition position_;
+  Attempt attempt_;
+  Connection connection_;
+  std::int64_t quiet_connections_ = 0;  // in a row; each makes the next one wait longer
+  std::int64_t tolerated_lag_us_ = 0;   // no host was found to do better
+  std::int64_t quiet_before_us_ = 0;    // the note's quiet time before this connection
+  std::optional<model::Gap> last_gap_;
+  bool reported_unknown_key_ = false;
+  bool reported_late_start_ = false;
+};
+
+// A host that has not repeated the last event by then may be another one, with fewer events.
+inline constexpr std::int64_t k_anchor_wait_us = 2'000'000;
+
+}  // namespace varve::serve

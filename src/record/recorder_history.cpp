@@ -1,0 +1,440 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Whether a host continues the archive, and how to get the events that its stream does not have.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "record/recorder.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// How far before the last row a host is compared. The first is more than a server loses in a crash;
+// the others serve where that row is too old or compacted.
+constexpr std::array<std::uint64_t, 4> k_compared_distances{16'384, 8'192, 512, 0};
+// A filtered backfill skips seqs all the time, so it lists the source again only this often.
+constexpr std::int64_t k_relisting_interval_us = 10'000'000;
+
+Error source_error(int number, const char* reason, std::string message, const std::string& host) {
+  Error error = fail(ErrorCode::io, reason, std::move(message), host).error();
+  error.system_errno = number;
+  return error;
+}
+
+std::string time_in_words(std::int64_t time_us) {
+  std::string text;
+  base::append_rfc3339(text, time_us);
+  return text;
+}
+
+}  // namespace
+
+std::unexpected<Turn> Recorder::refuse(const std::string& why) {
+  return turn(Cause::different_source,
+              source_error(EEXIST, model::k_another_store_reason,
+                           "this is a different or rebuilt source: " + why +
+                               "; pass --switch-source to continue from it by time, or record it "
+                               "into a new archive",
+                           host().name));
+}
+
+Result<SourceArchive> Recorder::list_source() {
+  const Subscriber& subscriber = host().subscriber;
+  auto source = SourceArchive::open(world_, subscriber.address().server, subscriber.remote());
+  host().has_listed_archive = host().has_listed_archive || source.has_value();
+  return source;
+}
+
+Flow<> Recorder::backfill() {
+  counters_.state = RecordState::backfill;
+  attempt_.tried_archive = true;
+  auto source = list_source();
+  if (!source) {
+    return turn(Cause::no_archive, std::move(source).error());
+  }
+  attempt_.listed_archive = true;
+  Identity identity = Identity::same;
+  if (position_.anchor() && position_.overlap() == nullptr && !attempt_.verified) {
+    VARVE_ASSIGN(identity, identify(&*source, std::nullopt));
+  }
+  if (identity == Identity::unknown) {
+    VARVE_ASSIGN(source, list_source());  // the compared rows may have expired meanwhile
+  }
+  VARVE_TRY(find_start(*source));
+  VARVE_TRY(accept(identity));
+  while (auto run = position_.seq() ? source->run_after(*position_.seq()) : std::nullopt) {
+    if (run->after_hole && run->first_seq > *position_.seq() + 1) {
+      VARVE_TRY(cross({"the source lacks their segments", run->first_seq}));
+      attempt_.skips_gap = false;
+    }
+    const std::uint64_t from = std::max(*position_.seq() + 1, run->first_seq);
+    // The bounds of a segment exclude the first rows that it has lost.
+    const std::optional<model::Gap> loss = source->loss_from(*position_.seq() + 1);
+    if (loss && loss->first <= from) {
+      VARVE_TRY(cross({"the source has lost them", loss->last.value_or(from) + 1}));
+      attempt_.skips_gap = false;
+      continue;
+    }
+    if (loss) {
+      run->last_seq = std::min(run->last_seq, loss->first.value_or(0) - 1);
+    }
+    VARVE_TRY(copy_run(*source, *run));
+  }
+  if (position_.overlap() != nullptr && !position_.seq() && !attempt_.skips_gap) {
+    return turn(Cause::no_overlap);  // nothing that recent is sealed, and the stream was tried
+  }
+  return {};
+}
+
+// Turns a time into a seq, and handles a position before the source's first row.
+Flow<> Recorder::find_start(SourceArchive& source) {
+  if (source.empty()) {
+    return {};
+  }
+  const std::optional<std::int64_t> time = position_.seq() ? std::nullopt : position_.time();
+  const Overlap* const overlap = position_.overlap();
+  const bool starts_later = time ? is_much_later(source.first_time_us(), *time)
+                                 : source.kept_from_seq() > position_.seq().value_or(0) + 1;
+  if (starts_later && !attempt_.skips_gap && (overlap == nullptr || !overlap->is_seeking())) {
+    VARVE_TRY(cross({"they were removed from the source", source.first_seq(),
+                     clamped_time(source.first_time_us())}));
+  }
+  if (time) {
+    VARVE_ASSIGN(const auto first, source.seq_at(*time));
+    if (first) {
+      position_.advance_to(std::max<std::uint64_t>(*first, 1) - 1);
+    }
+  }
+  attempt_.skips_gap = attempt_.skips_gap && !position_.seq();
+  return {};
+}
+
+Flow<> Recorder::copy_run(SourceArchive& source, const SourceArchive::Run& run) {
+  Predicate predicate;
+  predicate.terms = filter_.terms();
+  predicate.seq_first = std::max(*position_.seq() + 1, run.first_seq);
+  predicate.seq_last = run.last_seq;
+  options_.notify(fmt::format("backfilling seq {} to {} from the server's archive",
+                              *predicate.seq_first, run.last_seq));
+  // A scan leaves out the segments that the source removes meanwhile.
+  std::optional<std::int64_t> listed_us;
+  const auto check_skip = [&](std::uint64_t next) -> Flow<> {
+    const std::uint64_t from = std::max(*position_.seq() + 1, run.first_seq);
+    const bool is_due = filter_.empty() || !listed_us || next > run.last_seq ||
+                        world_.steady_us() - *listed_us > k_relisting_interval_us;
+    if (next <= from || source.segment_of(from) == source.segment_of(next) || !is_due) {
+      return {};
+    }
+    listed_us = world_.steady_us();
+    VARVE_ASSIGN(const auto gap, source.removed_after(from - 1));
+    if (gap) {
+      VARVE_TRY(cross({"they were removed from the source during the backfill",
+                       std::min(gap->last.value_or(next - 1) + 1, next)}));
+      attempt_.skips_gap = false;
+    }
+    return {};
+  };
+  std::optional<Hole> damage;
+  const auto copy = [&](std::span<const jss::Event> events) -> Flow<> {
+    if (damage) {
+      damage->next_seq = events.front().seq;
+      VARVE_TRY(record_gap(*std::exchange(damage, std::nullopt)));
+    }
+    VARVE_TRY(check_skip(events.front().seq));
+    const std::uint64_t rows_before = counters_.recorded;
+    Flow<> offered;
+    for (auto event = events.begin(); event != events.end() && offered && !position_.at_limit();
+         ++event) {
+      offered = position_.offer(*event);
+    }
+    VARVE_TRY(position_.commit());
+    counters_.backfilled += counters_.recorded - rows_before;
+    if (counters_.recorded != rows_before) {
+      hosts_.progressed();
+      counters_.stalled = counters_.key_refused = 0;
+    }
+    return finished()              ? turn(Cause::finished)
+           : filter_.is_outdated() ? turn(Cause::accounts_changed)
+                                   : offered;
+  };
+  std::function<void(const Error&)> skipped;
+  if (attempt_.skips_damage) {
+    skipped = [&](const Error& fault) { damage = Hole{"they are damaged (" + fault.text() + ")"}; };
+  }
+  Flow<> copied;
+  const Result<void> read = source.read(
+      predicate,
+      [&](std::span<const jss::Event> events) -> Result<bool> {
+        copied = copy(events);
+        return copied.has_value();
+      },
+      skipped);
+  VARVE_TRY(Flow<>(copied));
+  if (!read && read.error().code == ErrorCode::damaged && !attempt_.skips_damage) {
+    if (!hosts_.report_lack(counters_.last_time_us, false)) {
+      return turn(Cause::events_missing, read.error());
+    }
+    attempt_.skips_damage = true;
+    return turn(options_.allow_gap ? Cause::history_needed : Cause::fatal, read.error());
+  }
+  VARVE_TRY(Result<void>(read));
+  if (damage) {
+    damage->next_seq = run.last_seq + 1;
+    VARVE_TRY(record_gap(*damage));
+  }
+  VARVE_TRY(check_skip(run.last_seq + 1));
+  position_.advance_to(run.last_seq);
+  return {};
+}
+
+Flow<> Recorder::bridge(const Error& archive_error) {
+  const bool rewinds = position_.overlap() != nullptr;
+  if ((!attempt_.too_old_at && !rewinds) || (rewinds && attempt_.skips_gap)) {
+    return {};  // the stream may reach back far enough, and is checked for that
+  }
+  if (!rewinds && position_.has_rows() && was_quiet() && !attempt_.foreign) {
+    return turn(Cause::seqs_unusable);
+  }
+  const std::optional<std::uint64_t> seq = position_.seq();
+  std::optional<RowMark> oldest;
+  if (!rewinds) {
+    VARVE_ASSIGN(oldest, host().subscriber.first_event(k_min_time_cursor, k_anchor_wait_us));
+    if (seq && oldest && oldest->seq <= *seq + 1 && !std::exchange(attempt_.skips_anchor, true)) {
+      return {};
+    }
+  }
+  // The events may well be in the archive, so they are not given up.
+  const bool is_refused =
+      archive_error.system_errno == EACCES && !host().subscriber.remote().api_key.empty();
+  if (is_refused || (is_transient(archive_error) && archive_error.reason != "remote-answer")) {
+    return std::unexpected(archive_error);
+  }
+  if (rewinds) {
+    return turn(Cause::no_overlap);
+  }
+  return cross({"they are too old for the stream, and the server's archive cannot be read (" +
+                    archive_error.message + ")",
+                oldest && oldest->seq != 0 ? std::optional(oldest->seq) : std::nullopt,
+                oldest ? std::optional(oldest->time_us) : std::nullopt, true});
+}
+
+// For a stream that did not begin with the anchor. `first` is absent if it is silent. The legacy
+// stream raises an old cursor silently, and a server without a look-back ignores every cursor.
+Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
+  const std::optional<std::uint64_t> seq = position_.seq();
+  const Overlap* const overlap = position_.overlap();
+  if (!seq) {
+    const bool is_late =
+        first ? first->time_us > *position_.time() + options_.rewind.count() : is_legacy();
+    const bool is_proven_otherwise = overlap != nullptr && (overlap->is_seeking() || !is_legacy());
+    return is_late && !is_proven_otherwise ? check_reach(first) : Flow<>();
+  }
+  auto source = list_source();
+  Identity identity = Identity::same;
+  if (position_.anchor() && overlap == nullptr && !attempt_.verified) {
+    VARVE_ASSIGN(identity, identify(source ? &*source : nullptr, first));
+  }
+  if (!first || first->seq > *seq + 1) {
+    if (source && source->run_after(*seq)) {
+      return turn(Cause::history_needed);
+    }
+    VARVE_TRY(check_reach(first));
+  }
+  if (identity == Identity::unknown && !source && is_transient(source.error()) &&
+      source.error().reason != "remote-answer") {
+    return std::unexpected(source.error());
+  }
+  return accept(identity);
+}
+
+// Whether the stream could have replayed the events after the position.
+Flow<> Recorder::check_reach(const std::optional<RowMark>& first) {
+  auto probed = host().subscriber.first_event(k_min_time_cursor,
+                                              first ? in_us(options_.silence) : k_anchor_wait_us);
+  if (!probed && probed.error().reason == model::k_gap_reason) {
+    return {};  // a server that reports its gaps would have reported one after the position
+  }
+  VARVE_ASSIGN(std::optional<RowMark> oldest, std::move(probed));
+  if (first && (!oldest || first->seq < oldest->seq)) {
+    oldest = first;
+  }
+  if (!oldest) {
+    return {};  // the host has no events at all
+  }
+  const std::optional<std::uint64_t> seq = position_.seq();
+  if (seq ? oldest->seq <= *seq + 1
+          : oldest->time_us <= *position_.time() + options_.rewind.count()) {
+    return {};
+  }
+  if (was_quiet() && oldest->time_us <= position_.note().quiet_until_us) {
+    return {};
+  }
+  if (position_.overlap() != nullptr && !seq) {
+    attempt_.outdated = true;
+    return turn(Cause::no_overlap);
+  }
+  return cross({"the source does not replay them",
+                oldest->seq != 0 ? std::optional(oldest->seq) : std::nullopt, oldest->time_us,
+                !host().has_listed_archive && position_.has_rows()});
+}
+
+// The host's first row from this seq on.
+Flow<std::optional<RowMark>> Recorder::row_of_host(SourceArchive* source, std::uint64_t seq) {
+  if (source != nullptr && !source->empty() && seq <= source->last_seq()) {
+    VARVE_ASSIGN(const auto row, source->row_near(seq));
+    return row;
+  }
+  auto probed = host().subscriber.first_event(seq, k_anchor_wait_us);
+  if (!probed && probed.error().reason == model::k_gap_reason) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto row, std::move(probed));
+  return row;
+}
+
+// Only a contradiction refuses a host. A row that one side lacks shows nothing, because either side
+// may have been compacted. Cause::seqs_unusable if only the last rows differ: a server streams rows
+// before they are durable, and numbers them again after a crash.
+Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
+                                            const std::optional<RowMark>& first) {
+  const RowMark anchor = *position_.anchor();
+  const bool is_sealed = source != nullptr && anchor.seq <= source->last_seq();
+  std::optional<RowMark> last = first;
+  if (is_sealed && (!first || first->seq > anchor.seq)) {
+    VARVE_ASSIGN(last, source->row_near(anchor.seq));
+  }
+  if (last && last->seq == anchor.seq && anchor.is_repeated_by(*last)) {
+    return Identity::same;
+  }
+  // Only sealed rows are compacted, so a host that has the older rows must have the anchor.
+  const bool was_asked_for = !is_sealed && position_.seq() == anchor.seq &&
+                             !attempt_.skips_anchor && position_.expects_anchor(is_legacy());
+  const bool needs_anchor = was_asked_for || (is_sealed && source->never_had(anchor.seq));
+  // The anchor was accepted, so an event that is rejected in its place is another one.
+  const bool differs =
+      (last && last->seq <= anchor.seq) || (was_asked_for && attempt_.began_with_rejection);
+  const std::uint64_t exact_from = position_.note().exact_from_seq.value_or(0);
+  // The rows before a recent rewind have other seqs, so there may be no older row to compare.
+  const bool may_rewind =
+      options_.switch_source ||
+      (exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front());
+  std::string contradiction;
+  if (last && last->seq > anchor.seq && attempt_.foreign) {
+    VARVE_ASSIGN(const auto recent, archive_.marks({}, options_.window_rows, true));
+    if (is_much_later(anchor.time_us, last->time_us) ||
+        std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
+      contradiction =
+          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
+    }
+  }
+  bool has_older_rows = source != nullptr && !source->empty();
+  std::optional<std::uint64_t> compared;
+  for (const std::uint64_t distance : k_compared_distances) {
+    VARVE_ASSIGN(const auto recorded,
+                 position_.recorded_near(anchor.seq - std::min(distance, anchor.seq)));
+    if (!recorded || std::exchange(compared, recorded->seq) == recorded->seq) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto row, row_of_host(source, recorded->seq));
+    has_older_rows = has_older_rows || (row && row->seq < anchor.seq);
+    if (!row || row->seq != recorded->seq) {
+      continue;
+    }
+    if (row->content != recorded->content) {
+      contradiction = fmt::format("its event with seq {} differs from the recorded one", row->seq);
+      break;
+    }
+    const bool has_anchor = row->seq == anchor.seq && anchor.is_repeated_by(*row);
+    if (!has_anchor && (differs || needs_anchor)) {
+      attempt_.foreign = false;
+      return turn(Cause::seqs_unusable);
+    }
+    return Identity::same;
+  }
+  if (!contradiction.empty() && !may_rewind) {
+    return refuse(contradiction);
+  }
+  // A restored host of a filtered feed may have none of the recorded seqs.
+  const bool lost_anchor = needs_anchor && last && has_older_rows && !attempt_.foreign;
+  if (!contradiction.empty() || differs || lost_anchor || options_.switch_source) {
+    return turn(Cause::seqs_unusable);
+  }
+  return Identity::unknown;
+}
+
+// A host whose rows all lie after an accepted gap cannot be compared, and is accepted with it.
+Flow<> Recorder::accept(Identity identity) {
+  const bool after_gap = position_.anchor() && position_.seq() > position_.anchor()->seq &&
+                         last_gap_ && last_gap_->source == host().name;
+  if (identity == Identity::unknown && !after_gap) {
+    if (attempt_.foreign) {
+      return refuse("it has none of the recorded events under their seqs");
+    }
+    options_.notify("warning: " + host().name +
+                    " has no recorded event left to compare, so its identity is unchecked");
+  }
+  attempt_.verified = true;
+  return {};
+}
+
+// Succeeds once the events are given up. The position is then after them, if their end is known.
+Flow<> Recorder::cross(const Hole& hole) {
+  const jss::RecordNote& note = position_.note();
+  const bool was_requested = !options_.from.empty() || note.from_seq;
+  if (!position_.has_rows() && was_requested && !hole.doubtful) {
+    const bool wants_all = note.from_seq && *note.from_seq <= 1;
+    if (!(wants_all && hole.next_seq <= 1U) && !std::exchange(reported_late_start_, true)) {
+      options_.notify(fmt::format(
+          "warning: the source begins later than --from, at {}; earlier events are missing",
+          hole.next_seq ? fmt::format("seq {}", *hole.next_seq)
+                        : time_in_words(hole.next_us.value_or(0))));
+    }
+  } else {
+    const std::optional<std::uint64_t> seq = position_.seq();
+    std::string what =
+        seq && hole.next_seq
+            ? fmt::format("the events with seq {} to {}", *seq + 1, *hole.next_seq - 1)
+            : "the events after " + time_in_words(position_.has_rows()
+                                                      ? position_.complete_us()
+                                                      : position_.time().value_or(0));
+    what += " are missing: " + hole.cause;
+    if (!hosts_.report_lack(hole.next_us.value_or(INT64_MAX), hole.doubtful)) {
+      return turn(Cause::events_missing,
+                  source_error(ENOENT, model::k_gap_reason, what, host().name));
+    }
+    if (!options_.allow_gap) {
+      return turn(Cause::fatal,
+                  source_error(ENOENT, model::k_gap_reason,
+                               what + "; pass --allow-gap to continue without them", host().name));
+    }
+    VARVE_TRY(record_gap(hole));
+  }
+  attempt_.skips_gap = true;
+  if (hole.next_seq && position_.seq()) {
+    position_.advance_to(*hole.next_seq - 1);
+  }
+  return {};
+}
+
+Result<void> Recorder::record_gap(const Hole& hole) {
+  model::Gap gap{.until_us = hole.next_us, .cause = hole.cause, .source = host().name};
+  gap.since_us = position_.has_rows() ? std::optional(position_.complete_us()) : position_.time();
+  if (position_.seq() && position_.overlap() == nullptr) {
+    gap.first = position_.row_seq(*position_.seq() + 1);
+    gap.last = hole.next_seq ? std::optional(position_.row_seq(*hole.next_seq - 1)) : std::nullopt;
+  }
+  if (std::exchange(last_gap_, gap) == gap) {
+    return {};
+  }
+  VARVE_TRY(archive_.record_gap(gap));
+  ++counters_.gaps;
+  options_.notify("warning: " + host().name + ": " + gap.text() + "; continuing without them");
+  return {};
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,334 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// One connection to a stream: its cursor, its events, and what its silence means.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "jss/commands/set_aside.hpp"
+#include "record/recorder.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// In units of RecordOptions::silence, so five minutes by default.
+constexpr std::int64_t k_stall_timeouts = 10;
+// A server may need long to search its log for a rare event, so the wait grows up to this factor.
+constexpr std::int64_t k_max_stall_factor = 12;
+constexpr std::uint64_t k_max_reported_rejections = 20;
+
+std::uint64_t time_cursor(std::int64_t time_us) {
+  return std::max(static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)),
+                  k_min_time_cursor);
+}
+
+}  // namespace
+
+std::int64_t Recorder::stall_us() const { return k_stall_timeouts * in_us(options_.silence); }
+
+std::optional<std::uint64_t> Recorder::choose_cursor() const {
+  if (const auto seq = position_.seq()) {
+    const bool asks_for_anchor = position_.overlap() == nullptr && position_.anchor() &&
+                                 position_.anchor()->seq == *seq && !attempt_.skips_anchor;
+    return asks_for_anchor ? *seq : *seq + 1;
+  }
+  const auto time = position_.time();
+  return time ? std::optional(time_cursor(*time)) : std::nullopt;
+}
+
+Flow<> Recorder::stream() {
+  connection_ = {};
+  // The oldest event moves, so only a time can name it.
+  connection_.cursor = attempt_.skips_gap && attempt_.too_old_at && !host().has_listed_archive &&
+                               position_.overlap() == nullptr
+                           ? k_min_time_cursor
+                           : choose_cursor();
+  const std::int64_t local_us = world_.environment.now_us();
+  auto connected = host().subscriber.connect(filter_, connection_.cursor);
+  if (!connected && connected.error().cause == Cause::too_old && position_.overlap() != nullptr &&
+      !position_.seq()) {
+    attempt_.outdated = true;
+    return turn(Cause::no_overlap);
+  }
+  VARVE_ASSIGN(const auto messages, std::move(connected));
+  connection_.opened_at_us = clamped_time(messages->server_time_us.value_or(local_us));
+  if (messages->server_time_us) {
+    archive_.saw_server_time(connection_.opened_at_us);
+  }
+  if (!connection_.cursor) {
+    // The server's time has only seconds, so it serves only where the local one is wrong.
+    VARVE_TRY(position_.start_live(
+        is_much_later(local_us, connection_.opened_at_us) ? connection_.opened_at_us : local_us));
+  }
+  const std::string place = connection_.cursor ? fmt::format("cursor {}", *connection_.cursor)
+                                               : std::string("its live end");
+  options_.notify(fmt::format("connected to the {} stream of {} at {}", is_legacy() ? "v1" : "v2",
+                              host().name, place));
+  connection_.opened_us = connection_.active_us = connection_.lag_checked_us = world_.steady_us();
+  connection_.checked = !connection_.cursor;
+  quiet_before_us_ = position_.note().quiet_until_us;
+  if (!position_.has_rows()) {
+    counters_.state = RecordState::live;
+  }
+  return std::unexpected(
+      host().subscriber.read(*messages, [this](StreamChunk& chunk) { return take_chunk(chunk); }));
+}
+
+Flow<> Recorder::take_chunk(StreamChunk& chunk) {
+  // Before the rows, so that the cursor passes no event of an account that was just added.
+  if (filter_.is_outdated()) {
+    return turn(Cause::accounts_changed);
+  }
+  if (chunk.messages.entries.empty()) {
+    VARVE_TRY(take_silence());
+    return finished() ? turn(Cause::finished) : Flow<>();
+  }
+  counters_.stream_bytes += chunk.messages.bytes.size();
+  if (chunk.unknown_key && !std::exchange(reported_unknown_key_, true)) {
+    options_.notify("warning: events have the unknown key " + *chunk.unknown_key +
+                    ", which the jss format cannot store; it is ignored");
+  }
+  const std::uint64_t rows_before = counters_.recorded;
+  const std::optional<std::uint64_t> seq_before = position_.seq();
+  const Flow<> taken = take_rows(chunk);
+  // A host that is refused leaves nothing behind.
+  if (taken || connection_.checked) {
+    VARVE_TRY(set_aside(chunk));
+  }
+  VARVE_TRY(position_.commit());
+  if (counters_.recorded != rows_before ||
+      (position_.overlap() == nullptr && position_.seq() != seq_before)) {
+    hosts_.progressed();
+    quiet_connections_ = 0;
+    counters_.stalled = counters_.key_refused = 0;
+    attempt_.foreign = false;
+  }
+  VARVE_TRY(Flow<>(taken));
+  if (!chunk.rows.empty()) {
+    connection_.active_us = world_.steady_us();
+    counters_.state = RecordState::live;
+    const jss::BlockColumns columns = chunk.rows.columns();
+    VARVE_TRY(check_lag(clamped_time(jss::event_at(columns, columns.rows - 1).witnessed_at)));
+  }
+  return finished() ? turn(Cause::finished) : Flow<>();
+}
+
+Flow<> Recorder::take_rows(StreamChunk& chunk) {
+  const jss::BlockColumns columns = chunk.rows.columns();
+  auto other = chunk.others.begin();
+  for (std::uint32_t row = 0; !position_.at_limit(); ++row) {
+    for (; other != chunk.others.end() && other->rows_before == row; ++other) {
+      VARVE_TRY(take_notice(*other));
+    }
+    if (row == columns.rows) {
+      break;
+    }
+    const jss::Event event = jss::event_at(columns, row);
+    if (!std::exchange(connection_.has_event, true)) {
+      VARVE_TRY(take_first(event));
+      connection_.checked = true;
+    }
+    if (Flow<> offered = position_.offer(event); !offered) {
+      if (offered.error().cause == Cause::seqs_unusable && event.seq != 0) {
+        VARVE_TRY(position_.commit());
+        VARVE_TRY(identify(nullptr, RowMark::of(event)));
+      }
+      return offered;
+    }
+  }
+  chunk.others.erase(other, chunk.others.end());  // after the limit; the next run gets them
+  return {};
+}
+
+Flow<> Recorder::take_first(const jss::Event& event) {
+  const RowMark first = RowMark::of(event);
+  const std::optional<std::uint64_t> seq = position_.seq();
+  if (attempt_.skips_gap && last_gap_ && last_gap_->last && filter_.empty() && seq &&
+      event.seq > *seq + 1) {
+    VARVE_TRY(record_gap({last_gap_->cause, event.seq, first.time_us}));  // it has grown meanwhile
+  }
+  if (!connection_.cursor || (event.seq == 0 && seq) || attempt_.skips_gap) {
+    return {};
+  }
+  if (!seq || !position_.anchor() || position_.overlap() != nullptr) {
+    return seq && event.seq <= *seq + 1 ? Flow<>() : check_stream(first);
+  }
+  if (event.seq <= *seq) {
+    VARVE_ASSIGN(const auto recorded, event.seq == position_.anchor()->seq
+                                          ? Result<std::optional<RowMark>>(position_.anchor())
+                                          : position_.recorded_near(event.seq));
+    if (recorded && recorded->seq == first.seq && recorded->is_repeated_by(first)) {
+      attempt_.verified = true;
+      return {};
+    }
+  }
+  const bool continues = attempt_.verified && event.seq == *seq + 1;
+  return continues ? Flow<>() : check_stream(first);
+}
+
+Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
+  using Kind = StreamChunk::Other::Kind;
+  switch (other.kind) {
+    case Kind::info:
+      if (other.name != "OutdatedCursor") {
+        options_.notify("the server says: " + other.name + ": " + other.text);
+      } else if (const Overlap* const overlap = position_.overlap(); !attempt_.skips_gap) {
+        // A rewind may be too long for the stream and still reach the last row.
+        attempt_.outdated = true;
+        if (overlap == nullptr || !overlap->is_seeking()) {
+          return turn(overlap == nullptr ? Cause::too_old : Cause::no_overlap);
+        }
+      }
+      return {};
+    case Kind::error:
+      // The server's archive shows how far a hole reaches.
+      return turn(
+          other.name == k_cursor_too_old || other.text.contains(model::k_hole_reason)
+              ? Cause::too_old
+              : Cause::lost,
+          fail(ErrorCode::io, "network",
+               "the server ended the stream: " + other.name + ": " + other.text, host().name)
+              .error());
+    case Kind::broken:
+      ++host().broken_messages;
+      return fail(ErrorCode::io, "network", "a compressed message could not be decompressed",
+                  host().name);
+    case Kind::rejected:
+      attempt_.began_with_rejection |= !connection_.has_event;
+      connection_.active_us = world_.steady_us();
+      break;
+  }
+  return {};
+}
+
+Result<void> Recorder::set_aside(const StreamChunk& chunk) {
+  std::vector<std::string_view> messages;
+  std::vector<std::string_view> reasons;
+  for (const StreamChunk::Other& other : chunk.others) {
+    if (other.kind == StreamChunk::Other::Kind::rejected) {
+      messages.push_back(other.text);
+      reasons.push_back(other.name);
+    }
+  }
+  if (messages.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto saved, archive_.set_aside(messages));
+  // A replay may bring back an event that a compaction has removed.
+  const Overlap* const overlap = position_.overlap();
+  if (!saved.empty() && options_.compact_every && overlap != nullptr && !overlap->is_past()) {
+    (void)archive_.compact_set_aside();  // the next compaction tries again
+  }
+  for (const std::size_t at : saved) {
+    if (++counters_.rejected <= k_max_reported_rejections) {
+      options_.notify(fmt::format("warning: rejected an event: {}; it is saved in {}", reasons[at],
+                                  jss::k_set_aside_name));
+    }
+  }
+  return {};
+}
+
+Flow<> Recorder::take_silence() {
+  const std::int64_t quiet_us = world_.steady_us() - connection_.active_us;
+  const bool is_idle = options_.idle_exit && quiet_us >= in_us(*options_.idle_exit);
+  const bool is_long = quiet_us >= in_us(options_.silence);
+  if (!is_idle && !is_long && quiet_us < k_anchor_wait_us) {
+    return {};
+  }
+  const Overlap* const overlap = position_.overlap();
+  if (overlap != nullptr && overlap->is_seeking()) {
+    const bool has_answered = overlap->first_unknown() || attempt_.outdated;
+    if (has_answered && (is_idle || is_long || overlap->began_late())) {
+      return turn(Cause::no_overlap);
+    }
+    // A filter may hide every event that would show the overlap. A stall looks the same.
+    if (is_long && !filter_.empty() && !connection_.has_event) {
+      const Flow<> ended = end_quiet_connection();
+      return ended.error().cause == Cause::renewal ? turn(Cause::no_overlap) : ended;
+    }
+  } else if (!connection_.checked) {
+    if (!attempt_.skips_gap) {
+      VARVE_TRY(check_stream(std::nullopt));
+    }
+    connection_.checked = true;
+    return {};  // events may have arrived meanwhile
+  } else if ((is_idle || is_long) && position_.has_jumped() &&
+             counters_.recorded != attempt_.rows_before) {
+    position_.trust_next_replay();
+    return turn(Cause::renewal);  // to fetch the events that were overtaken
+  } else if (is_long && !filter_.empty() && !std::exchange(connection_.vouched, true)) {
+    // The replay has had its time, so nothing matched up to the moment of connecting.
+    VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
+    hosts_.progressed();
+  }
+  counters_.state = RecordState::live;
+  if (is_idle) {
+    return turn(Cause::finished);
+  }
+  const bool is_over =
+      quiet_us >= stall_us() * std::min(1 + quiet_connections_, k_max_stall_factor);
+  return is_over ? end_quiet_connection() : Flow<>();
+}
+
+Flow<> Recorder::end_quiet_connection() {
+  const std::int64_t quiet_s = (world_.steady_us() - connection_.active_us) / 1'000'000;
+  if (!filter_.empty()) {
+    VARVE_ASSIGN(const auto live,
+                 host().subscriber.first_event(std::nullopt, in_us(options_.silence)));
+    if (live) {
+      ++quiet_connections_;
+      counters_.stalled = 0;
+      return turn(Cause::renewal);  // only the filter is quiet
+    }
+    // The silence still counts if the server can replay an event from the time of connecting.
+    const std::int64_t since_us = connection_.opened_at_us - options_.rewind.count();
+    VARVE_ASSIGN(const auto replayed,
+                 host().subscriber.first_event(time_cursor(since_us), k_anchor_wait_us));
+    if (!replayed || replayed->time_us < since_us) {
+      VARVE_TRY(position_.set_quiet_until(quiet_before_us_));
+    }
+  }
+  counters_.stalled = 1;
+  return turn(Cause::stalled,
+              fail(ErrorCode::io, "network",
+                   fmt::format("the server has sent no event for {} s", quiet_s), host().name)
+                  .error());
+}
+
+Flow<> Recorder::check_lag(std::int64_t event_us) {
+  const std::int64_t now_us = world_.steady_us();
+  const std::int64_t interval_us = now_us - connection_.lag_checked_us;
+  if (connection_.lag_us && interval_us < stall_us()) {
+    return {};
+  }
+  connection_.lag_checked_us = now_us;
+  // A host that replays what the archive has is as far behind as the last row, whatever its times.
+  const bool is_merging = position_.overlap() != nullptr && !position_.overlap()->is_past();
+  const bool only_repeats = is_merging && counters_.recorded == attempt_.rows_before;
+  const std::int64_t lag_us =
+      world_.environment.now_us() -
+      (only_repeats ? std::min(event_us, counters_.last_time_us.load()) : event_us);
+  const std::optional<std::int64_t> before_us = std::exchange(connection_.lag_us, lag_us);
+  if (!before_us) {
+    return {};
+  }
+  if (position_.has_jumped()) {
+    position_.trust_next_replay();
+    return turn(Cause::renewal);  // to fetch the events that were overtaken
+  }
+  tolerated_lag_us_ = std::clamp<std::int64_t>(lag_us, 0, tolerated_lag_us_);
+  constexpr std::int64_t k_min_gain_fraction = 10;  // of the interval
+  const bool catches_up = lag_us < *before_us - interval_us / k_min_gain_fraction;
+  if (hosts_.size() == 1 || catches_up || lag_us < tolerated_lag_us_ + stall_us()) {
+    return {};
+  }
+  // If the next host is no better, the local clock is the likely cause.
+  tolerated_lag_us_ = lag_us;
+  return turn(Cause::behind,
+              fail(ErrorCode::io, "network",
+                   fmt::format("the server is {} s behind", lag_us / 1'000'000), host().name)
+                  .error());
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "record/retention.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <utility>
+
+#include "engine/safe_change.hpp"
+#include "io/disk_reserve.hpp"
+#include "jss/codec/footer.hpp"
+#include "jss/commands/set_aside.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/write/cut_tail.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+class RetentionPass {
+ public:
+  RetentionPass(io::Directory& directory, const Retention& keep, std::int64_t now_us)
+      : directory_(directory),
+        keep_(keep),
+        now_us_(now_us),
+        oldest_us_(keep.age ? now_us - keep.age->count() : INT64_MIN) {}
+
+  Result<std::uint64_t> run() {
+    model::SafeChange change;
+    change.check = [this] { return choose(); };
+    change.remove = [this](const model::Removal&) { return remove_next(); };
+    VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, false));
+    if (!outcome.removal && outcome.removal.error().code != ErrorCode::locked) {
+      return std::unexpected(outcome.removal.error());
+    }
+    if (removed_ != 0) {
+      VARVE_TRY(jss::expire_set_aside(directory_, removed_until_us_));
+    }
+    if (fault_) {
+      return std::unexpected(*fault_);
+    }
+    return removed_;
+  }
+
+ private:
+  struct Opened {
+    std::unique_ptr<jss::SegmentFile> file;
+    jss::SegmentHead head;
+    bool is_sealed() const { return !head.fault && head.state == jss::SegmentState::sealed; }
+  };
+
+  Result<Opened> open(std::size_t at) const {
+    const std::string& name = segments_[at].name;
+    VARVE_ASSIGN(auto file, directory_.open_file(name, io::OpenMode::read));
+    Opened opened;
+    VARVE_ASSIGN(opened.file, jss::SegmentFile::adopt(std::move(file), name));
+    VARVE_ASSIGN(opened.head, jss::read_head(*opened.file));
+    return opened;
+  }
+
+  // The time of a segment's last row. Its header has only the latest time, which one false
+  // timestamp can put anywhere, but no row is younger than the rows of the next segment or than
+  // its own file.
+  std::int64_t end_of(std::size_t at, const jss::Header& header) const {
+    const std::int64_t future_us = now_us_ + RetentionClock::k_tolerance_us;
+    const bool all_false = header.min_witnessed_at > future_us;
+    for (std::size_t next = at + 1; next < segments_.size(); ++next) {
+      const auto later = open(next);
+      if (!later || !later->is_sealed()) {
+        break;
+      }
+      const std::int64_t later_us = later->head.header.max_witnessed_at;
+      if (later->head.header.max_seq != 0 && later_us <= future_us &&
+          (all_false || later_us >= header.min_witnessed_at)) {
+        return std::min(header.max_witnessed_at, later_us);
+      }
+    }
+    return header.max_witnessed_at > future_us ? segments_[at].identity.modified_ns / 1000
+                                               : header.max_witnessed_at;
+  }
+
+  // The end of the segment if it is to be removed.
+  Result<std::optional<std::int64_t>> judge(std::size_t at, bool over_size) const {
+    VARVE_ASSIGN(const Opened segment, open(at));
+    if (segment.head.fault) {
+      return std::unexpected(to_error(*segment.head.fault));
+    }
+    const std::int64_t end_us = end_of(at, segment.head.header);
+    if (!segment.is_sealed() || (!over_size && end_us >= oldest_us_)) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(const std::uint64_t checksum, jss::metadata_checksum(*segment.file, segment.head));
+    if (checksum != segment.head.header.checksum) {
+      return fail(ErrorCode::damaged, jss::k_checksum_mismatch,
+                  "the segment is damaged, so it was not removed; run `varve verify`",
+                  segment.file->path());
+    }
+    return end_us;
+  }
+
+  Result<std::vector<model::Removal>> choose() {
+    VARVE_ASSIGN(segments_, jss::list_segments(directory_));
+    std::uint64_t bytes = 0;
+    std::size_t newest_with_rows = 0;
+    for (std::size_t at = 0; at < segments_.size(); ++at) {
+      bytes += segments_[at].identity.size_bytes;
+      if (segments_[at].identity.size_bytes > jss::k_header_bytes) {
+        newest_with_rows = at;
+      }
+    }
+    std::vector<model::Removal> removals;
+    for (std::size_t at = 0; at < newest_with_rows; ++at) {
+      const auto end_us = judge(at, keep_.bytes && bytes > *keep_.bytes);
+      if (!end_us) {
+        fault_ = end_us.error();
+      }
+      if (!end_us || !*end_us) {
+        break;
+      }
+      ends_us_.push_back(**end_us);
+      removals.push_back({segments_[at].name, segments_[at].identity.size_bytes});
+      bytes -= segments_[at].identity.size_bytes;
+    }
+    return removals;
+  }
+
+  Result<void> remove_next() {
+    const std::string& name = segments_[removed_].name;
+    // Without the lock, a compaction could rename its new generation into the emptied place.
+    VARVE_ASSIGN(auto lock, jss::open_to_lock(directory_, name));
+    VARVE_TRY(lock->lock(io::LockKind::exclusive));
+    VARVE_ASSIGN(const bool unchanged, jss::is_named(directory_, name, *lock));
+    if (!unchanged) {
+      return fail(ErrorCode::locked, "locked", "a compaction has replaced the segment", name);
+    }
+    std::uint64_t max_seq = 0;
+    {
+      VARVE_ASSIGN(const Opened segment, open(removed_));
+      max_seq = segment.head.header.max_seq;
+    }
+    const auto note = [&] {
+      return max_seq == 0
+                 ? Result<void>()
+                 : jss::record_removed_segment(directory_, {segments_[removed_].number, max_seq},
+                                               segments_.back().name);
+    };
+    // On a full disk the note comes second. A crash in between can only make a reader report a gap.
+    const Result<void> noted = note();
+    if (!noted && !io::is_out_of_space(noted.error())) {
+      return noted;
+    }
+    VARVE_TRY(remove_saved_tails(directory_, name));
+    VARVE_TRY(directory_.remove_file(name));
+    VARVE_TRY(directory_.sync());
+    lock.reset();  // frees the blocks
+    if (!noted) {
+      (void)note();
+    }
+    removed_until_us_ = std::max(removed_until_us_, ends_us_[removed_++]);
+    return {};
+  }
+
+  io::Directory& directory_;
+  const Retention& keep_;
+  std::int64_t now_us_;
+  std::int64_t oldest_us_;
+  std::vector<jss::NumberedSegment> segments_;
+  std::vector<std::int64_t> ends_us_;  // of those that are to be removed
+  std::optional<Error> fault_;         // of the segment after them
+  std::uint64_t removed_ = 0;
+  std::int64_t removed_until_us_ = INT64_MIN;
+};
+
+}  // namespace
+
+void RetentionClock::saw_row(std::int64_t time_us, std::int64_t steady_us) {
+  if (!has_server_time_) {
+    source_offset_us_ = time_us - steady_us;
+  }
+}
+
+void RetentionClock::saw_server_time(std::int64_t time_us, std::int64_t local_us,
+                                     std::int64_t steady_us) {
+  source_offset_us_ = time_us - steady_us;
+  // The files' times came from the local clock, so they cannot confirm it against a server.
+  if (!std::exchange(has_server_time_, true)) {
+    counted_offset_us_ =
+        std::min(time_us, std::max(local_us, counted_offset_us_ + steady_us)) - steady_us;
+  }
+}
+
+std::int64_t RetentionClock::now_us(std::int64_t local_us, std::int64_t steady_us) {
+  const std::int64_t source_us = source_offset_us_.value_or(counted_offset_us_) + steady_us;
+  if (std::abs(local_us - source_us) < k_tolerance_us) {
+    counted_offset_us_ = std::min(local_us, source_us) - steady_us;
+  }
+  std::array clocks{local_us, source_us, counted_offset_us_ + steady_us};
+  std::ranges::sort(clocks);
+  return clocks[1];
+}
+
+Result<std::uint64_t> apply_retention(io::Directory& directory, const Retention& keep,
+                                      std::int64_t now_us) {
+  return RetentionPass(directory, keep, now_us).run();
+}
+
+Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment) {
+  const std::string name = jss::saved_tails(segment);
+  const auto saved = directory.open_directory(name);
+  if (!saved) {
+    return saved.error().system_errno == ENOENT ? Result<void>() : std::unexpected(saved.error());
+  }
+  VARVE_ASSIGN(const auto entries, (*saved)->list());
+  for (const io::DirectoryEntry& entry : entries) {
+    VARVE_TRY((*saved)->remove_file(entry.name));
+  }
+  VARVE_TRY(directory.remove_directory(name));
+  return directory.sync();
+}
+
+}  // namespace varve::serve

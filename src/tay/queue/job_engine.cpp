@@ -1,0 +1,479 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/queue/job_engine.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <string>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "tay/payload/v2_records.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// Waiting bytes after which a long run of events is written before it goes on.
+constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
+
+std::unexpected<Error> bad_call(std::string reason, std::string message) {
+  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
+}
+
+std::unexpected<Error> illegal(const Event& event, const Job* job) {
+  const auto type = static_cast<std::uint8_t>(event.type);
+  return bad_call("invalid_transition",
+                  std::string(event_name(type)) + " is not allowed: the job " +
+                      (job == nullptr ? std::string("does not exist")
+                                      : "is " + std::string(to_text(job->state)) +
+                                            ", or the event does not name its current revision, "
+                                            "attempt, run or time"));
+}
+
+// The budget is for the whole event, in which the arguments are at the third level.
+std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) {
+  if (limit == "depth") {
+    return "the arguments are too deep: the limit is " +
+           std::to_string(std::max<std::uint64_t>(budget.depth, 2) - 2) + " levels";
+  }
+  return "the arguments are too large: the limit for a job is " +
+         (limit == "output_nodes" ? std::to_string(budget.nodes) + " values and keys"
+                                  : std::to_string(budget.bytes) + " bytes of text");
+}
+
+std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
+  switch (outcome) {
+    case Outcome::success:
+      return 0;
+    case Outcome::worker_failure:
+      return static_cast<std::uint8_t>(failure);
+    case Outcome::timeout:
+      return 5;
+    default:
+      return 7;
+  }
+}
+
+}  // namespace
+
+JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
+                     EpochState epoch)
+    : jobs_(std::make_shared<JobTable>(std::move(jobs))),
+      epoch_(std::move(epoch)),
+      writer_(std::move(writer)),
+      limits_(limits) {
+  if (writer_.manifest() && writer_.manifest()->source_epoch_id) {
+    first_uses_.emplace();
+  }
+  index_jobs();
+}
+
+void JobEngine::index_jobs() {
+  ready_ = ReadyIndex(ready_.by_worker());
+  first_end_ms_ = k_nil;
+  for (Index i = 0; i < jobs_->size(); ++i) {
+    ready_.add(job(i), i);
+    first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
+  }
+}
+
+// A Store v2 numbers the runs of each job alike, and an id is free again once its job has expired.
+// The time of insertion, which then is at least a minute later, distinguishes the two jobs.
+std::uint64_t JobEngine::run_name(const Job& job) const {
+  const bool is_first_use = !first_uses_ || std::ranges::binary_search(*first_uses_, job.id);
+  return job.execution == 0 || is_first_use ? job.execution
+                                            : job.inserted_at * 1000 + job.execution;
+}
+
+// The table of a new epoch is sorted by id.
+void JobEngine::note_expiry() {
+  std::vector<Id> kept;
+  for (Index i = 0; i < jobs_->size(); ++i) {
+    if (!first_uses_ || std::ranges::binary_search(*first_uses_, job(i).id)) {
+      kept.push_back(job(i).id);
+    }
+  }
+  assert(std::ranges::is_sorted(kept));
+  first_uses_ = std::move(kept);
+}
+
+bool JobEngine::is_current_run(Index index, std::uint64_t execution) const {
+  const Job& one = job(index);
+  return one.state == JobState::executing && execution == run_name(one);
+}
+
+Result<void> JobEngine::check_run(Index index, std::uint64_t execution) const {
+  if (is_current_run(index, execution)) {
+    return {};
+  }
+  const JobState state = job(index).state;
+  return bad_call("invalid_transition",
+                  "this run has ended or never began: the job is " + std::string(to_text(state)) +
+                      (state == JobState::executing ? " in another run" : ""));
+}
+
+JobCopy JobEngine::copy(Index index) const {
+  const Job& one = job(index);
+  JobCopy out{one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
+  out.job.execution = run_name(one);
+  return out;
+}
+
+Id JobEngine::new_id() const {
+  Id id{};
+  while (is_zero(id)) {
+    writer_.options().environment->random(id);
+  }
+  return id;
+}
+
+std::uint64_t JobEngine::now_ms() const { return wall_clock_ms(*writer_.options().environment); }
+
+std::uint64_t JobEngine::elapsed_ms() {
+  const auto now =
+      static_cast<std::uint64_t>(writer_.options().environment->monotonic_ns()) / 1'000'000;
+  elapsed_ms_ += now - std::min(now, last_clock_ms_);
+  last_clock_ms_ = now;
+  return elapsed_ms_;
+}
+
+void JobEngine::forget_deadline(const Id& id) {
+  if (const auto found = deadline_of_.find(id); found != deadline_of_.end()) {
+    deadlines_.erase({found->second, id});
+    deadline_of_.erase(found);
+  }
+}
+
+// An unbiased integer in [0, most].
+std::uint64_t JobEngine::draw(std::uint64_t most) const {
+  const std::uint64_t span = most + 1;
+  const std::uint64_t usable = k_u64_max - k_u64_max % span;
+  for (;;) {
+    std::uint64_t value = 0;
+    writer_.options().environment->random(std::as_writable_bytes(std::span(&value, 1)));
+    if (value < usable) {
+      return value % span;
+    }
+  }
+}
+
+Result<std::optional<JobEngine::Index>> JobEngine::find(const Id& id) const {
+  if (writer_.poison()) {
+    return fail(ErrorCode::poisoned, "poisoned",
+                "an earlier write failed; reopen the store and check the job");
+  }
+  return jobs_->index_of(id);
+}
+
+Result<JobEngine::Index> JobEngine::require(const Id& id) const {
+  VARVE_ASSIGN(const auto index, find(id));
+  if (!index) {
+    return bad_call("unknown_job", "the store has no job " + base::to_hex(id));
+  }
+  return *index;
+}
+
+std::optional<std::uint64_t> JobEngine::scheduled_at_ms(const Id& id) const {
+  const auto index = jobs_->index_of(id);
+  return index ? job_info(copy(*index)).definition.scheduled_at_ms : std::nullopt;
+}
+
+Result<void> JobEngine::require_store_v2(std::string_view what) const {
+  if (writer_.manifest()) {
+    return {};
+  }
+  return fail(ErrorCode::unsupported, "not_offered",
+              "a Store v1 cannot store " + std::string(what) +
+                  "; `varve convert` copies it into a Store v2",
+              writer_.owner().path());
+}
+
+std::uint64_t JobEngine::order_for(const Event& event) const {
+  return makes_available(event) ? epoch_.last_order() + 1 : 0;
+}
+
+Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
+  const bool is_v2 = writer_.manifest().has_value();
+  EventPlace place;
+  if (is_v2) {
+    place.revision = event.expected_revision + 1;
+    place.order = order_for(event);
+    if (place.order == 0 && makes_available(event)) {
+      return fail(ErrorCode::limit, "sequence_exhausted", "the order numbers are used up");
+    }
+    payload_.clear();
+    encode_mutation({event, place.revision, place.order, 0}, payload_);
+    payload = payload_;
+  }
+  VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  if (!is_v2) {
+    place.revision = place.order = planned.sequence;
+  }
+  const std::optional<Index> before = jobs_->index_of(event.job_id);
+  if (event.type == EventType::inserted && !before) {
+    Job added;
+    added.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
+    added.definition_nodes = static_cast<std::uint32_t>(event.definition.nodes);
+    VARVE_TRY(check_retained(added));
+  } else if (event.type == EventType::retried && before &&
+             job(*before).state == JobState::discarded) {
+    VARVE_TRY(check_retained(job(*before)));
+  }
+  VARVE_TRY(claim_space(planned, !before));
+  if (before) {
+    ready_.remove(job(*before), *before);
+  }
+  const bool applied = jobs_->apply(event, place);
+  const Index index = before.value_or(static_cast<Index>(jobs_->size() - (applied ? 1 : 0)));
+  if (applied || before) {
+    ready_.add(job(index), index);
+  }
+  if (!applied) {
+    return illegal(event, before ? &job(index) : nullptr);
+  }
+  forget_deadline(event.job_id);
+  first_end_ms_ = std::min(first_end_ms_, job(index).terminal_at);
+  epoch_.set_last_order(std::max(epoch_.last_order(), place.order));
+  auto added = writer_.add(is_v2 ? k_type_mutation : static_cast<std::uint8_t>(event.type),
+                           k_event_schema, payload);
+  assert(added && added->sequence == planned.sequence);
+  return added;
+}
+
+Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payload) {
+  assert(writer_.manifest());
+  VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
+  if (!has_valid_members(record.schedule)) {
+    return bad_call("invalid_event",
+                    "a schedule's job ids must be 32 lowercase hex digits, not all zero; the "
+                    "original engine would refuse the store");
+  }
+  VARVE_TRY(claim_space(planned, false));
+  // Such a record never changes a waiting or available job, so the ready index stays as it is.
+  if (!epoch_.apply(record, planned.sequence, {}, payload, *jobs_)) {
+    return bad_call("invalid_transition",
+                    "the state or revision of its job or schedule does not allow the record");
+  }
+  if (const Job* const ended = jobs_->find(record.job_id)) {
+    forget_deadline(record.job_id);
+    first_end_ms_ = std::min(first_end_ms_, ended->terminal_at);
+  }
+  return writer_.add(static_cast<std::uint8_t>(record.type), k_schema2, payload);
+}
+
+// Fills in what all events but the first have alike.
+Result<void> JobEngine::emit(Event& event, const Job& job) {
+  event.job_id = job.id;
+  event.expected_revision = job.revision;
+  payload_.clear();
+  if (!writer_.manifest()) {
+    encode_event(event, payload_);
+  }
+  VARVE_TRY(take(event, payload_));
+  return {};
+}
+
+std::uint64_t JobEngine::executing() const {
+  return jobs_->states()[static_cast<std::size_t>(JobState::executing)];
+}
+
+NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
+  NewJob out;
+  out.definition = definition;
+  out.refusal = make_insertion(id, out);
+  out.event.job_id = id;
+  return out;
+}
+
+Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
+  if (is_zero(id)) {
+    return bad_call("job_id", "a job id must not be all zeros");
+  }
+  const auto view = decode_definition(out.definition, {k_u64_max, k_u64_max, k_u64_max});
+  if (!view) {
+    return bad_call("invalid_definition", "the bytes are not a job definition");
+  }
+  Event event;
+  event.job_id = id;
+  event.at = now_ms();
+  event.definition = *view;
+  event.due_at = view->scheduled_at == k_nil ? event.at : view->scheduled_at;
+  encode_event(event, out.payload);
+  const EventBudget& replay = writer_.options().budgets.event;
+  const EventBudget budget{std::min(limits_.depth, replay.depth),
+                           std::min(limits_.nodes, replay.nodes), replay.bytes};
+  if (const auto fault = decode_event(EventType::inserted, out.payload, budget, out.event)) {
+    return fault->limit ? fail(ErrorCode::limit, fault->word, exceeded_by_args(fault->word, budget))
+                        : bad_call("invalid_definition", fault->word);
+  }
+  return {};
+}
+
+Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
+  VARVE_ASSIGN(const auto existing, find(wanted.event.job_id));
+  if (existing) {
+    if (!std::ranges::equal(jobs_->definition(job(*existing)), wanted.definition)) {
+      return bad_call("conflict", "the id belongs to a job with a different definition");
+    }
+    return Insertion{*existing, true};
+  }
+  VARVE_TRY(check_size(wanted));
+  VARVE_TRY(check_history(wanted.payload.size()));
+  VARVE_TRY(take(wanted.event, wanted.payload));
+  return Insertion{static_cast<Index>(jobs_->size() - 1), false};
+}
+
+Result<std::uint64_t> JobEngine::make_due_available() {
+  const std::uint64_t now = now_ms();
+  std::uint64_t count = 0;
+  for (auto first = ready_.first_waiting(); first && job(*first).eligible_at <= now;
+       first = ready_.first_waiting()) {
+    Event event;
+    event.type = EventType::available;
+    event.at = now;
+    event.due_at = job(*first).eligible_at;
+    VARVE_TRY(emit(event, job(*first)));
+    ++count;
+  }
+  return count;
+}
+
+Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
+  VARVE_TRY(make_due_available());
+  const auto queue = jobs_->text_index(queue_key);
+  return queue ? ready_.first_ready(*queue) : std::nullopt;
+}
+
+std::optional<JobEngine::Index> JobEngine::first_ready_for(const std::set<std::string>& workers) {
+  if (!ready_.by_worker()) {
+    ready_ = ReadyIndex(true);
+    index_jobs();
+  }
+  const auto rank = [this](Index index) {
+    return std::pair(job(index).eligible_at, job(index).available_sequence);
+  };
+  std::optional<Index> best;
+  for (const std::string& key : workers) {
+    const auto worker = jobs_->text_index(key);
+    const auto first = worker ? ready_.first_ready_of_worker(*worker) : std::nullopt;
+    if (first && (!best || rank(*first) < rank(*best))) {
+      best = first;
+    }
+  }
+  return best;
+}
+
+std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
+  const auto queue = jobs_->text_index(queue_key);
+  return queue && ready_.first_ready(*queue) ? 0 : idle_ms();
+}
+
+std::optional<std::uint64_t> JobEngine::idle_ms() {
+  const auto until = [](std::uint64_t time, std::uint64_t now) {
+    return time - std::min(time, now);
+  };
+  std::optional<std::uint64_t> idle;
+  if (const auto first = ready_.first_waiting()) {
+    idle = until(job(*first).eligible_at, now_ms());
+  }
+  return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
+}
+
+Result<void> JobEngine::expire_overdue() {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
+    // An executing job never expires, so it is still in the table.
+    const Index index = jobs_->index_of(deadlines_.begin()->second).value();
+    VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, {}));
+  }
+  return {};
+}
+
+Result<void> JobEngine::start(Index index, bool timed) {
+  Event event;
+  event.type = EventType::started;
+  event.at = now_ms();
+  if (job(index).state == JobState::available) {
+    // The clock may have been set back, and the log allows no start before the job was eligible.
+    event.at = std::max(event.at, job(index).eligible_at);
+  }
+  event.attempt = std::max(job(index).next_attempt, 1U);
+  event.token = job(index).cycle;
+  VARVE_TRY(emit(event, job(index)));
+  if (!enforce_timeouts_ && !timed) {
+    return {};
+  }
+  if (const auto definition =
+          decode_definition(jobs_->definition(job(index)), {k_u64_max, k_u64_max, k_u64_max})) {
+    const std::uint64_t deadline = elapsed_ms() + definition->timeout_ms;
+    deadlines_.emplace(deadline, job(index).id);
+    deadline_of_.emplace(job(index).id, deadline);
+  }
+  return {};
+}
+
+Result<void> JobEngine::finish(Index index, std::uint64_t execution, Outcome outcome,
+                               Failure failure) {
+  VARVE_TRY(check_run(index, execution));
+  const Job& now = job(index);
+  Event event;
+  event.type = EventType::finished;
+  event.at = now_ms();
+  event.token = now.execution;
+  event.outcome = static_cast<std::uint8_t>(outcome);
+  event.diagnostic = diagnostic_of(outcome, failure);
+  if (outcome == Outcome::success) {
+    event.disposition = static_cast<std::uint8_t>(Disposition::completed);
+  } else if (outcome != Outcome::interrupted && now.attempt >= now.max_attempts) {
+    event.disposition = static_cast<std::uint8_t>(Disposition::discarded);
+  } else {
+    event.disposition = static_cast<std::uint8_t>(Disposition::retryable);
+    event.attempt = now.attempt + (outcome == Outcome::interrupted ? 0 : 1);
+    const RetryInterval interval = retry_interval(now.attempt, event.at);
+    event.due_at = interval.low + draw(interval.high - interval.low);
+  }
+  if (!is_legal_finish(event)) {
+    return bad_call("outcome", "unknown outcome or failure");
+  }
+  return emit(event, now);
+}
+
+Result<void> JobEngine::cancel(Index index) {
+  if (const JobState state = job(index).state; is_terminal(state)) {
+    return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
+                                              "; a job that has ended cannot be cancelled");
+  }
+  Event event;
+  event.type = EventType::cancelled;
+  event.at = now_ms();
+  event.token = job(index).execution;
+  return emit(event, job(index));
+}
+
+Result<void> JobEngine::retry(Index index) {
+  if (const JobState state = job(index).state;
+      state != JobState::retryable && state != JobState::discarded) {
+    return bad_call("invalid_transition", "the job is " + std::string(to_text(state)) +
+                                              "; only a retryable or discarded job can be retried");
+  }
+  Event event;
+  event.type = EventType::retried;
+  event.at = now_ms();
+  event.due_at = event.at;
+  event.mode = job(index).state == JobState::discarded ? 1 : 0;
+  return emit(event, job(index));
+}
+
+Result<void> JobEngine::settle(bool as_failure) {
+  const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
+  for (Index i = 0; i < jobs_->size(); ++i) {
+    if (job(i).state == JobState::executing) {
+      VARVE_TRY(finish(i, run_name(job(i)), outcome, Failure::died));
+      if (writer_.waiting_bytes() > k_settle_bytes) {
+        VARVE_TRY(writer_.commit());
+      }
+    }
+  }
+  return writer_.commit();
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/queue/job_listener.hpp"
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/interrupt.hpp"
+#include "base/start_thread.hpp"
+#include "io/disk_reserve.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+constexpr std::size_t k_receive_bytes = 65'536;  // per connection and round
+// The time of day is read again this often, in case the clock was set.
+constexpr std::uint64_t k_max_poll_ms = 1000;
+constexpr std::chrono::seconds k_hello_timeout(10);
+constexpr std::chrono::milliseconds k_path_check_interval(500);
+constexpr std::chrono::milliseconds k_accept_pause(100);
+constexpr std::chrono::microseconds k_longest_producer_wait(2000);
+
+}  // namespace
+
+JobListener::JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact,
+                         io::Directory& root, ListenOptions options)
+    : protocol_(std::move(protocol)),
+      transact_(std::move(transact)),
+      root_(root),
+      options_(std::move(options)),
+      buffer_(k_receive_bytes) {
+  // The store needs descriptors too: a rotation that cannot open a file poisons it.
+  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    options_.max_connections =
+        static_cast<std::uint32_t>(std::min<rlim_t>(options_.max_connections, limit.rlim_cur / 2));
+  }
+}
+
+JobListener::~JobListener() {
+  if (thread_.joinable()) {
+    thread_.request_stop();
+    wake();
+    thread_.join();
+  }
+}
+
+Result<void> JobListener::open() {
+  VARVE_ASSIGN(const io::FileIdentity store, root_.identity());
+  wake_ = io::Descriptor(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+  if (!wake_.valid()) {
+    return fail_errno(errno, "eventfd", "");
+  }
+  ListeningSocket& socket = socket_.emplace();
+  VARVE_TRY(socket.open(options_, store));
+  path_ = socket.path();
+  // Workers must be able to drain a queue that has filled its disk.
+  return io::with_reserve(root_, path_.size(), [this] { return write_socket_note(root_, path_); });
+}
+
+Result<void> JobListener::start() {
+  // Made in advance, because a thread that has run out of memory could not.
+  Error no_memory = fail_errno(ENOMEM, "serve", path_).error();
+  auto work = [this, error = std::move(no_memory)](const std::stop_token& stop) mutable {
+    Result<void> served = std::unexpected(std::move(error));
+    base::best_effort([&] { served = serve(stop); });
+    shut_down(std::move(served));
+  };
+  VARVE_ASSIGN(thread_, base::start_thread(std::move(work)));
+  return {};
+}
+
+void JobListener::shut_down(Result<void> served) {
+  socket_.reset();
+  const auto give_jobs_back = [this] {
+    for (Connection& connection : connections_) {
+      protocol_->disconnect(connection.peer, false);
+    }
+  };
+  base::best_effort([&] { return transact_(give_jobs_back); });
+  connections_.clear();
+  if (!served) {
+    const std::lock_guard lock(mutex_);
+    failure_ = std::move(served).error();
+  }
+}
+
+void JobListener::wake() const { ::eventfd_write(wake_.get(), 1); }
+
+void JobListener::note(std::string sentence) {
+  const std::lock_guard lock(mutex_);
+  notes_.push_back(std::move(sentence));
+}
+
+std::optional<Error> JobListener::failure() const {
+  const std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+void JobListener::write_log() {
+  std::unique_lock lock(mutex_);
+  const std::vector<std::string> notes = std::exchange(notes_, {});
+  lock.unlock();
+  for (const std::string& sentence : notes) {
+    try {
+      if (options_.log) {
+        options_.log(sentence);
+      }
+    } catch (...) {
+      continue;
+    }
+  }
+}
+
+void JobListener::accept_all() {
+  for (;;) {
+    io::Descriptor accepted(
+        ::accept4(socket_->get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!accepted.valid()) {
+      accept_from_ = errno == EAGAIN ? accept_from_ : Clock::now() + k_accept_pause;
+      return;
+    }
+    if (connections_.size() >= options_.max_connections) {
+      note("refused a connection: " + std::to_string(connections_.size()) + " are open");
+      return;
+    }
+    connections_.emplace_back(std::move(accepted));
+  }
+}
+
+void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
+  const bool accepts = Clock::now() >= accept_from_;
+  std::vector<pollfd> sockets = {{wake_.get(), POLLIN, 0},
+                                 {accepts ? socket_->get() : -1, POLLIN, 0}};
+  for (const Connection& connection : connections_) {
+    const std::size_t unsent = connection.peer.output.size();
+    // A complete frame always fits, so input above the limit only waits to be answered.
+    const bool reads = unsent < k_max_unsent_bytes &&
+                       connection.input.size() < k_max_frame_bytes + k_receive_bytes;
+    const int events = (reads ? POLLIN : 0) | (unsent != 0 ? POLLOUT : 0);
+    sockets.push_back({connection.socket.get(), static_cast<short>(events), 0});
+  }
+  const std::uint64_t longest_ms = accepts ? k_max_poll_ms : std::uint64_t{k_accept_pause.count()};
+  const auto timeout_ms = static_cast<int>(std::min(idle_ms.value_or(longest_ms), longest_ms));
+  if (::poll(sockets.data(), sockets.size(), timeout_ms) < 0) {
+    return;
+  }
+  if (eventfd_t count = 0; sockets[0].revents != 0) {
+    ::eventfd_read(wake_.get(), &count);
+  }
+  const Clock::time_point now = Clock::now();
+  auto polled = sockets.begin() + 2;
+  for (Connection& connection : connections_) {
+    if (((polled++)->revents & ~POLLOUT) == 0) {
+      connection.closing = connection.closing || (!connection.peer.greeted &&
+                                                  now - connection.accepted_at > k_hello_timeout);
+      continue;
+    }
+    const ssize_t count = ::recv(connection.socket.get(), buffer_.data(), buffer_.size(), 0);
+    if (count > 0) {
+      connection.input.append(buffer_.data(), static_cast<std::size_t>(count));
+    } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
+      connection.closing = true;
+    }
+  }
+  if (sockets[1].revents != 0) {
+    accept_all();
+  }
+}
+
+// Cleaners of temporary directories remove sockets that are in use.
+void JobListener::stay_reachable() {
+  if (Clock::now() < check_path_at_) {
+    return;
+  }
+  check_path_at_ = Clock::now() + k_path_check_interval;
+  Result<void> reachable;
+  if (!socket_->is_reachable()) {
+    reachable = socket_->bind();
+    if (reachable) {
+      note("the socket " + path_ + " was removed, and has been created again");
+    }
+  }
+  if (reachable) {
+    reachable = write_socket_note(root_, path_);
+  }
+  if (!std::exchange(reported_unreachable_, !reachable) && !reachable) {
+    note("new clients cannot connect: " + reachable.error().text());
+  }
+}
+
+void JobListener::answer(Connection& connection) {
+  std::string_view rest = connection.input;
+  while (connection.peer.output.size() < k_max_unsent_bytes) {
+    const auto frame = take_frame(rest, k_max_frame_bytes);
+    if (frame && !*frame) {
+      break;
+    }
+    const auto handled =
+        frame ? protocol_->handle(connection.peer, **frame) : std::unexpected(frame.error());
+    if (!handled) {
+      note("closed a connection: " + handled.error().text());
+      connection.closing = true;
+      break;
+    }
+  }
+  connection.input.erase(0, connection.input.size() - rest.size());
+  if (connection.closing) {
+    protocol_->disconnect(connection.peer, true);
+  }
+}
+
+bool JobListener::send_output(Connection& connection) {
+  std::string& output = connection.peer.output;
+  const bool was_blocked = output.size() >= k_max_unsent_bytes;
+  if (!output.empty()) {
+    const ssize_t count =
+        ::send(connection.socket.get(), output.data(), output.size(), MSG_NOSIGNAL);
+    if (count >= 0) {
+      output.erase(0, static_cast<std::size_t>(count));
+    } else if (errno != EAGAIN && errno != EINTR) {
+      // The peer is gone or going. Its last reports are still read, up to the end of its input.
+      output.clear();
+      ::shutdown(connection.socket.get(), SHUT_RDWR);
+    }
+  }
+  return was_blocked && output.size() < k_max_unsent_bytes;
+}
+
+// Busy producers come back at once. Waiting for them, at most as long as the round took, lets them
+// share the next sync, and lets the workers compute during that sync instead of delaying it.
+void JobListener::serve_producers_first(Clock::duration round_time) {
+  std::vector<pollfd> awaited;
+  for (Connection& connection : connections_) {
+    const std::size_t unsent = connection.peer.output.size();
+    if (connection.peer.capacity == 0 && unsent != 0 && unsent < k_max_unsent_bytes) {
+      send_output(connection);
+      awaited.push_back({connection.socket.get(), POLLIN, 0});
+    }
+  }
+  if (awaited.size() < 2) {
+    return;
+  }
+  const auto until = Clock::now() + std::min<Clock::duration>(round_time, k_longest_producer_wait);
+  for (auto now = Clock::now(); now < until && !awaited.empty(); now = Clock::now()) {
+    const timespec left{0, std::chrono::nanoseconds(until - now).count()};
+    ::ppoll(awaited.data(), awaited.size(), &left, nullptr);
+    std::erase_if(awaited, [](const pollfd& socket) { return socket.revents != 0; });
+  }
+}
+
+Result<void> JobListener::serve(const std::stop_token& stop) {
+  std::optional<std::uint64_t> idle_ms = 0;
+  std::vector<JobPeer*> peers;
+  const std::function<void()> round = [&] {
+    stay_reachable();
+    peers.clear();
+    for (Connection& connection : connections_) {
+      answer(connection);
+      peers.push_back(&connection.peer);
+    }
+    idle_ms = protocol_->dispatch(peers);
+    for (std::string& sentence : protocol_->take_notes()) {
+      note(std::move(sentence));
+    }
+  };
+  for (;;) {
+    wait_and_read(idle_ms);
+    if (stop.stop_requested()) {
+      return {};
+    }
+    const Clock::time_point begun = Clock::now();
+    VARVE_TRY(transact_(round));
+    serve_producers_first(Clock::now() - begun);
+    for (Connection& connection : connections_) {
+      if (send_output(connection)) {
+        idle_ms = 0;
+      }
+    }
+    connections_.remove_if([](const Connection& connection) { return connection.closing; });
+    write_log();
+  }
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The thread that serves other processes on a JobStore's socket. Each round:
+//
+// 1. Wait until a socket is ready, a job has changed, or a time has come.
+// 2. Read what has arrived.
+// 3. In one transaction, answer all complete requests and start jobs for all free slots.
+// 4. After its commit, send the replies to producers, and then the jobs.
+//
+// All peers thus share one sync, and a new job for an idle worker needs no second one.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <thread>
+
+#include "tay/queue/job_protocol.hpp"
+#include "tay/queue/job_socket.hpp"
+
+namespace varve::tay {
+
+class JobListener {
+ public:
+  // Runs a step with exclusive use of the engine, and commits what it changed.
+  using Transact = std::function<Result<void>(const std::function<void()>& step)>;
+
+  // `root` is the store's directory, and outlives the listener.
+  JobListener(std::unique_ptr<JobProtocol> protocol, Transact transact, io::Directory& root,
+              ListenOptions options);
+  // Ends the thread. The runs of connected workers are interrupted.
+  ~JobListener();
+  JobListener(const JobListener&) = delete;
+  JobListener& operator=(const JobListener&) = delete;
+
+  // Opens the socket and names it in the store, and then starts the thread. Neither runs a
+  // transaction.
+  Result<void> open();
+  Result<void> start();
+  const std::string& path() const { return path_; }
+
+  // The rest is thread-safe.
+
+  // Begins a round soon.
+  void wake() const;
+  // Passes a sentence to ListenOptions::log in the next round.
+  void note(std::string sentence);
+  // Why the thread has stopped and closed the socket; unset while it runs.
+  std::optional<Error> failure() const;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Connection {
+    explicit Connection(io::Descriptor accepted) : socket(std::move(accepted)) {}
+    OwnSocket socket;
+    JobPeer peer;
+    std::string input;
+    Clock::time_point accepted_at = Clock::now();
+    bool closing = false;  // no more input is read; the next round removes it
+  };
+
+  Result<void> serve(const std::stop_token& stop);
+  void shut_down(Result<void> served);
+  void wait_and_read(std::optional<std::uint64_t> idle_ms);
+  void accept_all();
+  void stay_reachable();
+  void answer(Connection& connection);
+  // True if the connection has work for another round.
+  static bool send_output(Connection& connection);
+  void serve_producers_first(Clock::duration round_time);
+  void write_log();
+
+  // Used by the thread alone once it runs; `protocol_` and `root_` only within a transaction.
+  std::unique_ptr<JobProtocol> protocol_;
+  Transact transact_;
+  io::Directory& root_;
+  ListenOptions options_;
+  std::optional<ListeningSocket> socket_;
+  std::list<Connection> connections_;
+  std::vector<char> buffer_;
+  Clock::time_point accept_from_;
+  Clock::time_point check_path_at_;
+  bool reported_unreachable_ = false;
+
+  std::string path_;     // constant after open()
+  io::Descriptor wake_;  // an eventfd; constant after open()
+
+  mutable std::mutex mutex_;
+  std::vector<std::string> notes_;  // guarded by mutex_
+  std::optional<Error> failure_;    // guarded by mutex_
+
+  std::jthread thread_;
+};
+
+}  // namespace varve::tay

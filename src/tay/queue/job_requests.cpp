@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The requests of producers. `retry`, `counts` and `schedules`, the member `store` of `hello`, and
+// the member `full` are Varve's additions to the protocol.
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/payload/value_json.hpp"
+#include "tay/queue/job_protocol.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+constexpr std::size_t k_max_tasks_per_peer = 4096;
+constexpr std::size_t k_max_schedule_id_bytes = 128;
+constexpr std::uint64_t k_max_peer_capacity = 65'535;
+constexpr std::uint32_t k_max_sdk_items = 10'000;
+// From here to a thousand times as much, a time is after 1973 in seconds and before in
+// milliseconds.
+constexpr std::uint64_t k_min_seconds_like = 100'000'000;
+
+std::unexpected<Error> bad_request(std::string reason, std::string message) {
+  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
+}
+
+template <class T>
+Json optional_json(const std::optional<T>& value) {
+  return value ? Json(std::uint64_t{*value}) : Json();
+}
+
+// The most items in one list or map of a checked value.
+std::uint32_t longest_collection(ByteSpan value) {
+  std::uint32_t longest = 0;
+  for (std::size_t at = 0; at < value.size();) {
+    const std::uint8_t tag = base::u8(value[at++]);
+    if (tag >= k_tag_list) {
+      longest = std::max(longest, base::u32be(&value[at]));
+      at += sizeof(std::uint32_t);
+    } else if (tag >= k_tag_text) {
+      at += sizeof(std::uint32_t) + base::u32be(&value[at]);
+    } else if (tag >= k_tag_negative) {
+      at += sizeof(std::uint64_t);
+    }
+  }
+  return longest;
+}
+
+// The SDK allows longer ids than a record can store.
+std::string storable_schedule_id(std::string_view id) {
+  return id.size() <= k_max_schedule_id_bytes ? std::string(id)
+                                              : base::to_hex(derived_job_id("declaration", id));
+}
+
+Json schedule_reply(const ScheduleInfo& schedule) {
+  Json out = Json::object();
+  out.set("schedule_id", schedule.id).set("schedule", schedule_json(schedule));
+  return out;
+}
+
+}  // namespace
+
+Json schedule_json(const ScheduleInfo& schedule) {
+  const ScheduleDefinition& definition = schedule.definition;
+  const bool is_cron = !definition.cron.empty();
+  Json out = Json::object();
+  out.set("id", schedule.id)
+      .set("task", definition.job.worker_key)
+      .set("args", Json::raw(definition.job.args_json))
+      .set("queue", definition.job.queue_key)
+      .set("cron", is_cron ? Json(definition.cron) : Json())
+      .set("every_ms", is_cron ? Json() : Json(definition.every_ms))
+      .set("timezone", definition.timezone)
+      .set("next_at", schedule.next_at_ms)
+      .set("last_at", optional_json(schedule.last_at_ms))
+      .set("cancelled", schedule.cancelled)
+      .set("problem", schedule.problem.empty() ? Json() : Json(schedule.problem));
+  return out;
+}
+
+Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
+  struct Route {
+    std::string_view request;
+    std::string_view reply;
+    Result<Json> (JobProtocol::*answer)(Request&);
+  };
+  static constexpr std::array k_routes = {
+      Route{"hello", "hello_ok", &JobProtocol::hello},
+      Route{"register_tasks", "tasks_registered", &JobProtocol::change_tasks},
+      Route{"unregister_tasks", "tasks_unregistered", &JobProtocol::change_tasks},
+      Route{"enqueue", "enqueued", &JobProtocol::enqueue},
+      Route{"status", "status", &JobProtocol::status},
+      Route{"result", "result", &JobProtocol::result},
+      Route{"cancel", "cancelled", &JobProtocol::cancel_or_retry},
+      Route{"retry", "retried", &JobProtocol::cancel_or_retry},
+      Route{"counts", "counts", &JobProtocol::counts},
+      Route{"schedule", "scheduled", &JobProtocol::schedule},
+      Route{"cancel_schedule", "schedule_cancelled", &JobProtocol::cancel_schedule},
+      Route{"schedules", "schedules", &JobProtocol::list_schedules},
+      Route{"started", "accepted", &JobProtocol::report},
+      Route{"succeeded", "accepted", &JobProtocol::report},
+      Route{"failed", "accepted", &JobProtocol::report},
+      Route{"heartbeat", "heartbeat_ok", &JobProtocol::heartbeat},
+  };
+  VARVE_ASSIGN(const WireMessage message, decode_message(frame));
+  const auto route = std::ranges::find(k_routes, message.type, &Route::request);
+  Request request{peer, message, MapFields(message.value)};
+  Result<Json> reply;
+  if (route == k_routes.end()) {
+    reply = bad_request("unknown_type", "this type of message is not known");
+  } else if (peer.greeted == (message.type == "hello")) {
+    reply = bad_request("handshake", "`hello` must be the first request, and only the first");
+  } else if (message.has_huge_integer && route->reply != "accepted") {
+    reply = bad_request("invalid_definition", "an integer must be from -2^63 to 2^64-1");
+  } else {
+    reply = (this->*route->answer)(request);
+  }
+  if (reply) {
+    append_frame(peer.output, route->reply, message.request_id, *std::move(reply));
+  } else {
+    append_frame(peer.output, "error", message.request_id,
+                 Json::object().set("error", error_json(reply.error())));
+  }
+  return {};
+}
+
+Result<Json> JobProtocol::hello(Request& request) {
+  MapFields& in = request.in;
+  const std::string_view mode = in.text("mode");
+  in.require(mode == "client" || mode == "worker" || mode == "embedded");
+  in.require(!in.text("runtime_id").empty());
+  const std::uint64_t capacity = in.integer("max_concurrency", 0, k_max_peer_capacity);
+  if (!in.good() || (capacity == 0) != (mode == "client")) {
+    return bad_request("invalid_hello",
+                       "`hello` needs a `runtime_id`, and the `mode` client with `max_concurrency` "
+                       "0, or worker or embedded with 1 to 65535");
+  }
+  if (is_given(in, "store") && in.text("store") != store_token_) {
+    return bad_request("other_store", "the socket belongs to another store");
+  }
+  request.peer.greeted = true;
+  request.peer.capacity = capacity;
+  return Json::object();
+}
+
+Result<Json> JobProtocol::heartbeat(Request& /*request*/) { return Json::object(); }
+
+Result<Json> JobProtocol::change_tasks(Request& request) {
+  MapFields& in = request.in;
+  std::set<std::string> tasks = request.peer.tasks;
+  for (const ByteSpan item : in.list("tasks")) {
+    const std::string task(in.text_of(item));
+    in.require(is_key(task));
+    if (request.message.type == "register_tasks") {
+      tasks.insert(task);
+    } else {
+      tasks.erase(task);
+    }
+  }
+  if (!in.good() || request.peer.capacity == 0 || tasks.size() > k_max_tasks_per_peer) {
+    return bad_request("invalid_tasks",
+                       "a worker can register up to 4096 `tasks`, each of 1 to 255 bytes");
+  }
+  request.peer.tasks = std::move(tasks);
+  return Json::object();
+}
+
+Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {
+  const auto id = job_id_of(request.in.text("job_id"));
+  if (!id) {
+    return bad_request("job_id", "a job id has 32 hex digits, not all zero");
+  }
+  return engine_.require(*id);
+}
+
+// The arguments are left out unless asked for, because they could exceed the client's frame size.
+Json JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
+  const JobInfo info = job_info(engine_.copy(index));
+  const JobDefinition& definition = info.definition;
+  Json job = Json::object();
+  job.set("id", base::to_hex(info.id))
+      .set("state", to_text(info.state))
+      .set("task", definition.worker_key)
+      .set("queue", definition.queue_key)
+      .set("attempt", info.attempt)
+      .set("durability", "persistent");
+  if (request.in.has("full")) {
+    job.set("args", Json::raw(definition.args_json))
+        .set("max_attempts", definition.max_attempts)
+        .set("timeout_ms", definition.timeout_ms)
+        .set("execution", optional_json(info.execution))
+        .set("revision", info.revision)
+        .set("diagnostic", optional_json(info.diagnostic))
+        .set("scheduled_at", optional_json(definition.scheduled_at_ms))
+        .set("eligible_at", optional_json(info.eligible_at_ms))
+        .set("inserted_at", info.inserted_at_ms)
+        .set("attempted_at", optional_json(info.attempted_at_ms))
+        .set("completed_at", optional_json(info.completed_at_ms));
+  }
+  Json out = Json::object();
+  out.set("job_id", base::to_hex(info.id))
+      .set("status", to_text(info.state))
+      .set("job", std::move(job));
+  return out;
+}
+
+Result<Json> JobProtocol::enqueue(Request& request) {
+  VARVE_ASSIGN(JobRequest wanted, read_job_request(request.in));
+  const JobId id = wanted.id ? *wanted.id : engine_.new_id();
+  if (const std::uint64_t at = wanted.definition.scheduled_at_ms.value_or(0);
+      at >= k_min_seconds_like && at < k_min_seconds_like * 1000) {
+    notes_.push_back("job " + base::to_hex(id) + ": `run_at` " + std::to_string(at) +
+                     " looks like seconds, but is read as milliseconds; the job runs at once");
+  }
+  if (wanted.delay_ms) {
+    // A repeated submission keeps the time of the first, or its definition would differ.
+    wanted.definition.scheduled_at_ms =
+        engine_.scheduled_at_ms(id).value_or(engine_.now_ms() + *wanted.delay_ms);
+  }
+  VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted.definition));
+  const NewJob job = engine_.prepare(id, definition);
+  VARVE_ASSIGN(const auto inserted, engine_.with_space([&] { return engine_.insert(job); }));
+  return std::move(job_reply(request, inserted.job).set("existed", inserted.existed));
+}
+
+Result<Json> JobProtocol::status(Request& request) {
+  VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
+  return job_reply(request, index);
+}
+
+Result<Json> JobProtocol::result(Request& request) {
+  VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
+  VARVE_ASSIGN(const std::string value, engine_.result_json(index));
+  // The SDK would close its connection, which interrupts its runs.
+  if (!request.in.has("full") &&
+      longest_collection(engine_.epoch().result_value(index)) > k_max_sdk_items) {
+    return fail(ErrorCode::limit, "result_items",
+                "the result has a list or object of more than 10000 items, which Tay's SDK "
+                "refuses; read it with varve.JobClient or `varve state`");
+  }
+  Json out = Json::object();
+  out.set("job_id", base::to_hex(engine_.job(index).id)).set("result", Json::raw(value));
+  return out;
+}
+
+Result<Json> JobProtocol::cancel_or_retry(Request& request) {
+  return engine_.with_space([&]() -> Result<Json> {
+    VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
+    VARVE_TRY(request.message.type == "retry" ? engine_.retry(index) : engine_.cancel(index));
+    return job_reply(request, index);
+  });
+}
+
+Result<Json> JobProtocol::counts(Request& /*request*/) {
+  Json states = Json::object();
+  for (std::size_t i = 0; i < k_job_states; ++i) {
+    states.set(std::string(to_text(static_cast<JobState>(i))), engine_.jobs().states()[i]);
+  }
+  return std::move(Json::object().set("counts", std::move(states)));
+}
+
+Result<Json> JobProtocol::schedule(Request& request) {
+  MapFields& in = request.in;
+  VARVE_ASSIGN(const ScheduleDefinition definition, read_schedule_request(in, engine_.now_ms()));
+  std::string id;
+  if (is_given(in, "declaration_id")) {
+    id = storable_schedule_id(in.text("declaration_id"));
+  } else {
+    // An application that declares the same schedule at each start must not multiply it.
+    VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
+    id = base::to_hex(derived_job_id("definition", base::as_text(map)));
+  }
+  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition));
+  return schedule_reply(made);
+}
+
+Result<Json> JobProtocol::cancel_schedule(Request& request) {
+  VARVE_ASSIGN(const ScheduleInfo ended,
+               scheduler_.cancel(storable_schedule_id(request.in.text("schedule_id"))));
+  return schedule_reply(ended);
+}
+
+Result<Json> JobProtocol::list_schedules(Request& /*request*/) {
+  Json all = Json::array();
+  for (const ScheduleInfo& one : scheduler_.list()) {
+    all.push(schedule_json(one));
+  }
+  return std::move(Json::object().set("schedules", std::move(all)));
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/queue/scheduler.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <tuple>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/payload/value_json.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// Per schedule and pass, so that catching up does not block other calls for long.
+constexpr int k_max_deliveries = 256;
+// How often a delivery that waits or was refused is tried again.
+constexpr std::uint64_t k_redelivery_ms = 100;
+// Bounds the size of a schedule's record and the cost of a delivery.
+constexpr std::size_t k_max_schedule_members = 1000;
+// A clock that is set back by more than this was wrong before, and schedules follow the new time.
+constexpr std::uint64_t k_clock_correction_ms = std::uint64_t{2} * 86'400'000;
+// A smaller step back is not reported.
+constexpr std::uint64_t k_clock_jitter_ms = 60'000;
+constexpr const char* k_clock_was_ahead =
+    "the clock was set back, and due times that were already handled are not repeated";
+
+Json time_json(std::uint64_t time) { return time == k_nil ? Json() : Json(time); }
+
+std::unexpected<Error> never_due() {
+  return fail(ErrorCode::invalid_argument, "invalid_schedule", "the schedule has no next due time");
+}
+
+}  // namespace
+
+Scheduler::Scheduler(JobEngine& engine) : engine_(engine) {
+  for (const auto& [id, schedule] : engine.epoch().schedules()) {
+    Entry& entry = entries_[id];
+    auto runnable = decode_schedule_definition(schedule.definition, entry.definition);
+    if (runnable) {
+      runnable = prepare(entry);
+    }
+    if (!runnable) {
+      entry.problem = runnable.error().message;
+    }
+  }
+  check_at_ = entries_.empty() ? k_nil : 0;
+}
+
+Result<void> Scheduler::prepare(Entry& entry) {
+  VARVE_ASSIGN(entry.job, encode_job_definition(entry.definition.job));
+  VARVE_ASSIGN(entry.rule, Recurrence::of(entry.definition));
+  return {};
+}
+
+const Schedule& Scheduler::stored(const std::string& id) const {
+  const auto found = engine_.epoch().schedules().find(id);
+  assert(found != engine_.epoch().schedules().end());
+  return found->second;
+}
+
+ScheduleInfo Scheduler::info(const std::string& id) const {
+  const Schedule& schedule = stored(id);
+  const Entry& entry = entries_.at(id);
+  return {id,
+          entry.definition,
+          schedule.next_at,
+          schedule.last_at == k_nil ? std::nullopt : std::optional(schedule.last_at),
+          schedule.cancelled_at != k_nil,
+          entry.problem};
+}
+
+std::vector<ScheduleInfo> Scheduler::list() const {
+  std::vector<ScheduleInfo> out;
+  out.reserve(entries_.size());
+  for (const auto& [id, entry] : entries_) {
+    out.push_back(info(id));
+  }
+  return out;
+}
+
+Result<void> Scheduler::record(Schema2Type type, const std::string& id, std::uint64_t at,
+                               Json fields) {
+  fields.set("at", at)
+      .set("expected_revision", entries_.contains(id) ? stored(id).revision : 0)
+      .set("schedule_id", id);
+  Bytes payload;
+  VARVE_TRY(encode_json(fields.text(), false, payload));
+  Schema2Record decoded;
+  if (decode_schema2(type, payload, engine_.writer().options().budgets.event, decoded)) {
+    return fail(ErrorCode::invalid_argument, "invalid_schedule",
+                "a schedule's id, cron expression and time zone must be 1 to 128 bytes of UTF-8");
+  }
+  VARVE_TRY(engine_.with_space([&] { return engine_.take(decoded, payload); }));
+  return {};
+}
+
+Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition) {
+  VARVE_TRY(engine_.require_store_v2("schedules"));
+  if (definition.job.scheduled_at_ms) {
+    return fail(ErrorCode::invalid_argument, "invalid_schedule",
+                "the jobs of a schedule cannot have a time of their own; set the start instead");
+  }
+  Entry entry;
+  entry.definition = definition;
+  entry.definition.start_at_ms.reset();
+  VARVE_TRY(prepare(entry));
+  VARVE_TRY(engine_.check_size(engine_.prepare(derived_job_id("schedule", id), entry.job)));
+  VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
+  if (const auto old = entries_.find(id);
+      old != entries_.end() && old->second.rule && stored(id).cancelled_at == k_nil &&
+      encode_schedule_definition(old->second.definition) == map) {
+    return info(id);
+  }
+  const std::uint64_t now = engine_.now_ms();
+  const auto first = entry.rule->first(now, definition.start_at_ms);
+  if (!first) {
+    return never_due();
+  }
+  Json fields = Json::object();
+  fields.set("definition", Json::raw(value_json(map))).set("next_at", *first);
+  VARVE_TRY(record(Schema2Type::schedule_registered, id, now, std::move(fields)));
+  entries_.insert_or_assign(id, std::move(entry));
+  check_at_ = std::min(check_at_, *first);
+  return info(id);
+}
+
+Result<ScheduleInfo> Scheduler::cancel(const std::string& id) {
+  if (!entries_.contains(id)) {
+    return fail(ErrorCode::invalid_argument, "unknown_schedule",
+                "the store has no schedule '" + id + "'");
+  }
+  if (stored(id).cancelled_at == k_nil) {
+    VARVE_TRY(record(Schema2Type::schedule_cancelled, id, engine_.now_ms(), Json::object()));
+  }
+  return info(id);
+}
+
+// A refused write may compact the store, so no reference into the engine is kept across one.
+Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64_t now) {
+  const ScheduleDefinition& definition = entry.definition;
+  const std::uint64_t due = stored(id).next_at;
+  const bool each = definition.catch_up == CatchUp::all;
+  const auto next = entry.rule->after(each ? due : now, due);
+  if (!next) {
+    return never_due();
+  }
+  std::size_t live = 0;
+  bool was_busy = false;  // at the due time, which differs from now when catching up
+  for (const std::string& member : stored(id).active_job_ids) {
+    const Job* const job = engine_.jobs().find(job_id_of(member).value_or(JobId{}));
+    if (job != nullptr && !is_terminal(job->state)) {
+      ++live;
+      was_busy = was_busy || !each || job->inserted_at <= due;
+    }
+  }
+  const bool skips = definition.overlap == Overlap::skip && was_busy;
+  if (!skips && live != 0 && definition.overlap != Overlap::allow) {
+    return false;
+  }
+  const std::uint64_t slot = each ? due : entry.rule->latest(now, due);
+  const JobId job_id = derived_job_id("schedule", std::to_string(slot) + ':' + id);
+  if (const Job* const earlier = engine_.jobs().find(job_id)) {
+    if (earlier->inserted_at > now) {
+      entry.problem = k_clock_was_ahead;
+    }
+  } else if (!skips) {
+    const NewJob job = engine_.prepare(job_id, entry.job);
+    VARVE_TRY(engine_.with_space([&] { return engine_.insert(job); }));
+  }
+  Json fields = Json::object();
+  fields.set("due_at", due).set("next_at", *next);
+  const bool lists_job = live < k_max_schedule_members;
+  if (lists_job) {
+    fields.set("active_job_id", skips ? Json() : Json(base::to_hex(job_id)));
+  }
+  VARVE_TRY(record(lists_job ? Schema2Type::schedule_delivered : Schema2Type::schedule_advanced, id,
+                   now, std::move(fields)));
+  return true;
+}
+
+// Moves the next due time back if it was computed from a clock that was far ahead.
+Result<void> Scheduler::rewind(const std::string& id, const Entry& entry, std::uint64_t now) {
+  const Schedule& schedule = stored(id);
+  const std::uint64_t horizon = std::min(now + k_clock_correction_ms, k_time_max);
+  const bool waits_for_start = schedule.last_at == k_nil && schedule.registered_at <= horizon;
+  if (waits_for_start ||
+      schedule.next_at <= entry.rule->after(horizon, schedule.next_at).value_or(k_nil)) {
+    return {};
+  }
+  const std::uint64_t next = entry.rule->after(now, schedule.next_at).value_or(schedule.next_at);
+  Json fields = Json::object();
+  fields.set("active_job_id", Json())
+      .set("cancelled_at", Json())
+      .set("definition", Json::raw(value_json(schedule.definition)))
+      .set("last_at", time_json(schedule.last_at < next ? schedule.last_at : k_nil))
+      .set("next_at", next)
+      .set("registered_at", std::min(schedule.registered_at, now))
+      .set("revision", schedule.revision + 1);
+  return record(Schema2Type::schedule_state, id, now, std::move(fields));
+}
+
+void Scheduler::run_due() {
+  if (idle_ms() != 0U) {
+    return;
+  }
+  const std::uint64_t now = engine_.now_ms();
+  const bool set_back = now < checked_at_;
+  checked_at_ = now;
+  check_at_ = k_nil;
+  for (auto& [id, entry] : entries_) {
+    if (!entry.rule || stored(id).cancelled_at != k_nil) {
+      continue;
+    }
+    if (set_back) {
+      std::ignore = rewind(id, entry, now);  // tried again at the next opening
+    }
+    if (set_back || stored(id).next_at <= now) {
+      const std::uint64_t last = stored(id).last_at;
+      entry.problem = last != k_nil && last > now + k_clock_jitter_ms ? k_clock_was_ahead : "";
+    }
+    Result<bool> delivered = true;
+    for (int i = 0; i < k_max_deliveries && delivered.value_or(false) && stored(id).next_at <= now;
+         ++i) {
+      delivered = deliver(id, entry, now);
+    }
+    if (!delivered) {
+      entry.problem = delivered.error().message;
+    }
+    has_problems_to_report_ = has_problems_to_report_ || entry.problem != entry.reported;
+    check_at_ =
+        std::min(check_at_, delivered.value_or(false) ? stored(id).next_at : now + k_redelivery_ms);
+  }
+}
+
+void Scheduler::report_problems(std::vector<std::string>& sentences) {
+  if (!std::exchange(has_problems_to_report_, false)) {
+    return;
+  }
+  for (auto& [id, entry] : entries_) {
+    if (std::exchange(entry.reported, entry.problem) != entry.problem && !entry.problem.empty() &&
+        stored(id).cancelled_at == k_nil) {
+      sentences.push_back("the schedule '" + id + "' does not run: " + entry.problem);
+    }
+  }
+}
+
+std::optional<std::uint64_t> Scheduler::idle_ms() const {
+  if (check_at_ == k_nil) {
+    return std::nullopt;
+  }
+  const std::uint64_t now = engine_.now_ms();
+  return now < checked_at_ ? 0 : check_at_ - std::min(check_at_, now);
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,419 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A month of recording on a stepped clock, from three hosts that keep failing. The events that the
+// network produced are the oracle. VARVE_RECORD_SEEDS sets the number of months, VARVE_RECORD_SEED
+// the first seed, and VARVE_RECORD_LOG prints the recorder's messages.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <deque>
+#include <list>
+#include <map>
+#include <set>
+
+#include "base/whole_number.hpp"
+#include "jss/commands/set_aside.hpp"
+#include "jss/payload/marker_body.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/scan_events.hpp"
+#include "tests/record/simulated_hosts.hpp"
+#include "tests/sim/fixed_environment.hpp"
+
+namespace varve::serve::test {
+namespace {
+
+constexpr std::int64_t k_month_start_us = 1'783'000'000'000'000;
+constexpr std::int64_t k_month_step_us = 5 * k_minute;
+constexpr std::int64_t k_month_keep_us = 10 * k_day;
+// The recorder is off for longer than any host remembers, and the hosts are calm when it returns.
+constexpr std::int64_t k_off_from_us = k_month_start_us + 16 * k_day;
+constexpr std::int64_t k_off_until_us = k_off_from_us + 9 * k_day / 2;
+constexpr std::int64_t k_month_end_us = k_month_start_us + 31 * k_day;
+
+std::uint64_t month_setting(const char* name, std::uint64_t otherwise) {
+  const char* const text = std::getenv(name);
+  return text == nullptr ? otherwise : base::whole_number<std::uint64_t>(text).value_or(otherwise);
+}
+
+struct MonthMachine {
+  io::FixedEnvironment clock{k_month_start_us * 1000};
+  io::SimulatedFileSystem disk{{.environment = &clock, .record = false}};
+};
+
+class Month final : private MonthMachine, public RecordWorld {
+ public:
+  explicit Month(std::uint64_t seed) : RecordWorld(disk, clock), dice_(seed) {
+    using Version = SimulatedHost::Version;
+    hosts_.emplace_back(truth_, Version::v2_with_archive, 1, 0);
+    hosts_.emplace_back(truth_, Version::v2, 7'000'000, 9 * k_minute);
+    hosts_.emplace_back(truth_, Version::legacy, 1, -7 * k_minute);
+  }
+
+  // As a service manager: starts the recorder again after each kill.
+  void run() {
+    while (now() < k_month_end_us && !testing::Test::HasFailure()) {
+      while (is_off()) {
+        nap({});
+      }
+      RecordCounters counters;
+      RemoteOptions remote;
+      remote.interrupted = [this] {
+        return is_off() || now() >= k_month_end_us || testing::Test::HasFailure();
+      };
+      const Result<void> outcome = record(*this, {"http://host0", "http://host1", "http://host2"},
+                                          "/feed", remote, options(), counters);
+      const bool was_killed = killing_ && disk.faults_met() != 0;
+      ASSERT_TRUE(outcome || was_killed) << outcome.error().text();
+      seen["kills"] += was_killed ? 1 : 0;
+      seen["switches"] += counters.switches;
+      seen["backfilled rows"] += counters.backfilled;
+      seen["removed segments"] += counters.segments_removed;
+      seen["rejected events"] += counters.rejected;
+      killing_ = false;
+      disk.set_fault(std::nullopt);
+    }
+    seen["jumps"] = jumps_;
+  }
+
+  void nap(std::chrono::microseconds /*time*/) override {
+    clock.advance_ns(k_month_step_us * 1000);
+    produce();
+    disturb();
+    const bool is_midnight = (now() - k_month_start_us) % k_day == 0;
+    for (SimulatedHost& host : hosts_) {
+      host.step(now());
+      EXPECT_TRUE(!is_midnight || host.seal());
+    }
+    for (const auto& task : tasks_) {
+      task();
+    }
+    if (is_midnight) {
+      check_archive();
+    }
+  }
+
+  Result<std::shared_ptr<void>> repeat(std::function<void()> task) override {
+    const auto place = tasks_.insert(tasks_.end(), std::move(task));
+    return std::shared_ptr<void>(this, [this, place](void*) { tasks_.erase(place); });
+  }
+
+  std::expected<std::unique_ptr<MessageStream>, UpgradeFailure> connect(
+      const RemoteAddress& server, const WebSocketClient::Request& request,
+      const RemoteOptions& remote) override {
+    SimulatedHost& host = host_at(server);
+    const bool legacy = host.version == SimulatedHost::Version::legacy;
+    if (auto fault = fault_of(host, remote)) {
+      return std::unexpected(*std::move(fault));
+    }
+    if (legacy != request.target.starts_with("/subscribe")) {
+      return std::unexpected(refusal(404, "", remote));
+    }
+    const std::size_t given = request.target.find("cursor=");
+    const std::uint64_t cursor =
+        given == std::string::npos ? UINT64_MAX : std::stoull(request.target.substr(given + 7));
+    const bool by_time = cursor >= k_min_time_cursor;
+    std::size_t from = host.log.size();
+    if (given != std::string::npos) {
+      from = by_time
+                 ? host.first_since(static_cast<std::int64_t>(cursor))
+                 : std::min<std::size_t>(std::max(cursor, host.first_seq) - host.first_seq, from);
+    }
+    const bool too_old = from < host.floor() && !legacy;
+    if (too_old && !by_time) {
+      return std::unexpected(refusal(400, "CursorTooOld", remote));
+    }
+    return std::make_unique<SimulatedStream>(*this, host, std::max(from, host.floor()), too_old,
+                                             jumps_);
+  }
+
+  Result<std::vector<RemoteSegment>> list_segments(const RemoteAddress& server,
+                                                   const RemoteOptions& remote) override {
+    SimulatedHost& host = host_at(server);
+    if (const auto fault = fault_of(host, remote)) {
+      return std::unexpected(fault->error);
+    }
+    if (host.version != SimulatedHost::Version::v2_with_archive) {
+      return std::unexpected(refusal(401, "", remote).error);
+    }
+    return host.segments;
+  }
+
+  Result<std::unique_ptr<StoreView>> open_archive(const RemoteAddress& server,
+                                                  const RemoteOptions& /*remote*/) override {
+    return host_at(server).archive();
+  }
+
+  std::map<std::string, std::uint64_t> seen;  // how often each situation occurred
+
+ private:
+  using Kind = TrueEvent::Kind;
+  using Trouble = SimulatedHost::Trouble;
+
+  std::int64_t now() { return clock.now_us(); }
+  bool is_off() { return now() >= k_off_from_us && now() < k_off_until_us; }
+  std::size_t below(std::size_t limit) { return dice_() % limit; }
+  bool once_per(std::int64_t time_us) {
+    return below(static_cast<std::size_t>(time_us / k_month_step_us)) == 0;
+  }
+  std::int64_t some_hours(std::size_t most) {
+    return static_cast<std::int64_t>(1 + below(most * 60)) * k_minute;
+  }
+  SimulatedHost& host_at(const RemoteAddress& server) {
+    return hosts_.at(static_cast<std::size_t>(server.host.back() - '0'));
+  }
+
+  RecordOptions options() {
+    RecordOptions out;
+    out.from.time_us = k_month_start_us - k_hour;
+    out.allow_gap = true;
+    out.keep.age = std::chrono::microseconds(k_month_keep_us);
+    out.seal_age = std::chrono::hours(24);
+    out.compact_every = std::chrono::hours(12);
+    out.silence = std::chrono::minutes(5);
+    out.rewind = std::chrono::minutes(30);
+    out.window_rows = 48;
+    out.threads = 1;
+    out.notify = [this](const std::string& message) {
+      if (month_setting("VARVE_RECORD_LOG", 0) != 0) {
+        fmt::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
+      }
+      for (const char* part : {"has sent no event", "segment expires", "server answered"}) {
+        seen[part] += message.contains(part) ? 1 : 0;
+      }
+      if (message.contains("continuing without them")) {
+        note_gap();
+      }
+    };
+    return out;
+  }
+
+  static UpgradeFailure refusal(int status, const char* body, const RemoteOptions& remote) {
+    RemoteAnswer answer;
+    answer.status = status;
+    return {refusal_of(answer, remote).error, status, body};
+  }
+  std::optional<UpgradeFailure> fault_of(const SimulatedHost& host, const RemoteOptions& remote) {
+    constexpr std::array k_proxy_answers{200, 302, 400, 403, 404, 502};
+    if (host.trouble == Trouble::proxy) {
+      return refusal(k_proxy_answers.at(below(k_proxy_answers.size())), "", remote);
+    }
+    if (!host.is_up()) {
+      return UpgradeFailure{fail(ErrorCode::io, "network", "connection refused").error()};
+    }
+    return std::nullopt;
+  }
+
+  void add_event(TrueEvent::Oddity oddity) {
+    const std::size_t index = truth_.size();
+    std::size_t& account = accounts_.at(below(accounts_.size()));
+    TrueEvent event{now(), Kind::create, account, index, oddity};
+    const std::size_t roll = oddity == TrueEvent::Oddity::none ? below(100) : 99;
+    const std::size_t earlier = index - std::min(index, 1 + below(roll % 2 == 0 ? 4 : 300));
+    if (roll < 25 && earlier < index && truth_[earlier].has_record() &&
+        !truth_[earlier].superseded_by) {
+      event = {now(), roll < 10 ? Kind::update : Kind::remove, truth_[earlier].account,
+               truth_[earlier].path};
+      truth_[earlier].superseded_by = index;
+    } else if (roll >= 25 && roll < 30) {
+      event.kind = Kind::identity;
+    } else if (roll == 30) {
+      event.kind = Kind::account_deletion;
+      for (TrueEvent& other : truth_) {
+        if (other.account == account && other.has_record() && !other.superseded_by) {
+          other.superseded_by = index;
+        }
+      }
+      account = 100 + index;
+    }
+    truth_.push_back(event);
+  }
+
+  void produce() {
+    using Oddity = TrueEvent::Oddity;
+    if (now() >= next_event_us_) {
+      next_event_us_ = now() + static_cast<std::int64_t>(2 + below(3)) * k_month_step_us;
+      const std::size_t roll = below(30);
+      add_event(roll == 0 ? Oddity::fraction : roll == 1 ? Oddity::wrong_cid : Oddity::none);
+    }
+    for (int n = 0; now() == k_month_start_us + 5 * k_day && n < 120; ++n) {
+      add_event(Oddity::wrong_cid);
+    }
+  }
+
+  void disturb() {
+    const bool is_calm = now() < k_month_start_us + k_hour || now() > k_month_end_us - k_day ||
+                         (now() > k_off_from_us - k_day / 2 && now() < k_off_until_us + k_day / 2);
+    if (full_until_us_ != 0 && now() >= full_until_us_) {
+      full_until_us_ = 0;
+      disk.set_fault(std::nullopt);
+    }
+    if (is_calm) {
+      return;
+    }
+    for (SimulatedHost& host : hosts_) {
+      const bool legacy = host.version == SimulatedHost::Version::legacy;
+      if (host.trouble == Trouble::none && once_per(14 * k_hour)) {
+        host.trouble = static_cast<Trouble>(1 + below(3));
+        host.trouble_until_us = now() + some_hours(10);
+      } else if (host.trouble == Trouble::none && legacy && once_per(k_hour)) {
+        host.trouble = Trouble::jumps;
+        host.trouble_until_us = now() + some_hours(2);
+      } else if (!legacy && once_per(k_day)) {
+        host.crash(1 + below(below(3) == 0 ? 30 : 6));
+        ++seen["crashes"];
+      }
+    }
+    // After a kill nothing more reaches the disk, whichever call it interrupts.
+    if (!killing_ && full_until_us_ == 0 && once_per(k_day)) {
+      killing_ = true;
+      disk.set_fault(io::Fault{below(30), io::FaultKind::io_error, true, io::k_changing_calls});
+    } else if (!killing_ && full_until_us_ == 0 && once_per(3 * k_day)) {
+      full_until_us_ = now() + some_hours(4);
+      disk.set_fault(
+          io::Fault{0, io::FaultKind::short_write, true, io::mask_of(io::CallKind::write)});
+    }
+  }
+
+  void note_gap() {
+    std::size_t oldest = truth_.size();
+    for (const SimulatedHost& host : hosts_) {
+      oldest = std::min(oldest, host.log.at(host.oldest()).index);
+    }
+    lost_before_ = oldest;
+    ++seen["gaps"];
+    EXPECT_GE(now(), k_off_until_us) << "a false gap";
+    EXPECT_LT(now(), k_off_until_us + k_day / 2) << "a false gap";
+  }
+
+  struct Copies {
+    std::vector<std::uint64_t> seqs;
+    unsigned set_aside = 0;
+  };
+
+  std::map<std::size_t, Copies> read_archive(const io::Directory& directory) {
+    std::map<std::size_t, Copies> copies;
+    std::map<std::size_t, std::size_t> last_of_path;
+    const auto view = jss::format().open(disk, "/feed", {}).value();
+    ScanRequest request;
+    request.threads = 1;
+    FindingList findings;
+    std::uint64_t last_seq = 0;
+    const auto take = [&](std::span<const jss::Event> rows) -> Result<bool> {
+      for (const jss::Event& row : rows) {
+        const std::size_t index = std::stoull(
+            std::string(row.rev.empty() ? jss::MarkerBody::read(row.payload).time : row.rev));
+        copies[index].seqs.push_back(row.seq);
+        EXPECT_GT(row.seq, std::exchange(last_seq, row.seq));
+        EXPECT_GE(index, std::exchange(last_of_path[truth_.at(index).path], index))
+            << "an older change of a record follows a newer one";
+      }
+      return true;
+    };
+    EXPECT_TRUE(jss::scan_events(*view, request, findings, take));
+    EXPECT_TRUE(jss::read_set_aside(directory, [&](std::string_view line) {
+      if (line.ends_with("}}")) {  // a full disk may cut a line
+        ++copies[std::stoull(std::string(line.substr(line.find(R"("rev":")") + 7)))].set_aside;
+      }
+      return Result<void>();
+    }));
+    return copies;
+  }
+
+  // Runs once per day, which is two compaction periods.
+  void check_archive() {
+    if (now() > k_off_from_us && now() < k_off_until_us + k_day) {
+      yesterday_.clear();
+      return;
+    }
+    SCOPED_TRACE(fmt::format("day {}", (now() - k_month_start_us) / k_day));
+    const auto directory = disk.open_directory("/feed").value();
+    std::map<std::size_t, Copies> copies = read_archive(*directory);
+    const std::vector<model::Gap> gaps = jss::read_gaps(*directory).value();
+    const std::int64_t settled_us = now() - (now() == k_month_end_us ? k_hour : 3 * k_day / 2);
+    std::set<std::size_t> today;
+    for (std::size_t index = 0; index < truth_.size(); ++index) {
+      const TrueEvent& event = truth_[index];
+      const Copies found = copies[index];
+      const bool is_there = found.seqs.size() + found.set_aside != 0;
+      EXPECT_TRUE(found.seqs.size() <= 1 && found.set_aside <= 1)
+          << "event " << index << " of kind " << static_cast<int>(event.kind)
+          << " is repeated, at seqs " << testing::PrintToString(found.seqs);
+      // A segment expires with its last row, and one segment has the whole backlog.
+      const bool is_backlog =
+          event.time_us > k_off_from_us - 2 * k_day && event.time_us < k_off_until_us;
+      EXPECT_FALSE(is_there && !is_backlog && event.time_us < now() - k_month_keep_us - 2 * k_day)
+          << "event " << index << " has not expired";
+      if (event.superseded_by && yesterday_.contains(*event.superseded_by)) {
+        EXPECT_FALSE(is_there) << "event " << index << " was deleted, but is still stored"
+                               << (found.seqs.empty() ? " aside" : " as a row");
+        ++seen["deletions checked"];
+      }
+      if (is_there) {
+        today.insert(index);
+      } else if (!event.superseded_by && event.time_us < settled_us &&
+                 event.time_us > now() - k_month_keep_us + k_hour) {
+        const auto covers = [&](const model::Gap& gap) {
+          constexpr std::int64_t k_skew_us = 15 * k_minute;
+          return event.time_us >= gap.since_us.value() - k_skew_us &&
+                 event.time_us <= gap.until_us.value() + k_skew_us;
+        };
+        EXPECT_TRUE(index < lost_before_ && std::ranges::any_of(gaps, covers))
+            << "event " << index << " of day "
+            << static_cast<double>(event.time_us - k_month_start_us) / k_day << " is lost";
+      }
+    }
+    yesterday_ = std::move(today);
+    std::set<std::string> tails;
+    for (const std::string& path : disk.paths("/feed")) {
+      if (path.contains("lost+found/") && !path.ends_with('/')) {
+        EXPECT_FALSE(tails_.contains(path)) << path << " outlived two compactions";
+        tails.insert(path);
+      }
+    }
+    tails_ = std::move(tails);
+  }
+
+  std::mt19937_64 dice_;
+  Truth truth_;
+  std::array<std::size_t, 8> accounts_{0, 1, 2, 3, 4, 5, 6, 7};
+  std::int64_t next_event_us_ = 0;
+  std::deque<SimulatedHost> hosts_;
+  std::list<std::function<void()>> tasks_;
+  bool killing_ = false;
+  std::int64_t full_until_us_ = 0;
+  unsigned jumps_ = 0;
+  std::size_t lost_before_ = 0;  // when a gap was recorded, no host had an earlier event
+  std::set<std::size_t> yesterday_;
+  std::set<std::string> tails_;
+};
+
+TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
+  const std::uint64_t first = month_setting("VARVE_RECORD_SEED", 1);
+  std::map<std::string, std::uint64_t> seen;
+  for (std::uint64_t seed = first;
+       seed < first + month_setting("VARVE_RECORD_SEEDS", 1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(fmt::format("seed {}", seed));
+    Month month(seed);
+    month.run();
+    for (const auto& [what, count] : month.seen) {
+      seen[what] += count;
+    }
+  }
+  for (const char* what : {"kills", "switches", "backfilled rows", "removed segments", "jumps",
+                           "rejected events", "crashes", "gaps", "deletions checked",
+                           "segment expires", "has sent no event", "server answered"}) {
+    EXPECT_GT(seen[what], 0U) << what;
+    fmt::print("{}: {}\n", what, seen[what]);
+  }
+}
+
+// 74: a host's late times precede an event that overtook others. 77: a reordered replay begins
+// before the window. 104: a crash puts an event that is rejected at the seq of the last row.
+TEST(RecordMonth, RareReorderingsRepeatNothing) {
+  for (const std::uint64_t seed : {74U, 77U, 104U}) {
+    SCOPED_TRACE(fmt::format("seed {}", seed));
+    Month(seed).run();
+  }
+}
+
+}  // namespace
+}  // namespace varve::serve::test

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A network of events, and Jetstream servers that each see it with their own seqs and clock.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "base/json_writer.hpp"
+#include "jss/commands/view.hpp"
+#include "jss/payload/stream_line.hpp"
+#include "record/record.hpp"
+#include "record/record_world.hpp"
+#include "tests/sim/simulated.hpp"
+#include "varve/jss.hpp"
+
+namespace varve::serve::test {
+
+inline constexpr std::int64_t k_minute = 60'000'000;
+inline constexpr std::int64_t k_hour = 60 * k_minute;
+inline constexpr std::int64_t k_day = 24 * k_hour;
+
+// An event is named by its index, which is also its revision or the "time" of its body.
+struct TrueEvent {
+  enum class Kind : std::uint8_t { create, update, remove, identity, account_deletion };
+  enum class Oddity : std::uint8_t { none, fraction, wrong_cid };
+
+  std::int64_t time_us = 0;
+  Kind kind = Kind::create;
+  std::size_t account = 0;
+  std::size_t path = 0;  // the index of the create
+  Oddity oddity = Oddity::none;
+  std::optional<std::size_t> superseded_by = {};
+
+  bool is_commit() const { return kind <= Kind::remove; }
+  bool has_record() const { return kind <= Kind::update; }
+};
+using Truth = std::vector<TrueEvent>;
+
+// The members that both streams put into the object of the event's kind.
+inline std::string members_of(const TrueEvent& event, std::size_t index, bool with_cid) {
+  if (!event.is_commit()) {
+    return fmt::format(R"("time":"{}",{})", index,
+                       event.kind == TrueEvent::Kind::identity
+                           ? R"("handle":"someone.example.org")"
+                           : R"("active":false,"status":"deleted")");
+  }
+  constexpr std::array k_operations{"create", "update", "delete"};
+  std::string text =
+      fmt::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{:013}")",
+                  k_operations.at(static_cast<std::size_t>(event.kind)), event.path, index);
+  if (event.has_record()) {
+    text += fmt::format(R"(,"record":{{"n":{}{}}})", index,
+                        event.oddity == TrueEvent::Oddity::fraction ? ".5" : "");
+  }
+  return text + (with_cid && event.oddity == TrueEvent::Oddity::wrong_cid ? R"(,"cid":"b")" : "");
+}
+
+class SimulatedHost {
+ public:
+  enum class Version : std::uint8_t { v2_with_archive, v2, legacy };
+  enum class Trouble : std::uint8_t { none, outage, stall, proxy, jumps };
+  struct Row {
+    std::size_t index = 0;
+    std::int64_t time_us = 0;
+  };
+  static constexpr std::int64_t k_look_back_us = 36 * k_hour;
+  static constexpr std::size_t k_archived_days = 3;
+
+  SimulatedHost(const Truth& events, Version kind, std::uint64_t first, std::int64_t skew)
+      : version(kind), first_seq(first), skew_us(skew), truth_(events) {}
+
+  // Reads from the relay. After an outage it catches up slowly, and the events get late times.
+  void step(std::int64_t now_us) {
+    constexpr std::size_t k_events_per_step = 8;
+    now_us_ = now_us + skew_us;
+    trouble = now_us < trouble_until_us ? trouble : Trouble::none;
+    for (; next_ < truth_.size(); ++next_) {
+      unread_.push_back(next_);
+    }
+    for (std::size_t n = 0; n < k_events_per_step && !unread_.empty() && is_up(); ++n) {
+      log.push_back({unread_.front(), now_us_ + static_cast<std::int64_t>(n)});
+      unread_.erase(unread_.begin());
+    }
+  }
+
+  // Loses the rows that were not durable, and reads them again in another order.
+  void crash(std::size_t rows) {
+    std::vector<std::size_t> lost;
+    for (; rows > 0 && log.size() > sealed_; --rows, log.pop_back()) {
+      lost.insert(lost.begin(), log.back().index);
+    }
+    std::ranges::stable_sort(lost, {}, [&](std::size_t index) { return truth_[index].account; });
+    unread_.insert(unread_.begin(), lost.begin(), lost.end());
+    ++boots;
+  }
+
+  Result<void> seal() {
+    if (version != Version::v2_with_archive || sealed_ == log.size()) {
+      return {};
+    }
+    if (sealed_ == 0) {
+      VARVE_TRY(jss::Writer::create(disk_, "/archive"));
+    }
+    VARVE_ASSIGN(const auto writer, jss::Writer::open(disk_, "/archive", {.threads = 1}));
+    RemoteSegment segment;
+    segment.index = segments.empty() ? 0 : segments.back().index + 1;
+    segment.bounds = {first_seq + sealed_, first_seq + log.size() - 1, log[sealed_].time_us,
+                      log.back().time_us};
+    jss::StreamLineParser parser(jss::StreamLineParser::UnknownKeys::refuse, jss::OddValues::store);
+    for (; sealed_ < log.size(); ++sealed_) {
+      parser.recognizes(line(sealed_, false));
+      VARVE_ASSIGN(const auto event, parser.take());
+      VARVE_TRY(writer->append(*event));
+    }
+    VARVE_ASSIGN(const auto name, writer->seal());
+    segment.name = *name;
+    segments.push_back(segment);
+    if (segments.size() > k_archived_days) {
+      VARVE_TRY(disk_.erase("/archive/" + segments.front().name));
+      segments.erase(segments.begin());
+    }
+    return {};
+  }
+  Result<std::unique_ptr<StoreView>> archive() { return jss::format().open(disk_, "/archive", {}); }
+
+  bool is_up() const { return trouble != Trouble::outage; }
+  std::size_t first_since(std::int64_t time_us) const {
+    return static_cast<std::size_t>(std::ranges::lower_bound(log, time_us, {}, &Row::time_us) -
+                                    log.begin());
+  }
+  // The first row that the stream replays, and the first that the host has at all.
+  std::size_t floor() const { return first_since(now_us_ - k_look_back_us); }
+  std::size_t oldest() const {
+    return segments.empty()
+               ? floor()
+               : std::min<std::size_t>(floor(), segments[0].bounds.min_seq - first_seq);
+  }
+
+  std::string line(std::size_t at, bool with_cid = true) const {
+    const TrueEvent& event = truth_[log[at].index];
+    const std::string members = members_of(event, log[at].index, with_cid);
+    const char* const kind = event.is_commit()                         ? "commit"
+                             : event.kind == TrueEvent::Kind::identity ? "identity"
+                                                                       : "account";
+    const std::string did = fmt::format(R"("did":"did:plc:u{}")", event.account);
+    const std::string body = fmt::format(R"("{}":{{{}}})", kind, members);
+    if (version == Version::legacy) {
+      return fmt::format(R"({{{},"time_us":{},"kind":"{}",{}}})", did, log[at].time_us, kind, body);
+    }
+    std::string time;
+    base::append_rfc3339(time, log[at].time_us);
+    std::erase(time, '"');
+    return fmt::format(R"({{"$type":"message","payload":{{"$type":"network.bsky.jetstream.)"
+                       R"(subscribeEvents#{}",{},"seq":{},"time":"{}",{}}}}})",
+                       kind, did, first_seq + at, time, event.is_commit() ? members : body);
+  }
+
+  const Version version;
+  const std::uint64_t first_seq;
+  const std::int64_t skew_us;
+  std::vector<Row> log;
+  std::vector<RemoteSegment> segments;
+  Trouble trouble = Trouble::none;
+  std::int64_t trouble_until_us = 0;
+  unsigned boots = 0;
+
+ private:
+  const Truth& truth_;
+  std::int64_t now_us_ = 0;
+  std::size_t next_ = 0;
+  std::vector<std::size_t> unread_;
+  std::size_t sealed_ = 0;
+  io::SimulatedFileSystem disk_{{.record = false}};
+};
+
+// Sends a few messages at a time, and lets time pass when it has none.
+class SimulatedStream final : public MessageStream {
+ public:
+  SimulatedStream(RecordWorld& world, SimulatedHost& host, std::size_t from, bool outdated,
+                  unsigned& jumps)
+      : world_(world),
+        host_(host),
+        boot_(host.boots),
+        at_(from),
+        outdated_(outdated),
+        jumps_(jumps) {}
+
+  Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) override {
+    using Trouble = SimulatedHost::Trouble;
+    const std::size_t most = host_.trouble == Trouble::jumps ? 3 : 16;
+    const auto send = [&](const std::string& text) {
+      out.entries.push_back({out.bytes.size(), text.size()});
+      out.bytes += text;
+    };
+    if (!host_.is_up() || host_.boots != boot_ || host_.trouble == Trouble::proxy || has_jumped_) {
+      return fail(ErrorCode::io, "network", "the server closed the connection");
+    }
+    if (std::exchange(outdated_, false)) {
+      send(R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#info",)"
+           R"("name":"OutdatedCursor"}})");
+    }
+    while (host_.trouble != Trouble::stall && at_ < host_.log.size() && out.entries.size() < most) {
+      send(host_.line(at_++));
+    }
+    if (host_.trouble == Trouble::jumps && at_ + 1 < host_.log.size()) {
+      send(host_.line(host_.log.size() - 1));  // a live event overtakes the replay
+      has_jumped_ = true;
+      ++jumps_;
+    }
+    if (out.entries.empty()) {
+      world_.nap(wait);
+    }
+    return {};
+  }
+
+ private:
+  RecordWorld& world_;
+  SimulatedHost& host_;
+  unsigned boot_;
+  std::size_t at_;
+  bool outdated_;
+  bool has_jumped_ = false;
+  unsigned& jumps_;
+};
+
+}  // namespace varve::serve::test

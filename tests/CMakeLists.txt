@@ -148,7 +148,7 @@ if(VARVE_SANITIZE)
   set_target_properties(header_check PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
-# The habits of the house: who may include whom, file lengths, licence lines.
+# The habits of the house: who may include whom, line lengths, licence lines.
 find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
 add_subdirectory(capi)
 add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"

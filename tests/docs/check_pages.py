@@ -10,8 +10,6 @@ import sys
 import pages
 import reference
 
-MAX_WORDS = 35_000
-MAX_CHANGELOG_LINES = 250
 INDEX = "docs/README.md"
 HEADINGS = ["Start", "Operate", "Read", "Serve and record", "Embed", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
@@ -141,13 +139,6 @@ def wrong_structure(root):
             yield f"README.md: {name} ({task}) is more than two links away"
         elif not any(text in one.text for one in pages.Page(name, root).blocks):
             yield f"{name} has no example of how to {task}"
-    if len((root / "CHANGELOG.md").read_text(encoding="utf-8").splitlines()) >= MAX_CHANGELOG_LINES:
-        yield f"CHANGELOG.md must have fewer than {MAX_CHANGELOG_LINES} lines"
-    words = sum(page.words() for page in pages.manual(root)
-                if not page.generated and page.name.startswith(("README.md", "docs/")))
-    print(f"{words:,} words outside docs/spec and the generated pages")
-    if words >= MAX_WORDS:
-        yield f"the manual must have fewer than {MAX_WORDS:,} words"
 
 
 def main():

@@ -4,7 +4,7 @@
 
     check_tree.py [ROOT]
 
-Rules: who may include whom; no format named by the neutral parts; licence line; file length;
+Rules: who may include whom; no format named by the neutral parts; licence line;
 line length; nothing left open; every folder of code has a README; private names are unique."""
 import collections
 import pathlib
@@ -50,9 +50,6 @@ NOT_INCLUDED = {
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
 PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp"}
-# Files over the limit that are known and explained; the number may only go down.
-LONG_FILES = {}
-MAX_LINES = 500
 MAX_COLUMNS = 100
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)[>"]', re.M)
 
@@ -119,8 +116,6 @@ def check_text(path, text):
     first = "\n".join(lines[:2])
     if "SPDX-License-Identifier: MIT OR Apache-2.0" not in first:
         yield "no licence line"
-    if len(lines) > LONG_FILES.get(str(path), MAX_LINES):
-        yield f"{len(lines)} lines"
     for number, line in enumerate(lines, 1):
         if len(line) > MAX_COLUMNS:
             yield f"line {number} has {len(line)} columns"

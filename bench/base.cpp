@@ -11,6 +11,7 @@
 #include "base/compression.hpp"
 #include "base/json_writer.hpp"
 #include "bench/harness.hpp"
+#include "tests/base/lz4_block.hpp"
 
 namespace {
 

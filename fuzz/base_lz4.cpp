@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "base/compression.hpp"
+#include "tests/base/lz4_block.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve::base;

@@ -17,7 +17,6 @@ std::uint32_t crc32(ByteSpan bytes, std::uint32_t previous = 0);
 std::uint32_t crc32c(ByteSpan bytes, std::uint32_t previous = 0);
 
 // The CRC of A followed by B from the CRCs of A and B and the length of B in bytes.
-std::uint32_t crc32_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b);
 std::uint32_t crc32c_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b);
 
 // A prepared combination for one length of B: cheaper where many pieces have the same length.

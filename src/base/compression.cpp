@@ -214,19 +214,6 @@ bool lz4_decode(ByteSpan block, std::span<std::byte> out) {
   return n >= 0 && static_cast<std::size_t>(n) == out.size();
 }
 
-bool lz4_encode(ByteSpan input, Bytes& out) {
-  if (input.size() < 2) {
-    return false;
-  }
-  out.resize(input.size() - 1);
-  const std::size_t n = lz4_encode_to(input, out);
-  if (n == 0) {
-    return false;
-  }
-  out.resize(n);
-  return true;
-}
-
 namespace {
 
 // Compresses short inputs with one table a thread: clearing 16 KiB for each takes as long as the

@@ -96,10 +96,6 @@ std::uint32_t crc32c(ByteSpan bytes, std::uint32_t previous) {
   return ~state;
 }
 
-std::uint32_t crc32_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b) {
-  return combine<k_crc32_polynomial>(crc_a, crc_b, length_b);
-}
-
 std::uint32_t crc32c_combine(std::uint32_t crc_a, std::uint32_t crc_b, std::uint64_t length_b) {
 #if defined(__x86_64__)
   if (crc32c_inlines()) {

@@ -31,5 +31,7 @@ std::optional<Bytes> from_base32(std::string_view text);
 
 // True for well-formed UTF-8: shortest forms, no surrogates, nothing above U+10FFFF.
 bool is_utf8(std::string_view text);
+// Appends the UTF-8 encoding of a Unicode scalar value.
+void append_utf8(std::string& out, std::uint32_t code);
 
 }  // namespace varve::base

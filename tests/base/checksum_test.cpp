@@ -43,7 +43,6 @@ TEST(Crc, CombinesToTheCrcOfTheWhole) {
     const auto b = as_bytes(std::string_view(text).substr(cut));
     EXPECT_EQ(crc32c_combine(crc32c(a), crc32c(b), b.size()), crc32c(as_bytes(text)));
     EXPECT_EQ(Crc32cShift(b.size()).combine(crc32c(a), crc32c(b)), crc32c(as_bytes(text)));
-    EXPECT_EQ(crc32_combine(crc32(a), crc32(b), b.size()), crc32(as_bytes(text)));
     EXPECT_EQ(crc32c(b, crc32c(a)), crc32c(as_bytes(text)));
     EXPECT_EQ(crc32(b, crc32(a)), crc32(as_bytes(text)));
   }

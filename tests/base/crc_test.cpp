@@ -63,7 +63,6 @@ TEST(CrcReference, AMillionRandomSplits) {
       const std::uint32_t crc_ca = crc32c(a);
       ASSERT_EQ(crc32(b, crc_a), whole);
       ASSERT_EQ(crc32c(b, crc_ca), whole_c);
-      ASSERT_EQ(crc32_combine(crc_a, crc32(b), b.size()), whole);
       ASSERT_EQ(crc32c_combine(crc_ca, crc32c(b), b.size()), whole_c);
     }
   }
@@ -92,7 +91,6 @@ TEST(CrcReference, CombinationIsAssociativeForHugeLengths) {
       ASSERT_EQ(combine(combine(a, b, length_b), c, length_c),
                 combine(a, combine(b, c, length_c), length_b + length_c));
     };
-    check(crc32_combine);
     check(crc32c_combine);
   }
 }
@@ -104,7 +102,6 @@ TEST(CrcReference, CombinesWithRunsOfZeros) {
   for (const std::size_t count : {0, 1, 7, 4096, 99'999}) {
     const ByteSpan run = ByteSpan(zeros).first(count);
     EXPECT_EQ(crc32c_combine(a, crc32c(run), count), crc32c(run, a));
-    EXPECT_EQ(crc32_combine(a, crc32(run), count), crc32(run, a));
   }
 }
 

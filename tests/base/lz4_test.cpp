@@ -9,6 +9,7 @@
 
 #include "base/compression.hpp"
 #include "base/text_coding.hpp"
+#include "tests/base/lz4_block.hpp"
 #include "tests/support.hpp"
 
 namespace varve::base {

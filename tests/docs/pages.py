@@ -66,11 +66,6 @@ class Page:
     def generated(self):
         return GENERATED in self.text
 
-    def words(self):
-        """Tokens with a letter or digit, in prose and blocks; comments do not count."""
-        visible = re.sub(r"<!--.*?-->", "", self.text, flags=re.S)
-        return sum(1 for token in visible.split() if re.search(r"[^\W_]", token))
-
     def program(self, language):
         """The blocks of one language in page order, each followed by its `text` blocks."""
         chosen, last = [], None

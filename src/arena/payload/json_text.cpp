@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "base/endian.hpp"
+#include "base/text_coding.hpp"
 
 namespace varve::arena {
 
@@ -50,25 +51,6 @@ std::size_t plain_bytes(std::uint64_t word) {
   const std::uint64_t backslash = has_zero(word ^ (k_ones * 0x5C));
   const std::uint64_t control = (word - k_ones * 0x20) & ~word & k_highs;
   return static_cast<std::size_t>(std::countr_zero(quote | backslash | control)) / 8;
-}
-
-void append_utf8(std::string& out, std::uint32_t code) {
-  const auto put = [&](std::uint32_t byte) { out += static_cast<char>(byte); };
-  if (code < 0x80) {
-    put(code);
-  } else if (code < 0x800) {
-    put(0xC0 | (code >> 6));
-    put(0x80 | (code & 0x3F));
-  } else if (code < 0x10000) {
-    put(0xE0 | (code >> 12));
-    put(0x80 | ((code >> 6) & 0x3F));
-    put(0x80 | (code & 0x3F));
-  } else {
-    put(0xF0 | (code >> 18));
-    put(0x80 | ((code >> 12) & 0x3F));
-    put(0x80 | ((code >> 6) & 0x3F));
-    put(0x80 | (code & 0x3F));
-  }
 }
 
 }  // namespace
@@ -253,7 +235,7 @@ std::string_view unescape(std::string_view string_token, std::string& scratch) {
           code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
           i += 6;
         }
-        append_utf8(scratch, code);
+        base::append_utf8(scratch, code);
         break;
       }
       default:

@@ -39,8 +39,6 @@ inline constexpr double k_bloom_rate = 0.001;
 BloomParameters compute_bloom_parameters(std::uint64_t items, double rate);
 // The same at k_bloom_rate, remembered by `items`. Thread-safe.
 BloomParameters bloom_parameters(std::uint64_t items);
-// The expected rate of false positives of a filter of these parameters that holds `items` keys.
-double expected_bloom_rate(const BloomParameters& parameters, std::uint64_t items);
 
 // The words of the faults that decoding a blob can meet, in the order of the checks (section 9.1).
 // A reader reports them all under the class `Decode`.

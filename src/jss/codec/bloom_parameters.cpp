@@ -72,10 +72,6 @@ std::uint32_t best_hash_count(std::uint64_t blocks, double items) {
 
 }  // namespace
 
-double expected_bloom_rate(const BloomParameters& parameters, std::uint64_t items) {
-  return expected_rate(parameters.blocks, parameters.hash_count, static_cast<double>(items));
-}
-
 BloomParameters compute_bloom_parameters(std::uint64_t items, double rate) {
   if (rate <= 0) {
     rate = 0.0001;

@@ -43,11 +43,6 @@ bool is_cid(base::ByteSpan cid) {
   return digest_bytes && *digest_bytes == cursor.remaining();
 }
 
-void append_cid_text(std::string& out, base::ByteSpan cid) {
-  out += 'b';
-  base::append_base32(out, cid);
-}
-
 std::optional<base::Bytes> parse_cid(std::string_view text) {
   if (!text.starts_with('b')) {
     return std::nullopt;

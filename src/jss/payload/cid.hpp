@@ -19,9 +19,7 @@ inline constexpr std::size_t k_record_cid_chars = 59;
 // a shortest varint of at most 9 bytes.
 bool is_cid(base::ByteSpan cid);
 
-// Appends the text of a binary CID.
-void append_cid_text(std::string& out, base::ByteSpan cid);
-// The binary CID of a text; nullopt unless append_cid_text gives the same text back.
+// The binary CID of a text; nullopt unless the text is `b` and canonical base32.
 std::optional<base::Bytes> parse_cid(std::string_view text);
 
 // Appends the text of the CID of a record block: dag-cbor, SHA-256 of `payload`.

@@ -59,8 +59,6 @@ void LogWriter::plan_from_here() {
   planned_earlier_bytes_ = earlier_bytes_;
 }
 
-void LogWriter::forget_waiting() { plan_from_here(); }
-
 std::uint64_t LogWriter::history_bytes() const { return planned_earlier_bytes_ + planned_size_; }
 
 void LogWriter::poison(Error& error) {

@@ -73,8 +73,6 @@ class LogWriter {
   Result<void> commit() { return commit(options_.durability == Durability::sync); }
   // Makes durable what was committed without a sync.
   Result<void> sync();
-  // Drops what waits.
-  void forget_waiting();
 
   // Commits, seals the active segment and begins the next one (R0 to R7). ErrorCode::invalid_
   // argument, reason `empty_segment`, if there is no record to seal; ErrorCode::limit if nothing

@@ -11,6 +11,7 @@
 #include "base/compression.hpp"
 #include "tests/arena/arena_support.hpp"
 #include "tests/arena/view_support.hpp"
+#include "tests/base/lz4_block.hpp"
 #include "tests/support.hpp"
 
 namespace varve::arena::test {

@@ -393,9 +393,6 @@ TEST(BloomParameters, OfTheVectors) {
   EXPECT_EQ(bloom_parameters(1'000'000).blob_bytes(), 2021977U);
   const BloomParameters hundredth = compute_bloom_parameters(10'000, 0.01);
   EXPECT_EQ(hundredth, (BloomParameters{212, 7}));
-  EXPECT_NEAR(expected_bloom_rate(hundredth, 10'000), 0.006942917985635868, 1e-12);
-  EXPECT_NEAR(expected_bloom_rate({1, 15}, 1), 1.5059733891578126e-14, 1e-24);
-  EXPECT_NEAR(expected_bloom_rate({131, 9}, 4096), 0.000819475967136466, 1e-13);
   EXPECT_EQ(compute_bloom_parameters(10, 0), compute_bloom_parameters(10, 0.0001));
   EXPECT_EQ(compute_bloom_parameters(10, 1), compute_bloom_parameters(10, 0.99));
 }

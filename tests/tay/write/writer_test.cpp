@@ -141,8 +141,6 @@ TEST_F(Writer, RefusesWhatNoRecordHoldsAndGoesOn) {
   ASSERT_FALSE(empty);
   EXPECT_EQ(empty.error().reason, "empty_segment");
   EXPECT_EQ(writer.add(1, 1, {})->sequence, 1U);
-  writer.forget_waiting();
-  EXPECT_EQ(writer.add(1, 1, {})->sequence, 1U);
   ASSERT_TRUE(writer.commit());
   EXPECT_EQ(writer.rotate().value(), 1U);
 }

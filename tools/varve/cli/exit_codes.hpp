@@ -12,7 +12,6 @@ inline constexpr int k_usage = 64;
 inline constexpr int k_bug = 70;
 inline constexpr int k_cannot_create = 73;
 inline constexpr int k_system_error = 74;
-inline constexpr int k_interrupted = 130;
 
 struct ExitCode {
   int code;

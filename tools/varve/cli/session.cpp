@@ -14,10 +14,8 @@ Session::Session(const Context& context, const Command& command, Arguments argum
       arguments_(std::move(arguments)),
       out_(context.output),
       err_(context.error),
-      style_(
-          terminal::wants_colour(arguments_.value("color"), terminal::is_terminal(context.output))),
-      error_style_(terminal::wants_colour(arguments_.value("color"),
-                                          terminal::is_terminal(context.error))) {}
+      style_(terminal::wants_colour(arguments_.value("color"),
+                                    terminal::is_terminal(context.output))) {}
 
 std::size_t Session::width() const {
   return static_cast<std::size_t>(terminal::terminal_width(context_.output));

@@ -39,9 +39,8 @@ class Session {
 
   terminal::OutputStream& out() { return out_; }
   terminal::OutputStream& err() { return err_; }
-  const terminal::Style& style() const { return style_; }              // of stdout
-  const terminal::Style& error_style() const { return error_style_; }  // of stderr
-  std::size_t width() const;                                           // columns for text on stdout
+  const terminal::Style& style() const { return style_; }  // of stdout
+  std::size_t width() const;                               // columns for text on stdout
 
   // The moment that relative times refer to; the same for every store of a run.
   std::int64_t started_us() const;
@@ -70,7 +69,6 @@ class Session {
   terminal::OutputStream out_;
   mutable terminal::OutputStream err_;
   terminal::Style style_;
-  terminal::Style error_style_;
   mutable std::set<std::string> warnings_;
   mutable std::optional<std::int64_t> started_us_;
 };

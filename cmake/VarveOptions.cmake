@@ -22,8 +22,7 @@ endif()
 
 if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # The sloppiness lets ccache work beside precompiled headers. Without -Werror and the name of the
-  # build directory in the key, the library that the tests were built with is not compiled again for
-  # a release.
+  # build directory in the key, builds with the same flags share their objects.
   set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env
       CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_IGNOREOPTIONS=-Werror
       "CCACHE_BASEDIR=${CMAKE_BINARY_DIR}" "${VARVE_CCACHE}")
@@ -40,6 +39,9 @@ target_compile_options(varve_settings INTERFACE
 # The parsers of simdjson have another layout where its development checks are on, and it takes them
 # to be on in files that are not optimised: all files must agree.
 target_compile_definitions(varve_settings INTERFACE SIMDJSON_DEVELOPMENT_CHECKS=0)
+target_compile_definitions(varve_settings INTERFACE VARVE_WARN_UNUSED_RESULT)
+target_compile_options(varve_settings INTERFACE
+  "$<$<CXX_COMPILER_ID:Clang>:-Wthread-safety;-Werror=thread-safety>")
 if(VARVE_WERROR)
   target_compile_options(varve_settings INTERFACE -Werror)
 endif()

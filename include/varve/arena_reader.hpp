@@ -35,19 +35,21 @@ struct ReaderOptions {
 // for one that is not at a record. ErrorCode::damaged: the record is corrupt.
 class LogReader {
  public:
-  static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
-                                                 const ReaderOptions& options = {});
+  VARVE_NODISCARD static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files,
+                                                                 const std::string& path,
+                                                                 const ReaderOptions& options = {});
   ~LogReader();
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
 
   // The start of the live generation.
-  Result<Position> first();
+  VARVE_NODISCARD Result<Position> first();
   // The record at `position`, without a scan: normally one read call.
-  Result<Record> read(Position position);
+  VARVE_NODISCARD Result<Record> read(Position position);
   // The record at `position`, or the following one if that is the end of a segment. At the end of
   // the log, or at a torn last record, polls for up to `wait` and then returns nullopt.
-  Result<std::optional<Record>> next(Position position, std::chrono::milliseconds wait = {});
+  VARVE_NODISCARD Result<std::optional<Record>> next(Position position,
+                                                     std::chrono::milliseconds wait = {});
 
   // The number of the oldest record, or of the next one if the log is empty.
   [[nodiscard]] Result<std::uint64_t> first_number();

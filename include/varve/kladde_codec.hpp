@@ -114,10 +114,11 @@ enum class Layout : std::uint8_t { slotted, packed, small };
 void put_number(Output& out, std::uint64_t value, std::size_t width);
 std::uint64_t take_number(Input& in, std::size_t width);
 // A container with these encoded elements.
-Result<void> put_content(Output& out, Layout layout, std::span<const std::byte> content);
+VARVE_NODISCARD Result<void> put_content(Output& out, Layout layout,
+                                         std::span<const std::byte> content);
 std::span<const std::byte> take_content(Input& in, Layout layout);
 // As put_content(); fails if the text is not UTF-8.
-Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
+VARVE_NODISCARD Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
 std::unexpected<Error> unlisted_enumerator();
 
 // Collects the descriptor table of a type, which may contain itself.
@@ -200,7 +201,7 @@ struct Codec<T> {
     }
     return type;
   }
-  static Result<void> encode(Output& out, const T& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     if constexpr (has_varint) {
       auto number = static_cast<std::uint64_t>(value);
       if (std::is_signed_v<T> && out.packed) {
@@ -237,7 +238,7 @@ struct Codec<T> {
     std::ranges::transform(std::get<2>(listed), numbers.begin(), number_of);
     return Descriptors::enum_of(std::get<0>(listed), size, std::get<1>(listed), numbers);
   }
-  static Result<void> encode(Output& out, const T& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     if (std::ranges::count(std::get<2>(listed), value) == 0) {
       return unlisted_enumerator();
     }
@@ -260,7 +261,9 @@ struct Codec<T> {
     character.primitive = Primitive::character;
     return all.container_of(all.add(std::move(character)), layout);
   }
-  static Result<void> encode(Output& out, const T& value) { return put_utf8(out, layout, value); }
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
+    return put_utf8(out, layout, value);
+  }
   static bool decode(Input& in, T& value) {
     const auto bytes = take_content(in, layout);
     value.assign(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
@@ -298,7 +301,7 @@ struct Codec<V> {
                   "elements that contain small strings or small vectors need a PackedVector");
     return all.container_of(all.index_of<T>(), layout);
   }
-  static Result<void> encode(Output& out, const V& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const V& value) {
     if constexpr (ByteString<V>) {
       return put_content(out, layout, std::as_bytes(std::span(value)));
     }
@@ -345,7 +348,7 @@ struct Codec<M> {
     return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),
                             Layout::slotted);
   }
-  static Result<void> encode(Output& out, const M& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const M& value) {
     std::vector<std::byte> content;
     Output inner{out.heap, content, false};
     for (const auto& [key, mapped] : value) {
@@ -380,7 +383,7 @@ struct FieldList<std::tuple<F&...>> {
   static std::array<std::uint32_t, sizeof...(F)> indices([[maybe_unused]] Descriptors& all) {
     return {all.index_of<F>()...};
   }
-  static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
+  VARVE_NODISCARD static Result<void> encode([[maybe_unused]] Output& out, const F&... fields) {
     Result<void> done;
     (void)((done = Codec<F>::encode(out, fields)).has_value() && ...);
     return done;
@@ -398,7 +401,7 @@ struct Codec<T> {
   static Type describe(Descriptors& all) {
     return Descriptors::struct_of(T::kladde_name, T::kladde_field_names, Fields::indices(all));
   }
-  static Result<void> encode(Output& out, const T& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     return std::apply([&](const auto&... fields) { return Fields::encode(out, fields...); },
                       value.kladde_fields());
   }
@@ -426,7 +429,8 @@ struct UnionCodec {
   static constexpr bool fixed = (Codec<Payload>::fixed && ...);
   static constexpr std::size_t size = Width + std::max({Codec<Payload>::size...});
   template <class EncodePayload>
-  static Result<void> encode_variant(Output& out, std::size_t index, EncodePayload payload) {
+  VARVE_NODISCARD static Result<void> encode_variant(Output& out, std::size_t index,
+                                                     EncodePayload payload) {
     const std::size_t begin = out.bytes.size();
     put_number(out, index, Width);
     VARVE_TRY(payload());
@@ -452,7 +456,7 @@ struct Codec<std::optional<T>> : UnionCodec<1, T> {
                               Descriptors::struct_of("Some", "0", some)};
     return Descriptors::union_of("Option", 1, variants);
   }
-  static Result<void> encode(Output& out, const std::optional<T>& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const std::optional<T>& value) {
     return Codec::encode_variant(
         out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
   }
@@ -471,7 +475,7 @@ struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
     const std::array<Type, sizeof...(A)> variants{Codec<A>::describe(all)...};
     return Descriptors::union_of("Variant", 4, variants);
   }
-  static Result<void> encode(Output& out, const std::variant<A...>& value) {
+  VARVE_NODISCARD static Result<void> encode(Output& out, const std::variant<A...>& value) {
     const auto payload = [&]<class T>(const T& chosen) { return Codec<T>::encode(out, chosen); };
     return Codec::encode_variant(out, value.index(), [&] { return std::visit(payload, value); });
   }

@@ -66,41 +66,46 @@ Location element_of(const Location& vector, std::size_t index);
 Location entry_of(const Location& map, std::span<const std::byte> key);
 // The fields of one variant of an enum, as a struct.
 Location variant_of(const Location& choice, std::size_t index);
-Result<Input> input_at(const Location& location);
-Result<std::size_t> variant_index(const Location& choice);
+VARVE_NODISCARD Result<Input> input_at(const Location& location);
+VARVE_NODISCARD Result<std::size_t> variant_index(const Location& choice);
 // The bytes of the value of `key`; null if the map does not have it.
-Result<const std::byte*> find_entry(const Location& map, std::span<const std::byte> key);
+VARVE_NODISCARD Result<const std::byte*> find_entry(const Location& map,
+                                                    std::span<const std::byte> key);
 // The same for up to k_keys_per_batch keys.
 inline constexpr std::size_t k_keys_per_batch = 256;
-Result<void> find_entries(const Location& map, std::span<const std::span<const std::byte>> keys,
-                          const std::byte** values);
+VARVE_NODISCARD Result<void> find_entries(const Location& map,
+                                          std::span<const std::span<const std::byte>> keys,
+                                          const std::byte** values);
 enum class Counted : std::uint8_t { bytes, elements, entries };
-Result<std::size_t> count_of(const Location& container, Counted what);
-Result<void> assign(const Location& location, Encoder value);
+VARVE_NODISCARD Result<std::size_t> count_of(const Location& container, Counted what);
+VARVE_NODISCARD Result<void> assign(const Location& location, Encoder value);
 // Without an index or offset, these two append.
-Result<void> insert_element(const Location& vector, std::optional<std::size_t> index,
-                            Encoder value);
-Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
-                          std::size_t length, std::string_view replacement);
-Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count);
-Result<void> put_entry(const Location& map, std::span<const std::byte> key, Encoder value);
-Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
+VARVE_NODISCARD Result<void> insert_element(const Location& vector,
+                                            std::optional<std::size_t> index, Encoder value);
+VARVE_NODISCARD Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
+                                          std::size_t length, std::string_view replacement);
+VARVE_NODISCARD Result<void> erase_elements(const Location& vector, std::size_t index,
+                                            std::size_t count);
+VARVE_NODISCARD Result<void> put_entry(const Location& map, std::span<const std::byte> key,
+                                       Encoder value);
+VARVE_NODISCARD Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
 std::unexpected<Error> nested_too_deeply();
 
 struct HeapDeleter {
   void operator()(Heap* heap) const;
 };
 using HeapPointer = std::unique_ptr<Heap, HeapDeleter>;
-Result<void> create_heap(io::FileSystem& files, const std::string& path, const TypeTable& table,
-                         Encoder initial, const StoreOptions& options);
-Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
-                              const TypeTable& table, const StoreOptions& options);
+VARVE_NODISCARD Result<void> create_heap(io::FileSystem& files, const std::string& path,
+                                         const TypeTable& table, Encoder initial,
+                                         const StoreOptions& options);
+VARVE_NODISCARD Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
+                                              const TypeTable& table, const StoreOptions& options);
 // Replaces the heap's file by one with another type and value.
-Result<void> migrate_heap(HeapPointer heap, const TypeTable& table, Encoder value);
-Result<void> purge_heap(Heap& heap);
+VARVE_NODISCARD Result<void> migrate_heap(HeapPointer heap, const TypeTable& table, Encoder value);
+VARVE_NODISCARD Result<void> purge_heap(Heap& heap);
 Location root_of(Heap& heap);
 // Fails inside a transaction.
-Result<Store*> idle_store(Heap& heap);
+VARVE_NODISCARD Result<Store*> idle_store(Heap& heap);
 
 // A transaction, or a savepoint within one. Rolls back unless commit() succeeds.
 class Scope {
@@ -109,7 +114,7 @@ class Scope {
   ~Scope();
   Scope(const Scope&) = delete;
   Scope& operator=(const Scope&) = delete;
-  Result<void> commit();
+  VARVE_NODISCARD Result<void> commit();
 
  private:
   Heap& heap_;
@@ -124,8 +129,8 @@ struct Walk {
   Walk(const Walk&) = delete;
   Walk& operator=(const Walk&) = delete;
   // These set the last three members; false at the end.
-  Result<bool> next_entry();
-  Result<bool> next_element();
+  VARVE_NODISCARD Result<bool> next_entry();
+  VARVE_NODISCARD Result<bool> next_element();
 
   Location container;
   std::size_t next = 0;  // a slot of a map, or an element of a vector
@@ -155,7 +160,7 @@ auto view_of(Input in, const Location& location) {
 
 // Calls a visitor of for_each(), and returns whether to continue.
 template <class Visit, class First, class Second>
-Result<bool> visit_with(Visit& visit, First first, Second second) {
+VARVE_NODISCARD Result<bool> visit_with(Visit& visit, First first, Second second) {
   using Returned = std::invoke_result_t<Visit&, First&, Second&>;
   if constexpr (std::is_void_v<Returned>) {
     visit(first, second);
@@ -175,7 +180,7 @@ class RefBase {
   explicit RefBase(Location location) : location_(std::move(location)) {}
 
   // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
-  Result<T> get() const {
+  VARVE_NODISCARD Result<T> get() const {
     VARVE_ASSIGN(Input in, input_at(location_));
     T value{};
     if (!Codec<T>::decode(in, value)) {
@@ -184,7 +189,9 @@ class RefBase {
     return value;
   }
   // Replaces the value and frees all that the old one owned.
-  Result<void> set(const T& value) const { return assign(location_, encoder_of(value)); }
+  VARVE_NODISCARD Result<void> set(const T& value) const {
+    return assign(location_, encoder_of(value));
+  }
 
  protected:
   const Location& location() const { return location_; }
@@ -228,13 +235,14 @@ template <detail::Text T>
 class Ref<T> : public detail::RefBase<T> {
  public:
   using detail::RefBase<T>::RefBase;
-  Result<std::size_t> size() const {
+  VARVE_NODISCARD Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::bytes);
   }
-  Result<void> append(std::string_view text) const {
+  VARVE_NODISCARD Result<void> append(std::string_view text) const {
     return detail::replace_text(this->location(), std::nullopt, 0, text);
   }
-  Result<void> replace(std::size_t offset, std::size_t length, std::string_view text) const {
+  VARVE_NODISCARD Result<void> replace(std::size_t offset, std::size_t length,
+                                       std::string_view text) const {
     return detail::replace_text(this->location(), offset, length, text);
   }
 };
@@ -243,7 +251,7 @@ template <class T>
 class Ref<std::optional<T>> : public detail::RefBase<std::optional<T>> {
  public:
   using detail::RefBase<std::optional<T>>::RefBase;
-  Result<bool> has_value() const {
+  VARVE_NODISCARD Result<bool> has_value() const {
     VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
     return index == 1;
   }
@@ -257,7 +265,9 @@ template <class... A>
 class Ref<std::variant<A...>> : public detail::RefBase<std::variant<A...>> {
  public:
   using detail::RefBase<std::variant<A...>>::RefBase;
-  Result<std::size_t> index() const { return detail::variant_index(this->location()); }
+  VARVE_NODISCARD Result<std::size_t> index() const {
+    return detail::variant_index(this->location());
+  }
   // Its calls fail while the variant has another alternative.
   template <class T>
     requires(std::same_as<T, A> || ...)
@@ -274,26 +284,26 @@ class Ref<V> : public detail::RefBase<V> {
 
  public:
   using detail::RefBase<V>::RefBase;
-  Result<std::size_t> size() const {
+  VARVE_NODISCARD Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::elements);
   }
   Ref<T> at(std::size_t index) const { return Ref<T>(detail::element_of(this->location(), index)); }
-  Result<void> push_back(const T& value) const {
+  VARVE_NODISCARD Result<void> push_back(const T& value) const {
     return detail::insert_element(this->location(), std::nullopt, detail::encoder_of(value));
   }
-  Result<void> insert(std::size_t index, const T& value) const {
+  VARVE_NODISCARD Result<void> insert(std::size_t index, const T& value) const {
     return detail::insert_element(this->location(), index, detail::encoder_of(value));
   }
-  Result<void> erase(std::size_t index, std::size_t count = 1) const {
+  VARVE_NODISCARD Result<void> erase(std::size_t index, std::size_t count = 1) const {
     return detail::erase_elements(this->location(), index, count);
   }
-  Result<void> pop_back() const {
+  VARVE_NODISCARD Result<void> pop_back() const {
     VARVE_ASSIGN(const std::size_t count, size());
     return erase(count - 1);
   }
   // Calls visit(index, element) in order. `index` is the element's position at the time.
   template <class Visit>
-  Result<void> for_each(Visit visit) const {
+  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
     detail::Walk walk(this->location());
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_element());
@@ -314,24 +324,24 @@ class Ref<M> : public detail::RefBase<M> {
 
  public:
   using detail::RefBase<M>::RefBase;
-  Result<std::size_t> size() const {
+  VARVE_NODISCARD Result<std::size_t> size() const {
     return detail::count_of(this->location(), detail::Counted::entries);
   }
   Ref<V> at(const K& key) const {
     return Ref<V>(detail::entry_of(this->location(), detail::key_bytes(key)));
   }
-  Result<bool> contains(const K& key) const {
+  VARVE_NODISCARD Result<bool> contains(const K& key) const {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
     return bytes != nullptr;
   }
-  Result<std::optional<V>> find(const K& key) const {
+  VARVE_NODISCARD Result<std::optional<V>> find(const K& key) const {
     VARVE_ASSIGN(const std::byte* bytes,
                  detail::find_entry(this->location(), detail::key_bytes(key)));
     return value_at(bytes);
   }
   // As find() for each key. Faster in a large map, because the cache misses overlap.
-  Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
+  VARVE_NODISCARD Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
     std::vector<std::optional<V>> found;
     found.reserve(keys.size());
     std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
@@ -348,16 +358,16 @@ class Ref<M> : public detail::RefBase<M> {
     return found;
   }
   // Inserts the key or replaces its value.
-  Result<void> put(const K& key, const V& value) const {
+  VARVE_NODISCARD Result<void> put(const K& key, const V& value) const {
     return detail::put_entry(this->location(), detail::key_bytes(key), detail::encoder_of(value));
   }
   // Returns whether the map had the key.
-  Result<bool> erase(const K& key) const {
+  VARVE_NODISCARD Result<bool> erase(const K& key) const {
     return detail::erase_entry(this->location(), detail::key_bytes(key));
   }
   // Calls visit(key, value) in no particular order. An entry that the visitor adds may be visited.
   template <class Visit>
-  Result<void> for_each(Visit visit) const {
+  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
     detail::Walk walk(this->location());
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_entry());
@@ -370,7 +380,7 @@ class Ref<M> : public detail::RefBase<M> {
   }
 
  private:
-  Result<std::optional<V>> value_at(const std::byte* bytes) const {
+  VARVE_NODISCARD Result<std::optional<V>> value_at(const std::byte* bytes) const {
     std::optional<V> value;
     detail::Input in{this->location().heap, bytes, false, 0};
     if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
@@ -387,21 +397,24 @@ template <class T>
 class Document {
  public:
   // The file appears with its type and root, or not at all. EEXIST if the path exists.
-  static Result<Document> create(io::FileSystem& files, const std::string& path,
-                                 const T& initial = {}, const StoreOptions& options = {}) {
+  VARVE_NODISCARD static Result<Document> create(io::FileSystem& files, const std::string& path,
+                                                 const T& initial = {},
+                                                 const StoreOptions& options = {}) {
     VARVE_TRY(detail::create_heap(files, path, types(), detail::encoder_of(initial), options));
     return open(files, path, options);
   }
   // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
   // another type; ErrorCode::damaged if its value is invalid; ErrorCode::limit if it is larger than
   // `options.max_memory_bytes`. With `options.read_only` it is a snapshot, and mutations fail.
-  static Result<Document> open(io::FileSystem& files, const std::string& path,
-                               const StoreOptions& options = {}) {
+  VARVE_NODISCARD static Result<Document> open(io::FileSystem& files, const std::string& path,
+                                               const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
     return Document(std::move(heap));
   }
-  static Result<Document> open_or_create(io::FileSystem& files, const std::string& path,
-                                         const T& initial = {}, const StoreOptions& options = {}) {
+  VARVE_NODISCARD static Result<Document> open_or_create(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const T& initial = {},
+                                                         const StoreOptions& options = {}) {
     return options.read_only || files.identity_of(path) ? open(files, path, options)
                                                         : create(files, path, initial, options);
   }
@@ -410,8 +423,9 @@ class Document {
   // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
   // memory for both values, and disk space for both files.
   template <class Old, std::invocable<Old> Convert>
-  static Result<Document> migrate(io::FileSystem& files, const std::string& path, Convert convert,
-                                  const StoreOptions& options = {}) {
+  VARVE_NODISCARD static Result<Document> migrate(io::FileSystem& files, const std::string& path,
+                                                  Convert convert,
+                                                  const StoreOptions& options = {}) {
     if (auto current = open(files, path, options);
         current || current.error().reason != "schema-mismatch") {
       return current;
@@ -435,27 +449,27 @@ class Document {
   // Runs `body`, which returns Result<void>, as one transaction that reads its own writes. If it
   // fails or throws, all its mutations are undone. Calls may nest; the outermost one commits.
   template <std::invocable Body>
-  Result<void> transact(Body body) {
+  VARVE_NODISCARD Result<void> transact(Body body) {
     detail::Scope scope(*heap_);
     VARVE_TRY(body());
     return scope.commit();
   }
 
   // As those of Store; not allowed inside transact().
-  Result<void> sync() { return with_store(&Store::sync); }
-  Result<void> flush() { return with_store(&Store::flush); }
-  Result<void> compact() { return with_store(&Store::compact); }
-  Result<void> close() { return with_store(&Store::close); }
+  VARVE_NODISCARD Result<void> sync() { return with_store(&Store::sync); }
+  VARVE_NODISCARD Result<void> flush() { return with_store(&Store::flush); }
+  VARVE_NODISCARD Result<void> compact() { return with_store(&Store::compact); }
+  VARVE_NODISCARD Result<void> close() { return with_store(&Store::close); }
   // Replaces the file, atomically and durably, by one that has only the current value: no erased
   // key and no overwritten byte. References into maps that had erased keys become stale. Needs disk
   // space for both files; not allowed inside transact() or for_each().
-  Result<void> purge() { return detail::purge_heap(*heap_); }
+  VARVE_NODISCARD Result<void> purge() { return detail::purge_heap(*heap_); }
 
  private:
   template <class>
   friend class Document;
   explicit Document(detail::HeapPointer heap) : heap_(std::move(heap)) {}
-  Result<void> with_store(Result<void> (Store::*call)()) {
+  VARVE_NODISCARD Result<void> with_store(Result<void> (Store::*call)()) {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
     return (store->*call)();
   }

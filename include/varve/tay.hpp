@@ -77,21 +77,20 @@ class JobStore {
  public:
   // Makes a new store in a directory that must not exist, and opens it. With `finish_existing` it
   // may exist if it holds nothing but what an interrupted creation leaves.
-  static Result<std::unique_ptr<JobStore>> create(io::FileSystem& files, const std::string& path,
-                                                  const JobStoreOptions& options = {},
-                                                  bool finish_existing = false);
+  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> create(
+      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {},
+      bool finish_existing = false);
 
   // Takes the lock, recovers, activates. Completes a rotation that was interrupted. Jobs that are
   // found executing were interrupted: each is made retryable with the same attempt before anything
   // else happens. ErrorCode::locked if another process owns the store; torn, damaged, unsupported
   // or limit as recovery refuses it, and nothing was changed then.
-  static Result<std::unique_ptr<JobStore>> open(io::FileSystem& files, const std::string& path,
-                                                const JobStoreOptions& options = {});
+  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> open(
+      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {});
   // Opens the store, or creates it if `path` is missing, an empty directory, or what an interrupted
   // creation left. A directory that holds anything else is refused.
-  static Result<std::unique_ptr<JobStore>> open_or_create(io::FileSystem& files,
-                                                          const std::string& path,
-                                                          const JobStoreOptions& options = {});
+  VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> open_or_create(
+      io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {});
   ~JobStore();  // lets go of the lock
   JobStore(const JobStore&) = delete;
   JobStore& operator=(const JobStore&) = delete;
@@ -103,52 +102,54 @@ class JobStore {
     JobInfo job;
     bool existed = false;  // a job of that id and the same definition was there: nothing is written
   };
-  Result<Insertion> insert(const JobId& id, const JobDefinition& definition);
+  VARVE_NODISCARD Result<Insertion> insert(const JobId& id, const JobDefinition& definition);
 
   // The job of this queue that is to run next, if one is ready: the one eligible first, then the
   // one that became available first. Scheduled and retryable jobs whose time has come are made
   // available before.
-  Result<std::optional<JobInfo>> next_ready(std::string_view queue_key);
+  VARVE_NODISCARD Result<std::optional<JobInfo>> next_ready(std::string_view queue_key);
   // The same, and starts it in the same step. JobInfo::execution names this run in finish().
-  Result<std::optional<JobInfo>> start_next(std::string_view queue_key);
+  VARVE_NODISCARD Result<std::optional<JobInfo>> start_next(std::string_view queue_key);
   // As start_next(), but sleeps until the queue has a job to start. nullopt once `timeout` has
   // passed or `stop` is requested. Every waiting call must return before the store is destroyed.
-  Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
-                                           std::chrono::milliseconds timeout,
-                                           const std::stop_token& stop = {});
+  VARVE_NODISCARD Result<std::optional<JobInfo>> wait_next(std::string_view queue_key,
+                                                           std::chrono::milliseconds timeout,
+                                                           const std::stop_token& stop = {});
   // Starts a job that is available, even if the clock was set back since it became so.
-  Result<JobInfo> start(const JobId& id);
+  VARVE_NODISCARD Result<JobInfo> start(const JobId& id);
 
   // Ends the run `execution`. Failure and timeout lead to a retry after a growing delay, or discard
   // the job after its last attempt; an interruption does not count as an attempt. `failure` says
   // more of Outcome::worker_failure.
-  Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
-                         Failure failure = Failure::returned_error);
+  VARVE_NODISCARD Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
+                                         Failure failure = Failure::returned_error);
   // Store v2: ends the run successfully and stores its result, any JSON value of up to 512 KiB, in
   // the same record. The result expires with its job. If it is refused, the run continues.
-  Result<JobInfo> complete(const JobId& id, std::uint64_t execution, std::string_view result_json);
+  VARVE_NODISCARD Result<JobInfo> complete(const JobId& id, std::uint64_t execution,
+                                           std::string_view result_json);
   // The stored result as JSON. If there is none, invalid_argument with the reason `unknown_job`,
   // `result_not_ready`, `task_failed`, `task_cancelled` or `result_missing`.
-  Result<std::string> result(const JobId& id) const;
+  VARVE_NODISCARD Result<std::string> result(const JobId& id) const;
   // Of any job that has not ended, running or not.
-  Result<JobInfo> cancel(const JobId& id);
+  VARVE_NODISCARD Result<JobInfo> cancel(const JobId& id);
   // Makes a job available at once: a retryable one now instead of later, a discarded one anew from
   // its first attempt.
-  Result<JobInfo> retry(const JobId& id);
+  VARVE_NODISCARD Result<JobInfo> retry(const JobId& id);
   // Makes every scheduled and retryable job available whose time has come; gives their number.
-  Result<std::uint64_t> make_due_available();
+  VARVE_NODISCARD Result<std::uint64_t> make_due_available();
 
   // Store v2: makes or replaces the schedule `id` (1 to 128 bytes). The same definition again
   // changes nothing, so a program can declare its schedules at each start. While the store is open,
   // a thread of its own inserts one job per due time. Refusal: `invalid_schedule`.
-  Result<ScheduleInfo> schedule(const std::string& id, const ScheduleDefinition& definition);
+  VARVE_NODISCARD Result<ScheduleInfo> schedule(const std::string& id,
+                                                const ScheduleDefinition& definition);
   // The jobs that it has inserted stay. Refusal: `unknown_schedule`.
-  Result<ScheduleInfo> cancel_schedule(const std::string& id);
-  Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
+  VARVE_NODISCARD Result<ScheduleInfo> cancel_schedule(const std::string& id);
+  VARVE_NODISCARD Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
 
   // Lets other processes enqueue and run jobs, with Tay's executor protocol on a Unix socket, until
   // the store is destroyed. Returns the socket's absolute path. Their runs always have timeouts.
-  Result<std::string> listen(const ListenOptions& options = {});
+  VARVE_NODISCARD Result<std::string> listen(const ListenOptions& options = {});
   // Why listening has stopped, which happens when the store is poisoned; otherwise unset.
   std::optional<Error> listener_error() const;
 
@@ -158,36 +159,39 @@ class JobStore {
     JobId id{};
     JobDefinition definition;
   };
-  Result<std::vector<Result<Insertion>>> insert_all(std::span<const Submission> submissions);
+  VARVE_NODISCARD Result<std::vector<Result<Insertion>>> insert_all(
+      std::span<const Submission> submissions);
   // Starts up to `max_jobs` ready jobs, and no more than 4096.
-  Result<std::vector<JobInfo>> start_many(std::string_view queue_key, std::size_t max_jobs);
+  VARVE_NODISCARD Result<std::vector<JobInfo>> start_many(std::string_view queue_key,
+                                                          std::size_t max_jobs);
   struct Completion {
     JobId id{};
     std::uint64_t execution = 0;
     Outcome outcome = Outcome::success;
     Failure failure = Failure::returned_error;
   };
-  Result<std::vector<Result<JobInfo>>> finish_all(std::span<const Completion> completions);
+  VARVE_NODISCARD Result<std::vector<Result<JobInfo>>> finish_all(
+      std::span<const Completion> completions);
 
   // Store v2: publishes a new epoch without the expired jobs, whose ids become free again, and
   // deletes the old one. Other calls wait meanwhile; running jobs are not affected. After a failure
   // the store continues in its old epoch, unless poisoned() is true. ErrorCode::unsupported for a
   // Store v1.
-  Result<Compaction> compact();
+  VARVE_NODISCARD Result<Compaction> compact();
   // Why the last compaction failed; unset if it succeeded. An automatic compaction reports its
   // failure only here, and is tried again after the log has grown by as much again.
   std::optional<Error> compaction_error() const;
 
   // Seals the active segment and begins the next; ErrorCode::invalid_argument, reason
   // `empty_segment`, if it holds no record. Gives the sealed segment's id.
-  Result<std::uint64_t> seal();
+  VARVE_NODISCARD Result<std::uint64_t> seal();
 
   // What is durable now. These wait while a batch is being written.
-  Result<std::optional<JobInfo>> find(const JobId& id) const;
-  Result<std::vector<JobInfo>> jobs() const;  // sorted by id
-  Result<std::array<std::uint64_t, k_job_states>> states() const;
+  VARVE_NODISCARD Result<std::optional<JobInfo>> find(const JobId& id) const;
+  VARVE_NODISCARD Result<std::vector<JobInfo>> jobs() const;  // sorted by id
+  VARVE_NODISCARD Result<std::array<std::uint64_t, k_job_states>> states() const;
   // When the next scheduled or retryable job becomes due, in milliseconds since 1970.
-  Result<std::optional<std::uint64_t>> next_due_ms() const;
+  VARVE_NODISCARD Result<std::optional<std::uint64_t>> next_due_ms() const;
 
   // How many jobs open() found executing.
   std::uint64_t settled() const;

@@ -11,8 +11,8 @@ std::unexpected<Error> WriterGuard::refusal() const {
                 path_);
   }
   return fail(ErrorCode::poisoned, "poisoned",
-              "an earlier call ran out of memory or threw an exception during a change; close the "
-              "store and open it again",
+              "an earlier call ran out of memory, threw an exception or failed an internal check "
+              "during a change; close the store and open it again",
               path_);
 }
 

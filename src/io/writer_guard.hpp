@@ -3,7 +3,8 @@
 //
 //   state        entered by                        calls                 close and destructor
 //   usable       opening                           run                   as usual
-//   abandoned    an exception that leaves run()    fail as "poisoned"    release, write nothing
+//   abandoned    an exception that leaves run(),   fail as "poisoned"    release, write nothing
+//                or a failed VARVE_ENSURE
 //   inherited    fork(), in the child              fail as "forked"      do nothing at all
 #pragma once
 
@@ -14,6 +15,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "io/fork.hpp"
 #include "varve/result.hpp"
@@ -50,7 +52,11 @@ class WriterGuard {
     VARVE_TRY(check());
     const base::Interruptible never(false);
     try {
-      return step();
+      auto result = step();
+      if (!result && result.error().reason == base::k_broken_invariant) {
+        abandon();
+      }
+      return result;
     } catch (const base::Interrupted&) {
       throw;
     } catch (...) {

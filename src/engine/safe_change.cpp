@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/safe_change.hpp"
 
-#include <cassert>
 #include <utility>
+
+#include "base/ensure.hpp"
 
 namespace varve::model {
 
@@ -20,7 +21,7 @@ Result<ChangeOutcome> apply_change(const SafeChange& change, bool dry_run) {
   if (change.check) {
     VARVE_ASSIGN(planned, change.check());
   }
-  assert(planned.empty() || dry_run || change.remove);
+  VARVE_ENSURE(planned.empty() || dry_run || change.remove);
   if (dry_run) {
     return ChangeOutcome{std::move(planned), {}};
   }

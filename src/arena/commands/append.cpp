@@ -296,9 +296,7 @@ Result<WriteReport> compaction_rehearsed(io::FileSystem& files, const std::strin
                             "write generation", 0, sink.bytes});
   report.actions.push_back({found.map.arena_prefix + std::string(k_pointer_name), "replace", 0, 0});
   VARVE_ASSIGN(const Superseded old, superseded(found.map, found.map.live_sub));
-  for (const Superseded::Entry& entry : old.removable) {
-    report.actions.push_back({Superseded::path_of(found.map, entry), "remove", 0, 0});
-  }
+  model::ChangeOutcome{old.removable, {}}.add_to(report);
   if (!old.warning.empty()) {
     report.detail.set("warning", old.warning);
   }

@@ -15,6 +15,7 @@
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
+#include "base/ensure.hpp"
 #include "engine/safe_change.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
@@ -69,11 +70,12 @@ class Compactor {
       never.emplace(false);
       return {};
     };
-    change.remove = [this](const model::Removal&) -> Result<void> {
-      remove_next();  // one entry that cannot be removed must not keep the others
+    change.remove = [this](const model::Removal& removal) -> Result<void> {
+      remove(removal);  // one entry that cannot be removed must not keep the others
       return {};
     };
-    VARVE_TRY(model::apply_change(change, false));
+    VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, false));
+    remove_late_segments(outcome.removed);
     journal_.map.abandoned.clear();
     warn_if_failed(arena().sync());
     return std::move(report_);
@@ -90,13 +92,9 @@ class Compactor {
   Result<std::vector<model::Removal>> check() {
     VARVE_TRY(look_behind_ends());
     VARVE_TRY(freeze());
-    VARVE_ASSIGN(superseded_, superseded(journal_.map, report_.old_generation));
-    report_.warning = superseded_.warning;
-    std::vector<model::Removal> removals;
-    for (const Superseded::Entry& entry : superseded_.removable) {
-      removals.push_back({Superseded::path_of(journal_.map, entry)});
-    }
-    return removals;
+    VARVE_ASSIGN(Superseded old, superseded(journal_.map, report_.old_generation));
+    report_.warning = std::move(old.warning);
+    return std::move(old.removable);
   }
 
   Result<void> build() {
@@ -319,6 +317,7 @@ class Compactor {
   }
 
   Result<void> switch_generation() {
+    VARVE_ENSURE(name_ != journal_.generation && global(verified_) == global(writer_->end()));
     VARVE_TRY(journal_.invalidate_caches());
     std::ranges::move(std::exchange(journal_.removed_caches, {}),
                       std::back_inserter(report_.written.actions));
@@ -352,27 +351,24 @@ class Compactor {
     }
   }
 
-  void remove(const Superseded::Entry& entry) {
-    io::Directory& parent = entry.in_store ? *journal_.map.store : arena();
-    const Result<void> outcome = entry.is_directory ? remove_log_directory(parent, entry.name)
-                                                    : parent.remove_file(entry.name);
+  // Step 8, and leftovers of interrupted runs. A failure is a warning.
+  void remove(const model::Removal& removal) {
+    const Result<void> outcome = remove_superseded(journal_.map, removal);
     if (outcome) {
-      report_.written.actions.push_back({Superseded::path_of(journal_.map, entry), "remove", 0, 0});
+      report_.written.actions.push_back({removal.file, "remove", 0, removal.bytes});
     }
     warn_if_failed(outcome);
   }
 
-  // Step 8, and leftovers of interrupted runs. A failure is a warning.
-  void remove_next() {
-    const auto& listed = superseded_.removable;
-    remove(listed[next_removal_++]);
-    if (next_removal_ < listed.size() || report_.old_generation != k_arena_directory) {
+  // A log without a directory of its own may have gained segments since the list was made.
+  void remove_late_segments(const std::vector<model::Removal>& listed) {
+    if (report_.old_generation != k_arena_directory) {
       return;
     }
-    // A log without a directory of its own may have gained segments since the list was made.
     for (std::uint32_t number = 0; number <= old_last_segment_; ++number) {
-      if (std::ranges::count(listed, segment_name(number), &Superseded::Entry::name) == 0) {
-        remove({false, segment_name(number), false});
+      const std::string name = segment_name(number);
+      if (std::ranges::count(listed, in_store(name), &model::Removal::file) == 0) {
+        remove({in_store(name), arena().identity_of(name).value_or(io::FileIdentity()).size_bytes});
       }
     }
   }
@@ -383,8 +379,6 @@ class Compactor {
   std::optional<std::uint64_t> end_number_;  // of the old log when it was frozen
   CompactionReport report_;
   std::vector<EarlierRemains> remains_;
-  Superseded superseded_;
-  std::size_t next_removal_ = 0;
   std::uint32_t old_last_segment_ = 0;
   std::unique_ptr<io::Directory> old_;
   std::unique_ptr<io::Directory> new_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "arena/read/later_generations.hpp"
+#include "base/ensure.hpp"
 #include "io/take_after.hpp"
 
 namespace varve::arena {
@@ -29,16 +30,19 @@ Result<std::vector<io::DirectoryEntry>> entries_by_name(const io::Directory& dir
   return entries;
 }
 
-Result<void> add_old_directory(const StoreMap& map, const Superseded::Entry& entry,
-                               Superseded& out) {
-  VARVE_ASSIGN(const auto directory,
-               (entry.in_store ? map.store : map.arena)->open_directory(entry.name));
+Result<void> add_old_directory(const io::Directory& parent, const std::string& prefix,
+                               const std::string& name, Superseded& out) {
+  VARVE_ASSIGN(const auto directory, parent.open_directory(name));
   VARVE_ASSIGN(const auto entries, entries_by_name(*directory));
   const auto foreign = std::ranges::find_if_not(entries, is_log_file);
   if (foreign == entries.end()) {
-    out.removable.push_back(entry);
+    model::Removal removal{prefix + name};
+    for (const io::DirectoryEntry& entry : entries) {
+      removal.bytes += entry.identity.size_bytes;
+    }
+    out.removable.push_back(std::move(removal));
   } else {
-    out.warning += (out.warning.empty() ? "" : "; ") + Superseded::path_of(map, entry) +
+    out.warning += (out.warning.empty() ? "" : "; ") + prefix + name +
                    " is not removed because it contains " + foreign->name;
   }
   return {};
@@ -69,7 +73,7 @@ Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
   Superseded out;
   VARVE_ASSIGN(const auto entries, entries_by_name(*map.arena));
   VARVE_ASSIGN(const auto later, later_generations(*map.arena, live));
-  std::vector<Superseded::Entry> staged_pointers;
+  std::vector<model::Removal> staged_pointers;
   for (const io::DirectoryEntry& entry : entries) {
     const std::string& name = entry.name;
     if (std::ranges::find(later, name) != later.end()) {
@@ -77,20 +81,29 @@ Result<Superseded> superseded(const StoreMap& map, std::string_view live) {
                      " is not removed because it may have records that the live generation lacks";
     } else if (entry.identity.type == io::FileType::regular &&
                is_staging_name(name, k_pointer_name)) {
-      staged_pointers.push_back({false, name, false});
+      staged_pointers.push_back({map.arena_prefix + name, entry.identity.size_bytes});
     } else if (entry.identity.type == io::FileType::directory && valid_generation_name(name)) {
-      VARVE_TRY(add_old_directory(map, {false, name, true}, out));
+      VARVE_TRY(add_old_directory(*map.arena, map.arena_prefix, name, out));
     } else if (entry.identity.type == io::FileType::regular &&
                (segment_number(name) || name == k_committed_end_name)) {
-      out.removable.push_back({false, name, false});
+      out.removable.push_back({map.arena_prefix + name, entry.identity.size_bytes});
     }
   }
   for (const std::string& name : map.abandoned) {
-    VARVE_TRY(add_old_directory(map, {true, name, true}, out));
+    VARVE_TRY(add_old_directory(*map.store, "", name, out));
   }
   // Last, because each identifies its generation as unpublished.
   out.removable.insert(out.removable.end(), staged_pointers.begin(), staged_pointers.end());
   return out;
+}
+
+Result<void> remove_superseded(const StoreMap& map, const model::Removal& removal) {
+  const bool in_store = std::ranges::count(map.abandoned, removal.file) != 0;
+  VARVE_ENSURE(in_store || removal.file.starts_with(map.arena_prefix));
+  io::Directory& parent = in_store ? *map.store : *map.arena;
+  const std::string name = removal.file.substr(in_store ? 0 : map.arena_prefix.size());
+  return in_store || valid_generation_name(name) ? remove_log_directory(parent, name)
+                                                 : parent.remove_file(name);
 }
 
 Result<void> mark_later_generations(const io::Directory& arena, std::string_view live) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "arena/read/store_map.hpp"
+#include "engine/safe_change.hpp"
 
 namespace varve::arena {
 
@@ -18,23 +19,17 @@ Result<void> refuse_foreign_files(const io::Directory& live, bool is_generation,
                                   std::uint32_t last_segment);
 
 struct Superseded {
-  struct Entry {
-    bool in_store = false;  // in the store directory instead of the arena
-    std::string name;
-    bool is_directory = false;
-  };
-  std::vector<Entry> removable;
+  std::vector<model::Removal> removable;  // by their paths in the store
   std::string warning;  // names the old directories that stay, and why; else empty
-
-  static std::string path_of(const StoreMap& map, const Entry& entry) {
-    return entry.in_store ? entry.name : map.arena_prefix + entry.name;
-  }
 };
 
 // What a successor of the generation `live` supersedes: that one, the earlier ones, the log from
 // before the first generation, and the leftovers of interrupted compactions. Later generations
 // stay.
 Result<Superseded> superseded(const StoreMap& map, std::string_view live);
+
+// Removes one entry of Superseded::removable.
+Result<void> remove_superseded(const StoreMap& map, const model::Removal& removal);
 
 // Durably marks the generations that are later than `live`, before a new one makes them look old.
 Result<void> mark_later_generations(const io::Directory& arena, std::string_view live);

@@ -21,10 +21,6 @@ struct varve_log_reader {
 
 namespace {
 
-std::string log_path(const char* path) {
-  return store::store_in_backup(io::posix_file_system(), path).value_or(path);
-}
-
 varve_position c_position(arena::Position position) {
   return {position.generation, position.offset};
 }
@@ -70,7 +66,8 @@ varve_code varve_log_open_with_key(const char* path, const char* key_file, varve
     arena::JournalOptions options;
     options.key_file = key_file != nullptr ? key_file : "";
     VARVE_ASSIGN(auto journal,
-                 arena::Journal::open(io::posix_file_system(), log_path(path), options));
+                 arena::Journal::open(io::posix_file_system(),
+                                      store::store_path(io::posix_file_system(), path), options));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -124,7 +121,8 @@ varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_err
     VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
     *log = nullptr;
     VARVE_ASSIGN(auto journal,
-                 arena::Journal::open_or_create(io::posix_file_system(), log_path(path)));
+                 arena::Journal::open_or_create(io::posix_file_system(),
+                                                store::store_path(io::posix_file_system(), path)));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -181,7 +179,8 @@ varve_code varve_log_reader_open_with_key(const char* path, const char* key_file
     *reader = nullptr;
     const arena::ReaderOptions options{key_file != nullptr ? key_file : ""};
     VARVE_ASSIGN(auto opened,
-                 arena::LogReader::open(io::posix_file_system(), log_path(path), options));
+                 arena::LogReader::open(io::posix_file_system(),
+                                        store::store_path(io::posix_file_system(), path), options));
     *reader = new varve_log_reader{std::move(opened)};
     return {};
   });

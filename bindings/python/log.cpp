@@ -18,11 +18,6 @@ using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
 
 PositionPair pair_of(arena::Position position) { return {position.generation, position.offset}; }
 
-// A backup's directory stands for the log in it.
-std::string log_path(io::FileSystem& files, const std::string& path) {
-  return store::store_in_backup(files, path).value_or(path);
-}
-
 std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
   std::vector<base::ByteSpan> payloads;
   payloads.reserve(records.size());
@@ -114,7 +109,7 @@ class SharedLogReader {
     }
     std::unique_ptr<arena::LogReader>& own = open_.get().reader;
     if (!own) {
-      own = unwrap(arena::LogReader::open(files_, log_path(files_, path_), {key_file_}));
+      own = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), {key_file_}));
     }
     return *own;
   }
@@ -142,7 +137,7 @@ void define_log(py::module_& module) {
         options.key_file = key_file;
         const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
         io::FileSystem& files = io::posix_file_system();
-        return unwrap(open(files, log_path(files, path), options));
+        return unwrap(open(files, store::store_path(files, path), options));
       }))
       .def("append_all", &append_records, without_gil)
       .def(

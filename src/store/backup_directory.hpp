@@ -20,4 +20,9 @@ std::optional<std::string> store_in_backup(io::FileSystem& files, const std::str
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options);
 
+// The store that `path` stands for: the copy in it if it is a backup, and otherwise itself.
+inline std::string store_path(io::FileSystem& files, const std::string& path) {
+  return store_in_backup(files, path).value_or(path);
+}
+
 }  // namespace varve::store

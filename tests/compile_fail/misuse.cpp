@@ -20,6 +20,12 @@ void a_result_is_no_value() {
   static_cast<void>(taken);
 }
 
+void a_failed_write_is_noticed(jss::Writer& writer, arena::Journal& log, kladde::Store& heap) {
+  writer.sync();  // wrong: the rows may not be durable
+  log.sync();     // wrong: the same
+  heap.flush();   // wrong: the same
+}
+
 void a_writer_has_one_owner(kladde::Store& heap, jss::Writer& writer, tay::JobStore& queue) {
   kladde::Store second = heap;     // wrong: two writers on one file
   jss::Writer third = writer;      // wrong: the same

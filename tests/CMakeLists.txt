@@ -151,6 +151,7 @@ endif()
 # The habits of the house: who may include whom, line lengths, licence lines.
 find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
 add_subdirectory(capi)
+add_subdirectory(released EXCLUDE_FROM_ALL)
 add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
          "${PROJECT_SOURCE_DIR}")
 

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Lets several calls, and several views, read one version of a store whose files are being replaced
+// or removed. A single call needs none of this.
+#pragma once
+
+#include <memory>
+
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// Keeps the files of one version open, and with them their disk space. Immutable. It may outlive
+// its views.
+struct PinnedFiles {
+  virtual ~PinnedFiles() = default;
+};
+using Snapshot = std::shared_ptr<const PinnedFiles>;
+
+// A second base of the views that can pin their files. Call the functions below instead.
+class SnapshotView {
+ public:
+  virtual ~SnapshotView() = default;
+  virtual Result<Snapshot> hold() = 0;
+  virtual Result<void> share(Snapshot& snapshot) = 0;
+};
+
+// While the result lives, all calls of the view read one version: the one that it holds already, or
+// else a new one. Null if the view cannot pin files.
+inline Result<Snapshot> hold_snapshot(StoreView& view) {
+  auto* const pins = dynamic_cast<SnapshotView*>(&view);
+  return pins != nullptr ? pins->hold() : Snapshot();
+}
+
+// Makes the view read `snapshot`, which came from a view of the same path, for as long as that
+// lives. If it is null, it is first set to a new snapshot of this view.
+inline Result<void> share_snapshot(StoreView& view, Snapshot& snapshot) {
+  auto* const pins = dynamic_cast<SnapshotView*>(&view);
+  return pins != nullptr ? pins->share(snapshot) : Result<void>();
+}
+
+}  // namespace varve::model

@@ -14,6 +14,7 @@
 #include "base/whole_number.hpp"
 #include "remote/bucket_route.hpp"
 #include "remote/remote_exchange.hpp"
+#include "remote/remote_xml.hpp"
 
 namespace varve::serve {
 
@@ -273,7 +274,11 @@ std::expected<RemoteAnswer, RemoteFailure> HttpClient::attempt(const RemoteReque
   if (request.is_secret && !answer->body.starts_with('<')) {
     answer->body.clear();
   }
-  return std::unexpected(refusal_of(*answer, impl_->options));
+  RemoteFailure failure = refusal_of(*answer, impl_->options);
+  if (!request.if_denied.empty() && xml_text(answer->body, "Code") == "AccessDenied") {
+    failure.error.message.append("; ").append(request.if_denied);
+  }
+  return std::unexpected(std::move(failure));
 }
 
 Result<RemoteAnswer> HttpClient::send(const RemoteRequest& request, const BodyReceiver* receiver) {

@@ -106,6 +106,7 @@ struct RemoteRequest {
   // For send(): an error means that a complete reply was cut or replaced on its way, and the
   // request is tried again. May be null.
   std::function<Result<void>(const RemoteAnswer&)> check;
+  std::string_view if_denied;  // the remedy for a bucket's error code AccessDenied
 };
 
 // Why one attempt gave nothing, and whether another one may.

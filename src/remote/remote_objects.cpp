@@ -157,6 +157,7 @@ class Bucket final : public ObjectSource {
                      (token.empty() ? "" : "continuation-token=" + encode_in_query(token) + "&") +
                      "delimiter=%2F&list-type=2&prefix=" + encode_in_query(prefix);
     request.max_bytes = k_max_listing_page_bytes;
+    request.if_denied = "the key must be allowed to list this prefix (s3:ListBucket)";
     request.check = [](const RemoteAnswer& answer) -> Result<void> {
       if (answer.ends_by_close) {
         VARVE_TRY(parse_object_page(answer.body));
@@ -200,10 +201,6 @@ class Bucket final : public ObjectSource {
         found = invalid_reply("the listing does not end");
       }
       if (!found) {
-        if (found.error().system_errno == EACCES &&
-            found.error().message.ends_with("AccessDenied")) {
-          found.error().message += "; the key must be allowed to list this prefix (s3:ListBucket)";
-        }
         return std::unexpected(at(std::move(found).error(), directory, 0));
       }
       add_entries(*found, prefix, *listing);

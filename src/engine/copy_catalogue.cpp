@@ -69,10 +69,14 @@ std::string checksum_text(const std::vector<CataloguedFile>& copied) {
   return text;
 }
 
-Result<std::unique_ptr<io::File>> open_member(io::FileSystem& files, const CopyRequest& request,
-                                              const CopyMember& member) {
+Result<std::shared_ptr<const io::File>> open_member(io::FileSystem& files,
+                                                    const CopyRequest& request,
+                                                    CopyMember& member) {
   if (member.content) {
     return nullptr;
+  }
+  if (member.open) {
+    return member.open(member);
   }
   // The user named a single file, so a link to it is followed.
   if (request.single_file) {
@@ -111,7 +115,7 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
     if (next == request.members.size()) {
       break;
     }
-    const CopyMember& member = request.members[next];
+    CopyMember& member = request.members[next];
     const std::string path = target_path_of(request, member);
     VARVE_ASSIGN(auto file, tree.copy(open_member(files, request, member), member, path));
     if (!file) {

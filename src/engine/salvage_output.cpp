@@ -202,8 +202,8 @@ Result<void> carry_over(const OtherFiles& others, SalvageOutput* output, Salvage
       continue;
     }
     if (tree) {
-      const auto source = open_file_below(*others.root, path, io::OpenMode::read);
-      VARVE_ASSIGN(const auto file, tree->copy(source, member_of(item), to));
+      auto source = open_file_below(*others.root, path, io::OpenMode::read);
+      VARVE_ASSIGN(const auto file, tree->copy(std::move(source), member_of(item), to));
       if (!file) {
         continue;
       }

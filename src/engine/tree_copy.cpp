@@ -148,8 +148,9 @@ Result<std::optional<CopiedFile>> TreeCopy::copy_foreign(const io::File& source,
   return *copied;
 }
 
-Result<std::optional<CopiedFile>> TreeCopy::copy(const Result<std::unique_ptr<io::File>>& source,
-                                                 const CopyMember& member, const std::string& to) {
+Result<std::optional<CopiedFile>> TreeCopy::copy(
+    const Result<std::shared_ptr<const io::File>>& source, const CopyMember& member,
+    const std::string& to) {
   if (member.content) {
     VARVE_TRY(write(to, *member.content));
     return CopiedFile{to, member.content->size(),

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <span>
@@ -33,6 +34,9 @@ struct CopyMember {
   bool foreign = false;
   // If above `length`: the copy is extended to this length with a hole.
   std::uint64_t padded_length = 0;
+  // If set: a backup opens the file by this instead of by its name. It may update `length` and
+  // `identity` to those of the version that it opens.
+  std::function<Result<std::shared_ptr<const io::File>>(CopyMember&)> open = {};
 };
 
 // The member for a regular file of a survey.
@@ -64,7 +68,7 @@ class TreeCopy {
   Result<void> write(const std::string& to, std::string_view text);
   // Copies `member` to `to` and syncs it. `source` is the outcome of opening it, and is not used if
   // the member has its own content. nullopt if a foreign file was removed or truncated meanwhile.
-  Result<std::optional<CopiedFile>> copy(const Result<std::unique_ptr<io::File>>& source,
+  Result<std::optional<CopiedFile>> copy(const Result<std::shared_ptr<const io::File>>& source,
                                          const CopyMember& member, const std::string& to);
   // Syncs every directory below the root that was created or added to.
   Result<void> sync();

@@ -279,9 +279,9 @@ class Restorer {
         VARVE_TRY(tree.make_directories(path));
         continue;
       }
-      const auto file = root_ ? model::open_file_below(*root_, item.entry.path, io::OpenMode::read)
-                              : files_.open_file(source_, io::OpenMode::read);
-      VARVE_TRY(tree.copy(file, model::member_of(item), path));
+      auto file = root_ ? model::open_file_below(*root_, item.entry.path, io::OpenMode::read)
+                        : files_.open_file(source_, io::OpenMode::read);
+      VARVE_TRY(tree.copy(std::move(file), model::member_of(item), path));
     }
     return tree.sync();
   }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Keeps parallel work within the process's limit on open files.
+// Keeps parallel work and pinned files within the process's limit on open files.
 #pragma once
 
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <atomic>
+#include <cstdint>
 
 namespace varve::io {
 
@@ -18,6 +20,27 @@ inline unsigned threads_within_descriptor_limit(unsigned threads, unsigned files
   }
   const rlim_t spare = std::max(limit.rlim_cur, k_reserved) - k_reserved;
   return std::max(1U, static_cast<unsigned>(std::min<rlim_t>(threads, spare / files_per_thread)));
+}
+
+// Set by a program that lets may_keep_descriptor() raise its soft limit. A library must not do that
+// unasked, because its host may use select().
+inline std::atomic<bool> may_raise_descriptor_limit = false;
+
+// Whether a descriptor with this number may stay open although it is not in use. The system assigns
+// the lowest free number, so all callers together leave more than half of the limit to others.
+inline bool may_keep_descriptor(std::uint64_t number) {
+  constexpr rlim_t k_reserved = 32;
+  const rlim_t needed = 2 * (number + k_reserved);
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+    return false;
+  }
+  if (needed <= limit.rlim_cur) {
+    return true;
+  }
+  limit.rlim_cur = limit.rlim_max;
+  return may_raise_descriptor_limit && needed <= limit.rlim_max &&
+         ::setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
 }  // namespace varve::io

@@ -8,6 +8,7 @@
 
 #include "cli/interrupt.hpp"
 #include "cli/session.hpp"
+#include "io/descriptor_limit.hpp"
 
 namespace {
 
@@ -28,6 +29,7 @@ int main(int argc, char** argv) {
   occupy_closed_streams();
   varve::cli::exit_when_memory_runs_out();
   varve::cli::set_up_signals();
+  varve::io::may_raise_descriptor_limit = true;
   const varve::cli::Context context{varve::formats(), varve::io::posix_file_system(),
                                     varve::io::system_environment()};
   return varve::cli::run(context, std::vector<std::string>(argv + (argc > 0 ? 1 : 0), argv + argc));

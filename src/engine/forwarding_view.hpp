@@ -6,11 +6,12 @@
 #include <string>
 #include <utility>
 
+#include "model/snapshot.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-class ForwardingView : public StoreView {
+class ForwardingView : public StoreView, public SnapshotView {
  public:
   explicit ForwardingView(std::unique_ptr<StoreView> inner) : inner_(std::move(inner)) {}
 
@@ -54,6 +55,8 @@ class ForwardingView : public StoreView {
     VARVE_TRY(prepare());
     return inner_->snapshot_plan(request, body);
   }
+  Result<Snapshot> hold() override { return hold_snapshot(*inner_); }
+  Result<void> share(Snapshot& snapshot) override { return share_snapshot(*inner_, snapshot); }
 
  protected:
   StoreView& inner() const { return *inner_; }

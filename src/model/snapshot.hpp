@@ -13,6 +13,7 @@ namespace varve::model {
 // its views.
 struct PinnedFiles {
   virtual ~PinnedFiles() = default;
+  bool complete = false;  // false if some files are not pinned, for lack of descriptors
 };
 using Snapshot = std::shared_ptr<const PinnedFiles>;
 

@@ -90,6 +90,9 @@ void read_losses(element entry, RemoteSegment& segment) {
   if (std::uint64_t seq = 0; entry["varveKeptFromSeq"].get(seq) == simdjson::SUCCESS) {
     segment.kept_from_seq = seq;
   }
+  if (bool flag = false; entry["varveUnverified"].get(flag) == simdjson::SUCCESS) {
+    segment.unverified = flag;
+  }
   if (simdjson::dom::array gaps; entry["varveGaps"].get(gaps) == simdjson::SUCCESS) {
     for (const element gap : gaps) {
       segment.gaps.push_back(jss::parse_gap(simdjson::minify(gap)));

@@ -45,6 +45,7 @@ struct RemoteSegment {
   // the first segment lists all earlier ones.
   std::uint64_t kept_from_seq = 0;
   std::vector<model::Gap> gaps = {};
+  bool unverified = false;  // the bounds may be corrupt, and must not exclude the segment
 };
 // Each gap once, although every segment that it touches lists it.
 std::vector<model::Gap> listed_gaps(std::span<const RemoteSegment> segments);

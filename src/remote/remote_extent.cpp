@@ -52,25 +52,24 @@ model::LogExtent listed_extent(std::span<const RemoteSegment> segments) {
   return extent;
 }
 
-Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
-                     BatchSink& sink, FindingSink& findings) {
+std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
+                                        const ScanRequest& request, BatchSink& sink,
+                                        FindingSink& findings) {
   model::LogExtent extent = listed_extent(segments);
   if (request.limit != 0) {
     jss::warn_of_gaps(listed_gaps(segments), extent.segments, request.predicate, "", findings);
   }
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(std::move(extent));
-    return Verdict::clean;
+    return {};
   }
-  Verdict verdict = Verdict::clean;
-  for (const model::Gap& hole : extent.holes) {
-    if (request.limit != 0 && !hole.recorded && hole.may_hold(request.predicate)) {
-      findings.add(jss::make_finding(model::k_hole_reason, jss::k_stage_verify, "", 0, 0, "segment",
-                                     hole.text()));
-      verdict = Verdict::damaged;
-    }
+  std::erase_if(extent.holes, [&](const model::Gap& hole) {
+    return hole.recorded || !hole.may_hold(request.predicate);
+  });
+  if (request.reverse) {
+    std::ranges::reverse(extent.holes);
   }
-  return verdict;
+  return std::move(extent.holes);
 }
 
 Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSegment> segments,

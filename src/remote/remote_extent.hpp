@@ -12,10 +12,11 @@ namespace varve::serve {
 
 model::LogExtent listed_extent(std::span<const RemoteSegment> segments);
 
-// Warns of recorded gaps, and gives the extent to a sink that takes it. For any other sink, reports
-// the other holes that may hold rows of the request as findings, and returns their verdict.
-Verdict report_holes(std::span<const RemoteSegment> segments, const ScanRequest& request,
-                     BatchSink& sink, FindingSink& findings);
+// Warns of recorded gaps, and gives the extent to a sink that takes it. For any other sink, returns
+// the other holes that may hold rows of the request, in the order of its scan.
+std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
+                                        const ScanRequest& request, BatchSink& sink,
+                                        FindingSink& findings);
 
 // A server's plan silently omits a segment that was removed after the listing. ErrorCode::locked if
 // one that may hold rows of the predicate is gone now.

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "jss/read/archive.hpp"
 #include "remote/remote_source.hpp"
 #include "remote/remote_window.hpp"
 #include "varve/file_system.hpp"
@@ -18,7 +19,7 @@
 namespace varve::serve {
 
 // Must outlive its files and directories.
-class RemoteFileSystem final : public io::FileSystem {
+class RemoteFileSystem final : public io::FileSystem, public jss::UnpinnableFiles {
  public:
   // Whether listing a directory also fetches the first bytes of its files, concurrently.
   enum class Prefetch : std::uint8_t { nothing, headers };

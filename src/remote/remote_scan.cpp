@@ -4,15 +4,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <deque>
+#include <functional>
 #include <mutex>
 #include <numeric>
 #include <set>
 #include <utility>
 
 #include "base/pipeline.hpp"
-#include "engine/scan_delivery.hpp"
-#include "jss/read/row_batch.hpp"
+#include "jss/read/log_scan.hpp"
+#include "model/cursor.hpp"
 #include "remote/remote_entries.hpp"
 #include "remote/remote_extent.hpp"
 #include "remote/remote_segment.hpp"
@@ -29,8 +29,6 @@ constexpr unsigned k_most_failures_in_a_row = 3;
 constexpr std::size_t k_most_dids = 10'000;
 constexpr std::size_t k_most_collections = 100;
 
-using Label = std::shared_ptr<const Dictionary>;
-
 constexpr unsigned k_max_catch_up_passes = 10;
 
 // A segment that is opened only if one of its blocks does not decode as getBlock sent it.
@@ -42,293 +40,127 @@ struct SpareSegment {
 // Whether the listing rules out a segment. Its bounds survive a compaction.
 bool is_out_of_bounds(const RemoteSegment& segment, const jss::RowQuery& query) {
   const SegmentBounds& bounds = segment.bounds;
-  return bounds.max_seq != 0 && ((query.seq_first && bounds.max_seq < *query.seq_first) ||
-                                 (query.seq_last && bounds.min_seq > *query.seq_last) ||
-                                 (query.since_us && bounds.max_witnessed_at < *query.since_us) ||
-                                 (query.until_us && bounds.min_witnessed_at >= *query.until_us));
+  return bounds.max_seq != 0 && !segment.unverified &&
+         ((query.seq_first && bounds.max_seq < *query.seq_first) ||
+          (query.seq_last && bounds.min_seq > *query.seq_last) ||
+          (query.since_us && bounds.max_witnessed_at < *query.since_us) ||
+          (query.until_us && bounds.min_witnessed_at >= *query.until_us));
 }
 
-// One block on its way, or only findings at their place in the order.
-struct Task {
-  std::vector<Finding> before;
-  std::string segment;
-  std::shared_ptr<RemoteSegmentReader> reader;  // null: the block comes by getBlock, or not at all
-  std::shared_ptr<SpareSegment> spare;          // of a block that comes by getBlock
-  bool has_block = false;
-  std::uint32_t block = 0;
-  Label label;
-  // What the work makes of it.
-  std::optional<Error> error;
-  std::optional<Finding> fault;
-  Batch batch;
-};
-
-// Errors that concern one entry; every other one ends the scan.
-Finding unread(const Task& task, const std::string& file, const Error& error) {
-  Finding finding = jss::make_finding("remote-read", "", file, error.offset, 0,
-                                      task.has_block ? "block" : "segment", error.text());
-  finding.verdict = Verdict::unknown;
-  if (task.has_block) {
-    finding.index = task.block;
-  }
-  return finding;
-}
-
-// Turns entries into tasks, in order.
-class TaskSource {
+// The segments and blocks that a listing or a plan names.
+class RemoteSegments final : public jss::SegmentSource {
  public:
-  TaskSource(const RemoteScanSource& source, const jss::RowQuery& query, const ScanRequest& request,
-             RemoteEntries& entries)
-      : source_(source), query_(query), request_(request), entries_(entries) {
-    walk_.policy = request.strict ? jss::WalkPolicy::strict : jss::WalkPolicy::report;
-    walk_.max_memory_bytes = request.max_memory_bytes;
-  }
+  RemoteSegments(const RemoteScanSource& source, const jss::LogScan& log, RemoteEntries& entries,
+                 std::span<const model::Gap> holes)
+      : source_(source), log_(log), request_(*log.scan_request), entries_(entries), holes_(holes) {}
 
-  std::optional<Task> next() {
-    while (!error_) {
-      if (position_ < blocks_.size()) {
-        return block_task(blocks_[position_++]);
-      }
-      if (run_ < entry_.blocks.size()) {
-        const auto& run = entry_.blocks[run_++];
-        blocks_.resize(run.last - run.first + 1);
-        std::iota(blocks_.begin(), blocks_.end(), run.first);
-        if (request_.reverse) {
-          std::ranges::reverse(blocks_);
-        }
-        position_ = 0;
-        continue;
-      }
-      if (reader_ != nullptr) {
-        if (auto last = end_of_segment()) {
-          return last;
-        }
-      }
-      auto entry = entries_.next();
+  Result<std::optional<jss::SegmentBlocks>> next() override {
+    jss::SegmentBlocks out;
+    if (run_ == entry_.blocks.size()) {
+      VARVE_ASSIGN(auto entry, entries_.next());
       if (!entry) {
-        error_ = std::move(entry).error();
-      } else if (!*entry) {
-        return std::nullopt;
-      } else if (auto task = begin(**std::move(entry))) {
-        return task;
+        pass_holes(nullptr, out);
+        return out.before.empty() ? std::nullopt : std::optional(std::move(out));
       }
-    }
-    return std::nullopt;
-  }
-
-  const std::optional<Error>& error() const { return error_; }
-
- private:
-  std::optional<Task> begin(RemoteEntry entry) {
-    const auto listed =
-        std::ranges::lower_bound(source_.segments, entry.segment, {}, &RemoteSegment::name);
-    if (listed != source_.segments.end() && listed->name == entry.segment &&
-        is_out_of_bounds(*listed, query_)) {
-      return std::nullopt;
-    }
-    entry_ = std::move(entry);
-    run_ = 0;
-    position_ = 0;
-    blocks_.clear();
-    auto label = std::make_shared<Dictionary>();
-    label->add(entry_.segment);
-    label_ = std::move(label);
-    if (!entry_.blocks.empty()) {
+      const auto listed =
+          std::ranges::lower_bound(source_.segments, entry->segment, {}, &RemoteSegment::name);
+      if (listed != source_.segments.end() && listed->name == entry->segment) {
+        pass_holes(&*listed, out);
+        if (is_out_of_bounds(*listed, log_.row_query)) {
+          return out;
+        }
+      }
+      entry_ = *std::move(entry);
+      run_ = 0;
       spare_ = std::make_shared<SpareSegment>();
-      return std::nullopt;
+      label_ = std::make_shared<Dictionary>();
+      label_->add(entry_.segment);
     }
-    auto opened = open_segment();
-    if (!opened) {
-      Task task;
-      task.segment = entry_.segment;
-      task.error = std::move(opened).error();
-      return task;
+    out.name = source_.single ? "" : entry_.segment;
+    out.label = entry_.segment;
+    out.label_dictionary = label_;
+    if (!entry_.blocks.empty()) {
+      const auto& run = entry_.blocks[run_++];
+      out.plan.frames.resize(run.last - run.first + 1);
+      std::iota(out.plan.frames.begin(), out.plan.frames.end(), run.first);
+      out.fetch = [this, name = out.label, spare = spare_](
+                      jss::BlockReader& reader, std::uint32_t number, jss::Block& block) {
+        return fetch_block(name, *spare, reader, number, block);
+      };
+    } else if (auto opened = open_segment(out); !opened) {
+      out.error = std::move(opened).error();
     }
-    const auto& findings = reader_->first().segment->findings;
-    if (findings.empty()) {
-      return std::nullopt;
-    }
-    Task task;
-    task.before = findings;
-    return task;
+    return out;
   }
 
-  Result<void> open_segment() {
-    VARVE_ASSIGN(reader_, RemoteSegmentReader::open(*source_.files, entry_.segment,
-                                                    source_.single ? "" : entry_.segment, walk_));
-    const OpenGeneration& opened = reader_->first();
-    if (opened.segment->trusted()) {
-      auto selection = jss::select_blocks(*opened.segment, query_);
-      if (!selection) {
-        reader_.reset();
-        return std::unexpected(std::move(selection).error());
-      }
-      blocks_ = std::move(selection->blocks);
-    } else {
-      blocks_.resize(opened.walk.frames.size());
-      std::iota(blocks_.begin(), blocks_.end(), 0U);
+  // A failed fetch costs only its own rows.
+  bool review(jss::ScanStep& step) override {
+    if (!step.error) {
+      failures_in_a_row_ = 0;
+      return true;
     }
-    if (request_.reverse) {
-      std::ranges::reverse(blocks_);
+    Finding finding = jss::make_finding("remote-read", "", step.segment->name, step.error->offset,
+                                        0, step.frame ? "block" : "segment", step.error->text());
+    finding.verdict = Verdict::unknown;
+    if (step.frame) {
+      finding.index = step.block();
     }
-    return {};
+    step.findings.push_back(std::move(finding));
+    if (unread_++ == 0) {
+      first_unread_ = *step.error;
+    }
+    step.error.reset();
+    return ++failures_in_a_row_ < k_most_failures_in_a_row;
   }
 
-  Task block_task(std::uint32_t block) {
-    Task task;
-    task.segment = entry_.segment;
-    task.reader = reader_;
-    task.has_block = true;
-    task.block = block;
-    task.label = label_;
-    if (reader_ == nullptr) {
-      task.spare = spare_;
-      return task;
+  Result<void> check_all_fetched() const {
+    if (unread_ == 0) {
+      return {};
     }
-    const OpenGeneration& opened = reader_->first();
-    const auto& gaps = opened.walk.gaps;
-    const auto gap = std::ranges::lower_bound(gaps, block, {}, &jss::WalkGap::before_frame);
-    if (gap != gaps.end() && gap->before_frame == block) {
-      task.before.push_back(jss::gap_finding(*opened.segment->file, *gap));
+    Error error = first_unread_;
+    if (unread_ > 1) {
+      error.message +=
+          fmt::format("; {} more blocks or segments could not be fetched", unread_ - 1);
     }
-    if (opened.walk.frames[block].prefix_differs()) {
-      task.before.push_back(
-          jss::prefix_finding(*opened.segment->file, opened.walk.frames[block], block));
-    }
-    return task;
-  }
-
-  std::optional<Task> end_of_segment() {
-    const auto reader = std::move(reader_);
-    const jss::SegmentWalk& walk = reader->first().walk;
-    const jss::SegmentFile& file = *reader->first().segment->file;
-    Task task;
-    if (!walk.gaps.empty() && walk.gaps.back().before_frame == walk.frames.size()) {
-      task.before.push_back(jss::gap_finding(file, walk.gaps.back()));
-    }
-    if (walk.too_many) {
-      task.before.push_back(jss::too_many_finding(file, walk));
-    }
-    if (walk.tail != jss::TailState::whole) {
-      task.before.push_back(jss::tail_finding(file, walk));
-    }
-    return task.before.empty() ? std::nullopt : std::optional(std::move(task));
-  }
-
-  const RemoteScanSource& source_;
-  const jss::RowQuery& query_;
-  const ScanRequest& request_;
-  RemoteEntries& entries_;
-  jss::WalkOptions walk_;
-  RemoteEntry entry_;
-  std::size_t run_ = 0;  // of entry_.blocks
-  std::shared_ptr<RemoteSegmentReader> reader_;
-  std::shared_ptr<SpareSegment> spare_;
-  Label label_;
-  std::vector<std::uint32_t> blocks_;
-  std::size_t position_ = 0;
-  std::optional<Error> error_;
-};
-
-// What the workers and the ordered end share.
-class RemoteScan {
- public:
-  RemoteScan(const RemoteScanSource& source, const jss::RowQuery& query, const ScanRequest& request,
-             const jss::Projection& projection, BatchSink& sink, FindingSink& findings,
-             unsigned workers)
-      : source_(source),
-        query_(query),
-        request_(request),
-        projection_(projection),
-        decoders_(workers),
-        delivery_(request, sink, findings, summary_) {
-    for (unsigned i = 0; i < workers; ++i) {
-      readers_.emplace_back(request.max_memory_bytes);
-    }
-  }
-
-  // On a worker.
-  void work(Task& task, unsigned worker) {
-    if (!task.has_block || task.error) {
-      return;
-    }
-    std::shared_ptr<jss::BatchMemory> memory = pool_.take(worker);
-    auto fault = task.reader != nullptr
-                     ? task.reader->read(readers_[worker], task.block, memory->block)
-                     : fetch_block(task, worker, memory->block);
-    task.reader.reset();
-    task.spare.reset();
-    if (!fault) {
-      task.error = std::move(fault).error();
-      return;
-    }
-    if (*fault) {
-      task.fault = *std::move(fault);
-      return;
-    }
-    memory->segment_label = task.label;
-    jss::BatchRequest request;
-    request.projection = &projection_;
-    request.block = task.block;
-    request.reverse = request_.reverse;
-    request.selected = jss::select_rows(query_, *memory);
-    task.batch = jss::make_batch(std::move(memory), request);
-    if (request_.mapper != nullptr && task.batch.rows != 0) {
-      request_.mapper->map(task.batch);
-    }
-  }
-
-  // In order. False stops the scan.
-  bool consume(Task& task) {
-    for (Finding& finding : task.before) {
-      if (!delivery_.tell(std::move(finding))) {
-        return false;
-      }
-    }
-    if (task.error) {
-      return tell_unread(task);
-    }
-    failures_in_a_row_ = 0;
-    if (task.fault) {
-      return delivery_.tell(*std::move(task.fault));
-    }
-    auto more = delivery_.deliver(std::move(task.batch));
-    if (!more) {
-      error_ = std::move(more).error();
-      return false;
-    }
-    return *more;
-  }
-
-  // The scan's outcome, once the pipeline has ended.
-  Result<ScanSummary> outcome() const {
-    if (error_) {
-      return std::unexpected(*error_);
-    }
-    if (first_unread_) {
-      Error error = *first_unread_;
-      if (unread_ > 1) {
-        error.message +=
-            fmt::format("; {} more blocks or segments could not be fetched", unread_ - 1);
-      }
-      return std::unexpected(std::move(error));
-    }
-    return summary_;
+    return std::unexpected(std::move(error));
   }
 
  private:
-  Result<std::optional<Finding>> fetch_block(const Task& task, unsigned worker, jss::Block& block) {
+  // Reports the holes that the scan passes on its way to a segment, or to the end if that is null.
+  void pass_holes(const RemoteSegment* segment, jss::SegmentBlocks& out) {
+    for (; !holes_.empty(); holes_ = holes_.subspan(1)) {
+      if (segment != nullptr &&
+          (segment->bounds.max_seq == 0 ||
+           (segment->bounds.min_seq < holes_.front().first) != request_.reverse)) {
+        return;
+      }
+      out.before.push_back(jss::make_finding(model::k_hole_reason, jss::k_stage_verify, "", 0, 0,
+                                             "segment", holes_.front().text()));
+    }
+  }
+
+  Result<void> open_segment(jss::SegmentBlocks& out) const {
+    VARVE_ASSIGN(const auto reader, RemoteSegmentReader::open(*source_.files, out.label, out.name,
+                                                              log_.plan_options.walk));
+    out.plan.segment = reader->first().segment;
+    out.plan.walk = reader->first().walk;
+    out.fetch = std::bind_front(&RemoteSegmentReader::read, reader);
+    return jss::choose_frames(out.plan, log_.row_query);
+  }
+
+  Result<std::optional<Finding>> fetch_block(const std::string& name, SpareSegment& spare,
+                                             jss::BlockReader& reader, std::uint32_t number,
+                                             jss::Block& block) const {
     VARVE_ASSIGN(const std::string frame,
-                 source_.archive->block(task.segment, task.block, request_.max_memory_bytes));
-    const auto fault =
-        decoders_[worker].decode(std::as_bytes(std::span(frame)), request_.max_memory_bytes, block);
+                 source_.archive->block(name, number, request_.max_memory_bytes));
+    const auto fault = reader.decode(std::as_bytes(std::span(frame)), block);
     if (!fault) {
       return std::optional<Finding>();
     }
     Finding finding = jss::make_finding(
-        "Decode", jss::k_stage_decode, task.segment, 0, frame.size(), "block",
+        "Decode", jss::k_stage_decode, name, 0, frame.size(), "block",
         fmt::format("the block that the server sent does not decode: {}", fault->word));
-    finding.index = task.block;
+    finding.index = number;
     finding.expected = fault->expected;
     finding.actual = fault->actual;
     if (std::string_view(fault->word) == jss::k_frame_over_cap &&
@@ -339,67 +171,49 @@ class RemoteScan {
       return std::optional(std::move(finding));
     }
     // The reply may have been cut or replaced in transit. Only the segment can prove damage.
-    SpareSegment& spare = *task.spare;
     std::call_once(spare.once, [&] {
       jss::WalkOptions options;
       options.max_memory_bytes = request_.max_memory_bytes;
-      spare.reader = RemoteSegmentReader::open(*source_.files, task.segment, task.segment, options);
+      spare.reader = RemoteSegmentReader::open(*source_.files, name, name, options);
     });
     VARVE_ASSIGN(const auto segment, spare.reader);
     if (!segment->first().segment->trusted()) {
       return std::optional(std::move(finding));
     }
-    if (task.block >= segment->first().walk.frames.size()) {
+    if (number >= segment->first().walk.frames.size()) {
       return std::unexpected(source_.archive->at(
-          invalid_reply("the plan names a block that does not exist").error(), task.segment, 0));
+          invalid_reply("the plan names a block that does not exist").error(), name, 0));
     }
-    return segment->read(readers_[worker], task.block, block);
-  }
-
-  bool tell_unread(const Task& task) {
-    ++unread_;
-    if (!first_unread_) {
-      first_unread_ = task.error;
-    }
-    const std::string file = source_.single ? std::string() : task.segment;
-    return delivery_.tell(unread(task, file, *task.error)) &&
-           ++failures_in_a_row_ < k_most_failures_in_a_row;
+    return segment->read(reader, number, block);
   }
 
   const RemoteScanSource& source_;
-  const jss::RowQuery& query_;
+  const jss::LogScan& log_;
   const ScanRequest& request_;
-  const jss::Projection& projection_;
-  jss::BatchPool pool_;
-  std::deque<jss::BlockReader> readers_;    // one a worker
-  std::deque<jss::FrameDecoder> decoders_;  // one a worker
-  std::optional<Error> error_;
-  std::optional<Error> first_unread_;
+  RemoteEntries& entries_;
+  std::span<const model::Gap> holes_;  // not yet passed
+  RemoteEntry entry_;
+  std::size_t run_ = 0;  // of entry_.blocks
+  std::shared_ptr<SpareSegment> spare_;
+  std::shared_ptr<Dictionary> label_;
+  Error first_unread_;
   std::uint64_t unread_ = 0;
   unsigned failures_in_a_row_ = 0;
-  ScanSummary summary_;
-  model::ScanDelivery delivery_;
 };
 
 Result<ScanSummary> scan_entries(const RemoteScanSource& source, RemoteEntries& entries,
-                                 const ScanRequest& request, BatchSink& sink,
-                                 FindingSink& findings) {
-  VARVE_ASSIGN(const jss::RowQuery query, jss::RowQuery::compile(request.predicate));
-  VARVE_ASSIGN(const jss::Projection projection, jss::make_projection(request.columns));
+                                 std::span<const model::Gap> holes,
+                                 std::optional<jss::LogOrder> order, const ScanRequest& request,
+                                 BatchSink& sink, FindingSink& findings) {
+  VARVE_ASSIGN(const jss::LogScan log, jss::LogScan::compile(request));
   if (request.limit == 0) {
     return ScanSummary{};
   }
   const unsigned workers = std::max(base::thread_count(request.threads), k_blocks_at_once);
-  TaskSource tasks(source, query, request, entries);
-  RemoteScan scan(source, query, request, projection, sink, findings, workers);
-  base::run_ordered_pipeline<Task>(
-      workers, workers, [&] { return tasks.next(); },
-      [&](Task& task, unsigned worker) { scan.work(task, worker); },
-      [&](Task& task) { return scan.consume(task); });
-  VARVE_ASSIGN(const ScanSummary summary, scan.outcome());
-  if (tasks.error()) {
-    return std::unexpected(*tasks.error());
-  }
+  RemoteSegments segments(source, log, entries, holes);
+  jss::BlockScan blocks(segments, request.reverse, std::move(order));
+  auto summary = log.run(blocks, workers, workers, sink, findings);
+  VARVE_TRY(segments.check_all_fetched());
   return summary;
 }
 
@@ -446,21 +260,20 @@ std::optional<jss::SnapshotRequest> plan_request_of(const Predicate& predicate) 
 
 Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRequest& request,
                                     BatchSink& sink, FindingSink& findings) {
-  const Verdict holes = report_holes(source.segments, request, sink, findings);
-  if (holes != Verdict::clean && request.strict) {
-    return ScanSummary{0, holes};
-  }
+  const auto holes = holes_to_report(source.segments, request, sink, findings);
+  const jss::LogOrder order(source.single ? std::nullopt : std::optional<std::string>(""),
+                            request.reverse);
   auto plan = source.single ? std::nullopt : plan_request_of(request.predicate);
   ListedEntries listed(source.segments, request.reverse);
   PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
   ReversedEntries reversed(planned);
   RemoteEntries& by_plan = request.reverse ? static_cast<RemoteEntries&>(reversed) : planned;
-  VARVE_ASSIGN(const ScanSummary summary,
-               scan_entries(source, plan ? by_plan : listed, request, sink, findings));
+  VARVE_ASSIGN(const ScanSummary summary, scan_entries(source, plan ? by_plan : listed, holes,
+                                                       order, request, sink, findings));
   if (plan && request.limit != 0 && sink.resumable_sink() != nullptr) {
     VARVE_TRY(check_still_listed(*source.archive, source.segments, request.predicate));
   }
-  return ScanSummary{summary.rows, worse(summary.verdict, holes)};
+  return summary;
 }
 
 Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,
@@ -474,12 +287,14 @@ Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanR
     BatchSink& next;
     bool wants_more = true;
   } forward(sink);
-  ScanSummary total{0, report_holes(source.segments, request, forward, findings)};
+  auto holes = holes_to_report(source.segments, request, forward, findings);
+  ScanSummary total;
   for (unsigned pass = 0; pass < k_max_catch_up_passes; ++pass) {
     PlannedEntries planned(*source.archive,
                            plan_request_of(request.predicate).value_or(jss::SnapshotRequest()));
     VARVE_ASSIGN(const ScanSummary summary,
-                 scan_entries(source, planned, request, forward, findings));
+                 scan_entries(source, planned, holes, std::nullopt, request, forward, findings));
+    holes.clear();
     total.rows += summary.rows;
     total.verdict = worse(total.verdict, summary.verdict);
     if (!forward.wants_more || request.predicate.seq_last ||

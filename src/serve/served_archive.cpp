@@ -57,45 +57,31 @@ ServedArchive::ServedArchive(io::FileSystem& files, std::string path)
 // A directory that was moved away or removed would go on to answer: with what it has, or as an
 // archive without segments.
 Result<void> ServedArchive::open_directory() {
-  if (directory_ != nullptr) {
-    VARVE_ASSIGN(const bool there, jss::still_in_place(files_, *directory_));
+  if (place_ != nullptr) {
+    VARVE_ASSIGN(const bool there, jss::still_in_place(files_, *place_->directory));
     if (there) {
       return {};
     }
   }
   VARVE_ASSIGN(auto place, jss::open_place(files_, path_));
-  directory_ = std::move(place.directory);
-  single_file_ = std::move(place.single_file);
+  place_ = std::make_shared<const jss::StorePlace>(std::move(place));
   settled_ = false;
   return {};
-}
-
-Result<ListedSegment> ServedArchive::look_at(const std::string& name, std::uint64_t number) const {
-  ListedSegment out;
-  out.name = name;
-  out.number = number;
-  VARVE_ASSIGN(const auto file, directory_->open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(out.identity, file->identity());
-  VARVE_ASSIGN(const jss::SegmentHead head, head_of(*file, out.identity, name));
-  out.state = head.state;
-  out.header = head.header;
-  out.fault = head.fault ? head.fault->message : std::string();
-  return out;
 }
 
 // Whether the list still is what a new look would give: renames change the directory, and a seal,
 // which is done in place, changes a file that was not sealed. A copy over a sealed one changes that
 // alone.
 Result<bool> ServedArchive::still_true() {
-  VARVE_ASSIGN(const auto identity, directory_->identity());
+  VARVE_ASSIGN(const auto identity, place_->directory->identity());
   if (list_ == nullptr || !settled_ || !io::same_state(identity, listed_identity_)) {
     return false;
   }
   const auto now = std::chrono::steady_clock::now();
   const bool all = now - all_looked_at_ >= k_look_at_all_every;
-  for (const ListedSegment& segment : *list_) {
-    if (all || segment.state != jss::SegmentState::sealed) {
-      const auto found = directory_->identity_of(segment.name);
+  for (const jss::Member& segment : list_->members()) {
+    if (all || segment.head.state != jss::SegmentState::sealed) {
+      const auto found = place_->directory->identity_of(segment.name);
       if (!found || !io::same_state(*found, segment.identity)) {
         return false;
       }
@@ -106,42 +92,23 @@ Result<bool> ServedArchive::still_true() {
 }
 
 Result<void> ServedArchive::relist() {
-  VARVE_ASSIGN(listed_identity_, directory_->identity());
-  settled_ = io::system_environment().now_ns() - listed_identity_.changed_ns > k_settling_ns;
-  VARVE_ASSIGN(auto found, jss::list_segments(*directory_));
-  std::erase_if(found,
-                [&](const auto& one) { return single_file_.value_or(one.name) != one.name; });
-  auto fresh = std::make_shared<SegmentList>();
-  bool changed = list_ == nullptr || list_->size() != found.size();
-  std::size_t before = 0;  // both ascend
-  for (const jss::NumberedSegment& segment : found) {
-    while (list_ && before < list_->size() && (*list_)[before].number < segment.number) {
-      ++before;
-    }
-    const ListedSegment* known =
-        list_ && before < list_->size() && (*list_)[before].number == segment.number
-            ? &(*list_)[before]
-            : nullptr;
-    if (known != nullptr && io::same_state(known->identity, segment.identity)) {
-      fresh->push_back(*known);
-      continue;
-    }
-    changed = true;
-    auto looked = look_at(segment.name, segment.number);
-    if (looked) {
-      fresh->push_back(*std::move(looked));
-    } else if (looked.error().system_errno != ENOENT) {  // gone meanwhile: not there
-      return std::unexpected(std::move(looked).error());
-    }
-  }
-  if (changed) {
+  settled_ = false;  // so that a failed listing is repeated
+  VARVE_ASSIGN(listed_identity_, place_->directory->identity());
+  const std::int64_t age_ns = io::system_environment().now_ns() - listed_identity_.changed_ns;
+  VARVE_ASSIGN(auto fresh, jss::Archive::list(files_, place_, list_.get()));
+  settled_ = age_ns > k_settling_ns;
+  // The planners stay valid as long as the list is the same object.
+  const auto same = [](const jss::Member& a, const jss::Member& b) {
+    return a.label == b.label && io::same_state(a.identity, b.identity) && a.head.raw == b.head.raw;
+  };
+  if (list_ == nullptr || !std::ranges::equal(list_->members(), fresh->members(), same)) {
     list_ = std::move(fresh);
   }
   return {};
 }
 
-Result<std::shared_ptr<const SegmentList>> ServedArchive::list() {
-  const std::lock_guard lock(mutex_);
+Result<std::shared_ptr<const jss::Archive>> ServedArchive::list() {
+  const base::MutexLock lock(mutex_);
   VARVE_TRY(open_directory());
   VARVE_ASSIGN(const bool current, still_true());
   if (!current) {
@@ -151,12 +118,12 @@ Result<std::shared_ptr<const SegmentList>> ServedArchive::list() {
 }
 
 Result<ArchiveLosses> ServedArchive::losses() {
-  const std::lock_guard lock(mutex_);
+  const base::MutexLock lock(mutex_);
   VARVE_TRY(open_directory());
   ArchiveLosses out;
-  if (!single_file_) {
-    VARVE_ASSIGN(out.gaps, jss::read_gaps(*directory_));
-    VARVE_ASSIGN(out.removed, jss::read_removed_segment(*directory_));
+  if (!place_->single_file) {
+    VARVE_ASSIGN(out.gaps, jss::read_gaps(*place_->directory));
+    VARVE_ASSIGN(out.removed, jss::read_removed_segment(*place_->directory));
   }
   return out;
 }
@@ -164,12 +131,12 @@ Result<ArchiveLosses> ServedArchive::losses() {
 Result<ServedSegment> ServedArchive::open(const std::string& name) {
   std::shared_ptr<io::Directory> directory;
   {
-    const std::lock_guard lock(mutex_);
+    const base::MutexLock lock(mutex_);
     VARVE_TRY(open_directory());
-    if (single_file_.value_or(name) != name) {
+    if (place_->single_file.value_or(name) != name) {
       return not_sealed(name);  // a neighbour of the one file that is served
     }
-    directory = directory_;
+    directory = {place_, place_->directory.get()};
   }
   auto file = directory->open_file(name, io::OpenMode::read);
   if (!file) {
@@ -193,13 +160,14 @@ Result<ServedSegment> ServedArchive::open(const std::string& name) {
 Result<jss::SnapshotPlan> ServedArchive::plan(const jss::SnapshotRequest& request,
                                               const jss::SnapshotLimits& limits) {
   VARVE_ASSIGN(const auto now, list());
-  if (std::ranges::none_of(*now,
-                           [](const auto& s) { return s.state != jss::SegmentState::active; })) {
+  if (std::ranges::none_of(now->members(), [](const auto& s) {
+        return s.number && s.head.state != jss::SegmentState::active;
+      })) {
     return jss::SnapshotPlan{};  // an archive that has sealed nothing yet
   }
   std::unique_ptr<Planner> planner;
   {
-    const std::lock_guard lock(planners_mutex_);
+    const base::MutexLock lock(planners_mutex_);
     if (!planners_.empty()) {
       planner = std::move(planners_.back());
       planners_.pop_back();
@@ -213,7 +181,7 @@ Result<jss::SnapshotPlan> ServedArchive::plan(const jss::SnapshotRequest& reques
     planner->list = now;
   }
   auto plan = planner->planner.plan(request, limits);
-  const std::lock_guard lock(planners_mutex_);
+  const base::MutexLock lock(planners_mutex_);
   planners_.push_back(std::move(planner));
   return plan;
 }

@@ -7,29 +7,20 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.hpp"
 #include "http/byte_answer.hpp"
+#include "jss/read/archive.hpp"
 #include "jss/read/gap_notes.hpp"
-#include "jss/read/segment_file.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "varve/file_system.hpp"
 #include "varve/jss_plan.hpp"
 
 namespace varve::serve {
-
-struct ListedSegment {
-  std::string name;
-  std::uint64_t number = 0;
-  io::FileIdentity identity;
-  jss::SegmentState state = jss::SegmentState::refused;
-  jss::Header header;
-  std::string fault;  // of a refused one
-};
-using SegmentList = std::vector<ListedSegment>;  // by number
 
 // What an archive records about rows that it does not have.
 struct ArchiveLosses {
@@ -59,7 +50,7 @@ class ServedArchive {
   // All segments as they are now. Costs a look at the directory and at what is not sealed, unless
   // something changed; a sealed segment that was overwritten in place, which no writer does, is
   // seen within two seconds. Errors: of reading.
-  Result<std::shared_ptr<const SegmentList>> list();
+  Result<std::shared_ptr<const jss::Archive>> list();
   // Call it after list(): a loss is recorded before the segments show it.
   Result<ArchiveLosses> losses();
   // Opens a sealed segment by its valid name. Error not_a_store where there is none that is sealed;
@@ -72,27 +63,27 @@ class ServedArchive {
  private:
   // A planner and the list that it was opened at.
   struct Planner {
-    std::shared_ptr<const SegmentList> list;
+    std::shared_ptr<const jss::Archive> list;
     jss::SnapshotPlanner planner;
   };
 
-  // The rest is called with the mutex held.
-  Result<void> open_directory();
-  Result<bool> still_true();
-  Result<void> relist();
-  Result<ListedSegment> look_at(const std::string& name, std::uint64_t number) const;
+  Result<void> open_directory() VARVE_REQUIRES(mutex_);
+  Result<bool> still_true() VARVE_REQUIRES(mutex_);
+  Result<void> relist() VARVE_REQUIRES(mutex_);
 
   io::FileSystem& files_;
   std::string path_;
-  std::mutex mutex_;
-  std::shared_ptr<io::Directory> directory_;
-  std::optional<std::string> single_file_;  // the one that is served of the directory
-  std::shared_ptr<const SegmentList> list_;
-  io::FileIdentity listed_identity_;  // of the directory, before it was listed
-  bool settled_ = false;              // the directory had not just changed when it was listed
-  std::chrono::steady_clock::time_point all_looked_at_;  // sealed segments included
-  std::mutex planners_mutex_;
-  std::vector<std::unique_ptr<Planner>> planners_;  // idle ones
+  base::Mutex mutex_;
+  std::shared_ptr<const jss::StorePlace> place_ VARVE_GUARDED_BY(mutex_);
+  std::shared_ptr<const jss::Archive> list_ VARVE_GUARDED_BY(mutex_);
+  // Of the directory, before it was listed.
+  io::FileIdentity listed_identity_ VARVE_GUARDED_BY(mutex_);
+  // The directory had not just changed when it was listed.
+  bool settled_ VARVE_GUARDED_BY(mutex_) = false;
+  // When the sealed segments were last checked too.
+  std::chrono::steady_clock::time_point all_looked_at_ VARVE_GUARDED_BY(mutex_);
+  base::Mutex planners_mutex_;
+  std::vector<std::unique_ptr<Planner>> planners_ VARVE_GUARDED_BY(planners_mutex_);  // idle ones
   std::atomic<bool> loading_ = true;
   std::jthread loader_;  // last: it uses the others
 };

@@ -2,151 +2,136 @@
 #include "serve/stream_reader.hpp"
 
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
-#include "jss/read/segment_gap.hpp"
-#include "model/cursor.hpp"
+#include "model/continuity.hpp"
 
 namespace varve::serve {
 
-void StreamReader::begin(StreamTail::View view, jss::RowQuery query) {
-  view_ = std::move(view);
+namespace {
+
+std::uint64_t highest_misplaced_seq(const jss::Archive& archive) {
+  std::uint64_t reached = 0;
+  std::uint64_t misplaced = 0;
+  for (const jss::Member& member : archive.members()) {
+    const jss::Header& header = member.head.header;
+    if (member.bounds_verified() && header.event_count != 0) {
+      if (header.min_seq <= reached) {
+        misplaced = std::max(misplaced, std::min(reached, header.max_seq));
+      }
+      reached = std::max(reached, header.max_seq);
+    }
+  }
+  return misplaced;
+}
+
+}  // namespace
+
+void StreamReader::begin(const StreamTail::View& view, jss::RowQuery query) {
+  end();
+  archive_ = view.segments->copy();
+  through_seq_ = view.next_seq;
   query_ = std::move(query);
-  begun_ = true;
-  position_ = 0;
-  segment_.reset();
+}
+
+void StreamReader::end() {
+  blocks_.reset();
+  segments_.reset();
+  archive_.reset();
 }
 
 Result<void> StreamReader::check_continues() {
-  begun_ = false;
-  VARVE_ASSIGN(model::LogExtent now, archive_.extent(*view_.segments));
-  const std::uint64_t from = query_.seq_first.value_or(0);
-  model::Continuity answer = model::check_cursor(model::cursor_before(from, extent_), now);
-  const auto lost =
-      std::ranges::find_if(now.holes, [&](const model::Gap& gap) { return gap.last >= from; });
-  if (answer.kind == model::Continuity::Kind::continues && lost != now.holes.end()) {
-    if (lost->first <= from) {
-      answer = {model::Continuity::Kind::missing, *lost};
-      answer.gap.first = from;
-    } else {
-      view_.next_seq = std::min(view_.next_seq, lost->first.value_or(0));
-      query_.seq_last = view_.next_seq - 1;
-    }
+  auto archive = std::move(archive_);  // an error leaves the reader ended
+  VARVE_ASSIGN(model::LogExtent now, stream_extent(*archive));
+  auto [answer, last] =
+      model::next_stretch(model::cursor_before(query_.seq_first.value_or(0), extent_), now);
+  if (answer.kind == model::Continuity::Kind::hole) {
+    answer.kind = model::Continuity::Kind::missing;  // it is recorded, and so not damage
   }
   if (answer.kind != model::Continuity::Kind::continues) {
     return std::unexpected(answer.error({}));
   }
+  through_seq_ = std::min(through_seq_ - 1, last) + 1;
   extent_ = std::move(now);
-  begun_ = true;
+  archive_ = std::move(archive);
+  return {};
+}
+
+Result<void> StreamReader::start_scan() {
+  query_.seq_last = through_seq_ - 1;
+  jss::ArchiveSegments::Options options;
+  options.plan = {.walk = {.policy = jss::WalkPolicy::strict, .live = true}, .strict = true};
+  options.holes = jss::ArchiveSegments::Holes::all;
+  const auto members = born_members(*archive_);
+  for (std::size_t at = 0; at < members.size(); ++at) {
+    const jss::Member& member = members[at];
+    if (member.head.state == jss::SegmentState::sealed) {
+      continue;
+    }
+    VARVE_TRY(archive_->still_same(at));  // the tail may have read past the listed end
+    if (mark_ && mark_->name == member.name && mark_->file.same_object(member.identity) &&
+        mark_->offset <= member.identity.size_bytes && mark_->seq < query_.seq_first.value_or(0)) {
+      options.start = {at, mark_->offset, mark_->blocks};
+    }
+  }
+  // Rows that are stored out of order would be passed before the scan could notice.
+  if (auto overlap = archive_->overlap();
+      overlap && query_.seq_first.value_or(0) <= highest_misplaced_seq(*archive_)) {
+    return std::unexpected(*std::move(overlap));
+  }
+  blocks_.emplace(segments_.emplace(*archive_, query_, options), false, jss::LogOrder(*archive_));
   return {};
 }
 
 Result<const jss::BlockColumns*> StreamReader::next() {
+  auto block = read_block();
+  if (!block || *block == nullptr) {
+    end();
+  }
+  return block;
+}
+
+Result<const jss::BlockColumns*> StreamReader::read_block() {
+  if (!blocks_) {
+    VARVE_TRY(start_scan());
+  }
   for (;;) {
-    if (!segment_ || at_ == blocks_.size()) {
-      auto opened = open_next();
-      if (!opened || !*opened) {
-        begun_ = false;
-        if (!opened) {
-          return std::unexpected(std::move(opened).error());
-        }
-        return nullptr;
-      }
+    VARVE_ASSIGN(auto step, blocks_->next());
+    // A bad last header may be a write in progress. The tail reports it if it lasts.
+    if (!step || (step->segment->label == archive_->members().back().label &&
+                  archive_->members().back().head.fault)) {
+      return nullptr;
+    }
+    step->read(reader_, block_);
+    blocks_->check_order(*step);
+    if (const auto fault = std::ranges::find(step->findings, Severity::error, &Finding::severity);
+        fault != step->findings.end()) {
+      return std::unexpected(to_error(*fault));
+    }
+    if (step->error) {
+      return std::unexpected(*step->error);
+    }
+    if (!step->rows) {
       continue;
     }
-    const std::uint32_t ordinal = blocks_[at_++];
-    const jss::FrameRef& frame = frames_[ordinal];
-    auto fault = reader_.read(*segment_, frame, ordinal, block_);
-    if (!fault || *fault) {
-      begun_ = false;
-      return std::unexpected(fault ? to_error(**fault) : std::move(fault).error());
-    }
-    const jss::BlockColumns& columns = block_.columns;
-    if (columns.rows == 0) {
-      continue;
-    }
-    const std::uint64_t last = *std::max_element(columns.seq, columns.seq + columns.rows);
-    if (!segment_->footer && last < view_.next_seq) {
-      mark_ = Mark{segment_->file->name(), segment_->file->identity(), frame.end(), last};
+    const jss::MemberPlan& plan = step->segment->plan;
+    const std::uint64_t last = step->rows->max_seq;
+    if (!plan.segment->footer && last < through_seq_) {
+      mark_ = Mark{step->segment->name, plan.segment->file->identity(),
+                   plan.walk.frames[*step->frame].end(), step->block() + 1, last};
     }
     if (last >= query_.seq_first.value_or(0)) {
-      return &columns;
+      return &block_.columns;
     }
   }
 }
 
-Result<bool> StreamReader::open_next() {
-  segment_.reset();
-  while (position_ < view_.segments->size()) {
-    VARVE_TRY(check_no_gap_before(position_));
-    const StreamSegment& segment = (*view_.segments)[position_++];
-    if (segment.believed && jss::skip_by_header(segment.header, query_) != jss::SkipReason::none) {
-      continue;
-    }
-    VARVE_TRY(select(segment));
-    return true;
-  }
-  return false;
-}
-
-Result<void> StreamReader::check_no_gap_before(std::size_t position) const {
-  const std::vector<StreamSegment>& segments = *view_.segments;
-  const StreamSegment& after = segments[position];
-  const auto starts_past = [&](std::uint64_t seq, std::int64_t time) {
-    return query_.seq_first.value_or(0) >= seq || (query_.since_us && *query_.since_us > time);
-  };
-  if (position == 0 ||
-      (after.number == segments[position - 1].number + 1 &&
-       segments[position - 1].state != jss::SegmentState::active) ||
-      (after.believed && after.header.min_seq != 0 &&
-       starts_past(after.header.min_seq, after.header.min_witnessed_at))) {
-    return {};
-  }
-  VARVE_ASSIGN(const auto gap, jss::find_row_gap(position, segments.size(), [&](std::size_t at) {
-                 return archive_.open(segments[at]);
-               }));
-  // While no row follows the gap, a client waits before it.
-  if (!gap || gap->first_seq_after == 0 || gap->last_seq_before + 1 >= view_.next_seq ||
-      starts_past(gap->first_seq_after, gap->first_time_after)) {
-    return {};
-  }
-  return fail(ErrorCode::damaged, model::k_hole_reason,
-              gap->gap("a segment is missing or unsealed").text(), after.name);
-}
-
-Result<void> StreamReader::select(const StreamSegment& segment) {
-  VARVE_ASSIGN(auto opened, archive_.open(segment));
-  jss::WalkOptions options;
-  options.policy = jss::WalkPolicy::strict;
-  options.live = true;
-  if (mark_ && mark_->name == opened->file->name() &&
-      mark_->file.same_object(opened->file->identity()) && mark_->offset <= opened->file->size() &&
-      mark_->seq < query_.seq_first.value_or(0)) {
-    options.from = mark_->offset;
-  }
-  VARVE_ASSIGN(jss::SegmentWalk walk,
-               jss::walk_segment(*opened->file, opened->head, opened->footer.get(), options));
-  if (opened->trusted()) {
-    VARVE_ASSIGN(jss::BlockSelection selection, jss::select_blocks(*opened, query_));
-    blocks_ = std::move(selection.blocks);
-  } else {
-    blocks_.resize(walk.frames.size());
-    std::iota(blocks_.begin(), blocks_.end(), 0U);
-  }
-  frames_ = std::move(walk.frames);
-  at_ = 0;
-  segment_ = std::move(opened);
-  return {};
-}
-
-Result<std::optional<std::uint64_t>> find_time(const StreamArchive& archive,
-                                               const StreamTail::View& view, std::uint64_t seq,
+Result<std::optional<std::uint64_t>> find_time(const StreamTail::View& view, std::uint64_t seq,
                                                std::int64_t time) {
   jss::RowQuery query;
   query.seq_first = seq;
   query.since_us = time;
-  StreamReader reader(archive);
+  StreamReader reader;
   reader.begin(view, std::move(query));
   for (;;) {
     VARVE_ASSIGN(const jss::BlockColumns* const columns, reader.next());

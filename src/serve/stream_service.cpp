@@ -25,7 +25,7 @@ StreamBounds stream_bounds(const StreamTail::View& view, std::chrono::seconds lo
     out.floor = StreamFloor{view.next_seq, std::numeric_limits<std::int64_t>::max()};
   } else {
     const auto back = std::chrono::duration_cast<std::chrono::microseconds>(look_back);
-    out.floor = floor_of(*view.segments, now_us - back.count());
+    out.floor = floor_of(view.segments->members(), now_us - back.count());
   }
   return out;
 }
@@ -75,7 +75,7 @@ std::variant<HttpResponse, WebSocketSession> StreamService::accept(StreamVersion
   StreamBounds bounds = stream_bounds(*view, options_.look_back, now_us);
   // In a filtered feed, the numbers between a removed segment and the first row were never used.
   if (bounds.floor && wanted->cursor && std::cmp_less(*wanted->cursor, bounds.floor->seq)) {
-    const auto extent = tail_.archive().extent(*view->segments);
+    const auto extent = stream_extent(*view->segments->copy());
     if (extent && extent->first != 0 && !extent->segments.empty() &&
         extent->segments.front().first == bounds.floor->seq) {
       bounds.floor->seq = std::min(bounds.floor->seq, extent->first);

@@ -40,7 +40,6 @@ StreamSession::StreamSession(StreamTail& tail, const StreamDictionaries& diction
       start_(start),
       lineage_(lineage),
       maker_(dictionaries),
-      reader_(tail.archive()),
       next_seq_(start.seq) {}
 
 void StreamSession::run(WebSocket& socket) {
@@ -103,7 +102,7 @@ bool StreamSession::find_start() {
   }
   for (;;) {
     const StreamTail::View view = tail_.view();
-    const auto found = find_time(tail_.archive(), view, start_.seq, *start_.time);
+    const auto found = find_time(view, start_.seq, *start_.time);
     if (found) {
       next_seq_ = found->value_or(std::max(view.next_seq, start_.seq));
       attempts_ = 0;
@@ -159,7 +158,7 @@ bool StreamSession::wants(const jss::BlockColumns& columns, std::size_t row) con
 
 bool StreamSession::serve_kept(LiveBlock& block) {
   const jss::BlockColumns& columns = block.block.columns;
-  for (std::size_t row = 0; row < columns.rows; ++row) {
+  for (const std::size_t row : jss::rows_by_seq(columns.seq, columns.rows)) {
     if (wants(columns, row) && !send(block.frame(row, request_.form, maker_))) {
       return false;
     }
@@ -197,7 +196,7 @@ bool StreamSession::serve_archive() {
 }
 
 bool StreamSession::serve_block(const jss::BlockColumns& columns) {
-  for (std::size_t row = 0; row < columns.rows; ++row) {
+  for (const std::size_t row : jss::rows_by_seq(columns.seq, columns.rows)) {
     if (columns.seq[row] >= reader_.through_seq()) {
       continue;  // the tail gives it once it is durable
     }

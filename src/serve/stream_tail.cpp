@@ -155,7 +155,7 @@ Result<void> StreamTail::look() {
   }
   // The listing comes first: what it shows behind a segment was made after that one was sealed.
   VARVE_ASSIGN(const StreamSegments segments, archive_.look(before));
-  VARVE_ASSIGN(const bool same, goes_on(*segments));
+  VARVE_ASSIGN(const bool same, goes_on(born_members(*segments)));
   if (!same) {
     VARVE_TRY(find_end(segments));
   }
@@ -163,26 +163,27 @@ Result<void> StreamTail::look() {
     const std::lock_guard lock(mutex_);
     segments_ = segments;
   }
-  auto read = read_on(*segments);
+  auto read = read_on(born_members(*segments));
   // Last, because a replaced file is first read to its end through the old handle.
   if (before) {
-    drop_rewritten(*before, *segments);
+    drop_rewritten(born_members(*before), born_members(*segments));
   }
   return read;
 }
 
 // Forgets the kept blocks of segments that were replaced or removed, and all earlier ones. Their
 // rows may have been deleted, so clients must read what the files contain now.
-void StreamTail::drop_rewritten(const std::vector<StreamSegment>& before,
-                                const std::vector<StreamSegment>& now) {
+void StreamTail::drop_rewritten(std::span<const jss::Member> before,
+                                std::span<const jss::Member> now) {
   std::uint64_t stale_below = 0;
-  for (const StreamSegment& old : before) {
-    const auto found = std::ranges::lower_bound(now, old.number, {}, &StreamSegment::number);
+  for (const jss::Member& old : before) {
+    const auto found = std::ranges::lower_bound(now, old.number, {}, &jss::Member::number);
     const bool same = found != now.end() && found->number == old.number &&
-                      (old.believed ? unchanged(old.identity, found->identity)
-                                    : old.identity.same_object(found->identity));
+                      (old.bounds_verified() ? unchanged(old.identity, found->identity)
+                                             : old.identity.same_object(found->identity));
     if (!same) {
-      stale_below = std::max(stale_below, old.believed ? old.header.max_seq + 1 : next_seq_.load());
+      stale_below = std::max(
+          stale_below, old.bounds_verified() ? old.head.header.max_seq + 1 : next_seq_.load());
     }
   }
   const std::lock_guard lock(mutex_);
@@ -193,7 +194,7 @@ void StreamTail::drop_rewritten(const std::vector<StreamSegment>& before,
 }
 
 // Whether the archive still has what was read. If not, it is another one, or an older copy.
-Result<bool> StreamTail::goes_on(const std::vector<StreamSegment>& segments) {
+Result<bool> StreamTail::goes_on(std::span<const jss::Member> segments) {
   if (!end_known_ || !last_) {
     return end_known_;
   }
@@ -214,13 +215,13 @@ Result<bool> StreamTail::goes_on(const std::vector<StreamSegment>& segments) {
 
 // Goes on behind the last block that was read, in the file that has its segment now; false if the
 // block is not there.
-Result<bool> StreamTail::find_again(const std::vector<StreamSegment>& segments) {
+Result<bool> StreamTail::find_again(std::span<const jss::Member> segments) {
   if (!last_block_) {  // all rows are new
     last_.reset();
     current_.reset();
     return true;
   }
-  const auto found = std::ranges::find(segments, last_block_->segment, &StreamSegment::number);
+  const auto found = std::ranges::find(segments, last_block_->segment, &jss::Member::number);
   if (found == segments.end()) {
     return false;
   }
@@ -260,7 +261,7 @@ Result<bool> StreamTail::has_last_block(const jss::OpenSegment& segment) {
 
 Result<void> StreamTail::find_end(const StreamSegments& segments) {
   end_known_ = false;  // so that the next look begins anew if this one fails
-  VARVE_ASSIGN(const std::uint64_t last, go_to_end(*segments));
+  VARVE_ASSIGN(const std::uint64_t last, go_to_end(born_members(*segments)));
   end_known_ = true;
   {
     const std::lock_guard lock(mutex_);
@@ -275,7 +276,7 @@ Result<void> StreamTail::find_end(const StreamSegments& segments) {
 }
 
 // Behind the last block with rows. Gives the highest number that is taken.
-Result<std::uint64_t> StreamTail::go_to_end(std::span<const StreamSegment> segments) {
+Result<std::uint64_t> StreamTail::go_to_end(std::span<const jss::Member> segments) {
   for (; !segments.empty(); segments = segments.first(segments.size() - 1)) {
     VARVE_TRY(open_segment(segments.back()));
     VARVE_ASSIGN(const jss::SegmentWalk walk, walk_on());
@@ -291,6 +292,12 @@ Result<std::uint64_t> StreamTail::go_to_end(std::span<const StreamSegment> segme
         if (first.event_count != 0) {
           VARVE_TRY(archive_.check_ascent(segments.first(segments.size() - 1), last_->name,
                                           first.min_seq));
+        }
+        if (const auto before = at != 0 ? entry_of(walk, at - 1) : jss::IndexEntry();
+            before && before->max_seq >= entry.min_seq && before->event_count != 0) {
+          return fail(ErrorCode::damaged, "block-overlap",
+                      "the last block begins at or below the last seq of the preceding one",
+                      last_->name);
         }
         return entry.max_seq;
       }
@@ -315,29 +322,29 @@ Result<jss::IndexEntry> StreamTail::entry_of(const jss::SegmentWalk& walk, std::
   return jss::implied_entry(walk.frames[at], block);
 }
 
-Result<void> StreamTail::open_segment(const StreamSegment& segment) {
+Result<void> StreamTail::open_segment(const jss::Member& segment) {
   VARVE_ASSIGN(auto opened, archive_.open(segment));
   take_up(segment, std::move(opened));
   return {};
 }
 
-void StreamTail::take_up(const StreamSegment& segment, std::shared_ptr<jss::OpenSegment> opened) {
+void StreamTail::take_up(const jss::Member& segment, std::shared_ptr<jss::OpenSegment> opened) {
   last_ = segment;
   current_ = std::move(opened);
   current_changed_ns_ = current_->file->identity().modified_ns;
   offset_ = jss::k_first_frame_offset;
 }
 
-Result<void> StreamTail::read_on(const std::vector<StreamSegment>& segments) {
+Result<void> StreamTail::read_on(std::span<const jss::Member> segments) {
   for (;;) {
     if (!current_) {
-      const auto following = std::ranges::find_if(segments, [&](const StreamSegment& segment) {
+      const auto following = std::ranges::find_if(segments, [&](const jss::Member& segment) {
         return !last_ || segment.number > last_->number;
       });
       if (following == segments.end()) {
         return {};
       }
-      passed_gap_ = passed_gap_ || (last_ && following->number != last_->number + 1);
+      passed_gap_ = passed_gap_ || (last_ && following->number != last_->number.value_or(0) + 1);
       VARVE_TRY(open_segment(*following));
     }
     VARVE_ASSIGN(const bool done, read_segment(segments));
@@ -350,7 +357,7 @@ Result<void> StreamTail::read_on(const std::vector<StreamSegment>& segments) {
   }
 }
 
-Result<bool> StreamTail::read_segment(const std::vector<StreamSegment>& segments) {
+Result<bool> StreamTail::read_segment(std::span<const jss::Member> segments) {
   VARVE_TRY(current_->file->observe_end());
   if (!current_->footer) {
     VARVE_ASSIGN(current_->head, jss::read_head(*current_->file));
@@ -364,6 +371,15 @@ Result<bool> StreamTail::read_segment(const std::vector<StreamSegment>& segments
   }
   VARVE_ASSIGN(const jss::SegmentWalk walk, walk_on());
   VARVE_TRY(read_frames(walk));
+  if (!sealed && offset_ < current_->file->size()) {
+    // A valid frame past these bytes shows that they are damage, not a write in progress.
+    VARVE_ASSIGN(const jss::SegmentWalk rest,
+                 jss::walk_segment(*current_->file, current_->head, nullptr,
+                                   {.policy = jss::WalkPolicy::strict, .from = offset_}));
+    if (!rest.gaps.empty()) {
+      return std::unexpected(to_error(jss::gap_finding(*current_->file, rest.gaps.front())));
+    }
+  }
   // An active segment that another follows was left by a writer that died; nothing comes any more.
   return current_->trusted() || (!segments.empty() && segments.back().number > last_->number);
 }

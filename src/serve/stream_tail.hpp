@@ -68,29 +68,26 @@ class StreamTail {
   // Waits for news of that lineage for at most `wait`.
   News next(std::uint64_t lineage, std::uint64_t seq, std::chrono::milliseconds wait);
 
-  const StreamArchive& archive() const { return archive_; }
-
  private:
   // All with look_mutex_ held.
   Result<void> look();
   Result<bool> changed();
-  Result<bool> goes_on(const std::vector<StreamSegment>& segments);
-  Result<bool> find_again(const std::vector<StreamSegment>& segments);
+  Result<bool> goes_on(std::span<const jss::Member> segments);
+  Result<bool> find_again(std::span<const jss::Member> segments);
   Result<bool> has_last_block(const jss::OpenSegment& segment);
   Result<void> find_end(const StreamSegments& segments);
-  Result<std::uint64_t> go_to_end(std::span<const StreamSegment> segments);
+  Result<std::uint64_t> go_to_end(std::span<const jss::Member> segments);
   Result<jss::IndexEntry> entry_of(const jss::SegmentWalk& walk, std::size_t at);
   Result<jss::SegmentWalk> walk_on();
-  Result<void> read_on(const std::vector<StreamSegment>& segments);
+  Result<void> read_on(std::span<const jss::Member> segments);
   // Reads what is new of the current segment; true if nothing can follow in it.
-  Result<bool> read_segment(const std::vector<StreamSegment>& segments);
+  Result<bool> read_segment(std::span<const jss::Member> segments);
   Result<void> read_footer();
   Result<void> read_frames(const jss::SegmentWalk& walk);
-  Result<void> open_segment(const StreamSegment& segment);
-  void take_up(const StreamSegment& segment, std::shared_ptr<jss::OpenSegment> opened);
+  Result<void> open_segment(const jss::Member& segment);
+  void take_up(const jss::Member& segment, std::shared_ptr<jss::OpenSegment> opened);
   void publish(std::shared_ptr<LiveBlock> block, std::uint64_t first_seq);
-  void drop_rewritten(const std::vector<StreamSegment>& before,
-                      const std::vector<StreamSegment>& now);
+  void drop_rewritten(std::span<const jss::Member> before, std::span<const jss::Member> now);
   void note(const Result<void>& looked);
 
   StreamArchive archive_;
@@ -99,12 +96,12 @@ class StreamTail {
   std::mutex look_mutex_;
   std::atomic<std::uint64_t> looks_asked_for_ = 0;  // by look_now(), begun so far
   jss::BlockReader reader_{jss::k_max_body_bytes};
-  std::optional<StreamSegment> last_;          // the highest one that was read, or is being read
+  std::optional<jss::Member> last_;            // the highest one that was read, or is being read
   std::shared_ptr<jss::OpenSegment> current_;  // the same while it is being read; else null
   std::uint64_t offset_ = 0;                   // of the next frame in it
   // The last block with rows that was read, by which a longer copy of the archive is known.
   struct LastBlock {
-    std::uint64_t segment = 0;
+    std::optional<std::uint64_t> segment;
     jss::IndexEntry entry;
   };
   std::optional<LastBlock> last_block_;

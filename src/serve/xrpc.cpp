@@ -47,12 +47,12 @@ bool is_gap_of(const model::Gap& gap, const jss::Header& header, const jss::Head
 }
 
 // `before`: the last segment with bounds that precedes it, or null.
-Json segment_json(const ListedSegment& segment, const jss::Header* before,
+Json segment_json(const jss::Member& segment, const jss::Header* before,
                   const ArchiveLosses& losses) {
-  const jss::Header& header = segment.header;
+  const jss::Header& header = segment.head.header;
   Json out = Json::object();
   out.set("name", segment.name)
-      .set("index", segment.number)
+      .set("index", *segment.number)
       .set("sizeBytes", segment.identity.size_bytes)
       .set("checksum", generation_text(header))
       .set("eventCount", header.event_count)
@@ -63,6 +63,9 @@ Json segment_json(const ListedSegment& segment, const jss::Header* before,
   // Varve's own members, which other clients ignore.
   if (losses.removed && losses.removed->number + 1 == segment.number) {
     out.set("varveKeptFromSeq", losses.removed->max_seq + 1);
+  }
+  if (!segment.bounds_verified()) {
+    out.set("varveUnverified", true);
   }
   Json gaps = Json::array();
   for (model::Gap gap : losses.gaps) {
@@ -142,14 +145,17 @@ HttpResponse ArchiveEndpoints::list_segments(const HttpRequest& request) {
   const jss::Header* last = nullptr;
   std::optional<std::uint64_t> next;
   std::uint64_t count = 0;
-  for (const ListedSegment& segment : **list) {
+  for (const jss::Member& segment : (*list)->members()) {
+    if (!segment.number) {
+      continue;  // the protocol cannot name this file
+    }
     // A list that leaves out a damaged segment would look whole.
-    if (segment.state == jss::SegmentState::refused) {
-      return error_answer(500, segment.name + " is damaged: " + segment.fault);
+    if (segment.head.state == jss::SegmentState::refused) {
+      return error_answer(500, segment.name + " is damaged: " + segment.head.fault->message);
     }
     const jss::Header* const before =
-        std::exchange(last, segment.header.max_seq != 0 ? &segment.header : last);
-    if (segment.state != jss::SegmentState::sealed || segment.number < first || next) {
+        std::exchange(last, segment.head.header.max_seq != 0 ? &segment.head.header : last);
+    if (segment.head.state != jss::SegmentState::sealed || segment.number < first || next) {
       continue;
     }
     if (count == limit) {
@@ -246,19 +252,21 @@ void add_gauges(Metrics& metrics, ServedArchive& archive) {
   const auto over = [&archive](auto measure) {
     return [&archive, measure] {
       const auto list = archive.list();
-      return list ? measure(**list) : 0.0;
+      return list ? measure((*list)->members()) : 0.0;
     };
   };
-  const auto sealed = [](const ListedSegment& s) { return s.state == jss::SegmentState::sealed; };
-  metrics.add(
-      {"varve_archive_segments", "Sealed segments.", over([sealed](const SegmentList& list) {
-         return static_cast<double>(std::ranges::count_if(list, sealed));
-       })});
+  const auto sealed = [](const jss::Member& s) {
+    return s.head.state == jss::SegmentState::sealed;
+  };
+  metrics.add({"varve_archive_segments", "Sealed segments.",
+               over([sealed](const std::vector<jss::Member>& list) {
+                 return static_cast<double>(std::ranges::count_if(list, sealed));
+               })});
   metrics.add({"varve_archive_sealed_tip_seq", "The highest seq of the sealed segments.",
-               over([sealed](const SegmentList& list) {
+               over([sealed](const std::vector<jss::Member>& list) {
                  std::uint64_t tip = 0;
-                 for (const ListedSegment& segment : list) {
-                   tip = std::max(tip, sealed(segment) ? segment.header.max_seq : 0);
+                 for (const jss::Member& segment : list) {
+                   tip = std::max(tip, sealed(segment) ? segment.head.header.max_seq : 0);
                  }
                  return static_cast<double>(tip);
                })});

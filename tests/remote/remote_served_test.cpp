@@ -21,10 +21,6 @@ class RemoteServed : public ::testing::Test {
     context_.settings.limits.max_entries = 2;
     ASSERT_TRUE(install_archive_endpoints(context_));
     ASSERT_TRUE(server_.start());
-    if (const auto view = open_remote(server_.url(), {}, quick_options());
-        !view && view.error().reason == "http-501") {
-      GTEST_SKIP() << "the server has no archive endpoints yet";
-    }
   }
   void TearDown() override { server_.stop(std::chrono::milliseconds(1000)); }
 

@@ -153,7 +153,7 @@ void follow_and_check(bool compacting, std::uint64_t kept_bytes) {
   }
   std::set<std::uint64_t> left;  // in the archive at the end
   {
-    StreamReader reader((*service)->tail().archive());
+    StreamReader reader;
     reader.begin((*service)->tail().look_now().value(), {});
     for (auto block = reader.next(); block && *block != nullptr; block = reader.next()) {
       left.insert((*block)->seq, (*block)->seq + (*block)->rows);
@@ -206,7 +206,7 @@ TEST(StreamLive, ASegmentWithAReusedInodeIsReadFromItsStart) {
   };
   append(2, false);
   const auto service = StreamService::open(files, archive.path.string(), quick(0)).value();
-  StreamReader reader(service->tail().archive());
+  StreamReader reader;
   const auto rows_from = [&](std::uint64_t seq) {
     jss::RowQuery query;
     query.seq_first = seq;

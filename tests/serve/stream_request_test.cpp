@@ -242,24 +242,24 @@ TEST(StreamCursor, WithoutASealedSegmentNothingIsTooOld) {
 
 TEST(StreamCursor, TheFloorIsTheFirstSegmentThatReachesIntoTheWindow) {
   const auto sealed = [](std::uint64_t min_seq, std::int64_t first, std::int64_t last) {
-    StreamSegment out;
-    out.state = jss::SegmentState::sealed;
-    out.header.block_count = 1;
-    out.header.min_seq = min_seq;
-    out.header.max_seq = min_seq + 9;
-    out.header.min_witnessed_at = first;
-    out.header.max_witnessed_at = last;
+    jss::Member out;
+    out.head.state = jss::SegmentState::sealed;
+    out.head.header.block_count = 1;
+    out.head.header.min_seq = min_seq;
+    out.head.header.max_seq = min_seq + 9;
+    out.head.header.min_witnessed_at = first;
+    out.head.header.max_witnessed_at = last;
     return out;
   };
-  std::vector<StreamSegment> segments = {sealed(1, 10, 19), sealed(11, 20, 29), sealed(21, 30, 39)};
+  std::vector<jss::Member> segments = {sealed(1, 10, 19), sealed(11, 20, 29), sealed(21, 30, 39)};
   EXPECT_EQ(floor_of(segments, 5)->seq, 1U);
   EXPECT_EQ(floor_of(segments, 19)->seq, 1U);
   EXPECT_EQ(floor_of(segments, 25)->seq, 11U) << "up to one segment generous";
   EXPECT_EQ(floor_of(segments, 25)->witnessed_at, 20);
   EXPECT_EQ(floor_of(segments, 99)->seq, 21U) << "all are older: the last one's";
-  segments.push_back(StreamSegment{});  // active
+  segments.push_back(jss::Member{});  // not sealed
   EXPECT_EQ(floor_of(segments, 99)->seq, 21U);
-  EXPECT_FALSE(floor_of({StreamSegment{}}, 99));
+  EXPECT_FALSE(floor_of({jss::Member{}}, 99));
 }
 
 }  // namespace

@@ -223,6 +223,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
     request.predicate.seq_first = request.predicate.seq_last = *seq;
     request.limit = 1;  // a seq stands once; what lies behind need not be read
   }
+  VARVE_ASSIGN(const model::Snapshot held, pin());
   LineSink sink(*this, options, path ? &*path : nullptr);
   VARVE_ASSIGN(ScanSummary summary, scan_log(request, sink, findings, false));
   if (path) {

@@ -83,6 +83,7 @@ Json member_plan_json(const Member& member, const MemberPlan& plan, std::uint64_
 }  // namespace
 
 Result<Json> View::plan(const ScanRequest& request) {
+  VARVE_ASSIGN(const model::Snapshot held, pin());
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
   PlanOptions options;
   options.strict = request.strict;

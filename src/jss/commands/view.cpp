@@ -12,6 +12,35 @@ namespace varve::jss {
 View::View(std::unique_ptr<Archive> archive, OpenOptions options)
     : archive_(std::move(archive)), options_(std::move(options)) {}
 
+Result<model::Snapshot> View::pin() { return borrowed_ ? hold() : archive_->pin(); }
+
+Result<model::Snapshot> View::hold() {
+  model::Snapshot held = archive_->pins();
+  if (!held) {
+    VARVE_TRY(share(held));
+  }
+  return held;
+}
+
+Result<void> View::share(model::Snapshot& snapshot) {
+  if (!snapshot) {
+    if (borrowed_) {
+      VARVE_ASSIGN(archive_, archive_->as_it_is_now());
+      borrowed_ = false;
+    }
+    VARVE_ASSIGN(snapshot, Archive::pin_current(archive_));
+  } else if (snapshot != archive_->pins()) {
+    auto shared = Archive::pinned_by(snapshot);
+    if (!shared || shared->path() != archive_->path()) {
+      return fail(ErrorCode::invalid_argument, "snapshot", "the snapshot is of another store",
+                  archive_->path());
+    }
+    archive_ = std::move(shared);
+    borrowed_ = true;
+  }
+  return {};
+}
+
 const Schema& View::schema(Face face) const {
   return face == Face::state ? state_schema() : log_schema();
 }

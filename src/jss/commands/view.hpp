@@ -13,7 +13,7 @@ namespace varve::jss {
 
 class Fold;
 
-class View final : public StoreView {
+class View final : public StoreView, public model::SnapshotView {
  public:
   View(std::unique_ptr<Archive> archive, OpenOptions options);
 
@@ -31,10 +31,15 @@ class View final : public StoreView {
                               FindingSink& findings) override;
   Result<StatsReport> stats(FindingSink& findings) override;
   Result<Json> snapshot_plan(const ScanRequest& request, std::string_view body) override;
+  Result<model::Snapshot> hold() override;
+  Result<void> share(model::Snapshot& snapshot) override;
 
   const Archive& archive() const { return *archive_; }
 
  private:
+  // Pins the files for one call. Unlike hold(), it keeps the segments that earlier calls saw, so
+  // that a caller which continues from their results cannot skip removed rows.
+  Result<model::Snapshot> pin();
   // `tell_order`: whether blocks that do not ascend become a finding.
   Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings,
                                bool tell_order);
@@ -49,6 +54,7 @@ class View final : public StoreView {
 
   std::unique_ptr<Archive> archive_;
   OpenOptions options_;
+  bool borrowed_ = false;  // archive_ is another view's, and may be older than this one
 };
 
 }  // namespace varve::jss

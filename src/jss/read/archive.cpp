@@ -7,7 +7,10 @@
 
 #include "engine/renamed_segments.hpp"
 #include "engine/tree_walk.hpp"
+#include "io/descriptor_limit.hpp"
+#include "io/join.hpp"
 #include "io/same_state.hpp"
+#include "io/system_file.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -49,7 +52,62 @@ constexpr model::SegmentNaming k_segment_naming{
     k_name_prefix, "0123456789abcdefghijklmnopqrstuvwxyz", k_name_suffix,
     [](std::string_view name) { return segment_number(name) || is_temporary_name(name); }};
 
+// Each further attempt needs a removal, or a seal and a compaction, within the previous one.
+constexpr int k_max_pin_attempts = 10;
+// A footer up to this size costs about as much to hash as its index costs to read.
+constexpr std::uint64_t k_small_footer_bytes = std::uint64_t{64} << 10;
+
+bool is_remote(const io::FileSystem& files) {
+  return dynamic_cast<const UnpinnableFiles*>(&files) != nullptr;
+}
+
+// A compaction keeps a segment's bounds.
+bool is_rewrite(const SegmentHead& old, const SegmentHead& now) {
+  return old.state == SegmentState::sealed && now.state == SegmentState::sealed &&
+         old.header.min_seq == now.header.min_seq && old.header.max_seq == now.header.max_seq;
+}
+
+// Whether the block index accounts for all frames and rows, and stays within the header's bounds.
+Result<bool> index_confirms_header(const SegmentFile& file, const Header& header) {
+  const std::uint64_t bytes = std::uint64_t{header.block_count} * k_index_entry_bytes;
+  if (header.block_count > k_max_blocks || header.footer_offset + bytes > file.size()) {
+    return false;
+  }
+  base::Bytes index(static_cast<std::size_t>(bytes));
+  VARVE_TRY(file.read(index, header.footer_offset));
+  std::uint64_t end = k_first_frame_offset;
+  std::uint64_t rows = 0;
+  for (std::size_t at = 0; at < index.size(); at += k_index_entry_bytes) {
+    const IndexEntry entry = load_index_entry(index.data() + at);
+    if (entry.offset != end || (entry.event_count != 0 &&
+                                (entry.min_seq < header.min_seq || entry.max_seq > header.max_seq ||
+                                 entry.min_witnessed_at < header.min_witnessed_at ||
+                                 entry.max_witnessed_at > header.max_witnessed_at))) {
+      return false;
+    }
+    end += k_length_prefix_bytes + entry.compressed_size;
+    rows += entry.event_count;
+  }
+  return end == header.footer_offset && rows == header.event_count;
+}
+
+const Member* find_unchanged(const Archive* earlier, const io::DirectoryEntry& entry) {
+  if (earlier == nullptr) {
+    return nullptr;
+  }
+  const auto known = std::ranges::lower_bound(earlier->members(), entry.name, {}, &Member::label);
+  const bool unchanged = known != earlier->members().end() && known->label == entry.name &&
+                         known->head.state == SegmentState::sealed &&
+                         io::same_state(known->identity, entry.identity);
+  return unchanged ? &*known : nullptr;
+}
+
 }  // namespace
+
+struct Archive::Pins final : model::PinnedFiles {
+  std::vector<std::shared_ptr<const io::File>> files;  // by member; null if it is not pinned
+  std::unique_ptr<const Archive> archive;
+};
 
 std::optional<Finding> missing_between(const Member& before, const Member& after) {
   if (*after.number == *before.number + 1) {
@@ -77,6 +135,101 @@ Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std:
   return archive;
 }
 
+Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
+                                               const std::shared_ptr<const StorePlace>& place,
+                                               const Archive* earlier) {
+  const io::Directory& directory = *place->directory;
+  std::unique_ptr<Archive> archive(new Archive(files.anchored(), directory.path(), nullptr));
+  if (place->single_file) {
+    VARVE_ASSIGN(archive, open(files, io::join(directory.path(), *place->single_file)));
+    archive->members_.front().name = *place->single_file;
+  } else {
+    archive->directory_ = {place, &directory};
+    VARVE_ASSIGN(const auto entries, list_entries(directory));
+    VARVE_TRY(archive->add_members(entries, earlier));
+  }
+  for (std::size_t at = 0; at < archive->members_.size(); ++at) {
+    // A segment that was just removed is absent from the next listing.
+    if (const auto verified = archive->bounds_verified(at);
+        !verified && verified.error().code != ErrorCode::locked) {
+      return std::unexpected(verified.error());
+    }
+  }
+  return archive;
+}
+
+std::unique_ptr<Archive> Archive::copy() const {
+  std::unique_ptr<Archive> out(new Archive(files_, path_, memory_));
+  out->directory_ = directory_;
+  out->prefix_ = prefix_;
+  out->has_folders_ = has_folders_;
+  out->members_ = members_;
+  out->notes_ = notes_;
+  out->gaps_ = gaps_;
+  out->replaced_ = replaced_.load();
+  out->removed_ = removed_;
+  out->last_label_ = last_label_;
+  out->last_state_ = last_state_;
+  out->pins_ = pins_;
+  out->log_reader_ = log_reader_;
+  return out;
+}
+
+model::Snapshot Archive::pins() const { return pins_.lock(); }
+
+Result<model::Snapshot> Archive::pin() {
+  if (model::Snapshot held = pins(); held || is_remote(files_)) {
+    return held;
+  }
+  const auto made = std::make_shared<Pins>();
+  made->files.resize(members_.size());
+  pins_ = made;
+  std::size_t count = 0;
+  for (std::size_t at = 0; at < members_.size(); ++at) {
+    auto file = open_by_name(members_[at].label);
+    if (!file && file.error().system_errno == ENOENT) {
+      removed_ = true;  // an error only for a read that needs this segment
+      continue;
+    }
+    if (!file && (file.error().system_errno == EMFILE || file.error().system_errno == ENFILE)) {
+      std::ranges::fill(made->files, nullptr);
+      break;
+    }
+    VARVE_TRY(file);
+    const auto descriptor = io::descriptor_of(**file);
+    if (!io::may_keep_descriptor(descriptor ? static_cast<std::size_t>(*descriptor) : count)) {
+      break;
+    }
+    VARVE_ASSIGN(const io::FileIdentity now, (*file)->identity());
+    made->files[at] = *std::move(file);
+    ++count;
+    if (!io::same_state(now, members_[at].identity)) {
+      VARVE_TRY(open_file(at));  // notices a replacement
+    }
+  }
+  made->complete = count == members_.size() && !replaced_;
+  made->archive = copy();
+  return made;
+}
+
+Result<model::Snapshot> Archive::pin_current(std::unique_ptr<Archive>& archive) {
+  if (model::Snapshot held = archive->pins()) {
+    return held;
+  }
+  for (int attempt = 1;; ++attempt) {
+    VARVE_ASSIGN(model::Snapshot held, archive->pin());
+    if (!held || !(archive->replaced_ || archive->removed_) || attempt == k_max_pin_attempts) {
+      return held;
+    }
+    VARVE_ASSIGN(archive, archive->as_it_is_now());
+  }
+}
+
+std::unique_ptr<Archive> Archive::pinned_by(const model::Snapshot& snapshot) {
+  const auto* const held = dynamic_cast<const Pins*>(snapshot.get());
+  return held != nullptr ? held->archive->copy() : nullptr;
+}
+
 std::unique_ptr<Archive> Archive::of_log(io::FileSystem& files, std::string path,
                                          LogReader reader) {
   std::unique_ptr<Archive> archive(new Archive(files.anchored(), std::move(path), nullptr));
@@ -100,7 +253,8 @@ Result<void> Archive::add_directory() {
     VARVE_ASSIGN(entries, list_entries(*directory_));
     prefix_ = "segments/";
   }
-  return add_members(entries);
+  VARVE_TRY(add_members(entries));
+  return require_members();
 }
 
 Result<std::vector<std::unique_ptr<Archive>>> Archive::other_logs() const {
@@ -119,12 +273,14 @@ Result<std::vector<std::unique_ptr<Archive>>> Archive::other_logs() const {
     VARVE_ASSIGN(log->directory_, model::open_directory_below(*root, folder));
     VARVE_ASSIGN(const auto entries, list_entries(*log->directory_));
     VARVE_TRY(log->add_members(entries));
+    VARVE_TRY(log->require_members());
     logs.push_back(std::move(log));
   }
   return logs;
 }
 
-Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries) {
+Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries,
+                                  const Archive* earlier) {
   notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {
@@ -147,9 +303,18 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
                             "has a segment name but is not a regular file; ignored"));
       continue;
     }
-    auto file = directory_->open_file(entry.name, io::OpenMode::read);
-    if (!file && file.error().system_errno == ENOENT && members_.empty()) {
-      continue;  // retention removed the oldest segment after the listing
+    if (const Member* const known = find_unchanged(earlier, entry)) {
+      members_.push_back(*known);
+      continue;
+    }
+    auto file = open_by_name(entry.name);
+    if (!file && file.error().system_errno == ENOENT &&
+        std::ranges::all_of(members_, [&](const Member& older) {
+          const auto found = directory_->identity_of(older.label);
+          return !found && found.error().system_errno == ENOENT;
+        })) {
+      members_.clear();  // retention removed the oldest segments after the listing
+      continue;
     }
     VARVE_TRY(unless_removed(file));
     VARVE_TRY(add_member(prefix_ + entry.name, entry.name, *std::move(file)));
@@ -159,6 +324,31 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
       replaced_ = true;
     }
   }
+  if (!members_.empty()) {
+    last_label_ = members_.back().label;
+    last_state_ = members_.back().head.state;
+  }
+  replaced_ = replaced_ && has_sealed_more();
+  return {};
+}
+
+// A compaction drops a row only in favour of a sealed one. So until another segment is sealed,
+// every generation of the members folds to the same state. True if in doubt.
+bool Archive::has_sealed_more() const {
+  if (directory_ == nullptr || is_remote(files_) || last_state_ == SegmentState::refused) {
+    return true;
+  }
+  if (last_state_ == SegmentState::sealed) {
+    const auto now = list_segments(*directory_);
+    return !now || now->empty() || now->back().name != last_label_;
+  }
+  const auto file = open_by_name(last_label_);
+  std::array<std::byte, k_header_bytes> raw{};
+  return !file || (*file)->read_at(raw, 0).value_or(0) != raw.size() ||
+         load_header(raw.data()).checksum != 0;
+}
+
+Result<void> Archive::require_members() const {
   if (members_.empty()) {
     return fail(ErrorCode::not_a_store, "not_a_store", "the directory contains no segment files",
                 path_);
@@ -223,6 +413,7 @@ std::vector<std::optional<std::size_t>> Archive::take_over(const Archive& old) {
         before.identity.modified_ns == member.identity.modified_ns &&
         before.head.raw == member.head.raw) {
       member.hash_holds = before.hash_holds;
+      member.index_confirms = before.index_confirms;
       out.back() = at;
     }
   }
@@ -230,17 +421,26 @@ std::vector<std::optional<std::size_t>> Archive::take_over(const Archive& old) {
 }
 
 void Archive::forget_unsealed() {
+  pins_.reset();
   std::erase_if(members_,
                 [](const Member& member) { return member.head.state != SegmentState::sealed; });
 }
 
-Result<std::unique_ptr<io::File>> Archive::file_of(const Member& member) {
-  if (directory_ == nullptr) {
-    return files_.open_file(path_, io::OpenMode::read);
+Result<std::unique_ptr<io::File>> Archive::open_by_name(const std::string& label) const {
+  return directory_ != nullptr ? directory_->open_file(label, io::OpenMode::read)
+                               : files_.open_file(path_, io::OpenMode::read);
+}
+
+Result<std::shared_ptr<const io::File>> Archive::file_of(std::size_t index) const {
+  if (const auto held = pins_.lock(); held && held->files[index]) {
+    return held->files[index];
   }
-  auto file = directory_->open_file(member.label, io::OpenMode::read);
-  VARVE_TRY(unless_removed(file));
-  return file;
+  auto file = open_by_name(members_[index].label);
+  if (directory_ != nullptr) {
+    VARVE_TRY(unless_removed(file));
+  }
+  VARVE_TRY(file);
+  return std::shared_ptr<const io::File>(*std::move(file));
 }
 
 Result<bool> Archive::still_same(std::size_t index) {
@@ -251,9 +451,9 @@ Result<bool> Archive::still_same(std::size_t index) {
   if (io::same_state(now, member.identity)) {
     return true;
   }
-  VARVE_ASSIGN(auto file, file_of(member));
+  VARVE_ASSIGN(auto file, file_of(index));
   VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), member.name));
-  member.hash_holds = false;
+  member.hash_holds = member.index_confirms = false;
   VARVE_ASSIGN(member.head, read_head(*segment));
   member.identity = segment->identity();
   return false;
@@ -261,13 +461,13 @@ Result<bool> Archive::still_same(std::size_t index) {
 
 Result<std::shared_ptr<OpenSegment>> Archive::open_file(std::size_t index) {
   Member& member = members_[index];
-  VARVE_ASSIGN(auto file, file_of(member));
+  VARVE_ASSIGN(auto file, file_of(index));
   VARVE_ASSIGN(const io::FileIdentity now, file->identity());
   bool same = now.same_object(member.identity);
   // A rewrite frees the inode, and the next one may get it back. Then only the header differs.
   if (same && !io::same_state(now, member.identity) &&
       (member.head.state == SegmentState::sealed || now.size_bytes < member.identity.size_bytes)) {
-    VARVE_ASSIGN(auto again, file_of(member));
+    VARVE_ASSIGN(auto again, file_of(index));
     VARVE_ASSIGN(const auto whole, SegmentFile::adopt(std::move(again), member.name));
     VARVE_ASSIGN(const SegmentHead head, read_head(*whole));
     same = head.state != SegmentState::sealed || head.raw == member.head.raw;
@@ -276,13 +476,14 @@ Result<std::shared_ptr<OpenSegment>> Archive::open_file(std::size_t index) {
   VARVE_ASSIGN(segment->file,
                SegmentFile::adopt(std::move(file), member.name,
                                   same ? std::optional(member.identity.size_bytes) : std::nullopt));
-  if (!same) {
-    replaced_ = true;
-  }
   // Cut since the store was opened, the smaller size is the horizon from now on.
   if (!same || segment->file->size() < member.identity.size_bytes) {
-    member.hash_holds = false;
-    VARVE_ASSIGN(member.head, read_head(*segment->file));
+    member.hash_holds = member.index_confirms = false;
+    VARVE_ASSIGN(SegmentHead head, read_head(*segment->file));
+    if (!same && !replaced_ && (!is_rewrite(member.head, head) || has_sealed_more())) {
+      replaced_ = true;
+    }
+    member.head = std::move(head);
     member.identity = segment->file->identity();
   }
   segment->head = member.head;
@@ -336,6 +537,22 @@ Result<bool> Archive::hash_holds(std::size_t index) {
   VARVE_ASSIGN(const std::uint64_t computed, metadata_checksum(*segment->file, segment->head));
   members_[index].hash_holds = computed == segment->head.header.checksum;
   return members_[index].hash_holds;
+}
+
+Result<bool> Archive::bounds_verified(std::size_t index) {
+  Member& member = members_[index];
+  if (member.head.state != SegmentState::sealed) {
+    return false;
+  }
+  if (!member.bounds_verified() &&
+      member.identity.size_bytes - member.head.header.footer_offset > k_small_footer_bytes) {
+    VARVE_ASSIGN(const auto segment, open_file(index));
+    if (segment->head.state == SegmentState::sealed) {
+      VARVE_ASSIGN(member.index_confirms,
+                   index_confirms_header(*segment->file, segment->head.header));
+    }
+  }
+  return member.index_confirms ? true : hash_holds(index);
 }
 
 }  // namespace varve::jss

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The members of a store: one segment file, or a directory of them (section 16). Opening reads
-// headers only and fixes the horizon; a member is opened in full when it is first needed.
+// A snapshot of a store: one segment file, or a directory of them (section 16).
+//
+// 1. Opening lists the segments, reads their headers and fixes the end of the active one. It keeps
+//    no segment open, so an idle snapshot holds neither descriptors nor the space of removed files.
+// 2. pin() opens the segments for the length of a read. Compaction and retention only rename and
+//    unlink, so they do not disturb the reader and never wait for it.
+// 3. A segment that is not pinned is opened by name, in the generation that it has by then.
+//    replaced() reports whether that can have cost a live record.
 #pragma once
 
 #include <atomic>
@@ -15,6 +21,7 @@
 #include "jss/read/segment_file.hpp"
 #include "jss/read/walker.hpp"
 #include "model/log_extent.hpp"
+#include "model/snapshot.hpp"
 #include "varve/batch.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -30,8 +37,12 @@ struct Member {
   SegmentHead head;
   // The metadata checksum of this generation was compared and holds.
   bool hash_holds = false;
+  // The block index of this generation confirms the header's bounds.
+  bool index_confirms = false;
   // The label as a dictionary of one value, shared by all batches of the member.
   std::shared_ptr<const Dictionary> label_dictionary;
+
+  bool bounds_verified() const { return hash_holds || index_confirms; }
 };
 
 // The warning that numbers are missing between the names of two members that follow each other;
@@ -51,12 +62,34 @@ struct OpenSegment {
 };
 
 class ArchiveMemory;
+struct StorePlace;
 
+// A second base of file systems in which an open file does not survive its replacement.
+struct UnpinnableFiles {};
+
+// Not thread-safe, except that different members can be opened concurrently.
 class Archive {
  public:
   // `memory`: what earlier looks at the archive learned; may be null.
   static Result<std::unique_ptr<Archive>> open(io::FileSystem& files, const std::string& path,
                                                std::shared_ptr<ArchiveMemory> memory = nullptr);
+
+  // For a caller that polls. The directory may be empty. It tries to verify all bounds; sealed
+  // segments that are unchanged since `earlier` (may be null) are not read again.
+  static Result<std::unique_ptr<Archive>> list(io::FileSystem& files,
+                                               const std::shared_ptr<const StorePlace>& place,
+                                               const Archive* earlier);
+  // The same snapshot with the same pins, for another thread.
+  std::unique_ptr<Archive> copy() const;
+
+  // Keeps the segments open while the result lives: the oldest ones, as far as descriptors can be
+  // spared. Returns the existing pins if there are any, and null for remote files.
+  Result<model::Snapshot> pin();
+  // Likewise, but first replaces `archive` by a new snapshot if its rows are no longer all there.
+  static Result<model::Snapshot> pin_current(std::unique_ptr<Archive>& archive);
+  // A copy of the archive that `snapshot` pins; null if that is another format's.
+  static std::unique_ptr<Archive> pinned_by(const model::Snapshot& snapshot);
+  model::Snapshot pins() const;  // null if there are none
 
   using LogReader =
       std::function<Result<ScanSummary>(const ScanRequest&, BatchSink&, FindingSink&)>;
@@ -90,8 +123,8 @@ class Archive {
   // Forgets the members that are not sealed: what a compaction does not look at.
   void forget_unsealed();
 
-  // Whether a rewrite put another file in a member's place since the directory was listed. Rows may
-  // be gone then because of newer ones that are not in this look at the archive.
+  // Whether a member was found replaced, and may have lost rows in favour of newer ones that are
+  // not in this snapshot.
   bool replaced() const { return replaced_; }
   // Another look at the same archive.
   Result<std::unique_ptr<Archive>> as_it_is_now() const;
@@ -99,33 +132,46 @@ class Archive {
   // Whether the file under a sealed member's name still is the one that was seen, to its size and
   // times. If not, its header is read anew and nothing else that was known of it is believed.
   Result<bool> still_same(std::size_t member);
-  // Opens a member's file with the horizon fixed at first sight. If a rewrite has put another file
-  // in its place meanwhile, that one is taken, with its own header and size.
+  // Opens a member's file with the horizon fixed at first sight. If it is not pinned and a rewrite
+  // has put another file in its place, that one is taken, with its own header and size.
   Result<std::shared_ptr<OpenSegment>> open_file(std::size_t member);
   // The same with the footer read and checked; its hash once per generation, whatever the options
   // say.
   Result<std::shared_ptr<OpenSegment>> open_segment(std::size_t member, FooterOptions options);
   // Compares the metadata checksum of a sealed member once per generation. True if it holds.
   Result<bool> hash_holds(std::size_t member);
+  // Whether a sealed member's header may be used to skip it, so that a flipped bit hides no rows.
+  // Reads the block index, or the whole footer if that is small.
+  Result<bool> bounds_verified(std::size_t member);
 
  private:
+  struct Pins;
+
   Archive(io::FileSystem& files, std::string path, std::shared_ptr<ArchiveMemory> memory)
       : files_(files), path_(std::move(path)), memory_(std::move(memory)) {}
   Result<void> add_directory();
-  Result<void> add_members(const std::vector<io::DirectoryEntry>& entries);
-  Result<std::unique_ptr<io::File>> file_of(const Member& member);
+  Result<void> add_members(const std::vector<io::DirectoryEntry>& entries,
+                           const Archive* earlier = nullptr);
+  Result<void> require_members() const;
+  bool has_sealed_more() const;
+  Result<std::unique_ptr<io::File>> open_by_name(const std::string& label) const;
+  Result<std::shared_ptr<const io::File>> file_of(std::size_t member) const;
   Result<void> add_member(std::string name, std::string label, std::unique_ptr<io::File> file);
 
   io::FileSystem& files_;
   std::string path_;
   std::shared_ptr<ArchiveMemory> memory_;
-  std::unique_ptr<io::Directory> directory_;  // of an archive
-  std::string prefix_;                        // "segments/" if the data directory was named
+  std::shared_ptr<const io::Directory> directory_;  // of an archive
+  std::string prefix_;                              // "segments/" if the data directory was named
   bool has_folders_ = false;
   std::vector<Member> members_;
   std::vector<Finding> notes_;
   std::vector<model::Gap> gaps_;
   std::atomic<bool> replaced_ = false;  // compaction opens segments on several threads
+  bool removed_ = false;                // pin() missed a member
+  std::string last_label_;              // of the last member when the directory was listed
+  SegmentState last_state_ = SegmentState::refused;
+  std::weak_ptr<const Pins> pins_;
   LogReader log_reader_;
 };
 

@@ -104,7 +104,7 @@ std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery
 
 std::shared_ptr<const Footer> ArchiveMemory::footer(const Member& member) const {
   Footers& known = footers_.get();
-  const std::scoped_lock lock(known.mutex);
+  const base::MutexLock lock(known.mutex);
   const auto found = known.by_name.find(member.label);
   return found != known.by_name.end() && io::same_state(found->second.identity, member.identity)
              ? found->second.footer
@@ -113,7 +113,7 @@ std::shared_ptr<const Footer> ArchiveMemory::footer(const Member& member) const 
 
 void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Footer> footer) {
   Footers& known = footers_.get();
-  const std::scoped_lock lock(known.mutex);
+  const base::MutexLock lock(known.mutex);
   if (const auto old = known.by_name.find(member.label); old != known.by_name.end()) {
     known.bytes -= held_bytes(*old->second.footer);
     known.by_name.erase(old);
@@ -128,7 +128,7 @@ void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Foot
 Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const SegmentWalk& walk,
                                         std::uint64_t max_memory_bytes) {
   Frames& known = frames_.get();
-  const std::scoped_lock lock(known.mutex);
+  const base::MutexLock lock(known.mutex);
   const SegmentFile& file = *segment.file;
   if (known.name != file.name() || !known.identity.same_object(file.identity())) {
     known.forget(0);

@@ -7,10 +7,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "base/mutex.hpp"
 #include "io/per_process.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/select.hpp"
@@ -59,19 +59,19 @@ class ArchiveMemory {
   };
 
   struct Footers {
-    std::mutex mutex;  // guards the others
-    std::map<std::string, KeptFooter> by_name;
-    std::uint64_t bytes = 0;
+    base::Mutex mutex;
+    std::map<std::string, KeptFooter> by_name VARVE_GUARDED_BY(mutex);
+    std::uint64_t bytes VARVE_GUARDED_BY(mutex) = 0;
   };
   struct Frames {
-    void forget(std::size_t from);
-    void keep(std::shared_ptr<FrameFacts> facts, std::uint64_t max_bytes);
+    void forget(std::size_t from) VARVE_REQUIRES(mutex);
+    void keep(std::shared_ptr<FrameFacts> facts, std::uint64_t max_bytes) VARVE_REQUIRES(mutex);
 
-    std::mutex mutex;  // guards the others
-    std::string name;  // of the one segment whose frames are known
-    io::FileIdentity identity;
-    FrameList list;
-    std::uint64_t bytes = 0;
+    base::Mutex mutex;
+    std::string name VARVE_GUARDED_BY(mutex);  // of the one segment whose frames are known
+    io::FileIdentity identity VARVE_GUARDED_BY(mutex);
+    FrameList list VARVE_GUARDED_BY(mutex);
+    std::uint64_t bytes VARVE_GUARDED_BY(mutex) = 0;
   };
 
   const std::uint64_t max_bytes_;

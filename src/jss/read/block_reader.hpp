@@ -20,6 +20,10 @@ class BlockReader {
   // meanwhile is read again once before it is called damaged.
   Result<std::optional<Finding>> read(const OpenSegment& segment, const FrameRef& frame,
                                       std::uint64_t index, Block& block);
+  // Decodes a frame that came from elsewhere.
+  std::optional<Fault> decode(base::ByteSpan bytes, Block& block) {
+    return decoder_.decode(bytes, max_memory_bytes_, block);
+  }
   // The frame's bytes, without its prefix; good until the next read().
   base::ByteSpan frame() const { return frame_; }
 

@@ -10,13 +10,23 @@
 namespace varve::jss {
 
 std::vector<std::size_t> rows_by_seq(const Batch& batch) {
-  const auto* const seq = static_cast<const std::uint64_t*>(batch.columns[k_log_seq].values);
-  std::vector<std::size_t> rows(batch.rows);
+  return rows_by_seq(static_cast<const std::uint64_t*>(batch.columns[k_log_seq].values),
+                     batch.rows);
+}
+
+std::vector<std::size_t> rows_by_seq(const std::uint64_t* seq, std::size_t count) {
+  std::vector<std::size_t> rows(count);
   std::iota(rows.begin(), rows.end(), std::size_t{0});
-  if (!std::is_sorted(seq, seq + batch.rows)) {
+  if (!std::is_sorted(seq, seq + count)) {
     std::ranges::stable_sort(rows, {}, [&](std::size_t row) { return seq[row]; });
   }
   return rows;
+}
+
+LogOrder::LogOrder(const Archive& archive, bool reverse) : reverse_(reverse) {
+  if (archive.is_directory() || archive.log_reader()) {
+    folder_ = archive.prefix();
+  }
 }
 
 Result<void> LogOrder::follow(BlockRows rows) {
@@ -33,8 +43,7 @@ Result<void> LogOrder::follow(BlockRows rows) {
   const bool within = behind.segment == before.segment;
   Error error;
   error.code = ErrorCode::damaged;
-  const auto member = std::ranges::find(archive_->members(), behind.segment, &Member::label);
-  error.path = member != archive_->members().end() ? member->name : behind.segment;
+  error.path = folder_ ? *folder_ + behind.segment : std::string();
   error.unit = within ? "block" : "segment";
   error.reason = within ? "block-overlap" : "segment-overlap";
   error.message = "block " + std::to_string(behind.block) + " begins at or below the last seq of " +

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "jss/read/archive.hpp"
@@ -25,12 +26,15 @@ struct BlockRows {
 // The rows of a block, of which a batch with the column seq consists, from the oldest to the
 // newest: the format lets them stand in any order.
 std::vector<std::size_t> rows_by_seq(const Batch& batch);
+std::vector<std::size_t> rows_by_seq(const std::uint64_t* seq, std::size_t count);
 
 // Takes the blocks of one scan of the log, in its order or wholly against it.
 class LogOrder {
  public:
-  explicit LogOrder(const Archive& archive, bool reverse = false)
-      : archive_(&archive), reverse_(reverse) {}
+  // `folder`: what precedes a segment's label in messages; nullopt if the store is one file.
+  LogOrder(std::optional<std::string> folder, bool reverse)
+      : folder_(std::move(folder)), reverse_(reverse) {}
+  explicit LogOrder(const Archive& archive, bool reverse = false);
 
   // ErrorCode::damaged if one block begins at or below the last seq of another that stands before
   // it. Only blocks are compared: the format lets rows within one stand in any order.
@@ -39,9 +43,10 @@ class LogOrder {
   Result<void> follow(const Batch& batch);
   // The seq from which on no row was taken yet; 0 at the beginning. Not against the order.
   std::uint64_t next_seq() const { return last_ ? last_->max_seq + 1 : 0; }
+  const std::optional<BlockRows>& last() const { return last_; }
 
  private:
-  const Archive* archive_;  // outlives this
+  std::optional<std::string> folder_;
   bool reverse_;
   std::optional<BlockRows> last_;  // of those in order, the furthest one
 };

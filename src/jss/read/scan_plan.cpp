@@ -12,6 +12,20 @@ bool unreadable(const SegmentHead& head) {
   return head.fault && head.fault->verdict == Verdict::unknown;
 }
 
+Result<void> choose_frames(MemberPlan& plan, const RowQuery& query) {
+  if (plan.segment->trusted()) {
+    VARVE_ASSIGN(plan.selection, select_blocks(*plan.segment, query));
+    plan.frames = plan.selection.blocks;
+    if (plan.selection.segment_bloom_denies) {
+      plan.skip = SkipReason::bloom;
+    }
+    return {};
+  }
+  plan.frames.resize(plan.walk.frames.size());
+  std::iota(plan.frames.begin(), plan.frames.end(), 0U);
+  return {};
+}
+
 Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQuery& query,
                                const PlanOptions& options) {
   MemberPlan plan;
@@ -19,7 +33,7 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
   if (head.state == SegmentState::sealed) {
     plan.skip = skip_by_header(head.header, query);
     if (plan.skip != SkipReason::none) {
-      VARVE_ASSIGN(const bool believed, archive.hash_holds(member));
+      VARVE_ASSIGN(const bool believed, archive.bounds_verified(member));
       if (believed) {
         return plan;
       }
@@ -35,14 +49,6 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
   }
   VARVE_ASSIGN(plan.walk, walk_segment(*plan.segment->file, plan.segment->head,
                                        plan.segment->footer.get(), options.walk));
-  if (plan.segment->trusted()) {
-    VARVE_ASSIGN(plan.selection, select_blocks(*plan.segment, query));
-    plan.frames = plan.selection.blocks;
-    if (plan.selection.segment_bloom_denies) {
-      plan.skip = SkipReason::bloom;
-    }
-    return plan;
-  }
   if (archive.memory() != nullptr && plan.segment->head.state == SegmentState::active &&
       !query.takes_all()) {
     VARVE_ASSIGN(const FrameList known,
@@ -50,8 +56,7 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
     plan.frames = select_frames(known, query);
     return plan;
   }
-  plan.frames.resize(plan.walk.frames.size());
-  std::iota(plan.frames.begin(), plan.frames.end(), 0U);
+  VARVE_TRY(choose_frames(plan, query));
   return plan;
 }
 

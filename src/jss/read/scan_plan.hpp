@@ -29,8 +29,11 @@ struct PlanOptions {
   bool strict = false;
 };
 
-// Decides about one member. The header of a sealed segment excludes it only once its metadata
-// checksum holds, so that a flipped bit never hides rows.
+// Sets the frames of a plan that has its segment and walk.
+Result<void> choose_frames(MemberPlan& plan, const RowQuery& query);
+
+// Decides about one member. The header of a sealed segment excludes it only once its bounds
+// are verified, so that a flipped bit never hides rows.
 Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQuery& query,
                                const PlanOptions& options);
 

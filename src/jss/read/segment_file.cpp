@@ -6,12 +6,13 @@
 
 namespace varve::jss {
 
-SegmentFile::SegmentFile(std::unique_ptr<io::File> file, std::string name,
+SegmentFile::SegmentFile(std::shared_ptr<const io::File> file, std::string name,
                          io::FileIdentity identity, std::uint64_t horizon)
     : file_(std::move(file)), name_(std::move(name)), identity_(identity), horizon_(horizon) {}
 
 Result<std::unique_ptr<SegmentFile>> SegmentFile::adopt(
-    std::unique_ptr<io::File> file, std::string name, std::optional<std::uint64_t> horizon_bytes) {
+    std::shared_ptr<const io::File> file, std::string name,
+    std::optional<std::uint64_t> horizon_bytes) {
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   const std::uint64_t horizon =
       std::min(identity.size_bytes, horizon_bytes.value_or(identity.size_bytes));

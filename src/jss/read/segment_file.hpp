@@ -22,7 +22,7 @@ class SegmentFile {
   // `name`: how findings call the file (relative to the store; empty if the store is the file).
   // `horizon_bytes`: the end to observe; none means the size now.
   static Result<std::unique_ptr<SegmentFile>> adopt(
-      std::unique_ptr<io::File> file, std::string name,
+      std::shared_ptr<const io::File> file, std::string name,
       std::optional<std::uint64_t> horizon_bytes = std::nullopt);
 
   const std::string& name() const { return name_; }
@@ -45,11 +45,11 @@ class SegmentFile {
   Result<void> observe_end();
 
  private:
-  SegmentFile(std::unique_ptr<io::File> file, std::string name, io::FileIdentity identity,
+  SegmentFile(std::shared_ptr<const io::File> file, std::string name, io::FileIdentity identity,
               std::uint64_t horizon);
   std::unexpected<Error> changed(std::uint64_t offset) const;
 
-  std::unique_ptr<io::File> file_;
+  std::shared_ptr<const io::File> file_;
   std::string name_;
   io::FileIdentity identity_;
   std::uint64_t horizon_;

@@ -42,18 +42,18 @@ Result<IndexEntry> edge_bounds(const OpenSegment& segment, bool first) {
 }
 
 // The lowest seq that an archive without its oldest segments answers for; 0 if that is unknown.
-Result<std::uint64_t> first_kept_seq(std::span<const ListedSegment> segments,
-                                     const io::Directory& directory, const SegmentOpener& open) {
-  VARVE_ASSIGN(const auto removed, read_removed_segment(directory));
-  if (removed && removed->number + 1 == segments.front().number) {
+Result<std::uint64_t> first_kept_seq(Archive& archive) {
+  const std::vector<Member>& members = archive.members();
+  VARVE_ASSIGN(const auto removed, read_removed_segment(*archive.directory()));
+  if (removed && removed->number + 1 == members.front().number) {
     return removed->max_seq + 1;
   }
-  for (std::size_t at = 0; at < segments.size(); ++at) {
-    if (const Header* const header = segments[at].sealed;
-        header != nullptr && header->max_seq != 0) {
-      return header->min_seq;
+  for (std::size_t at = 0; at < members.size(); ++at) {
+    if (const SegmentHead& head = members[at].head;
+        head.state == SegmentState::sealed && head.header.max_seq != 0) {
+      return head.header.min_seq;
     }
-    VARVE_ASSIGN(const auto segment, open(at));
+    VARVE_ASSIGN(const auto segment, archive.open_segment(at, {}));
     VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, true));
     if (bounds.max_seq != 0) {
       return bounds.min_seq;
@@ -62,13 +62,16 @@ Result<std::uint64_t> first_kept_seq(std::span<const ListedSegment> segments,
   return 0;
 }
 
-std::vector<ListedSegment> listed_members(const Archive& archive) {
-  std::vector<ListedSegment> listed;
+std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive) {
+  std::vector<model::SegmentBounds> bounds;
   for (const Member& member : archive.members()) {
-    const bool sealed = member.head.state == SegmentState::sealed;
-    listed.push_back({member.number.value_or(0), sealed ? &member.head.header : nullptr});
+    const Header& header = member.head.header;
+    if (member.head.state == SegmentState::sealed && header.max_seq != 0) {
+      bounds.push_back({member.number.value_or(0), header.min_seq, header.max_seq,
+                        header.min_witnessed_at, header.max_witnessed_at});
+    }
   }
-  return listed;
+  return bounds;
 }
 
 }  // namespace
@@ -139,46 +142,38 @@ Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
 }
 
 Result<std::optional<Finding>> hole_in_query(Archive& archive, std::size_t member,
-                                             const RowQuery& query) {
+                                             const RowQuery& query, bool also_recorded) {
   VARVE_ASSIGN(auto hole, hole_before(archive, member));
   const Predicate ranges{query.seq_first, query.seq_last, query.since_us, query.until_us, {}};
-  if (!hole || hole->gap.recorded || !hole->gap.may_hold(ranges)) {
+  if (!hole || (hole->gap.recorded && !also_recorded) || !hole->gap.may_hold(ranges)) {
     return std::nullopt;
   }
   return std::move(hole->finding);
 }
 
-Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
-                                       const io::Directory* directory, const SegmentOpener& open) {
+Result<model::LogExtent> outer_extent(Archive& archive) {
   model::LogExtent extent;
-  for (const auto& [number, header] : segments) {
-    if (header != nullptr && header->max_seq != 0) {
-      extent.segments.push_back({number, header->min_seq, header->max_seq, header->min_witnessed_at,
-                                 header->max_witnessed_at});
-    }
-  }
-  if (directory != nullptr && !segments.empty()) {
-    extent.first_segment = segments.front().number;
-    if (segments.front().number != 0) {
-      VARVE_ASSIGN(extent.first, first_kept_seq(segments, *directory, open));
+  extent.segments = sealed_bounds(archive);
+  if (archive.is_directory() && !archive.members().empty()) {
+    extent.first_segment = archive.members().front().number;
+    if (extent.first_segment != 0) {
+      VARVE_ASSIGN(extent.first, first_kept_seq(archive));
     }
   }
   return extent;
 }
 
 Result<model::LogExtent> log_extent(Archive& archive) {
-  const std::vector<ListedSegment> listed = listed_members(archive);
-  VARVE_ASSIGN(model::LogExtent extent,
-               listed_extent(listed, archive.directory(),
-                             [&](std::size_t at) { return archive.open_segment(at, {}); }));
-  for (std::size_t at = 1; at < listed.size(); ++at) {
+  VARVE_ASSIGN(model::LogExtent extent, outer_extent(archive));
+  const std::size_t count = archive.members().size();
+  for (std::size_t at = 1; at < count; ++at) {
     VARVE_ASSIGN(auto hole, hole_before(archive, at));
     if (hole) {
       extent.holes.push_back(std::move(hole->gap));
     } else if (const Member& before = archive.members()[at - 1];
                before.head.state == SegmentState::refused) {
       // A scan reports the fault itself, but a reader that resumes must also stop here.
-      VARVE_ASSIGN(const auto rows, find_row_gap(at, listed.size(), [&](std::size_t member) {
+      VARVE_ASSIGN(const auto rows, find_row_gap(at, count, [&](std::size_t member) {
                      return archive.open_segment(member, {});
                    }));
       if (rows) {
@@ -194,9 +189,7 @@ Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
                           FindingSink& findings) {
   const auto note = std::ranges::find(archive.notes(), model::k_recorded_gap, &Finding::code);
   if (note != archive.notes().end()) {
-    VARVE_ASSIGN(const model::LogExtent extent,
-                 listed_extent(listed_members(archive), nullptr, {}));
-    warn_of_gaps(archive.gaps(), extent.segments, predicate, note->file, findings);
+    warn_of_gaps(archive.gaps(), sealed_bounds(archive), predicate, note->file, findings);
   }
   return {};
 }

@@ -9,7 +9,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "jss/read/archive.hpp"
@@ -43,17 +42,12 @@ struct Hole {
 
 // The hole between a member and the one before it; nullopt if no row can be missing there.
 Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member);
-// Its finding, unless it is recorded or cannot hold rows of the query.
+// Its finding, unless it cannot hold rows of the query, or is recorded and those are not wanted.
 Result<std::optional<Finding>> hole_in_query(Archive& archive, std::size_t member,
-                                             const RowQuery& query);
+                                             const RowQuery& query, bool also_recorded = false);
 
-struct ListedSegment {
-  std::uint64_t number = 0;
-  const Header* sealed = nullptr;  // null for any other segment
-};
-// The extent without its holes. `directory` is null for a store of one file.
-Result<model::LogExtent> listed_extent(std::span<const ListedSegment> segments,
-                                       const io::Directory* directory, const SegmentOpener& open);
+// The extent without its holes.
+Result<model::LogExtent> outer_extent(Archive& archive);
 Result<model::LogExtent> log_extent(Archive& archive);
 
 // Warns of the recorded gaps that may hold rows of the predicate's ranges.

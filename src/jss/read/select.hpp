@@ -47,8 +47,7 @@ struct RowQuery {
 enum class SkipReason : std::uint8_t { none, empty, seq, time, names, bloom };
 std::string_view to_text(SkipReason reason);
 
-// Whether the header of a sealed segment excludes it. Only to be believed once the metadata
-// checksum holds.
+// Whether the header of a sealed segment excludes it. Valid only if Archive::bounds_verified().
 SkipReason skip_by_header(const Header& header, const RowQuery& query);
 
 struct BlockSelection {

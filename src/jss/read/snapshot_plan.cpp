@@ -227,8 +227,8 @@ Result<SnapshotPlan> plan_snapshot(Archive& archive, FooterShelf& shelf,
     ++plan.segments_examined;
     const Member& member = archive.members()[i];
     if (skip_by_header(member.head.header, query) != SkipReason::none) {
-      // A header excludes only once its checksum holds; a replaced file is looked at as it is now.
-      VARVE_ASSIGN(const bool believed, archive.hash_holds(i));
+      // A header excludes only once it is verified; a replaced file is looked at as it is now.
+      VARVE_ASSIGN(const bool believed, archive.bounds_verified(i));
       if (believed && skip_by_header(member.head.header, query) != SkipReason::none) {
         continue;
       }

@@ -120,7 +120,7 @@ TEST(JssState, SpillsWithTheSameResult) {
 }
 
 // A compaction between the two scans drops rows that the first one has numbered.
-TEST(JssState, UnorderedFailsWhenSegmentsAreRewrittenMeanwhile) {
+TEST(JssState, UnorderedFinishesWhenSegmentsAreRewrittenMeanwhile) {
   MadeHistory made(3000);
   class Compacting final : public BatchSink {
    public:
@@ -142,8 +142,8 @@ TEST(JssState, UnorderedFailsWhenSegmentsAreRewrittenMeanwhile) {
   request.options["unordered"] = "1";
   FindingList findings;
   const auto summary = made.view->scan(request, sink, findings);
-  ASSERT_FALSE(summary);
-  EXPECT_EQ(summary.error().reason, "changed-while-reading");
+  ASSERT_TRUE(summary) << summary.error().text();
+  EXPECT_EQ(summary->rows, live_rows(made.rows).size());
 }
 
 TEST(JssState, FiltersWhatIsLeftNotWhatIsFolded) {

@@ -177,7 +177,9 @@ class TableView final : public model::ForwardingView {
       return inner().scan(log, sink, findings);  // checks the filters
     }
     std::optional<LiveSeqs> live;
+    model::Snapshot held;
     if (request.face == Face::state) {
+      VARVE_ASSIGN(held, hold());
       VARVE_ASSIGN(summary.verdict,
                    find_live(log, live.emplace(request.max_memory_bytes), findings));
       if (live->count() == 0) {

@@ -114,24 +114,39 @@ Result<bool> is_newer_version(const model::ChangedBackup& backup,
   return listed.mark.empty() ? difference.bytes != listed.bytes : mark != listed.mark;
 }
 
-// Fixes the end of each log, and adds its segments.
+// Opens a segment for copying. One that is not pinned may be a later generation by now.
+Result<std::shared_ptr<const io::File>> open_to_copy(Archive& log, std::size_t index,
+                                                     model::CopyMember& member) {
+  VARVE_ASSIGN(const auto segment, log.open_file(index));
+  if (log.replaced()) {
+    // Rows may be gone for newer ones that this snapshot does not have.
+    return fail(ErrorCode::locked, "changed",
+                "segments were rewritten during the backup; try again", log.path());
+  }
+  if (segment->head.state == SegmentState::sealed) {
+    member.length = segment->file->size();
+    member.identity = segment->file->identity();
+  }
+  return std::shared_ptr<const io::File>(segment, &segment->file->file());
+}
+
+// Fixes the end of each log, and adds its segments, which stay pinned as long as `copy` lives.
 Result<void> add_segments(io::FileSystem& files, model::CopyRequest& copy) {
   VARVE_ASSIGN(auto archive, Archive::open(files, copy.source_path));
+  VARVE_ASSIGN(const model::Snapshot current, Archive::pin_current(archive));
   VARVE_ASSIGN(auto logs, archive->other_logs());
   logs.insert(logs.begin(), std::move(archive));
   std::uint64_t segments = 0;
   std::uint64_t active = 0;
-  for (const auto& log : logs) {
+  for (auto& opened : logs) {
+    const std::shared_ptr<Archive> log = std::move(opened);
+    VARVE_ASSIGN(const model::Snapshot held, log->pin());
     for (std::size_t i = 0; i < log->members().size(); ++i) {
       VARVE_ASSIGN(model::CopyMember member, copy_member_of(*log, i, copy.left_behind));
+      member.open = [log, held, i](model::CopyMember& own) { return open_to_copy(*log, i, own); };
       active += log->members()[i].head.state == SegmentState::active ? 1 : 0;
       ++segments;
       copy.members.push_back(std::move(member));
-    }
-    if (log->replaced()) {
-      // Rows may be gone for newer ones that this look at the archive does not have.
-      return fail(ErrorCode::locked, "changed",
-                  "segments were rewritten during the backup; try again", copy.source_path);
     }
   }
   copy.detail.set("segments", segments).set("active_segments", active);

@@ -89,6 +89,7 @@ Distribution with_totals(Distribution out) {
 }  // namespace
 
 Result<StatsReport> View::stats(FindingSink& findings) {
+  VARVE_ASSIGN(const model::Snapshot held, pin());
   RowCounter rows;
   ScanRequest request;
   request.threads = options_.threads;

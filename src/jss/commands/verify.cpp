@@ -328,6 +328,7 @@ class SuccessionCheck {
 }  // namespace
 
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
+  VARVE_ASSIGN(const model::Snapshot held, pin());
   VerifyReport report;
   report.path = archive_->path();
   report.format = "jss";

@@ -5,13 +5,15 @@
 
 #include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
+#include "model/cursor.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
 
 namespace varve::cli {
 
 void FindingPrinter::add(Finding finding) {
-  if (finding.severity == Severity::note) {
+  if (finding.severity == Severity::note ||
+      (finding.code == model::k_recorded_gap && !gaps_.insert(finding.message).second)) {
     return;
   }
   verdict_ = model::verdict_after(verdict_, finding);

@@ -3,6 +3,7 @@
 // on the way is named on stderr.
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "cli/open.hpp"
@@ -40,6 +41,7 @@ class FindingPrinter final : public FindingSink {
   Session& session_;
   std::string store_;
   std::size_t limit_;
+  std::set<std::string> gaps_;  // every pass over the log warns of the same ones
   std::uint64_t seen_ = 0;
   Verdict verdict_ = Verdict::clean;
 };

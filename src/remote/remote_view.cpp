@@ -244,7 +244,9 @@ class ArchiveView final : public GuardedView {
     Predicate range;
     range.seq_first = wanted.after_seq.value_or(0) + 1;
     range.seq_last = wanted.before_seq;
-    jss::add_holes(listed_extent(source_.segments), range, document);
+    const model::LogExtent extent = listed_extent(source_.segments);
+    jss::add_holes(extent, range, document);
+    jss::add_gap_warnings(listed_gaps(source_.segments), extent.segments, range, document);
     return document;
   }
 

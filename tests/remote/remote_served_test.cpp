@@ -91,6 +91,7 @@ TEST_F(RemoteServed, EveryReaderNamesARecordedGapInItsRange) {
       EXPECT_EQ(run.exit_code, 0) << run.err;
       const std::string report = words[0] == "verify" || words[0] == "info" ? run.out : run.err;
       EXPECT_EQ(report.contains("gap"), expected) << testing::PrintToString(words) << report;
+      EXPECT_EQ(run.err.find("recorded-gap"), run.err.rfind("recorded-gap")) << run.err;
     }
   };
   names_gap({"verify"}, false);
@@ -105,11 +106,12 @@ TEST_F(RemoteServed, EveryReaderNamesARecordedGapInItsRange) {
     SCOPED_TRACE(gap.json().text());
     std::filesystem::remove(archive_ / jss::k_gaps_note_name);
     ASSERT_TRUE(jss::record_gap(*directory, gap, "seg_0000000000.jss"));
-    for (const char* const verb : {"cat", "verify", "info", "state"}) {
+    for (const char* const verb : {"cat", "verify", "info", "state", "plan"}) {
       names_gap({verb}, true);
     }
     names_gap({"state", "--collection", "app.bsky.feed.post"}, true);
     names_gap({"export", "--resume", "-o", output}, true);
+    names_gap({"cat", "--plan"}, true);
     names_gap({"cat", "--seq", "750..760"}, true);
     names_gap({"cat", "--seq", "..699"}, !gap.first);
     names_gap({"cat", "--seq", "1300.."}, !gap.first && !gap.since_us);

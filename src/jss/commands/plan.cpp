@@ -113,6 +113,7 @@ Result<Json> View::plan(const ScanRequest& request) {
   out.set("bytes_to_read", bytes);
   out.set("segments", std::move(segments));
   VARVE_TRY(add_holes(*archive_, request.predicate, out));
+  add_gap_warnings(archive_->gaps(), sealed_bounds(*archive_), request.predicate, out);
   return out;
 }
 

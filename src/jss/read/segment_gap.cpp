@@ -62,6 +62,8 @@ Result<std::uint64_t> first_kept_seq(Archive& archive) {
   return 0;
 }
 
+}  // namespace
+
 std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive) {
   std::vector<model::SegmentBounds> bounds;
   for (const Member& member : archive.members()) {
@@ -73,8 +75,6 @@ std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive) {
   }
   return bounds;
 }
-
-}  // namespace
 
 model::Gap RowGap::gap(std::string cause) const {
   model::Gap out{.first = last_seq_before + 1, .cause = std::move(cause)};
@@ -206,6 +206,20 @@ Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& docum
   VARVE_ASSIGN(model::LogExtent extent, log_extent(archive));
   add_holes(std::move(extent), predicate, document);
   return {};
+}
+
+void add_gap_warnings(std::span<const model::Gap> recorded,
+                      std::span<const model::SegmentBounds> sealed, const Predicate& predicate,
+                      Json& plan) {
+  FindingList found;
+  warn_of_gaps(recorded, sealed, predicate, "", found);
+  Json::Array warnings;
+  for (const Finding& finding : found.findings()) {
+    warnings.emplace_back(finding.code + ": " + finding.message);
+  }
+  if (!warnings.empty()) {
+    plan.set("warnings", std::move(warnings));
+  }
 }
 
 Result<std::vector<Finding>> missing_segments(Archive& archive, std::uint64_t first_seq,

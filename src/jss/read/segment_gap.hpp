@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "jss/read/archive.hpp"
@@ -56,6 +57,12 @@ Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
 // Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
 void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document);
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);
+
+// Sets the member "warnings" of a plan to the recorded gaps in its ranges, if there are any.
+void add_gap_warnings(std::span<const model::Gap> recorded,
+                      std::span<const model::SegmentBounds> sealed, const Predicate& predicate,
+                      Json& plan);
+std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive);
 
 // One `segment-gap` error for each place where the archive may have lost rows with a seq in
 // [first_seq, last_seq].

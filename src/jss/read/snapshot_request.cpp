@@ -179,6 +179,7 @@ Result<Json> snapshot_plan_document(Archive& archive, const ScanRequest& request
   range.seq_first = wanted.after_seq.value_or(0) + 1;
   range.seq_last = wanted.before_seq;
   VARVE_TRY(add_holes(archive, range, document));
+  add_gap_warnings(archive.gaps(), sealed_bounds(archive), range, document);
   return document;
 }
 

@@ -23,6 +23,11 @@ inline bool warn_of_gaps(const Session& session, const std::string& path, const 
 // Returns the exit code, which is that of damage if the log has a hole in the plan's range.
 inline int print_plan(Session& session, const std::string& path, const Json& plan) {
   session.print_json(plan);
+  if (const Json* const warnings = plan.find("warnings")) {
+    for (const Json& warning : *warnings->as_array()) {
+      session.warn_once(path + ": " + *warning.as_text());
+    }
+  }
   return warn_of_gaps(session, path, plan) ? exit_code(Verdict::damaged) : k_done;
 }
 

@@ -137,7 +137,7 @@ Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std:
 
 Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
                                                const std::shared_ptr<const StorePlace>& place,
-                                               const Archive* earlier) {
+                                               const Archive* earlier, bool skips_links) {
   const io::Directory& directory = *place->directory;
   std::unique_ptr<Archive> archive(new Archive(files.anchored(), directory.path(), nullptr));
   if (place->single_file) {
@@ -146,7 +146,7 @@ Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
   } else {
     archive->directory_ = {place, &directory};
     VARVE_ASSIGN(const auto entries, list_entries(directory));
-    VARVE_TRY(archive->add_members(entries, earlier));
+    VARVE_TRY(archive->add_members(entries, earlier, skips_links));
   }
   for (std::size_t at = 0; at < archive->members_.size(); ++at) {
     // A segment that was just removed is absent from the next listing.
@@ -280,7 +280,7 @@ Result<std::vector<std::unique_ptr<Archive>>> Archive::other_logs() const {
 }
 
 Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries,
-                                  const Archive* earlier) {
+                                  const Archive* earlier, bool skips_links) {
   notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
   for (const io::DirectoryEntry& entry : entries) {
     if (is_temporary_name(entry.name)) {
@@ -297,7 +297,9 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
     if (!segment_number(entry.name)) {
       continue;
     }
-    VARVE_TRY(refuse_link(*directory_, entry));
+    if (!skips_links) {
+      VARVE_TRY(refuse_link(*directory_, entry));
+    }
     if (entry.identity.type != io::FileType::regular) {
       notes_.push_back(note("not-a-regular-file", prefix_ + entry.name,
                             "has a segment name but is not a regular file; ignored"));

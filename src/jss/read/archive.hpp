@@ -75,10 +75,11 @@ class Archive {
                                                std::shared_ptr<ArchiveMemory> memory = nullptr);
 
   // For a caller that polls. The directory may be empty. It tries to verify all bounds; sealed
-  // segments that are unchanged since `earlier` (may be null) are not read again.
+  // segments that are unchanged since `earlier` (may be null) are not read again. With
+  // `skips_links`, a symbolic link under a segment's name is a note instead of an error.
   static Result<std::unique_ptr<Archive>> list(io::FileSystem& files,
                                                const std::shared_ptr<const StorePlace>& place,
-                                               const Archive* earlier);
+                                               const Archive* earlier, bool skips_links = false);
   // The same snapshot with the same pins, for another thread.
   std::unique_ptr<Archive> copy() const;
 
@@ -151,7 +152,7 @@ class Archive {
       : files_(files), path_(std::move(path)), memory_(std::move(memory)) {}
   Result<void> add_directory();
   Result<void> add_members(const std::vector<io::DirectoryEntry>& entries,
-                           const Archive* earlier = nullptr);
+                           const Archive* earlier = nullptr, bool skips_links = false);
   Result<void> require_members() const;
   bool has_sealed_more() const;
   Result<std::unique_ptr<io::File>> open_by_name(const std::string& label) const;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/state/tombstones.hpp"
 
-#include <algorithm>
+#include <string>
+#include <unordered_set>
 
 #include "base/bytes.hpp"
 #include "jss/codec/layout.hpp"
@@ -11,11 +12,28 @@ namespace varve::jss {
 
 namespace {
 
-// Collections have at most 255 bytes, so that the first byte tells where the record key begins.
-void set_path(std::string& out, std::string_view collection, std::string_view rkey) {
-  out.assign(1, static_cast<char>(collection.size()));
-  out += collection;
-  out += rkey;
+// | collection size (1) | rkey size (1) | collection | rkey | DID |, valid until the thread's next
+// call.
+std::string_view path_key(std::string_view did, std::string_view collection,
+                          std::string_view rkey) {
+  thread_local std::string buffer;
+  const std::size_t size = 2 + collection.size() + rkey.size() + did.size();
+  if (buffer.size() < size) {
+    buffer.resize(size);
+  }
+  char* to = buffer.data();
+  *to++ = static_cast<char>(collection.size());
+  *to++ = static_cast<char>(rkey.size());
+  for (const std::string_view text : {collection, rkey, did}) {
+    base::copy_bytes(to, text.data(), text.size());
+    to += text.size();
+  }
+  return {buffer.data(), size};
+}
+
+std::string_view did_of_path_key(std::string_view key) {
+  return key.substr(std::size_t{2} + static_cast<unsigned char>(key[0]) +
+                    static_cast<unsigned char>(key[1]));
 }
 
 }  // namespace
@@ -27,62 +45,31 @@ bool ends_account(std::uint8_t kind, base::ByteSpan payload) {
 
 void Tombstones::add(std::uint64_t seq, std::uint8_t kind, std::string_view did,
                      std::string_view collection, std::string_view rkey, std::string_view payload) {
-  const bool ends_path = kind == std::uint8_t(Kind::update) || kind == std::uint8_t(Kind::remove);
-  if (!ends_path && !ends_account(kind, base::as_bytes(payload))) {
-    return;
+  if (kind == std::uint8_t(Kind::update) || kind == std::uint8_t(Kind::remove)) {
+    paths_.raise(path_key(did, collection, rkey), seq);
+  } else if (ends_account(kind, base::as_bytes(payload))) {
+    accounts_.raise(did, seq);
   }
-  auto found = accounts_.find(did);
-  if (found == accounts_.end()) {
-    found = accounts_.emplace(std::string(did), Account{}).first;
-  }
-  Account& account = found->second;
-  if (!ends_path) {
-    count_ += account.seq == 0 ? 1 : 0;
-    account.seq = std::max(account.seq, seq);
-    return;
-  }
-  std::string path;
-  set_path(path, collection, rkey);
-  const auto [at, is_new] = account.paths.try_emplace(std::move(path), seq);
-  count_ += is_new ? 1 : 0;
-  at->second = std::max(at->second, seq);
-}
-
-void Tombstones::clear() {
-  accounts_.clear();
-  count_ = 0;
 }
 
 bool Tombstones::supersedes(std::uint64_t seq, std::uint8_t kind, std::string_view did,
                             std::string_view collection, std::string_view rkey) const {
-  if (!is_materialization(kind)) {
-    return false;
-  }
-  const auto found = accounts_.find(did);
-  if (found == accounts_.end()) {
-    return false;
-  }
-  const Account& account = found->second;
-  if (account.seq > seq) {
-    return true;
-  }
-  if (account.paths.empty()) {
-    return false;
-  }
-  thread_local std::string path;
-  set_path(path, collection, rkey);
-  const auto at = account.paths.find(path);
-  return at != account.paths.end() && at->second > seq;
+  return is_materialization(kind) &&
+         (accounts_.find(did) > seq || paths_.find(path_key(did, collection, rkey)) > seq);
 }
 
 std::vector<BloomKey> Tombstones::accounts(std::size_t most) const {
+  std::unordered_set<std::string_view> dids;
   std::vector<BloomKey> out;
-  if (accounts_.size() > most) {
-    return out;
-  }
-  out.reserve(accounts_.size());
-  for (const auto& [did, account] : accounts_) {
-    out.push_back(BloomKey::of(did));
+  const auto take = [&](std::string_view did) {
+    if (out.size() <= most && dids.insert(did).second) {
+      out.push_back(BloomKey::of(did));
+    }
+  };
+  accounts_.for_each([&](std::string_view did, std::uint64_t) { take(did); });
+  paths_.for_each([&](std::string_view key, std::uint64_t) { take(did_of_path_key(key)); });
+  if (out.size() > most) {
+    out.clear();
   }
   return out;
 }

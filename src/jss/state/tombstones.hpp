@@ -4,13 +4,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/highest_by_key.hpp"
 #include "jss/codec/bloom.hpp"
 
 namespace varve::jss {
@@ -23,8 +21,8 @@ class Tombstones {
   // Adds the row if it is a tombstone: an update or delete, a sync, an account deletion.
   void add(std::uint64_t seq, std::uint8_t kind, std::string_view did, std::string_view collection,
            std::string_view rkey, std::string_view payload);
-  std::uint64_t size() const { return count_; }
-  void clear();
+  std::uint64_t size() const { return accounts_.size() + paths_.size(); }
+  void clear() { *this = Tombstones(); }
 
   // Whether the row is a create or update that something of a greater seq supersedes. Thread-safe.
   bool supersedes(std::uint64_t seq, std::uint8_t kind, std::string_view did,
@@ -35,16 +33,8 @@ class Tombstones {
   std::vector<BloomKey> accounts(std::size_t most) const;
 
  private:
-  struct Hash : std::hash<std::string_view> {
-    using is_transparent = void;
-  };
-  struct Account {
-    std::uint64_t seq = 0;  // of the last sync or deletion
-    // By the length of the collection, the collection and the record key, in one text.
-    std::unordered_map<std::string, std::uint64_t, Hash, std::equal_to<>> paths;
-  };
-  std::unordered_map<std::string, Account, Hash, std::equal_to<>> accounts_;
-  std::uint64_t count_ = 0;
+  base::HighestByKey accounts_;  // syncs and deletions, by DID
+  base::HighestByKey paths_;
 };
 
 }  // namespace varve::jss

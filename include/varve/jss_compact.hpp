@@ -23,7 +23,7 @@ struct CompactionOptions {
   // Fold only tombstones above this seq: what the last pass returned. Absent: what the archive's
   // own note of the last pass says, 0 if it has none.
   std::optional<std::uint64_t> watermark = {};
-  // Tombstones held in memory at a time, some 200 bytes each. A pass that has more works in chunks
+  // Tombstones held in memory at a time, some 100 bytes each. A pass that has more works in chunks
   // that end with a segment.
   std::uint64_t max_tombstones = std::uint64_t{4} << 20;
   bool dry_run = false;  // only find out what would change
@@ -50,7 +50,7 @@ struct CompactionReport {
   std::uint64_t watermark = 0;  // everything up to this seq has been folded
   std::uint64_t tombstones = 0;
   std::uint64_t segments_examined = 0;
-  std::vector<RewrittenSegment> rewritten;  // in order; a segment may appear once a chunk
+  std::vector<RewrittenSegment> rewritten;  // in order
   std::vector<std::string> removed = {};    // leftover temporary files, relative to the store
 };
 

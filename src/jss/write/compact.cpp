@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A compaction pass (section 14.3): tombstones folded from the sealed segments, then every segment
-// rewritten that holds rows which they supersede.
+// A compaction pass (section 14.3):
+//
+// 1. Collect the tombstones of the sealed rows above the last pass's watermark.
+// 2. Search each segment for a row that they supersede, keeping the frames that were read.
+// 3. If there is one, rewrite the segment. Blocks that lose no row are copied.
+// 4. Note the new watermark.
+//
+// Tombstones that exceed the memory limit are taken in chunks. All chunks but the last only mark
+// rows, with one bit each, so that no segment is written twice.
 #include "jss/write/compact.hpp"
 
 #include <algorithm>
@@ -11,7 +18,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "base/checksum.hpp"
+#include "base/ensure.hpp"
 #include "base/pipeline.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -29,10 +36,18 @@ constexpr std::size_t k_max_narrowing_accounts = 100'000;
 constexpr unsigned k_max_segments_at_a_time = 8;
 // The directory, the old file twice, the new file, and a folder and file for saving bytes aside.
 constexpr unsigned k_files_per_rewrite = 6;
+// For all segments in progress together. It covers a recorder's segment of 64 MiB.
+constexpr std::size_t k_max_kept_frame_bytes = std::size_t{80} << 20;
 
-std::uint64_t dropped_rows(const BlockWork& work) {
-  return work.entry.event_count - work.pressed.entry.event_count;
-}
+// The superseded rows of one segment.
+struct DropMarks {
+  std::uint64_t checksum = 0;               // of the file whose rows they number
+  std::vector<std::vector<bool>> by_block;  // empty for a block that loses no row
+
+  bool any() const {
+    return !std::ranges::all_of(by_block, [](const auto& rows) { return rows.empty(); });
+  }
+};
 
 class Pass {
  public:
@@ -46,14 +61,21 @@ class Pass {
     VARVE_TRY(find_window());
     // What is hurt is met before anything is changed, as far as the first chunk goes.
     VARVE_ASSIGN(std::size_t next, fold_chunk(0));
+    const std::uint64_t folded = next == 0 ? 0 : archive_->members()[next - 1].number.value_or(0);
     VARVE_TRY(begin_changes());
+    // Sealing lists the segments again, and retention may have removed some since.
+    next = std::min<std::size_t>(
+        next, static_cast<std::size_t>(std::ranges::count_if(
+                  archive_->members(), [&](const Member& one) { return one.number <= folded; })));
     VARVE_ASSIGN(next, fold_chunk(next));
+    marks_.resize(archive_->members().size());
     for (;;) {
       report_.tombstones += tombstones_.size();
-      if (tombstones_.size() != 0) {
+      is_last_chunk_ = next == archive_->members().size();
+      if (report_.tombstones != 0) {
         VARVE_TRY(rewrite_before(next));
       }
-      if (next == archive_->members().size()) {
+      if (is_last_chunk_) {
         break;
       }
       tombstones_.clear();
@@ -61,7 +83,7 @@ class Pass {
     }
     if (place_.is_archive() && !options_.dry_run && report_.watermark > report_.watermark_before) {
       VARVE_TRY(write_compaction_note(*place_.directory,
-                                      {report_.watermark, hash_of_segments(report_.watermark)},
+                                      CompactionNote::of(report_.watermark, segments()),
                                       archive_->members().back().label));
     }
     return std::move(report_);
@@ -121,8 +143,7 @@ class Pass {
       report_.watermark_before = *options_.watermark;
     } else if (place_.is_archive()) {
       VARVE_ASSIGN(const CompactionNote note, read_compaction_note(*place_.directory));
-      const bool same = note.segments_hash == hash_of_segments(note.watermark);
-      report_.watermark_before = same ? note.watermark : 0;
+      report_.watermark_before = note.watermark_for(segments());
     }
     find_watermark();
     return {};
@@ -138,25 +159,18 @@ class Pass {
     }
   }
 
-  // Of the segments up to a watermark, as this pass leaves them: their names, and of their headers
-  // what else only dropped rows change.
-  std::uint64_t hash_of_segments(std::uint64_t watermark) const {
+  // The sealed segments, without the rows that this pass has dropped.
+  std::vector<CompactedSegment> segments() const {
     std::unordered_map<std::string_view, std::uint64_t> dropped;
     for (const RewrittenSegment& segment : report_.rewritten) {
       dropped[segment.name] += segment.rows_dropped;
     }
-    base::Bytes text;
-    base::ByteWriter writer(text);
+    std::vector<CompactedSegment> out;
     for (const Member& member : archive_->members()) {
-      const Header& header = member.head.header;
-      if (header.max_seq <= watermark) {
-        writer.text(member.label);
-        writer.u64le(header.max_seq);
-        writer.i64le(header.max_witnessed_at);
-        writer.u64le(header.event_count - dropped[member.name]);
-      }
+      out.push_back({member.label, member.head.header});
+      out.back().header.event_count -= static_cast<std::uint32_t>(dropped[member.name]);
     }
-    return base::xxh3_64(text);
+    return out;
   }
 
   // Folds the tombstones of segments from `first` on, until there are enough of them at the end of
@@ -187,6 +201,10 @@ class Pass {
 
   Result<void> fold(std::size_t member) {
     const Header& header = archive_->members()[member].head.header;
+    if (!options_.watermark && report_.watermark_before != 0 && header.event_count != 0 &&
+        header.max_seq <= report_.watermark_before) {
+      return {};  // the note confirms this header
+    }
     if (header.event_count == 0 || header.max_seq <= report_.watermark_before) {
       // Believed only once the checksum holds.
       VARVE_ASSIGN(const bool believed, archive_->hash_holds(member));
@@ -223,6 +241,7 @@ class Pass {
         std::min<std::size_t>({io::threads_within_descriptor_limit(threads, k_files_per_rewrite),
                                k_max_segments_at_a_time, std::max<std::size_t>(count, 1)}));
     threads_a_segment_ = std::max(1U, threads / at_a_time);
+    kept_bytes_per_segment_ = k_max_kept_frame_bytes / at_a_time;
     struct Job {
       std::size_t member = 0;
       Result<std::optional<RewrittenSegment>> outcome;
@@ -280,89 +299,120 @@ class Pass {
     return out;
   }
 
-  bool superseded(const BlockColumns& c, std::size_t row) const {
-    return tombstones_.supersedes(c.seq[row], c.kind[row], c.did.at(row), c.collection.at(row),
-                                  c.rkey.at(row));
+  // Adds this chunk's marks to those of a block. Blocks can be marked concurrently.
+  void mark_rows(const BlockWork& work, DropMarks& marks) const {
+    const BlockColumns& c = work.block.columns;
+    std::vector<bool>& dropped = marks.by_block[work.index];
+    for (std::size_t row = 0; row < c.rows; ++row) {
+      if (tombstones_.supersedes(c.seq[row], c.kind[row], c.did.at(row), c.collection.at(row),
+                                 c.rkey.at(row))) {
+        dropped.resize(c.rows);
+        dropped[row] = true;
+      }
+    }
   }
 
-  // Makes the block anew without the rows that are superseded, if there are any.
-  void drop_rows(BlockWork& work, base::ZstdEncoder& encoder) const {
+  static void drop_rows(BlockWork& work, const std::vector<bool>& dropped,
+                        base::ZstdEncoder& encoder) {
     const BlockColumns& c = work.block.columns;
-    std::size_t first = 0;
-    while (first < c.rows && !superseded(c, first)) {
-      ++first;
-    }
-    if (first == c.rows) {
+    work.changed = !dropped.empty();
+    if (!work.changed) {
+      work.summary.summarize(c);
       return;
     }
     work.rows.clear();
     for (std::size_t row = 0; row < c.rows; ++row) {
-      if (row < first || (row > first && !superseded(c, row))) {
+      if (!dropped[row]) {
         // A row that was decoded can be held.
         (void)work.rows.append(event_at(c, row));
       }
     }
     press_block(work.rows, encoder, work.scratch, work.pressed);
-    work.changed = true;
   }
 
   Result<std::optional<RewrittenSegment>> rewrite(std::size_t member,
                                                   const std::vector<BloomKey>& accounts) {
-    if (archive_->members()[member].head.header.event_count == 0) {
-      return std::optional<RewrittenSegment>();
+    DropMarks marks = std::move(marks_[member]);
+    const bool has_tombstones = tombstones_.size() != 0;
+    if (archive_->members()[member].head.header.event_count == 0 ||
+        (!has_tombstones && !marks.any())) {
+      return std::nullopt;
     }
+    const bool writes = is_last_chunk_ && !options_.dry_run;
     VARVE_ASSIGN(const StorePlace home, open_place(files_, path_));
-    VARVE_ASSIGN(const HeldSegment held,
-                 hold_segment(*archive_, member, *home.directory, !options_.dry_run));
-    VARVE_ASSIGN(const auto blocks, candidates(held, accounts));
+    VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *home.directory, writes));
+    if (marks.any() && marks.checksum != held.header().checksum) {
+      return fail(ErrorCode::locked, "changed",
+                  "another process has rewritten this segment; try again later",
+                  held.segment->file->path());
+    }
+    marks.checksum = held.header().checksum;
+    marks.by_block.resize(held.blocks());
+    KeptFrames kept{std::vector<base::Bytes>(held.blocks()), writes ? kept_bytes_per_segment_ : 0};
+    if (has_tombstones && !(writes && marks.any())) {
+      VARVE_ASSIGN(const auto blocks, candidates(held, accounts));
+      VARVE_TRY(each_block(
+          *held.segment, blocks, threads_a_segment_,
+          [&](BlockWork& work, base::ZstdEncoder&) { mark_rows(work, marks); },
+          [&](BlockWork& work) -> Result<bool> {
+            return !writes || marks.by_block[work.index].empty();
+          },
+          &kept));
+    }
+    if (!marks.any()) {
+      return std::nullopt;
+    }
+    if (!is_last_chunk_) {
+      marks_[member] = std::move(marks);
+      return std::nullopt;
+    }
     RewrittenSegment report;
     report.name = archive_->members()[member].name;
     report.bytes_before = held.segment->file->size();
-    // First only find out; most segments are left alone. A rehearsal counts.
-    VARVE_TRY(each_block(
-        *held.segment, blocks, threads_a_segment_,
-        [&](BlockWork& work, base::ZstdEncoder& encoder) { drop_rows(work, encoder); },
-        [&](BlockWork& work) -> Result<bool> {
-          count(work, report);
-          return options_.dry_run || !work.changed;
-        }));
-    if (report.blocks_changed == 0) {
-      return std::optional<RewrittenSegment>();
-    }
     VARVE_ASSIGN(report.saved_aside, save_unknown_bytes(held, *home.directory, options_.dry_run));
-    if (!options_.dry_run) {
-      report.blocks_changed = report.blocks_emptied = report.rows_dropped = 0;
-      const SegmentRewrite rewrite{
-          .build = [&](StagedSegment& staged) { return write_anew(held, staged, report); },
-          .rows = [&] { return held.header().event_count - report.rows_dropped; },
-          .threads = threads_a_segment_};
-      VARVE_ASSIGN(report.bytes_after,
-                   replace_segment(*home.directory, archive_->members()[member].label, rewrite));
+    if (!writes) {
+      count(marks, report);
+      return report;
     }
-    return std::optional(std::move(report));
+    kept.free_bytes = 0;
+    std::vector<std::uint32_t> changed;
+    const auto build = [&](StagedSegment& staged) -> Result<void> {
+      VARVE_TRY(write_anew(held, marks, kept, staged));
+      changed = count(marks, report);
+      return {};
+    };
+    const auto rows = [&] { return held.header().event_count - report.rows_dropped; };
+    VARVE_ASSIGN(report.bytes_after,
+                 replace_segment(*home.directory, archive_->members()[member].label,
+                                 {build, rows, threads_a_segment_, &changed}));
+    return report;
   }
 
-  static void count(const BlockWork& work, RewrittenSegment& report) {
-    if (work.changed) {
-      ++report.blocks_changed;
-      report.blocks_emptied += work.pressed.entry.event_count == 0 ? 1 : 0;
-      report.rows_dropped += dropped_rows(work);
+  // Fills in the report's counts, and returns the blocks that change.
+  static std::vector<std::uint32_t> count(const DropMarks& marks, RewrittenSegment& report) {
+    std::vector<std::uint32_t> changed;
+    for (std::uint32_t block = 0; block < marks.by_block.size(); ++block) {
+      if (const std::vector<bool>& rows = marks.by_block[block]; !rows.empty()) {
+        const auto dropped = static_cast<std::size_t>(std::count(rows.begin(), rows.end(), true));
+        report.blocks_emptied += dropped == rows.size() ? 1 : 0;
+        report.rows_dropped += dropped;
+        changed.push_back(block);
+      }
     }
+    report.blocks_changed = changed.size();
+    return changed;
   }
 
-  Result<void> write_anew(const HeldSegment& held, StagedSegment& staged,
-                          RewrittenSegment& report) const {
+  Result<void> write_anew(const HeldSegment& held, DropMarks& marks, KeptFrames& kept,
+                          StagedSegment& staged) const {
     SegmentSummary summary;
     auto moved = each_block(
         *held.segment, all_blocks(*held.segment), threads_a_segment_,
         [&](BlockWork& work, base::ZstdEncoder& encoder) {
-          drop_rows(work, encoder);
-          if (!work.changed) {
-            work.summary.summarize(work.block.columns);
-          }
+          mark_rows(work, marks);
+          drop_rows(work, marks.by_block[work.index], encoder);
         },
         [&](BlockWork& work) -> Result<bool> {
-          count(work, report);
           IndexEntry entry = work.entry;  // the bounds stay
           entry.offset = staged.end();
           if (work.changed) {
@@ -373,8 +423,10 @@ class Pass {
           summary.add(work.changed ? work.pressed.summary : work.summary, entry);
           VARVE_TRY(staged.add(work.changed ? work.pressed.bytes : work.frame));
           return true;
-        });
+        },
+        &kept);
     VARVE_TRY(moved);
+    VARVE_ENSURE(summary.entries().size() == held.blocks());
     const Header& old = held.header();
     const Envelope envelope{old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at};
     base::ZstdEncoder encoder(k_compression_level);
@@ -389,6 +441,9 @@ class Pass {
   StorePlace place_;
   std::unique_ptr<Archive> archive_;
   Tombstones tombstones_;
+  std::vector<DropMarks> marks_;  // by member, of the earlier chunks
+  bool is_last_chunk_ = false;
+  std::size_t kept_bytes_per_segment_ = 0;
   unsigned threads_a_segment_ = 1;
   CompactionReport report_;
 };

@@ -5,9 +5,12 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <span>
 #include <string>
 #include <string_view>
 
+#include "jss/codec/layout.hpp"
 #include "jss/read/note_file.hpp"
 #include "varve/file_system.hpp"
 #include "varve/result.hpp"
@@ -16,11 +19,23 @@ namespace varve::jss {
 
 inline constexpr std::string_view k_compaction_note_name = "varve-compaction.json";
 
+struct CompactedSegment {
+  std::string_view name;
+  Header header;
+};
+
 struct CompactionNote {
   std::uint64_t watermark = 0;
-  // A hash over the segments up to the watermark, as the pass left them. It tells whether the note
-  // is about those that are there, or some came, went or were put back since.
+  // A hash over the segments up to the watermark, as the pass left them. Earlier releases wrote
+  // only this, so their note applies only until a segment expires.
   std::uint64_t segments_hash = 0;
+  // The rows that the pass left in each, by a hash of what no rewrite changes.
+  std::map<std::uint64_t, std::uint64_t> rows = {};
+
+  static CompactionNote of(std::uint64_t watermark, std::span<const CompactedSegment> segments);
+  // The seq up to which these sealed segments are compacted. Retention and an interrupted pass only
+  // remove rows, which keeps the note true. If a segment was added or put back, the answer is 0.
+  std::uint64_t watermark_for(std::span<const CompactedSegment> segments) const;
 };
 
 // The note of the last pass; a watermark of 0 if there is none.

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <utility>
 
+#include "base/checksum.hpp"
 #include "base/pipeline.hpp"
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
@@ -32,15 +33,23 @@ std::unexpected<Error> refused(const SegmentFile& file, std::string reason, std:
   return std::unexpected(std::move(error));
 }
 
-// Reads one block and decodes it.
-Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& work) {
+// Reads one block and decodes it. `kept` may be null; it supplies the frame or takes a copy.
+Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& work,
+                  base::Bytes* kept) {
   const IndexEntry& entry = work.entry;
   const std::size_t bytes = k_length_prefix_bytes + std::size_t{entry.compressed_size};
   const auto damaged = [&](const char* reason, std::string message) {
     return refused(file, reason, entry.offset, bytes, "block", std::move(message));
   };
-  work.frame.resize(bytes);
-  VARVE_TRY(file.read(work.frame, entry.offset));
+  if (kept != nullptr && !kept->empty()) {
+    work.frame = std::exchange(*kept, {});
+  } else {
+    work.frame.resize(bytes);
+    VARVE_TRY(file.read(work.frame, entry.offset));
+    if (kept != nullptr) {
+      *kept = work.frame;
+    }
+  }
   // No indexed reader looks at the prefix; a new file gets a right one.
   base::store_le(work.frame.data(), std::uint64_t{entry.compressed_size});
   const base::ByteSpan frame = base::ByteSpan(work.frame).subspan(k_length_prefix_bytes);
@@ -56,9 +65,21 @@ Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& wor
   return {};
 }
 
+// The place of a frame that is kept or still fits; otherwise null.
+base::Bytes* place_of_frame(KeptFrames& kept, const BlockWork& work) {
+  base::Bytes& place = kept.by_block[work.index];
+  if (place.empty()) {
+    if (work.entry.compressed_size > kept.free_bytes) {
+      return nullptr;
+    }
+    kept.free_bytes -= work.entry.compressed_size;
+  }
+  return &place;
+}
+
 // ErrorCode::damaged unless the file opens, has the expected rows, and its blocks decode.
 Result<void> read_back_segment(const io::Directory& home, const std::string& name,
-                               const SegmentRewrite& rewrite) {
+                               const SegmentRewrite& rewrite, const StagedSegment& staged) {
   OpenSegment made;
   VARVE_ASSIGN(auto file, home.open_file(name, io::OpenMode::read));
   VARVE_ASSIGN(made.file, SegmentFile::adopt(std::move(file), name));
@@ -72,9 +93,23 @@ Result<void> read_back_segment(const io::Directory& home, const std::string& nam
   if (!made.trusted() || made.head.header.event_count != rewrite.rows()) {
     return refused(*made.file, k_corrupt_segment, 0, 0, "header", "its header or footer is wrong");
   }
+  const std::vector<std::uint32_t> blocks = all_blocks(made);
+  const std::vector<std::uint32_t>& encoded = rewrite.blocks != nullptr ? *rewrite.blocks : blocks;
+  base::Bytes frame;
+  for (const std::uint32_t block : blocks) {
+    if (!std::ranges::binary_search(encoded, block)) {
+      const IndexEntry& entry = made.entry(block);
+      frame.resize(k_length_prefix_bytes + std::size_t{entry.compressed_size});
+      VARVE_TRY(made.file->read(frame, entry.offset));
+      if (!staged.took(block, frame)) {
+        return refused(*made.file, k_corrupt_segment, entry.offset, frame.size(), "block",
+                       "a copied block differs from the original");
+      }
+    }
+  }
   return each_block(
-      made, rewrite.blocks != nullptr ? *rewrite.blocks : all_blocks(made), rewrite.threads,
-      [](BlockWork&, base::ZstdEncoder&) {}, [](BlockWork&) -> Result<bool> { return true; });
+      made, encoded, rewrite.threads, [](BlockWork&, base::ZstdEncoder&) {},
+      [](BlockWork&) -> Result<bool> { return true; });
 }
 
 }  // namespace
@@ -149,8 +184,13 @@ Result<void> StagedSegment::write() {
 }
 
 Result<void> StagedSegment::add(base::ByteSpan prefix_and_frame) {
+  hashes_.push_back(base::xxh3_64(prefix_and_frame));
   pending_.insert(pending_.end(), prefix_and_frame.begin(), prefix_and_frame.end());
   return pending_.size() >= k_rewrite_bytes ? write() : Result<void>();
+}
+
+bool StagedSegment::took(std::size_t block, base::ByteSpan prefix_and_frame) const {
+  return block < hashes_.size() && hashes_[block] == base::xxh3_64(prefix_and_frame);
 }
 
 Result<void> StagedSegment::seal(base::ByteSpan footer, const HeaderBytes& header) {
@@ -172,7 +212,7 @@ Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& na
   VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
   StagedSegment segment(staged.file());
   const auto verify = [&]() -> Result<void> {
-    auto read = read_back_segment(home, staging, rewrite);
+    auto read = read_back_segment(home, staging, rewrite, segment);
     if (!read && read.error().code == ErrorCode::damaged) {
       return model::reads_back_wrong(staged.file().path(), read.error().message);
     }
@@ -184,7 +224,8 @@ Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& na
 }
 
 Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint32_t>& blocks,
-                        unsigned threads, const Transform& transform, const Collect& collect) {
+                        unsigned threads, const Transform& transform, const Collect& collect,
+                        KeptFrames* kept) {
   using Item = std::unique_ptr<BlockWork>;
   threads = base::thread_count(threads);
   std::vector<FrameDecoder> decoders(threads);
@@ -198,6 +239,7 @@ Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint3
   struct Loaded {
     Item work;
     Result<void> read;
+    base::Bytes* kept_frame = nullptr;
   };
   base::run_ordered_pipeline<Loaded>(
       threads, 2 * threads,
@@ -215,10 +257,11 @@ Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint3
         item.work->index = blocks[next++];
         item.work->entry = segment.entry(item.work->index);
         item.work->changed = false;
+        item.kept_frame = kept != nullptr ? place_of_frame(*kept, *item.work) : nullptr;
         return item;
       },
       [&](Loaded& item, unsigned worker) {
-        item.read = load(*segment.file, decoders[worker], *item.work);
+        item.read = load(*segment.file, decoders[worker], *item.work, item.kept_frame);
         if (item.read) {
           transform(*item.work, encoders[worker]);
         }

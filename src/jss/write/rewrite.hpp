@@ -48,6 +48,8 @@ class StagedSegment {
   Result<void> add(base::ByteSpan prefix_and_frame);
   // Writes the rest, and the header last.
   Result<void> seal(base::ByteSpan footer, const HeaderBytes& header);
+  // Whether these are the bytes that add() took for that block.
+  bool took(std::size_t block, base::ByteSpan prefix_and_frame) const;
 
  private:
   Result<void> write();
@@ -55,13 +57,15 @@ class StagedSegment {
   io::File& file_;
   std::uint64_t written_ = 0;
   base::Bytes pending_;
+  std::vector<std::uint64_t> hashes_;  // by block
 };
 
 struct SegmentRewrite {
   std::function<Result<void>(StagedSegment&)> build;  // ends with seal()
   std::function<std::uint64_t()> rows;                // that the segment must have after `build`
   unsigned threads = 1;
-  // The blocks to decode again; null means all.
+  // The blocks to decode again, ascending; null means all. The others were copied, and are only
+  // compared with what was written.
   const std::vector<std::uint32_t>* blocks = nullptr;
 };
 
@@ -88,11 +92,18 @@ using Transform = std::function<void(BlockWork& work, base::ZstdEncoder& encoder
 // Takes the blocks back in order; false stops.
 using Collect = std::function<Result<bool>(BlockWork& work)>;
 
+// The frames of one segment that were read, so that a second walk need not read them again.
+struct KeptFrames {
+  std::vector<base::Bytes> by_block;  // empty where none is kept
+  std::size_t free_bytes = 0;
+};
+
 // Reads and decodes the given blocks (ascending), transforms them side by side and collects them in
 // order. A block that does not decode, or has another number of rows than the index says, is
-// ErrorCode::damaged.
+// ErrorCode::damaged. Frames are taken from `kept`, and added to it while it has free bytes.
 Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint32_t>& blocks,
-                        unsigned threads, const Transform& transform, const Collect& collect);
+                        unsigned threads, const Transform& transform, const Collect& collect,
+                        KeptFrames* kept = nullptr);
 
 // All blocks of a segment.
 std::vector<std::uint32_t> all_blocks(const OpenSegment& segment);

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "varve/jss_compact.hpp"
 
+#include <random>
+
 #include "jss/codec/names.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/compaction_note.hpp"
+#include "jss/write/rewrite.hpp"
+#include "tests/damage/counting_files.hpp"
 #include "tests/jss/generated_rows.hpp"
 #include "tests/jss/sealed_file.hpp"
 #include "tests/jss/view_support.hpp"
@@ -166,11 +170,12 @@ TEST(JssCompact, DropsWhatTheRulesSayWhateverTheThreadsAndChunks) {
       const auto view = format().open(made.files, "/a", {});
       const test::Verified verified = test::verify_view(**view);
       EXPECT_EQ(verified.report.verdict, Verdict::clean) << verified.text();
-      // Chunks may compress a block once more; the rows are the same.
-      if (most > 20) {
-        EXPECT_TRUE(first == 0 || made.files.hash() == first) << threads << " threads";
-        first = made.files.hash();
-      }
+      EXPECT_TRUE(first == 0 || made.files.hash() == first) << threads << " threads";
+      first = made.files.hash();
+      EXPECT_EQ(std::ranges::adjacent_find(report->rewritten, std::greater_equal(),
+                                           &RewrittenSegment::name),
+                report->rewritten.end())
+          << "a segment was written twice";
       const auto again = compact(made.files, "/a", {.watermark = 0});
       ASSERT_TRUE(again);
       EXPECT_TRUE(again->rewritten.empty());
@@ -276,6 +281,102 @@ TEST(JssCompact, ASegmentThatCameBackIsNotForgotten) {
     const auto again = compact(made.files, "/a");
     ASSERT_TRUE(again);
     EXPECT_EQ(again->watermark_before, 800U);
+  }
+}
+
+TEST(JssCompact, TheNoteSurvivesRetentionAndAnInterruptedPass) {
+  Made made(800);
+  ASSERT_TRUE(compact(made.files, "/a"));
+  ASSERT_TRUE(made.files.erase(path_of(0)));
+  made.append(800, 8);
+  const std::vector<Row> expected = remaining(rows_of(made.files));
+  const std::string before = test::get(made.files, path_of(1));
+  {
+    const auto other = made.files.open_file(path_of(3), io::OpenMode::read);
+    ASSERT_TRUE((*other)->lock(io::LockKind::exclusive));
+    ASSERT_FALSE(compact(made.files, "/a", {.threads = 1}));
+  }
+  ASSERT_TRUE(test::get(made.files, path_of(1)) != before);
+  EXPECT_EQ(compact(made.files, "/a").value().watermark_before, 800U);
+  EXPECT_EQ(rows_of(made.files), expected);
+}
+
+TEST(JssCompact, ANoteWithoutItsListAppliesWhileNoSegmentChanges) {
+  Made made(800);
+  ASSERT_TRUE(compact(made.files, "/a"));
+  const std::string path = "/a/" + std::string(k_compaction_note_name);
+  const std::string note = test::get(made.files, path);
+  put(made.files, path, note.substr(0, note.find(",\"segments\"")) + "}");
+  EXPECT_EQ(compact(made.files, "/a", {.dry_run = true}).value().watermark_before, 800U);
+  ASSERT_TRUE(made.files.erase(path_of(0)));
+  EXPECT_EQ(compact(made.files, "/a").value().watermark_before, 0U);
+}
+
+TEST(JssCompact, APassReadsOldBlocksOnceAndOnlyForADeletion) {
+  constexpr int k_segment_rows = 128;
+  for (const int segments : {4, 16}) {
+    io::SimulatedFileSystem files;
+    varve::test::CountingFileSystem counted(files);
+    ASSERT_TRUE(Writer::create(files, "/a"));
+    const auto writer = Writer::open(files, "/a", {.block_rows = 16}).value();
+    std::mt19937 random(1);
+    const auto append = [&](Kind kind, int key) {
+      base::Bytes noise(kind == Kind::create ? 300 : 0);
+      std::ranges::generate(noise, [&] { return static_cast<std::byte>(random()); });
+      EXPECT_TRUE(writer->append(
+          {0, 1, 0, std::uint8_t(kind), "did:plc:a", "a.b.c", std::to_string(key), "r", noise}));
+    };
+    std::uint64_t size = 0;
+    for (int segment = 0; segment < segments; ++segment) {
+      for (int row = 0; row < k_segment_rows; ++row) {
+        append(Kind::create, segment * k_segment_rows + row);
+      }
+      size += test::get(files, "/a/" + writer->seal().value().value()).size();
+    }
+    ASSERT_TRUE(compact(files, "/a"));
+
+    append(Kind::create, -1);
+    ASSERT_TRUE(writer->seal());
+    ASSERT_TRUE(compact(counted, "/a"));
+    EXPECT_LT(counted.take_count(), 4000 + 600 * static_cast<std::uint64_t>(segments));  // headers
+
+    // No bloom filter helps, and only the last block shows that a segment must be rewritten.
+    for (int segment = 1; segment <= segments; ++segment) {
+      append(Kind::remove, segment * k_segment_rows - 1);
+    }
+    ASSERT_TRUE(writer->seal());
+    const CompactionReport report = compact(counted, "/a").value();
+    EXPECT_EQ(std::ssize(report.rewritten), segments);
+    std::uint64_t read_back = 0;
+    for (const RewrittenSegment& segment : report.rewritten) {
+      read_back += segment.bytes_after;
+    }
+    EXPECT_LT(counted.take_count() - read_back, size * 13 / 10);
+  }
+}
+
+TEST(JssCompact, ACopiedBlockThatReadsBackWrongKeepsTheOldFile) {
+  Made made(100);
+  const std::string before = test::get(made.files, path_of(0));
+  const SealedFile old(before);
+  const base::ByteSpan bytes = base::as_bytes(before);
+  const std::vector<std::uint32_t> none;
+  for (const bool flips : {false, true}) {
+    const auto build = [&](StagedSegment& staged) -> Result<void> {
+      for (const IndexEntry& entry : old.index) {
+        VARVE_TRY(
+            staged.add(bytes.subspan(entry.offset, k_length_prefix_bytes + entry.compressed_size)));
+      }
+      VARVE_TRY(staged.seal(bytes.subspan(old.header.footer_offset), encode_header(old.header)));
+      VARVE_ASSIGN(const auto file,
+                   made.files.open_file(path_of(0) + ".tmp", io::OpenMode::read_write));
+      return file->write_at(std::array{flips ? ~bytes[400] : bytes[400]}, 400);
+    };
+    const auto replaced =
+        replace_segment(**made.files.open_directory("/a"), *segment_name(0),
+                        {build, [&] { return old.header.event_count; }, 1, &none});
+    EXPECT_EQ(replaced.has_value(), !flips);
+    EXPECT_TRUE(test::get(made.files, path_of(0)) == before);
   }
 }
 

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// 1. Collect the newest deletion or reset of each record and account in the source's log.
+// 1. Collect the newest deletion or reset of each record and account after the dataset's place.
 // 2. Read the URI and seq of each row of each file, to find the rows that are deleted.
 // 3. Have DuckDB write the other rows of such a file, and check their number before it is replaced.
+// 4. Repeat for the deletions that did not fit in memory, and then move the place.
 #include "exports/dataset_deletes.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <unordered_map>
+#include <set>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -16,61 +17,12 @@
 #include "encoders/parquet/duckdb_database.hpp"
 #include "encoders/parquet/memory_file.hpp"
 #include "encoders/parquet/parquet_file.hpp"
-#include "model/deletion_keys.hpp"
+#include "exports/deletion_set.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::exports {
 
 namespace {
-
-class Deletions {
- public:
-  explicit Deletions(std::uint64_t max_bytes) : bytes_left_(max_bytes) {}
-
-  Result<void> add(std::string_view key, std::uint64_t seq) {
-    const auto [entry, is_new] = newest_.try_emplace(std::string(key), seq);
-    entry->second = std::max(entry->second, seq);
-    const std::uint64_t bytes = is_new ? key.size() + k_entry_overhead_bytes : 0;
-    if (bytes > bytes_left_) {
-      return fail(ErrorCode::limit, "max-memory",
-                  "the log's deletions exceed the memory limit; raise --max-memory");
-    }
-    bytes_left_ -= bytes;
-    return {};
-  }
-  bool empty() const { return newest_.empty(); }
-
-  // A renewal may be among the rows that could not be read.
-  void ignore_resets() {
-    std::erase_if(newest_,
-                  [](const auto& entry) { return entry.first.starts_with(model::k_reset_key); });
-  }
-
-  bool ends(std::string_view uri, std::uint64_t seq) {
-    constexpr std::size_t k_scheme_bytes = std::string_view("at://").size();
-    const std::string_view account = uri.substr(0, uri.find('/', k_scheme_bytes));
-    const std::uint64_t deleted = newest("", uri);
-    if (deleted > seq || newest("", account) > seq) {
-      return true;
-    }
-    const std::uint64_t reset = newest(model::k_reset_key, account);
-    const bool is_version = deleted != seq && !uri.ends_with('/');
-    return reset > seq && is_version && newest(model::k_renewed_key, uri) < reset;
-  }
-
- private:
-  static constexpr std::uint64_t k_entry_overhead_bytes = 80;
-
-  // 0 if there is none.
-  std::uint64_t newest(std::string_view prefix, std::string_view uri) {
-    const auto found = newest_.find(key_.assign(prefix).append(uri));
-    return found == newest_.end() ? 0 : found->second;
-  }
-
-  std::unordered_map<std::string, std::uint64_t> newest_;
-  std::string key_;  // a buffer
-  std::uint64_t bytes_left_;
-};
 
 // The columns that make up a row's URI.
 std::vector<std::string> uri_columns(const Schema& schema) {
@@ -80,17 +32,25 @@ std::vector<std::string> uri_columns(const Schema& schema) {
   return {"did", "collection", "rkey"};
 }
 
-// The URI of a row in SQL. A column that partitions the dataset is a constant of the file.
-std::string uri_expression(const Schema& schema, const output::DatasetLayout& layout,
-                           const std::string& partition) {
+bool in_dataset(const Schema& schema, const output::DatasetLayout& layout,
+                const std::string& name) {
+  return std::ranges::count(layout.columns, static_cast<std::size_t>(schema.find(name))) != 0 ||
+         std::ranges::count(layout.keys, name, &output::PartitionKey::name) != 0;
+}
+
+// In SQL: a row's URI, seq and number, and whether it is known to be a deletion.
+std::string key_expressions(const Schema& schema, const output::DatasetLayout& layout,
+                            const std::string& partition) {
+  // A column that partitions the dataset is a constant of the file.
+  const auto column = [&](const std::string& name) {
+    const auto value = output::partition_value(layout.keys, partition, name);
+    return value ? fmt::format("url_decode({})", base::in_quotes(*value, '\'')) : name;
+  };
   std::vector<std::string> parts = uri_columns(schema);
-  for (std::string& part : parts) {
-    if (const auto value = output::partition_value(layout.keys, partition, part)) {
-      part = fmt::format("url_decode({})", base::in_quotes(*value, '\''));
-    }
-  }
-  return parts.size() == 1 ? parts.front()
-                           : fmt::format("'at://' || {}", fmt::join(parts, " || '/' || "));
+  std::ranges::transform(parts, parts.begin(), column);
+  return fmt::format("coalesce({}{}, ''), seq::UBIGINT, file_row_number::UBIGINT, {} = 'delete'",
+                     parts.size() == 1 ? "" : "'at://' || ", fmt::join(parts, " || '/' || "),
+                     in_dataset(schema, layout, "kind") ? column("kind") : "''");
 }
 
 struct FileRows {
@@ -99,11 +59,9 @@ struct FileRows {
 };
 
 Result<FileRows> find_deleted(output::DuckdbDatabase& database, const std::string& from,
-                              const std::string& uri, Deletions& deletions) {
+                              const std::string& keys, DeletionSet& deletions) {
   output::DuckdbRows rows;
-  VARVE_TRY(database.start(
-      fmt::format("SELECT coalesce({}, ''), seq::UBIGINT, file_row_number::UBIGINT {}", uri, from),
-      rows));
+  VARVE_TRY(database.start(fmt::format("SELECT {} {}", keys, from), rows));
   FileRows found;
   for (;;) {
     VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
@@ -117,9 +75,10 @@ Result<FileRows> find_deleted(output::DuckdbDatabase& database, const std::strin
         static_cast<const std::uint64_t*>(output::duckdb().vector_get_data(column(1)));
     const auto* numbers =
         static_cast<const std::uint64_t*>(output::duckdb().vector_get_data(column(2)));
+    const auto* is_delete = static_cast<const bool*>(output::duckdb().vector_get_data(column(3)));
     for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk);
          ++row, ++found.all) {
-      if (deletions.ends(output::duckdb_text_at(column(0), row), seqs[row])) {
+      if (deletions.ends(output::duckdb_text_at(column(0), row), seqs[row], is_delete[row])) {
         found.deleted.push_back(numbers[row]);
       }
     }
@@ -146,47 +105,33 @@ Result<std::string> without_rows(output::DuckdbDatabase& database, const std::st
   return std::move(out.content);
 }
 
-}  // namespace
-
-Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout) {
-  if (job.format.descriptor().scan_deletions == nullptr) {
-    return usage_error(
-        fmt::format("--apply-deletes does not apply to a {} store", job.format.name()));
+// Returns the number of rows that the file lost.
+Result<std::uint64_t> clean_file(output::DuckdbDatabase& database, const Schema& schema,
+                                 const output::DatasetLayout& layout, DeletionSet& deletions,
+                                 output::DatasetDirectory& directory,
+                                 const output::DatasetFile& file) {
+  VARVE_ASSIGN(const std::string content, directory.read(file));
+  VARVE_ASSIGN(const auto memory, output::MemoryFile::create(content));
+  const std::string from =
+      fmt::format("FROM read_parquet({}, hive_partitioning = false)", memory->literal());
+  VARVE_ASSIGN(
+      const FileRows rows,
+      find_deleted(database, from, key_expressions(schema, layout, file.partition), deletions));
+  if (rows.deleted.empty()) {
+    return 0;
   }
-  if (job.face != Face::log) {
-    return usage_error(
-        "--apply-deletes needs a dataset of a log, such as --table posts_log; renew a dataset of "
-        "live records with --force");
+  if (rows.deleted.size() == rows.all) {
+    VARVE_TRY(directory.remove(file));
+  } else {
+    VARVE_ASSIGN(const std::string rest, without_rows(database, from, rows, layout));
+    VARVE_TRY(directory.replace(file, rest));
   }
-  const Schema& schema = job.view.schema(job.face);
-  const auto in_files = [&](const std::string& name) {
-    return std::ranges::count(layout.columns, static_cast<std::size_t>(schema.find(name))) != 0;
-  };
-  const std::vector<std::string> names = uri_columns(schema);
-  if (!in_files("seq") || !std::ranges::all_of(names, [&](const std::string& name) {
-        return in_files(name) ||
-               std::ranges::count(layout.keys, name, &output::PartitionKey::name) != 0;
-      })) {
-    return usage_error(fmt::format("--apply-deletes needs a dataset with the columns seq, {}",
-                                   fmt::join(names, ", ")));
-  }
-  return {};
+  return rows.deleted.size();
 }
 
-Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
-                           const output::DatasetLayout& layout,
-                           output::DatasetDirectory& directory) {
-  Deletions deletions(request.max_memory_bytes);
-  VARVE_ASSIGN(const ScanSummary read,
-               job.format.descriptor().scan_deletions(
-                   job.view, request, std::bind_front(&Deletions::add, &deletions), job.observer));
-  job.report.verdict = worse(job.report.verdict, read.verdict);
-  if (read.verdict > Verdict::torn) {
-    deletions.ignore_resets();
-  }
-  if (deletions.empty()) {
-    return {};
-  }
+Result<void> clean_files(const ExportJob& job, const output::DatasetLayout& layout,
+                         DeletionSet& deletions, output::DatasetDirectory& directory,
+                         std::set<std::string>& rewritten) {
   VARVE_ASSIGN(const auto database, output::DuckdbDatabase::open(1));
   VARVE_TRY(database->run(output::k_keep_columns_optional));
   // Successive files have the same name.
@@ -194,32 +139,77 @@ Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
   VARVE_ASSIGN(const auto files, directory.files());
   for (const output::DatasetFile& file : files) {
     base::interruption_point();
-    const auto clean = [&]() -> Result<void> {
-      VARVE_ASSIGN(const std::string content, directory.read(file));
-      VARVE_ASSIGN(const auto memory, output::MemoryFile::create(content));
-      const std::string from =
-          fmt::format("FROM read_parquet({}, hive_partitioning = false)", memory->literal());
-      const std::string uri = uri_expression(job.view.schema(job.face), layout, file.partition);
-      VARVE_ASSIGN(const FileRows rows, find_deleted(*database, from, uri, deletions));
-      if (rows.deleted.empty()) {
-        return {};
-      }
-      if (rows.deleted.size() == rows.all) {
-        VARVE_TRY(directory.remove(file));
-      } else {
-        VARVE_ASSIGN(const std::string rest, without_rows(*database, from, rows, layout));
-        VARVE_TRY(directory.replace(file, rest));
-      }
-      job.report.deleted_rows += rows.deleted.size();
-      ++job.report.rewritten_files;
-      return {};
-    };
-    if (auto done = clean(); !done) {
-      done.error().path = job.options.output + "/" + file.partition + "/" + file.name;
-      return done;
+    const std::string path = job.options.output + "/" + file.partition + "/" + file.name;
+    auto lost =
+        clean_file(*database, job.view.schema(job.face), layout, deletions, directory, file);
+    if (!lost) {
+      lost.error().path = path;
+      return std::unexpected(std::move(lost).error());
     }
+    job.report.deleted_rows += *lost;
+    job.report.rewritten_files += *lost != 0 && rewritten.insert(path).second ? 1 : 0;
   }
   return {};
+}
+
+}  // namespace
+
+Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout) {
+  if (job.format.descriptor().scan_deletions == nullptr) {
+    return usage_error(
+        fmt::format("--apply-deletes does not apply to a {} store", job.format.name()));
+  }
+  const Schema& schema = job.view.schema(job.face);
+  const std::vector<std::string> names = uri_columns(schema);
+  if (std::ranges::count(layout.columns, static_cast<std::size_t>(schema.find("seq"))) == 0 ||
+      !std::ranges::all_of(names,
+                           [&](const auto& name) { return in_dataset(schema, layout, name); })) {
+    return usage_error(fmt::format("--apply-deletes needs a dataset with the columns seq, {}",
+                                   fmt::join(names, ", ")));
+  }
+  return {};
+}
+
+Result<void> apply_deletes(const ExportJob& job, ScanRequest request,
+                           const output::DatasetLayout& layout,
+                           output::DatasetDirectory& directory) {
+  const output::DeletesPlace before = directory.deletes_place();
+  const output::DatasetState& state = directory.state();
+  // Deletions past the last exported row also concern the rows of later runs, so they are read
+  // again then.
+  output::DeletesPlace after{.seq = state.cursor ? state.cursor->last.value_or(0) : 0,
+                             .commits = state.commits};
+  if (before.seq != 0) {
+    request.predicate.seq_first = std::min(before.seq, UINT64_MAX - 1) + 1;
+  }
+  std::set<std::string> rewritten;
+  FindingList repeated(0);
+  bool is_complete = true;
+  for (std::optional<std::uint64_t> start = 0; start;) {
+    DeletionSet deletions(job.face == Face::state, *start, request.max_memory_bytes);
+    const auto add = [&](std::string_view key, std::uint64_t seq) {
+      deletions.add(key, seq);
+      return Result<void>();
+    };
+    const bool is_first = *start == 0;
+    FindingSink& findings = is_first ? static_cast<FindingSink&>(job.observer) : repeated;
+    VARVE_ASSIGN(const ScanSummary read,
+                 job.format.descriptor().scan_deletions(job.view, request, add, findings));
+    job.report.verdict = worse(job.report.verdict, read.verdict);
+    if (read.verdict > Verdict::torn) {
+      deletions.ignore_resets();
+      is_complete = false;
+    }
+    start = deletions.rest();
+    const bool were_applied = is_first && !start && before.commits == after.commits &&
+                              before.digest == deletions.digest_after(before.seq);
+    if (!deletions.empty() && !were_applied) {
+      VARVE_TRY(clean_files(job, layout, deletions, directory, rewritten));
+    }
+    after.digest += deletions.digest_after(after.seq);
+  }
+  // A repair may bring deletions back.
+  return is_complete ? directory.move_deletes_place(after) : Result<void>();
 }
 
 }  // namespace varve::exports

@@ -12,9 +12,10 @@ namespace varve::exports {
 Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout);
 
 // Removes each row that precedes a deletion of its record or account, or a reset after which the
-// record did not return, and adds to the job's report. Each file is replaced atomically, so an
-// interrupted run is simply repeated. `request` is that of the export.
-Result<void> apply_deletes(const ExportJob& job, const ScanRequest& request,
+// record did not return; from live records, also each one that has a newer version. Adds to the
+// job's report. Each file is replaced atomically and the place moves last, so an interrupted run is
+// simply repeated. `request` is that of the export.
+Result<void> apply_deletes(const ExportJob& job, ScanRequest request,
                            const output::DatasetLayout& layout,
                            output::DatasetDirectory& directory);
 

@@ -11,8 +11,10 @@
 
 #include "base/bytes.hpp"
 #include "base/whole_number.hpp"
+#include "engine/tree_copy.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
+#include "io/take_after.hpp"
 
 namespace varve::output {
 
@@ -21,6 +23,7 @@ namespace {
 constexpr std::string_view k_marker_prefix = "_varve.";
 constexpr std::string_view k_gap_prefix = "_varve.gap.";
 constexpr std::string_view k_until_prefix = "_varve.until.";
+constexpr std::string_view k_deletes_prefix = "_varve.deletes.";
 constexpr std::string_view k_lock_name = "_varve.lock";
 constexpr std::string_view k_part_prefix = "part-";
 constexpr std::string_view k_part_suffix = ".parquet";
@@ -31,14 +34,45 @@ std::string marker_name(const DatasetState& state) {
                      state.cursor ? "." + state.cursor->text() : "");
 }
 
-std::optional<DatasetState> parse_marker(std::string_view name) {
-  std::array<std::uint64_t, 6> numbers{};
-  std::string_view rest = name.substr(std::min(k_marker_prefix.size(), name.size()));
+// Removes the prefix and `count` numbers, each up to a dot, from `rest`. A malformed one is 0.
+template <std::size_t count>
+std::array<std::uint64_t, count> take_numbers(std::string_view prefix, std::string_view& rest) {
+  std::array<std::uint64_t, count> numbers{};
+  rest.remove_prefix(std::min(prefix.size(), rest.size()));
   for (std::uint64_t& number : numbers) {
     const std::size_t end = std::min(rest.find('.'), rest.size());
     number = base::whole_number<std::uint64_t>(rest.substr(0, end)).value_or(0);
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
+  return numbers;
+}
+
+std::string deletes_name(const DeletesPlace& place) {
+  return fmt::format("{}{}.{}.{}", k_deletes_prefix, place.seq, place.commits, place.digest);
+}
+
+// The earliest place, if a copy over the dataset has left several.
+Result<std::optional<DeletesPlace>> find_deletes_place(io::Directory& root) {
+  VARVE_ASSIGN(const auto entries, root.list());
+  std::vector<DeletesPlace> places;
+  for (const io::DirectoryEntry& entry : entries) {
+    std::string_view rest = entry.name;
+    const auto numbers = take_numbers<3>(k_deletes_prefix, rest);
+    if (const DeletesPlace place{numbers[0], numbers[1], numbers[2]};
+        deletes_name(place) == entry.name) {
+      places.push_back(place);
+    }
+  }
+  std::ranges::sort(places, {}, &DeletesPlace::seq);
+  for (; places.size() > 1; places.pop_back()) {
+    VARVE_TRY(root.remove_file(deletes_name(places.back())));
+  }
+  return places.empty() ? std::nullopt : std::optional(places.front());
+}
+
+std::optional<DatasetState> parse_marker(std::string_view name) {
+  std::string_view rest = name;
+  const auto numbers = take_numbers<6>(k_marker_prefix, rest);
   const DatasetState state{numbers[0],
                            numbers[1],
                            numbers[2],
@@ -104,19 +138,27 @@ Result<bool> remove_uncommitted(io::Directory& directory, std::uint64_t commits)
   return removed == entries.size();
 }
 
-// EEXIST for the first entry below `directory` that a dataset does not have.
-Result<void> refuse_foreign_entries(const io::Directory& directory) {
+// Lists the entries below `directory` that the dataset did not write, a directory with an empty
+// name. `is_own`: the directory is the dataset's root or a partition.
+Result<void> list_foreign(const io::Directory& directory, const std::string& path, bool is_own,
+                          std::vector<DatasetFile>& found) {
   VARVE_ASSIGN(const auto entries, directory.list());
   for (const io::DirectoryEntry& entry : entries) {
-    if (entry.identity.type == io::FileType::directory && entry.name.contains('=')) {
-      VARVE_ASSIGN(const auto partition, directory.open_directory(entry.name));
-      VARVE_TRY(refuse_foreign_entries(*partition));
-    } else if (entry.identity.type != io::FileType::regular ||
-               !(is_uncommitted(entry.name, 0) || entry.name.starts_with(k_marker_prefix))) {
+    if (entry.identity.type == io::FileType::directory) {
+      const bool is_partition = is_own && entry.name.contains('=');
+      if (!is_partition) {
+        found.push_back({path + "/" + entry.name, ""});
+      }
+      VARVE_ASSIGN(const auto below, directory.open_directory(entry.name));
+      VARVE_TRY(list_foreign(*below, path + "/" + entry.name, is_partition, found));
+    } else if (entry.identity.type != io::FileType::regular) {
       auto refusal = fail_errno(EEXIST, "create", directory.path() + "/" + entry.name);
       refusal.error().message =
           "this is not part of the dataset, and a rebuild would remove it; move it elsewhere";
       return refusal;
+    } else if (!is_own ||
+               !(is_uncommitted(entry.name, 0) || entry.name.starts_with(k_marker_prefix))) {
+      found.push_back({path, entry.name});
     }
   }
   return {};
@@ -203,8 +245,30 @@ Result<DatasetDirectory> DatasetDirectory::lock_to_replace(io::FileSystem& files
                                                            const std::string& path) {
   DatasetDirectory dataset(files, environment, path);
   VARVE_TRY(dataset.lock());
-  VARVE_TRY(refuse_foreign_entries(*dataset.root_));
+  std::vector<DatasetFile> foreign;
+  VARVE_TRY(list_foreign(*dataset.root_, "", true, foreign));
   return dataset;
+}
+
+Result<void> DatasetDirectory::copy_foreign_files(DatasetDirectory& to) const {
+  std::vector<DatasetFile> foreign;
+  VARVE_TRY(list_foreign(*root_, "", true, foreign));
+  for (const DatasetFile& file : foreign) {
+    VARVE_ASSIGN(const auto source, files_->open_directory(path_ + file.partition));
+    VARVE_ASSIGN(const auto target, files_->make_directories(to.path_ + file.partition));
+    VARVE_TRY(io::take_after(*target, *source));
+    if (!file.name.empty()) {
+      VARVE_ASSIGN(const io::FileIdentity identity, source->identity_of(file.name));
+      model::Omissions none;
+      VARVE_TRY(model::TreeCopy(*target, none)
+                    .copy(source->open_file(file.name, io::OpenMode::read),
+                          {file.name, identity.size_bytes, std::nullopt, identity}, file.name));
+      VARVE_ASSIGN(const auto copy, target->open_file(file.name, io::OpenMode::read_write));
+      VARVE_TRY(io::take_after(*copy, *source, file.name, io::MadeFor::reading));
+    }
+    VARVE_TRY(target->sync());
+  }
+  return {};
 }
 
 Result<void> DatasetDirectory::lock() {
@@ -230,7 +294,9 @@ Result<void> DatasetDirectory::load(std::uint64_t options) {
   }
   // An earlier run may have been killed before its last rename was durable.
   VARVE_TRY(root_->sync());
+  VARVE_ASSIGN(deletes_, find_deletes_place(*root_));
   if (state_.options != options && state_.commits == 0) {
+    VARVE_TRY(move_deletes_place({}));
     VARVE_TRY(remove_uncommitted(*root_, 0));
     VARVE_TRY(move_marker(empty));
   }
@@ -375,6 +441,21 @@ Result<void> DatasetDirectory::commit(DatasetState state) {
 Result<void> DatasetDirectory::record_gap(const model::Gap& gap) {
   VARVE_ASSIGN(const auto file, root_->open_file(gap_name(gap), io::OpenMode::create));
   VARVE_TRY(file->sync());
+  return root_->sync();
+}
+
+Result<void> DatasetDirectory::move_deletes_place(const DeletesPlace& place) {
+  const std::string name = deletes_name(place);
+  if (name == deletes_name(deletes_place())) {
+    return {};
+  }
+  if (deletes_) {
+    VARVE_TRY(root_->rename_under_lock(deletes_name(*deletes_), name));
+  } else {
+    VARVE_ASSIGN(const auto file, root_->open_file(name, io::OpenMode::create));
+    VARVE_TRY(file->sync());
+  }
+  deletes_ = place;
   return root_->sync();
 }
 

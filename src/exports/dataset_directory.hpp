@@ -5,6 +5,7 @@
 //   _varve.OPTIONS.4.ROWS.SEQ.CHECK.FLAGS.CURSOR             four commits are complete
 //   _varve.gap.301-977                                       rows that the source no longer had
 //   _varve.until.1783166400000000                            an --until that OPTIONS may include
+//   _varve.deletes.SEQ.COMMITS.DIGEST                        how far deletions were applied
 //   _varve.lock
 //
 // 1. Each file of a commit is published durably under the commit's number.
@@ -38,10 +39,19 @@ struct DatasetState {
   std::uint64_t last_seq = 0;
   std::uint64_t check = 0;  // identifies the source; the exporter defines it
   bool has_gaps = false;    // damaged data was skipped
-  // Of a log. Absent for other rows, and in a dataset of the first release.
+  // Where the log continues. Absent in a dataset of the first release, and for a state that cannot
+  // be kept current.
   std::optional<model::Cursor> cursor = {};
 
   friend bool operator==(const DatasetState&, const DatasetState&) = default;
+};
+
+// The deletions up to `seq` were applied. So were the later ones that have this digest, to the
+// files of this many commits.
+struct DeletesPlace {
+  std::uint64_t seq = 0;
+  std::uint64_t commits = 0;
+  std::uint64_t digest = 0;
 };
 
 struct DatasetSummary {
@@ -66,8 +76,8 @@ class DatasetDirectory {
   // options.
   static Result<DatasetDirectory> open(io::FileSystem& files, io::Environment& environment,
                                        const std::string& path, std::uint64_t options);
-  // Only locks the dataset, so that the caller can replace it. EEXIST if the directory has a file
-  // that the dataset did not write.
+  // Only locks the dataset, so that the caller can replace it. EEXIST if the directory has a link
+  // or a special file, which copy_foreign_files() could not keep.
   static Result<DatasetDirectory> lock_to_replace(io::FileSystem& files,
                                                   io::Environment& environment,
                                                   const std::string& path);
@@ -85,6 +95,12 @@ class DatasetDirectory {
   Result<void> commit(DatasetState state);
   // Durable. Call it before the commit that passes the gap.
   Result<void> record_gap(const model::Gap& gap);
+
+  DeletesPlace deletes_place() const { return deletes_.value_or(DeletesPlace()); }
+  // Atomic and durable.
+  Result<void> move_deletes_place(const DeletesPlace& place);
+  // Durably copies what other programs have put into the directory to the one that will replace it.
+  Result<void> copy_foreign_files(DatasetDirectory& to) const;
 
   // The files; after commit(), all are committed. Each change of one is atomic and durable.
   Result<std::vector<DatasetFile>> files() const;
@@ -108,6 +124,7 @@ class DatasetDirectory {
   std::unique_ptr<io::Directory> root_;
   std::unique_ptr<io::File> lock_;
   DatasetState state_;
+  std::optional<DeletesPlace> deletes_;
   std::unique_ptr<io::Directory> outside_;  // the parent; null if files are staged inside
   std::string outside_name_;
   // Of the next commit.

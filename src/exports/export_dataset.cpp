@@ -3,6 +3,8 @@
 //
 // A log continues at the cursor in the dataset's marker. The rows of a state have no order to
 // continue in: they are read from the start, and those that were exported are compared by digest.
+// With --apply-deletes, a state instead gains the live records after the cursor, in one commit, and
+// then loses those that the log has ended since.
 //
 // Times need not ascend with the log. When --until moves forward, the rows before the cursor that
 // the old value excluded are therefore added first, in one commit that also records the new value.
@@ -24,6 +26,7 @@
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/output_file.hpp"
+#include "model/snapshot.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {
@@ -170,6 +173,21 @@ Result<void> check_until(const ExportJob& job, std::optional<std::int64_t> earli
               job.options.output);
 }
 
+// An account can be hidden, or return, after the run that decided about its rows.
+Result<void> check_active_only_extension(const ExportJob& job) {
+  if (job.options.apply_deletes) {
+    return usage_error(
+        "--apply-deletes does not follow accounts that are hidden or return later; renew a "
+        "dataset of --active-only with --force");
+  }
+  if (job.face == Face::log) {
+    job.observer.warn(
+        "--active-only applies only to the rows that this run adds; pass --force to apply it to "
+        "the whole dataset");
+  }
+  return {};
+}
+
 // Ends the request at the last row before its --until, so that the cursor stays there.
 Result<void> stop_at_until(const ExportJob& job, ScanRequest& request) {
   struct LastSeq final : BatchSink {
@@ -225,6 +243,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
                 output::DatasetLayout layout)
       : job_(job),
         directory_(directory),
+        is_deletable_(check_deletable(job, layout).has_value()),
         rows_(job.view.schema(job.face), std::move(layout)),
         before_(directory.state()),
         state_(before_) {}
@@ -245,15 +264,19 @@ class DatasetExport final : public BatchSink, public FindingSink {
           "or pass --force to rebuild the dataset",
           job_.options.output);
     }
-    return {};
+    // Deletions that were applied before may concern these rows.
+    return lowest_seq_ <= directory_.deletes_place().seq
+               ? directory_.move_deletes_place({.seq = std::max<std::uint64_t>(lowest_seq_, 1) - 1})
+               : Result<void>();
   }
 
-  Result<void> run(ScanRequest request) {
+  Result<void> run(const ScanRequest& request) {
     // The first release kept a digest also for a log without sequence numbers.
     const bool by_cursor =
         job_.face == Face::log && (before_.cursor || before_.rows == 0 || job_.format.has_seq());
-    VARVE_ASSIGN(const ScanSummary summary,
-                 by_cursor ? continue_log(request) : read_again(std::move(request)));
+    VARVE_ASSIGN(const ScanSummary summary, by_cursor                    ? continue_log(request)
+                                            : job_.options.apply_deletes ? continue_state(request)
+                                                                         : read_again(request));
     if (rows_.shortened_a_name()) {
       job_.observer.warn(
           "a partition value is too long for a directory name; it was shortened and ends in '~' "
@@ -293,16 +316,79 @@ class DatasetExport final : public BatchSink, public FindingSink {
     return summary;
   }
 
+  // The cursor at the end of the request, after checking that the log continues up to there.
+  Result<model::Cursor> pass_log(const ScanRequest& request) {
+    struct Skip final : BatchSink {
+      Result<bool> consume(Batch) override { return true; }
+    } skip;
+    ScanRequest log;
+    log.predicate = request.predicate;
+    log.columns = {"seq"};
+    log.threads = request.threads;
+    log.max_memory_bytes = request.max_memory_bytes;
+    std::optional<model::Cursor> start = before_.cursor;
+    if (!start) {
+      VARVE_ASSIGN(start, last_row(request));
+    }
+    store::ContinuedScan scan(job_.format, start.value_or(model::Cursor()),
+                              std::bind_front(&DatasetExport::on_break, this));
+    FindingList ignored(0);  // the scan of the state meets the same findings
+    VARVE_TRY(scan.run(job_.view, log, skip, ignored));
+    return scan.cursor();
+  }
+
+  Result<std::optional<model::Cursor>> last_row(const ScanRequest& request) const {
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job_.view));
+    return model::cursor_up_to(request.predicate.seq_last.value_or(UINT64_MAX), extent, job_.format,
+                               job_.view);
+  }
+
+  Result<ScanSummary> continue_state(ScanRequest request) {
+    if (!before_.cursor && before_.rows != 0) {
+      return fail(
+          ErrorCode::invalid_argument, "resume",
+          "this dataset does not record its place in the log; add --force once to rebuild it",
+          job_.options.output);
+    }
+    VARVE_ASSIGN(const model::Cursor end, pass_log(request));
+    const std::uint64_t had = before_.cursor ? before_.cursor->last.value_or(0) : 0;
+    const std::uint64_t last = end.last.value_or(0);
+    ScanSummary summary;
+    if (last > had || had == 0) {
+      request.predicate.seq_first = std::max(request.predicate.seq_first.value_or(0), had + 1);
+      request.predicate.seq_last = last;
+      note_place_ = [] {};
+      may_commit_ = false;
+      VARVE_ASSIGN(summary, job_.view.scan(request, *this, *this));
+      may_commit_ = true;
+      state_.has_gaps = state_.has_gaps || met_damage_;
+    }
+    state_.cursor = end;
+    VARVE_TRY(commit());
+    if (before_.rows == 0 && !met_damage_) {
+      VARVE_TRY(directory_.move_deletes_place({.seq = last}));  // all rows are live
+    }
+    return summary;
+  }
+
   Result<ScanSummary> read_again(ScanRequest request) {
     ResumingSink sink(
         *this, request,
         {.from = ExportMark{before_.rows, fmt::format("{:016x}", before_.check)}, .keep = {}});
-    note_place_ = [&] { state_.check = sink.digest().value(); };
+    note_place_ = [&] {
+      state_.check = sink.digest().value();
+      state_.cursor.reset();
+    };
     auto summary = job_.view.scan(request, sink, *this);
     if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
-      return other_source("its first rows are not the exported ones");
+      const bool can_follow = before_.cursor && !request.options.contains("active-only");
+      return other_source(std::string("its first rows are not the exported ones") +
+                          (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }
     VARVE_TRY(summary);
+    if (is_deletable_ && !met_damage_) {
+      state_.cursor = last_row(request).value_or(std::nullopt);  // for a later --apply-deletes
+    }
     VARVE_TRY(commit());
     return summary;
   }
@@ -334,8 +420,13 @@ class DatasetExport final : public BatchSink, public FindingSink {
     if (is_stopped()) {
       return false;
     }
+    const int seq = batch.schema->find("seq");
+    const Column* const seqs = seq < 0 ? nullptr : &batch.columns[static_cast<std::size_t>(seq)];
     for (std::size_t row = 0; row < batch.rows; ++row) {
       rows_.add(batch, row);
+      if (!may_commit_ && seqs != nullptr && seqs->layout != Column::Layout::absent) {
+        lowest_seq_ = std::min(lowest_seq_, seqs->value<std::uint64_t>(row));
+      }
     }
     state_.rows += batch.rows;
     state_.has_gaps = state_.has_gaps || met_damage_;
@@ -360,10 +451,12 @@ class DatasetExport final : public BatchSink, public FindingSink {
 
   const ExportJob& job_;
   output::DatasetDirectory& directory_;
+  bool is_deletable_;
   output::DatasetRows rows_;
-  const output::DatasetState before_;  // of the earlier runs
-  output::DatasetState state_;         // including the buffered rows
-  std::function<void()> note_place_;   // in state_, after the rows so far
+  const output::DatasetState before_;      // of the earlier runs
+  output::DatasetState state_;             // including the buffered rows
+  std::function<void()> note_place_;       // in state_, after the rows so far
+  std::uint64_t lowest_seq_ = UINT64_MAX;  // of the rows that catch_up() added
   bool met_damage_ = false;
   bool stops_at_damage_ = false;
   bool may_commit_ = true;
@@ -375,12 +468,17 @@ output::OutputError creation_error(const Error& error) {
 
 // The old dataset may be the only copy of its rows, so it stays until the new one is complete.
 std::expected<void, output::OutputError> rebuild_dataset(
-    const ExportJob& job, const std::function<Result<void>(const std::string&)>& build) {
+    const ExportJob& job,
+    const std::function<Result<output::DatasetDirectory>(const std::string&)>& make) {
   const std::string& path = job.options.output;
   const auto old = output::DatasetDirectory::lock_to_replace(job.files, job.environment, path);
   if (!old) {
     return std::unexpected(creation_error(old.error()));
   }
+  const auto build = [&](const std::string& staged) -> Result<void> {
+    VARVE_ASSIGN(auto made, make(staged));
+    return old->copy_foreign_files(made);
+  };
   const auto verify = [&](const std::string&) -> Result<void> {
     if (job.report.verdict > Verdict::torn && !job.options.allow_gap) {
       return fail(error_code(job.report.verdict), "incomplete",
@@ -440,7 +538,11 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
   if (job.options.apply_deletes) {
     VARVE_TRY(check_deletable(job, layout));
   }
+  if (existing && !job.options.force && request.options.contains("active-only")) {
+    VARVE_TRY(check_active_only_extension(job));
+  }
   request_columns(layout, schema, request);
+  VARVE_ASSIGN(const auto held, model::hold_snapshot(job.view));
   if (wanted.until_us && job.face == Face::log && job.format.has_seq()) {
     VARVE_TRY(stop_at_until(job, request));
   }
@@ -460,10 +562,11 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
                                      : Result<void>();
   };
   if (job.options.force && existing) {
-    return rebuild_dataset(job, [&](const std::string& staged) -> Result<void> {
+    return rebuild_dataset(job, [&](const std::string& staged) -> Result<output::DatasetDirectory> {
       VARVE_ASSIGN(auto directory, open(staged));
       directory.stage_inside();
-      return extend(directory);
+      VARVE_TRY(extend(directory));
+      return directory;
     });
   }
   auto directory = open(path);

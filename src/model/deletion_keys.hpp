@@ -8,7 +8,7 @@ namespace varve::model {
 
 // Before the URI of an account whose records end here, except those that are renewed later.
 inline constexpr std::string_view k_reset_key = "reset ";
-// Before the URI of a record that has a version after a reset of its account.
+// Before the URI of a record that has a version here.
 inline constexpr std::string_view k_renewed_key = "renewed ";
 
 }  // namespace varve::model

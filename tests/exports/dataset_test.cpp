@@ -136,14 +136,19 @@ TEST(Dataset, NeverPassesAGapBeforeItIsRecorded) {
   EXPECT_GT(passed, 0);
 }
 
-TEST(Dataset, IsNotReplacedWhileItHasAForeignFile) {
+TEST(Dataset, PassesItsForeignFilesOnToItsReplacement) {
   io::SimulatedFileSystem files;
   io::FixedEnvironment environment;
   ASSERT_TRUE(extend_dataset(files, 1));
   EXPECT_TRUE(DatasetDirectory::lock_to_replace(files, environment, "/lake"));
   ASSERT_TRUE(files.put("/lake/day=1/notes.txt", base::as_bytes("mine")));
-  EXPECT_EQ(DatasetDirectory::lock_to_replace(files, environment, "/lake").error().system_errno,
-            EEXIST);
+  ASSERT_TRUE(files.put("/lake/old/part-00000000.parquet", base::as_bytes("also mine")));
+  const auto old = DatasetDirectory::lock_to_replace(files, environment, "/lake").value();
+  auto made = DatasetDirectory::open(files, environment, "/new", 1).value();
+  ASSERT_TRUE(old.copy_foreign_files(made));
+  EXPECT_EQ(made.read({"day=1", "notes.txt"}).value(), "mine");
+  EXPECT_EQ(made.read({"old", "part-00000000.parquet"}).value(), "also mine");
+  EXPECT_TRUE(made.files().value().empty());
 }
 
 TEST(Dataset, LeavesAForeignDirectoryUnchanged) {

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/commands/deletions.hpp"
 
-#include <fmt/format.h>
-
-#include <set>
 #include <string>
 
 #include "jss/commands/table_view.hpp"
@@ -25,29 +22,30 @@ class DeletionSink final : public BatchSink {
     };
     const Column& kinds = column("kind");
     const Column& dids = column("did");
-    const auto uri = [&](std::size_t row) {
-      return of_table_ ? std::string(column("uri").bytes(row))
-                       : fmt::format("at://{}/{}/{}", dids.bytes(row),
-                                     column("collection").bytes(row), column("rkey").bytes(row));
-    };
+    const Column& seqs = column("seq");
+    const Column& names = column(of_table_ ? "uri" : "rkey");
+    const Column* const collections = of_table_ ? nullptr : &column("collection");
+    std::string key;
     for (std::size_t row = 0; row < batch.rows; ++row) {
       const std::string_view kind = kinds.bytes(row);
-      std::string key;
-      if (kind == "delete") {
-        key = uri(row);
-      } else if (kind == "sync") {
-        synced_.emplace(dids.bytes(row));
-        key = fmt::format("{}at://{}", model::k_reset_key, dids.bytes(row));
+      key.clear();
+      if (kind == "sync") {
+        key.append(model::k_reset_key).append("at://").append(dids.bytes(row));
       } else if (kind == "account") {
         // A table has only those account rows that are deletions.
         if (of_table_ || is_account_deletion(base::as_bytes(column("payload").bytes(row)))) {
-          key = fmt::format("at://{}", dids.bytes(row));
+          key.append("at://").append(dids.bytes(row));
         }
-      } else if (kind != "identity" && synced_.contains(dids.bytes(row))) {
-        key = std::string(model::k_renewed_key) + uri(row);
+      } else if (kind != "identity") {
+        key = kind == "delete" ? std::string_view() : model::k_renewed_key;
+        if (collections != nullptr) {
+          key.append("at://").append(dids.bytes(row)).append("/");
+          key.append(collections->bytes(row)).append("/");
+        }
+        key += names.bytes(row);
       }
       if (!key.empty()) {
-        VARVE_TRY(found_(key, column("seq").value<std::uint64_t>(row)));
+        VARVE_TRY(found_(key, seqs.value<std::uint64_t>(row)));
       }
     }
     return true;
@@ -56,7 +54,6 @@ class DeletionSink final : public BatchSink {
  private:
   bool of_table_;
   const model::OnDeletion& found_;
-  std::set<std::string, std::less<>> synced_;  // DIDs
 };
 
 }  // namespace

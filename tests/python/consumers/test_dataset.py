@@ -4,6 +4,8 @@
 import datetime
 import json
 import os
+import pathlib
+import random
 import shutil
 import subprocess
 
@@ -166,6 +168,79 @@ class Dataset(ArchiveTest):
         for table, wanted in (("log", [1, 2, 4, 5]), ("posts_log", [2, 5])):
             self.export(store, "--force", "--apply-deletes", "--table", table, by="day")
             self.assertEqual(self.column(), wanted)
+
+    def test_nightly_runs_keep_live_records_current(self):
+        store, chance = self.scratch / "store", random.Random(59)
+        kinds = ["create", "update", "create_resync", "delete", "sync"]
+        for night in range(4):
+            events = []
+            for kind in chance.choices(kinds, [30, 10, 5, 10, 1], k=80):
+                event = {"kind": kind, "did": f"did:plc:{chance.randrange(5)}"}
+                if kind != "sync":
+                    event |= {"collection": "app.bsky.feed.post", "rkey": str(chance.randrange(15))}
+                events.append(event | ({} if kind in ("sync", "delete") else {"record": {}}))
+            self.append(store, *events)
+            for table in ("posts", "state"):
+                self.lake = self.scratch / table
+                # The second dataset begins as a plain export.
+                keeps = ["--apply-deletes"] if night or table == "posts" else []
+                self.export(store, "--table", table, *keeps, by="did")
+                live = sorted(row["seq"] for row in varve.open(store).table(table))
+                self.assertEqual(self.column(), live)
+            if night % 2:
+                varve.compact(store)
+
+    def test_active_only_does_not_pretend_to_cover_earlier_runs(self):
+        self.export(ARCHIVE, "--active-only", "--apply-deletes", "--seq", "..10")
+        self.assertIn("only to the rows that this run adds", self.export(ARCHIVE, "--active-only"))
+        self.assertIn("--force", self.export(ARCHIVE, "--active-only", "--apply-deletes", code=64))
+
+    def test_deletions_also_reach_the_rows_that_a_later_run_adds(self):
+        store = self.scratch / "store"
+        post = {"kind": "create", "collection": "app.bsky.feed.post"}
+        events = [(90, "late"), (10, "kept"), (11, "-late"), (95, "next"), (96, "-next")]
+        for second, key in events:
+            body = {"kind": "delete"} if key[0] == "-" else {"record": {}}
+            body |= {"rkey": key.lstrip("-"), "witnessed_at": second * 10**6}
+            self.append(store, post | body)
+        self.export(store, "--apply-deletes", "--until", "@20")
+        self.export(store, "--until", "@99")
+        self.export(store, "--apply-deletes")
+        self.assertEqual(self.column(), [2, 3, 5])
+        self.append(store, {"kind": "sync"})
+        self.export(store, "--apply-deletes")
+        self.assertEqual(self.column(), [3, 5, 6])
+
+    def test_with_nothing_new_neither_old_blocks_nor_files_are_read(self):
+        def read():
+            return int(pathlib.Path("/proc/self/io").read_text().split()[1])
+
+        store, chance = self.scratch / "store", random.Random(1)
+        post = {"kind": "create", "collection": "app.bsky.feed.post"}
+        costs = {"posts": [], "posts_log": []}
+        for count in (10, 100):
+            texts = (chance.randbytes(20_000).hex() for _ in range(count))
+            self.append(store, *(post | {"rkey": t[:9], "record": {"text": t}} for t in texts))
+            varve.seal(store)
+            self.append(store, post | {"rkey": "1", "record": {}})
+            self.append(store, post | {"kind": "delete", "rkey": "1"})
+            for table, found in costs.items():
+                self.lake = self.scratch / table
+                for _ in range(2):
+                    before = read()
+                    self.export(store, "--table", table, "--apply-deletes", by="day")
+                found.append(read() - before)
+        for small, large in costs.values():
+            self.assertLess(large - small, 100_000)
+
+    def test_a_rebuild_keeps_foreign_files(self):
+        self.export(ARCHIVE, "--seq", "..10")
+        (self.lake / "_SUCCESS").touch(0o640)
+        self.export(ARCHIVE, "--seq", "..5", "--force")
+        self.assertEqual((self.lake / "_SUCCESS").stat().st_mode & 0o777, 0o640)
+        self.assertEqual(self.column(), [1, 2, 3, 4, 5])
+        (self.lake / "link").symlink_to("_SUCCESS")
+        self.export(ARCHIVE, "--force", code=73)
 
     def test_a_changed_lexicon_is_refused(self):
         store, lexicon = self.scratch / "store", self.scratch / "order.json"

@@ -187,7 +187,8 @@ const Registration k_export({
          {"partition-by", "A,B...",
           "parquet: write a Hive-style dataset, partitioned by day or by columns"},
          {"apply-deletes", "",
-          "dataset of a jss log: remove the rows of deleted records and accounts"},
+          "jss dataset: remove the rows of deleted records and accounts; keep a live table "
+          "current"},
          {"null-partitions", "",
           "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server"},

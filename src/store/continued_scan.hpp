@@ -36,6 +36,8 @@ class ContinuedScan {
 
   // While the sink consumes a batch, the cursor is already after it.
   const model::Cursor& cursor() const { return cursor_; }
+  // How far the last complete run read, which with a filter can be past the cursor.
+  const std::optional<model::Cursor>& passed() const { return passed_; }
 
  private:
   class Pass;

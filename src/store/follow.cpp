@@ -9,6 +9,10 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "engine/batch_slice.hpp"
+#include "engine/forwarding_view.hpp"
+#include "model/typed_tables.hpp"
+#include "store/backup_directory.hpp"
 #include "store/change_watch.hpp"
 #include "store/continued_scan.hpp"
 
@@ -43,32 +47,31 @@ class NewFindings final : public FindingSink {
   std::set<std::tuple<std::string, std::uint64_t, std::string>> told_;
 };
 
-// Prints the rows, up to a limit.
-class FollowSink final : public BatchSink {
+// A typed table's options decide which rows it has, so they must also apply to the scans that
+// look for a cursor's row.
+class FollowedTable final : public model::ForwardingView {
  public:
-  FollowSink(FollowOutput& output, StoreView& view, const RenderOptions& render,
-             std::uint64_t& left)
-      : output_(output), view_(view), render_(render), left_(left) {}
+  FollowedTable(std::unique_ptr<StoreView> table, const ScanRequest& followed)
+      : ForwardingView(std::move(table)), followed_(followed) {}
 
-  Result<bool> consume(Batch batch) override {
-    std::string text;
-    view_.render(Face::log, batch, render_, text);
-    for (std::size_t at = 0; at < text.size();) {
-      const std::size_t end = std::min(text.find('\n', at), text.size() - 1) + 1;
-      VARVE_ASSIGN(const bool more, output_.write(std::string_view(text).substr(at, end - at)));
-      if (!more || --left_ == 0) {
-        return false;
-      }
-      at = end;
-    }
-    return true;
+  Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
+                           FindingSink& findings) override {
+    ScanRequest own = request;
+    own.options = followed_.options;
+    return inner().scan(own, sink, findings);
   }
 
  private:
-  FollowOutput& output_;
-  StoreView& view_;
-  const RenderOptions& render_;
-  std::uint64_t& left_;
+  const ScanRequest& followed_;
+};
+
+class FollowSink final : public BatchSink {
+ public:
+  explicit FollowSink(std::function<Result<bool>(const Batch&)> take) : take_(std::move(take)) {}
+  Result<bool> consume(Batch batch) override { return take_(batch); }
+
+ private:
+  std::function<Result<bool>(const Batch&)> take_;
 };
 
 // Worth another try: the store changed under the look.
@@ -81,19 +84,18 @@ class Follower {
  public:
   Follower(const Format& format, io::FileSystem& files, const FollowRequest& request,
            FollowOutput& output, FindingSink& findings)
-      : format_(format),
-        files_(files),
-        request_(request),
-        output_(output),
-        findings_(findings),
-        scan_(format, {}, std::bind_front(&Follower::on_break, this)) {
-    // A given start resumes an earlier run, which has not seen the gaps after it.
-    if (const auto first = request.scan.predicate.seq_first) {
-      scan_.repeat_up_to(std::max<std::uint64_t>(*first, 1) - 1);
+      : format_(format), files_(files), request_(request), output_(output), findings_(findings) {
+    rows_.limit = UINT64_MAX;  // the rows that are skipped must not count
+    if (request.cursor || (!request.from_end && !request.from_time_us)) {
+      start_at(request.cursor.value_or(model::Cursor()));
     }
   }
 
   Result<Verdict> run() {
+    if (request_.from_time_us && !(format_.has_time() && format_.has_seq())) {
+      return fail(ErrorCode::invalid_argument, "from",
+                  std::string(format_.name()) + " records have no times; start at `now` instead");
+    }
     ChangeWatch store(files_, request_.path);
     FollowClock::time_point last_news = FollowClock::now();
     std::chrono::milliseconds wait = k_shortest_wait;
@@ -126,10 +128,10 @@ class Follower {
  private:
   // One look from the cursor on. False if the store changed under it: look again.
   Result<bool> look() {
-    const std::optional<std::uint64_t> last_before = scan_.cursor().last;
+    const std::optional<std::uint64_t> last_before = last_read();
     const std::uint64_t left_before = left_;
     auto looked = look_once();
-    news_ = left_ != left_before || scan_.cursor().last != last_before;
+    news_ = left_ != left_before || last_read() != last_before;
     if (looked) {
       failing_since_.reset();
       return true;
@@ -147,21 +149,151 @@ class Follower {
     return false;
   }
 
+  std::optional<std::uint64_t> last_read() const {
+    return scan_ ? scan_->cursor().last : std::nullopt;
+  }
+
+  Result<std::unique_ptr<StoreView>> open() const {
+    if (!request_.open.options.contains(model::k_table_option)) {
+      return format_.open(files_, request_.path, request_.open);
+    }
+    VARVE_ASSIGN(auto table, open_view(format_, files_, request_.path, request_.open));
+    return std::make_unique<FollowedTable>(std::move(table), rows_);
+  }
+
+  void start_at(const model::Cursor& cursor) {
+    scan_.emplace(format_, cursor, std::bind_front(&Follower::on_break, this));
+    // A given start resumes an earlier run, which has not seen the gaps after it.
+    if (const auto first = rows_.predicate.seq_first) {
+      scan_->repeat_up_to(std::max<std::uint64_t>(*first, 1) - 1);
+    }
+  }
+
+  // Finds the last record from the end where the format can, and skips whatever follows it.
+  Result<void> start_at_end(StoreView& view) {
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
+    VARVE_ASSIGN(const auto last, model::cursor_up_to(UINT64_MAX, extent, format_, view));
+    ContinuedScan rest(format_, last.value_or(model::Cursor()),
+                       [](const model::Continuity&) { return Result<void>(); });
+    FollowSink skip([](const Batch&) { return true; });
+    VARVE_TRY(rest.run(view, rows_, skip, findings_));
+    start_at(rest.cursor());
+    return report(rest.cursor());
+  }
+
+  // Times need not ascend, so the time only selects the first record. For a time in the future, the
+  // start stays open until there is such a record.
+  Result<void> start_at_time(StoreView& view) {
+    ScanRequest search;
+    search.predicate.since_us = request_.from_time_us;
+    search.limit = 1;
+    search.threads = 1;
+    search.max_memory_bytes = rows_.max_memory_bytes;
+    std::optional<std::uint64_t> first;
+    FollowSink sink([&](const Batch& batch) {
+      first = model::CursorMaker(format_, *batch.schema).number(batch, 0, 0, {});
+      return false;
+    });
+    VARVE_ASSIGN(const ScanSummary summary, view.scan(search, sink, findings_));
+    note_verdict(summary);
+    if (first) {
+      rows_.predicate.seq_first = first;
+      start_at({});
+    } else if (request_.from_time_us <= io::system_environment().now_us()) {
+      return start_at_end(view);
+    }
+    return {};
+  }
+
+  Result<bool> print(StoreView& view, const Batch& batch) {
+    std::string text;
+    model::Cursor cursor = scan_->cursor();
+    if (left_ >= batch.rows) {
+      view.render(Face::log, batch, request_.render, text);
+    } else {
+      // The limit counts lines, and a form such as `--as v1` prints none for some rows.
+      std::size_t row = 0;
+      for (std::uint64_t lines = 0; row < batch.rows && lines < left_; ++row) {
+        const std::size_t before = text.size();
+        view.render(Face::log, model::slice_batch(batch, row, 1), request_.render, text);
+        lines += text.size() != before ? 1 : 0;
+      }
+      cursor = cursor_within(batch, row - 1);
+    }
+    for (std::size_t at = 0; at < text.size() && left_ != 0; --left_) {
+      const std::size_t end = std::min(text.find('\n', at), text.size() - 1) + 1;
+      VARVE_ASSIGN(const bool more, output_.write(std::string_view(text).substr(at, end - at)));
+      if (!more) {
+        stopped_ = true;
+        return false;
+      }
+      at = end;
+    }
+    VARVE_TRY(report(cursor));
+    stopped_ = left_ == 0;
+    return !stopped_;
+  }
+
+  // The cursor after one row of the batch that the scan is delivering.
+  model::Cursor cursor_within(const Batch& batch, std::size_t row) const {
+    const model::CursorMaker maker(format_, *batch.schema);
+    model::Cursor cursor = scan_->cursor();
+    std::uint64_t number = maker.number(batch, row, 0, {});
+    if (!maker.has_sequence()) {
+      number += cursor.last.value_or(0) - maker.number(batch, batch.rows - 1, 0, {});
+    }
+    const model::Cursor own = maker.after(batch, row, number, {});
+    cursor.segment_complete = cursor.segment_complete && cursor.last == number;
+    cursor.last = number;
+    cursor.fingerprint = own.fingerprint;
+    cursor.time_us = own.time_us;
+    return cursor;
+  }
+
+  // A filter may match nothing for days. Once the segment of its last record is closed, the place
+  // moves on, so that the removal of that segment is not a gap.
+  model::Cursor place_after_poll() const {
+    const model::Cursor& cursor = scan_->cursor();
+    const auto& passed = scan_->passed();
+    const bool moves_on = passed && passed->segment && passed->segment >= cursor.segment &&
+                          passed->last > cursor.last;
+    return moves_on ? *passed : cursor;
+  }
+
+  Result<void> report(const model::Cursor& cursor) {
+    const Result<bool> more = output_.reached(cursor);
+    broken_ = !more.has_value();
+    VARVE_TRY(more);
+    left_ = *more ? left_ : 0;
+    return {};
+  }
+
+  void note_verdict(const ScanSummary& summary) {
+    if (summary.verdict != Verdict::torn) {
+      verdict_ = worse(verdict_, summary.verdict);
+    }
+  }
+
   Result<void> look_once() {
-    VARVE_ASSIGN(const auto view, format_.open(files_, request_.path, request_.open));
+    VARVE_ASSIGN(const auto view, open());
     if (view->schema(Face::log).find("tenant") >= 0) {
       return fail(ErrorCode::invalid_argument, "tenants",
                   "this directory contains one log per tenant; follow one tenant's directory",
                   request_.path);
     }
-    ScanRequest request = request_.scan;
-    request.limit = UINT64_MAX;  // the rows that are skipped must not count
-    FollowSink sink(output_, *view, request_.render, left_);
-    VARVE_ASSIGN(const ScanSummary summary, scan_.run(*view, request, sink, findings_));
-    if (summary.verdict != Verdict::torn) {
-      verdict_ = worse(verdict_, summary.verdict);
+    if (!scan_) {
+      VARVE_TRY(request_.from_end ? start_at_end(*view) : start_at_time(*view));
     }
-    if (!has_looked_ && left_ == request_.scan.limit) {
+    if (!scan_ || left_ == 0) {
+      return {};
+    }
+    FollowSink sink([&](const Batch& batch) { return print(*view, batch); });
+    VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
+    if (!std::exchange(stopped_, false)) {
+      VARVE_TRY(report(place_after_poll()));
+    }
+    note_verdict(summary);
+    if (!has_looked_ && !request_.cursor && left_ == request_.scan.limit) {
       VARVE_TRY(warn_if_start_is_ahead(*view));
     }
     has_looked_ = true;
@@ -213,7 +345,9 @@ class Follower {
   const FollowRequest& request_;
   FollowOutput& output_;
   NewFindings findings_;
-  ContinuedScan scan_;
+  ScanRequest rows_ = request_.scan;
+  std::optional<ContinuedScan> scan_;  // once the start is known
+  bool stopped_ = false;               // this poll did not reach the end of the log
   bool has_looked_ = false;
   bool broken_ = false;
   std::uint64_t left_ = request_.scan.limit;

@@ -20,10 +20,14 @@ struct FollowRequest {
   OpenOptions open;
   ScanRequest scan;  // of the log; its limit applies to the whole run
   RenderOptions render;
-  std::optional<std::chrono::seconds> idle_exit;  // return after so long without a new record
+  std::optional<std::chrono::microseconds> idle_exit;  // return after so long without a record
   // Continue after missing records, and print a log that went back from its start. Otherwise both
   // are the error of model::Continuity.
   bool allow_gap = false;
+  // Where to start, instead of where `scan` does. The first of these that is set applies.
+  std::optional<model::Cursor> cursor = {};  // one that FollowOutput::reached() was given
+  bool from_end = false;
+  std::optional<std::int64_t> from_time_us = {};  // at the first record of this time or later
 };
 
 class FollowOutput {
@@ -31,6 +35,8 @@ class FollowOutput {
   virtual ~FollowOutput() = default;
   // A record as a JSON line with its line feed. False ends the current poll.
   virtual Result<bool> write(std::string_view line) = 0;
+  // A later run can continue at this cursor, after the records written so far. False ends the run.
+  virtual Result<bool> reached(const model::Cursor& /*cursor*/) { return true; }
   // The end of a poll. False if the reader has gone.
   virtual bool flush() = 0;
   // The records that come next do not directly follow those before.

@@ -20,7 +20,7 @@ bool writes_a_directory(const Session& session, const std::string& store) {
 
 Result<void> keep_outputs_outside(const Session& session, const std::string& store) {
   const Context& context = session.context();
-  for (const char* const name : {"output", "html", "receipt"}) {
+  for (const char* const name : {"output", "html", "receipt", "cursor-file"}) {
     const std::string output = session.arguments().value(name);
     if (output.ends_with('/') && !context.files.identity_of(output) &&
         !writes_a_directory(session, store)) {

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve follow`: the log, and then what is appended to it.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
+#include <optional>
 
+#include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
 #include "remote/remote_http.hpp"
+#include "store/cursor_file.hpp"
 #include "store/follow.hpp"
 #include "verbs/read/scan_verb.hpp"
 
@@ -14,14 +20,27 @@ namespace varve::cli {
 
 namespace {
 
+// Saving a cursor takes up to three syncs, so a long poll does it only this often.
+constexpr std::chrono::milliseconds k_cursor_save_interval(200);
+
 class FollowPrinter final : public store::FollowOutput {
  public:
-  FollowPrinter(Session& session, std::string path) : session_(session), path_(std::move(path)) {}
+  // `file` may be null.
+  FollowPrinter(Session& session, std::string path, store::CursorFile* file)
+      : session_(session), path_(std::move(path)), file_(file) {}
   Result<bool> write(std::string_view line) override { return session_.out().write(line); }
+  Result<bool> reached(const model::Cursor& cursor) override {
+    reached_ = cursor;
+    if (std::chrono::steady_clock::now() - saved_at_ >= k_cursor_save_interval) {
+      VARVE_TRY(save());
+    }
+    return SignalGuard::pending() == 0;
+  }
   bool flush() override {
     session_.out().flush();
     session_.err().flush();
-    return !session_.out().closed_by_reader();
+    saved_ = save();
+    return saved_.has_value() && !session_.out().closed_by_reader();
   }
   void interrupted(const model::Continuity& how) override {
     using enum model::Continuity::Kind;
@@ -30,12 +49,62 @@ class FollowPrinter final : public store::FollowOutput {
         "{}{}: {}{}", how.kind == restarted ? "" : "warning: ", path_, how.text(),
         how.kind == missing || how.kind == hole ? "" : "; printing it from the beginning"));
   }
-  bool wait(std::chrono::milliseconds time) override { return !session_.out().closed_within(time); }
+  bool wait(std::chrono::milliseconds time) override {
+    return SignalGuard::pending() == 0 && !session_.out().closed_within(time);
+  }
+  // The outcome of saving the cursor after the last poll.
+  const Result<void>& saved() const { return saved_; }
 
  private:
+  // The cursor never passes a record that the output may still lose.
+  Result<void> save() {
+    if (file_ == nullptr || !reached_ || reached_ == file_->cursor()) {
+      return {};
+    }
+    VARVE_TRY(session_.out().finish());
+    if (session_.out().closed_within({})) {
+      return {};
+    }
+    // A pipe, a socket or a terminal has nothing to sync.
+    if (::fdatasync(session_.out().descriptor()) != 0 && errno != EINVAL && errno != EROFS) {
+      return fail_errno(errno, "sync", "standard output");
+    }
+    saved_at_ = std::chrono::steady_clock::now();
+    return file_->save(*reached_);
+  }
+
   Session& session_;
   std::string path_;
+  store::CursorFile* file_;
+  std::optional<model::Cursor> reached_;
+  std::chrono::steady_clock::time_point saved_at_;
+  Result<void> saved_;
 };
+
+Result<void> take_follow_start(const Session& session, const Format& format,
+                               store::FollowRequest& request) {
+  const std::string from = session.arguments().value("from");
+  const auto options = format.options();
+  if (from == "now") {
+    request.from_end = true;
+    request.open.options.erase("from");
+    request.scan.options.erase("from");
+  } else if (std::ranges::find(options, "from", &OptionSpec::name) != options.end()) {
+    request.scan.options["from"] = from;  // a position of the format's own
+  } else if (!format.has_seq()) {
+    return fail(ErrorCode::invalid_argument, "from",
+                fmt::format("--from: {} records have no sequence numbers", format.name()));
+  } else if (from.find_first_not_of("0123456789", from.starts_with('-') ? 1 : 0) == from.npos) {
+    VARVE_ASSIGN(request.scan.predicate.seq_first, parse_count("from", from));
+  } else {
+    VARVE_ASSIGN(const base::TypedTime time, parse_time("from", from, session.started_us()));
+    if (!time.warning.empty()) {
+      session.warn_once(fmt::format("--from '{}': {}", from, time.warning));
+    }
+    request.from_time_us = time.microseconds;
+  }
+  return {};
+}
 
 Result<store::FollowRequest> follow_request(const Session& session, const Target& target) {
   store::FollowRequest request{
@@ -43,22 +112,22 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   VARVE_ASSIGN(request.scan, scan_request(session, target, Face::log));
   const Arguments& arguments = session.arguments();
   request.allow_gap = arguments.has("allow-gap");
-  const auto options = target.format->options();
-  if (arguments.has("from") &&
-      std::ranges::find(options, "from", &OptionSpec::name) != options.end()) {
-    request.scan.options["from"] = arguments.value("from");  // a position of the format's own
-  } else if (arguments.has("from")) {
-    if (!target.format->has_seq()) {
-      return fail(
-          ErrorCode::invalid_argument, "from",
-          fmt::format("--from: {} records have no sequence numbers", target.format->name()));
-    }
-    VARVE_ASSIGN(request.scan.predicate.seq_first, parse_count("from", arguments.value("from")));
+  if (arguments.has("from")) {
+    VARVE_TRY(take_follow_start(session, *target.format, request));
   }
   if (arguments.has("idle-exit")) {
-    VARVE_ASSIGN(const std::uint64_t seconds,
-                 parse_count("idle-exit", arguments.value("idle-exit")));
-    request.idle_exit = std::chrono::seconds(std::min<std::uint64_t>(seconds, 1'000'000'000));
+    const std::string text = arguments.value("idle-exit");
+    if (const auto seconds = base::whole_number<std::uint64_t>(text)) {
+      request.idle_exit = std::chrono::seconds(std::min<std::uint64_t>(*seconds, 1'000'000'000));
+    } else if (const auto time = base::parse_typed_time("+" + text, 0)) {
+      request.idle_exit = std::min<std::chrono::microseconds>(
+          std::chrono::microseconds(time->microseconds), std::chrono::years(100));
+    } else {
+      return fail(
+          ErrorCode::invalid_argument, "idle-exit",
+          fmt::format("--idle-exit '{}': expected seconds, or a duration such as 90s or 10m",
+                      text));
+    }
   }
   return request;
 }
@@ -73,13 +142,22 @@ Result<int> follow(Session& session, const std::string& path) {
         path);
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
-  VARVE_ASSIGN(const store::FollowRequest request, follow_request(session, target));
-  FollowPrinter output(session, target.path);
+  VARVE_ASSIGN(store::FollowRequest request, follow_request(session, target));
+  std::optional<store::CursorFile> file;
+  std::optional<SignalGuard> guard;  // so that the cursor is saved first
+  if (session.has("cursor-file")) {
+    VARVE_ASSIGN(file, store::CursorFile::open(session.context().files,
+                                               session.arguments().value("cursor-file")));
+    request.cursor = file->cursor();
+    guard.emplace();
+  }
+  FollowPrinter output(session, target.path, file ? &*file : nullptr);
   FindingPrinter findings(session, target.path, limit);
   VARVE_ASSIGN(const Verdict verdict,
                store::follow(*target.format, session.context().files, request, output, findings));
   findings.finish();
-  return exit_code(verdict);
+  VARVE_TRY(output.saved());
+  return SignalGuard::pending() != 0 ? 128 + SignalGuard::pending() : exit_code(verdict);
 }
 
 const Registration k_follow({
@@ -98,12 +176,17 @@ const Registration k_follow({
         "--idle-exit, or when the reader closes the pipe.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"follow archive/ | jq .did", "all records, then each new one"},
-                 {"follow --from 1000 archive/", "resume where an earlier run ended"}},
-    .options = {{"from", "SEQ",
-                 "begin with this sequence number; arena: record number or position"},
-                {"limit", "N", "exit after N records"},
-                {"idle-exit", "SECONDS", "exit after this long without a new record"},
-                {"allow-gap", "", "warn and continue where records are missing"}},
+                 {"follow --from now archive/", "only new records"},
+                 {"follow --cursor-file place archive/", "resume where an earlier run ended"}},
+    .options =
+        {{"from", "SEQ|TIME|now",
+          "begin at this sequence number or time, or at the end; arena: record number or position"},
+         {"cursor-file", "FILE",
+          "keep the place in FILE; once it has one, continue there instead of at --from", 0, false,
+          "", false, true},
+         {"limit", "N", "exit after N records"},
+         {"idle-exit", "DURATION", "exit after this long without a new record"},
+         {"allow-gap", "", "warn and continue where records are missing"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<follow>,
 });

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/cursor_file.hpp"
+
+#include <tuple>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "io/publish.hpp"
+#include "io/take_after.hpp"
+
+namespace varve::store {
+
+Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& path) {
+  constexpr std::size_t k_max_bytes = 4096;
+  const io::SplitPath place = io::split_path(path);
+  CursorFile file;
+  file.name_ = place.name;
+  VARVE_ASSIGN(file.directory_, files.open_directory(place.parent));
+  VARVE_ASSIGN(file.lock_, file.directory_->open_file(place.name, io::OpenMode::create));
+  const Result<void> locked = file.lock_->lock(io::LockKind::exclusive);
+  VARVE_ASSIGN(const bool is_current, file.lock_->is_at_path());
+  if (!is_current || (!locked && locked.error().code == ErrorCode::locked)) {
+    return fail(ErrorCode::locked, "cursor-file",
+                "another process uses this cursor file; give each reader its own", path);
+  }
+  VARVE_TRY(locked);
+  std::string text(k_max_bytes, ' ');
+  VARVE_TRY(file.lock_->read_at(std::as_writable_bytes(std::span(text)), 0));
+  text.erase(text.find_last_not_of(" \r\n") + 1);
+  file.cursor_ = model::Cursor::parse(text);
+  if (!file.cursor_ && !text.empty()) {
+    return fail(ErrorCode::invalid_argument, "cursor-file",
+                "this file does not contain a cursor; name a new file, and the start with --from",
+                path);
+  }
+  return file;
+}
+
+Result<void> CursorFile::save(const model::Cursor& cursor) {
+  if (cursor_ == cursor) {
+    return {};
+  }
+  const std::string staging = "." + name_ + ".tmp";
+  std::ignore = directory_->remove_file(staging);  // of a killed run; if it stays, creating fails
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(*directory_, staging));
+  VARVE_ASSIGN(auto lock, directory_->open_file(staging, io::OpenMode::read_write));
+  VARVE_TRY(lock->lock(io::LockKind::exclusive));
+  VARVE_TRY(io::take_after(staged.file(), *directory_, name_, io::MadeFor::writing));
+  VARVE_TRY(staged.file().write_at(base::as_bytes(cursor.text() + '\n'), 0));
+  VARVE_TRY(staged.publish(name_, io::Replace::yes));
+  lock_ = std::move(lock);
+  cursor_ = cursor;
+  return {};
+}
+
+}  // namespace varve::store

@@ -15,6 +15,7 @@
 #include "exporting.hpp"
 #include "jss/commands/partitions.hpp"
 #include "jss/payload/dag_cbor.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "model/typed_tables.hpp"
 #include "query/store_tables.hpp"
 #include "requests.hpp"
@@ -368,6 +369,11 @@ void define_reading(py::module_& module) {
   });
   module.def("is_account_deletion", [](const std::string& payload) {
     return jss::is_account_deletion(base::as_bytes(payload));
+  });
+  // None if the account row does not say whether the account is active.
+  module.def("hides_account", [](const std::string& payload) {
+    const auto body = jss::MarkerBody::read(base::as_bytes(payload));
+    return body.active.has_value() ? std::optional(body.is_hidden()) : std::nullopt;
   });
   py::class_<ScanArguments>(module, "ScanArguments")
       .def(py::init<>())

@@ -149,7 +149,18 @@ PYBIND11_MODULE(_varve, module) {
     }
     return names;
   });
+  // Whether each option of a format takes a value.
+  module.def("format_options", [](const std::string& name) {
+    std::map<std::string, bool> options;
+    if (const varve::Format* const format = varve::find_format(name)) {
+      for (const varve::OptionSpec& option : format->options()) {
+        options.emplace(option.name, !option.value_name.empty());
+      }
+    }
+    return options;
+  });
   define_reading(module);
+  define_following(module);
   define_writing(module);
   define_jobs(module);
   define_log(module);

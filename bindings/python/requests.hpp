@@ -105,6 +105,7 @@ py::bytes unlocked(Call&& call) {
   return py::bytes(text);
 }
 
+void define_following(py::module_& module);
 void define_jobs(py::module_& module);
 void define_log(py::module_& module);
 void define_reading(py::module_& module);

@@ -19,8 +19,9 @@ import threading
 import typing
 import warnings
 
-from . import _arguments, _varve
+from . import _arguments, _follow, _varve
 from ._damage import DamageWarning
+from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobStore, Schedule
 from ._log import Log, LogReader, NumberedRecord, Position, Record
@@ -31,6 +32,7 @@ __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
+__all__ += ["Batch"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
@@ -173,6 +175,17 @@ class Store:
             _arguments.microseconds(until), limit, reverse, strict, partial, threads, payload,
             [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more),
             dictionaries=self._dictionaries))
+
+    def follow(self, table: str = "log", *, cursor: typing.Optional[str] = None,
+               start: typing.Any = None, idle_exit: typing.Optional[float] = None,
+               allow_gap: bool = False,
+               **arguments: typing.Any) -> typing.Generator[Batch, None, None]:
+        """Yields the log in batches, and then waits for new records, or ends after `idle_exit`
+        seconds without one. It continues at the `cursor` of an earlier batch; without one it begins
+        at `start`: "now", a time or a record's number. A live table such as "posts" yields its
+        changes, deletions included. Records that were removed before they were read raise
+        varve.Error, or a DamageWarning with `allow_gap`. See `scan` for the filters."""
+        return _follow.follow(self.table(table, **arguments), cursor, start, idle_exit, allow_gap)
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from datetime import date
 from types import TracebackType
 from typing import Any, Literal, NamedTuple
@@ -10,6 +10,7 @@ from ._jobs import Job as Job
 from ._jobs import JobStore as JobStore
 from ._jobs import Schedule as Schedule
 from ._damage import DamageWarning as DamageWarning
+from ._follow import Batch as Batch
 from ._scan import Scan as Scan
 
 Row = dict[str, Any]
@@ -69,6 +70,9 @@ class Store:
              columns: Iterable[str] = (), **more: Option) -> Scan: ...
     def tables(self) -> list[str]: ...
     def table(self, name: str, *, lexicon: Path | None = None, **arguments: Any) -> Scan: ...
+    def follow(self, table: str = "log", *, cursor: str | None = None, start: Time = None,
+               idle_exit: float | None = None, allow_gap: bool = False,
+               **arguments: Any) -> Generator[Batch, None, None]: ...
     def plan(self, **arguments: Any) -> Document: ...
     def get(self, key: str | int = "", payload: Payload = "json") -> Any: ...
     def value(self, path: str = "/") -> Any: ...

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A log as it grows, in batches that each end at a cursor."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import warnings
+from collections.abc import Generator, Iterator
+from typing import Any
+
+from . import _arguments, _damage, _varve
+from ._scan import Scan
+
+_MAX_IDLE_SECONDS = 10**9
+
+
+@dataclasses.dataclass(frozen=True)
+class Batch:
+    """Consecutive rows of a log, and the `cursor` at which `Store.follow` continues after them. A
+    batch has no rows if only the cursor has moved."""
+
+    rows: list[dict[str, Any]] = dataclasses.field(repr=False)
+    cursor: str
+
+    def __iter__(self) -> Iterator[dict[str, Any]]:
+        return iter(self.rows)
+
+    def __len__(self) -> int:
+        return len(self.rows)
+
+
+def _changes(scan: Scan) -> Scan:
+    """The log to follow for a scan. That of a live table includes the rows that end its records."""
+    request, source = scan._request, scan._source
+    if b"://" in source.path:
+        raise ValueError("a remote archive cannot be followed; follow a `varve mirror` of it")
+    if request.face == "state" and source.table in (None, "accounts"):
+        raise ValueError("only the log and tables of records, such as posts, can be followed")
+    refused = {
+        "columns": request.columns,
+        "reverse": request.reverse,
+        "partial": request.partial,
+        "active_only": "active-only" in request.filters | dict(source.options),
+        "a filter without values": scan._arguments.empty_filters,
+    }
+    for name, given in refused.items():
+        if given:
+            raise ValueError(f"follow does not take {name}")
+    if request.face == "log":
+        return scan
+    return scan._with(face="log", filters=request.filters | {"with-deletes": ["1"]})
+
+
+def _next(following: _varve.Following, scan: Scan) -> Batch | None:
+    found = _varve.Findings()
+    taken = following.next(found)
+    findings = json.loads(found.json())
+    _damage.report(scan._source.path, findings, scan._request.strict)
+    for finding in findings:
+        if finding["severity"] == "warning":
+            category = _damage.DamageWarning if finding["code"] == "gap" else UserWarning
+            text = f"{scan._source.shown_path()}: {finding['message']}"
+            warnings.warn(text, category, stacklevel=3)
+    if taken is None:
+        return None
+    lines, cursor = taken
+    return Batch([json.loads(line) for line in lines.splitlines()], cursor)
+
+
+def follow(
+    scan: Scan, cursor: str | None, start: Any, idle_exit: float | None, allow_gap: bool
+) -> Generator[Batch, None, None]:
+    scan = _changes(scan)
+    source, from_end, time = scan._source, start == "now", None
+    if hasattr(start, "__index__") and "from" in _varve.format_options(source.format):
+        scan = scan._with(filters=scan._request.filters | {"from": [str(start)]})
+    elif hasattr(start, "__index__"):
+        scan = scan._within(seq=(start, None))
+    elif not from_end:
+        time = _arguments.microseconds(start)
+    idle_us = None if idle_exit is None else int(min(idle_exit, _MAX_IDLE_SECONDS) * 10**6)
+    store = source.path, source.format, source.max_memory_bytes, source.options
+    place = cursor, from_end, time
+    following = _varve.Following(*store, scan._arguments, *place, idle_us, allow_gap)
+    # "now" is the time of this call: the first batch is empty, and has the cursor of the log's end.
+    first = _next(following, scan) if from_end and cursor is None else None
+
+    def batches() -> Generator[Batch, None, None]:
+        try:
+            if first is not None:
+                yield first
+            while (batch := _next(following, scan)) is not None:
+                yield batch
+        finally:
+            following.close()
+
+    return batches()

@@ -5,46 +5,56 @@ from __future__ import annotations
 
 import sys
 import uuid
-from typing import Any, ClassVar
+from typing import Any
 
 import dask.dataframe
 import pandas
 import pyarrow
+from dask.dataframe.extensions import make_array_nonempty
 
 from . import _fold
 from ._damage import DamageWarning, first_loss
 from ._scan import Scan
 
 
-@pandas.api.extensions.register_extension_dtype
-class _NestedTypes(pandas.api.extensions.ExtensionDtype):  # type: ignore[misc]
-    """Dask's shuffle passes frames through Arrow, which stores each column's type by name. pandas
-    cannot parse the names of its own struct and list types, so this class looks them up."""
+class _NestedType(pandas.ArrowDtype):  # type: ignore[misc]
+    """A list or struct type that survives being saved or shuffled.
 
-    name = "varve-nested"
-    known: ClassVar[dict[str, pandas.ArrowDtype]] = {}
+    Arrow stores `str(dtype)` with each column, and pandas cannot parse that text for its own nested
+    types. This one is stored as "object", so any process can read the column."""
+
+    def __str__(self) -> str:
+        return "object"
+
+    def __eq__(self, other: object) -> bool:
+        return bool(pandas.ArrowDtype.__eq__(pandas.ArrowDtype(self.pyarrow_dtype), other))
+
+    def __hash__(self) -> int:
+        return hash(self.name)
 
     @classmethod
-    def construct_from_string(cls, string: str) -> pandas.ArrowDtype:
-        if string not in cls.known:
-            raise TypeError(f"not a nested column of a scan: {string}")
-        return cls.known[string]
+    def construct_array_type(cls) -> type[_NestedArray]:
+        return _NestedArray
+
+    def _get_common_dtype(self, dtypes: list[Any]) -> Any:
+        """After a shuffle, Dask asks for the common type of this one and of `object`."""
+        if all(self == one or pandas.api.types.is_object_dtype(one) for one in dtypes):
+            return self
+        return super()._get_common_dtype(dtypes)
 
 
-class _NestedNote(str):
-    """Makes the types known in each process that unpickles it. A frame's metadata carries one,
-    because a worker may receive shuffled rows without having read any."""
+class _NestedArray(pandas.arrays.ArrowExtensionArray):  # type: ignore[misc]
+    @property
+    def dtype(self) -> pandas.ArrowDtype:
+        return _arrow_backed(super().dtype.pyarrow_dtype)
 
-    types: list[pandas.ArrowDtype]
 
-    def __new__(cls, types: list[pandas.ArrowDtype]) -> _NestedNote:
-        note = super().__new__(cls, "nested columns")
-        note.types = types
-        _NestedTypes.known.update((str(one), one) for one in types)
-        return note
+make_array_nonempty.register(_NestedType, lambda dtype: pandas.array([None, None], dtype))
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        return _NestedNote, (self.types,)
+
+def _arrow_backed(arrow_type: pyarrow.DataType) -> pandas.ArrowDtype:
+    is_nested = pyarrow.types.is_nested(arrow_type)
+    return _NestedType(arrow_type) if is_nested else pandas.ArrowDtype(arrow_type)
 
 
 def _pandas_type(arrow_type: pyarrow.DataType) -> Any:
@@ -53,10 +63,7 @@ def _pandas_type(arrow_type: pyarrow.DataType) -> Any:
         return None
     if pyarrow.types.is_string(arrow_type):
         return pandas.StringDtype("pyarrow")
-    pandas_type = pandas.ArrowDtype(arrow_type)
-    if pyarrow.types.is_nested(arrow_type):
-        _NestedNote([pandas_type])
-    return pandas_type
+    return _arrow_backed(arrow_type)
 
 
 def _frame(table: pyarrow.Table) -> pandas.DataFrame:
@@ -64,10 +71,7 @@ def _frame(table: pyarrow.Table) -> pandas.DataFrame:
 
 
 def _meta(scan: Scan) -> pandas.DataFrame:
-    meta = _frame(pyarrow.table(scan._with(schema_only=True)))
-    if nested := [one for one in meta.dtypes if str(one) in _NestedTypes.known]:
-        meta.attrs["varve"] = _NestedNote(nested)
-    return meta
+    return _frame(pyarrow.table(scan._with(schema_only=True)))
 
 
 def _read(scan: Scan, names: list[str], run: str, columns: list[str] | None = None) -> Any:

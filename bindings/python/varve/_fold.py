@@ -5,6 +5,9 @@
 2. The engine's shuffle brings each account's changes together.
 3. A record is live if its newest change is a version that no later sync or deletion of the account
    has ended.
+
+With `active_only`, each part adds its newest status of each account, as a row of kind HIDDEN or
+SHOWN. A typed table lacks the account rows, so its part is read a second time for them.
 """
 
 from __future__ import annotations
@@ -17,12 +20,13 @@ import pyarrow
 import pyarrow.compute
 
 from . import _varve
-from ._scan import _PARTITION_BYTES, _WHOLE_SEGMENTS, Scan
+from ._scan import _PARTITION_BYTES, _WHOLE_SEGMENTS, Scan, Source
 
 VERSIONS = ["create", "update", "create_resync"]
 ACCOUNT_ENDS = ["sync", "account"]  # account rows that are not deletions are dropped on reading
+HIDDEN, SHOWN = "hidden", "shown"
 _PATH_FILTERS = {"did", "collection", "partition"}  # they keep or drop a record's whole history
-_FOLD_OPTIONS = {"unordered", "scratch-dir"}
+_FOLD_OPTIONS = {"unordered", "scratch-dir", "active-only"}
 # Each part verifies its segment's footer, so a part is at least this many times as large.
 _FOOTERS_PER_PART = 12
 
@@ -47,6 +51,45 @@ def _without_inert_markers(log: pyarrow.Table) -> pyarrow.Table:
     return log.filter(pyarrow.compute.or_(matters, deletes_account))
 
 
+def _without_options(source: Source, *names: str) -> Source:
+    kept = [option for option in source.options if option[0] not in names]
+    return dataclasses.replace(source, options=kept)
+
+
+def _nullable(schema: pyarrow.Schema) -> pyarrow.Schema:
+    return pyarrow.schema(field.with_nullable(True) for field in schema)
+
+
+def _account_rows(table: Scan) -> pyarrow.Table:
+    """The account rows in the same part of the archive as a scan of a typed table."""
+    filters = table._request.filters
+    kept = {name: filters[name] for name in ("did", "partition") if name in filters}
+    log = Scan(_without_options(table._source, "table", "lexicon"), table._request)
+    columns = ["did", "seq", "kind", "payload"]
+    return pyarrow.table(log._with(columns=columns, filters=kept | {"kind": ["account"]}))
+
+
+def _with_statuses(changes: pyarrow.Table, log: pyarrow.Table) -> pyarrow.Table:
+    accounts = log.select(["did", "seq", "payload"]).filter(_of_kind(log, ["account"]))
+    newest = {
+        row["did"]: {"did": row["did"], "seq": row["seq"], "kind": HIDDEN if hides else SHOWN}
+        for row in accounts.sort_by("seq").to_pylist()
+        if (hides := _varve.hides_account(row["payload"])) is not None
+    }
+    schema = _nullable(changes.schema)
+    statuses = pyarrow.Table.from_pylist(list(newest.values()), schema)
+    return pyarrow.concat_tables([changes.cast(schema), statuses])
+
+
+def _of_shown_accounts(changes: pyarrow.Table) -> pyarrow.Table:
+    """Drops the statuses, and the changes of the accounts whose newest status hides them."""
+    is_status = _of_kind(changes, [HIDDEN, SHOWN])
+    statuses = _newest(changes.filter(is_status), [])
+    hidden = statuses.filter(_of_kind(statuses, [HIDDEN]))["did"]
+    dropped = pyarrow.compute.or_(is_status, pyarrow.compute.is_in(changes["did"], hidden))
+    return changes.filter(pyarrow.compute.invert(dropped))
+
+
 def _segments(scan: Scan) -> list[dict[str, Any]]:
     return list(scan._plan_partitions(_WHOLE_SEGMENTS)["partitions"])
 
@@ -56,9 +99,12 @@ class Part:
     scan: Scan
     keys: list[str]
     sealed_rows: int | None  # of the segment when the parts were planned; None if it was active
+    active_only: bool
 
     def read(self) -> pyarrow.Table:
         log = pyarrow.table(self.scan)
+        is_table = bool(self.scan._source.table)
+        accounts = _account_rows(self.scan) if self.active_only and is_table else log
         # A compaction drops rows in favour of newer ones, which the other parts may not see.
         is_read = not self.scan._request.schema_only
         if is_read and _segments(self.scan)[0].get("rows") != self.sealed_rows:
@@ -70,7 +116,8 @@ class Part:
             error.code, error.exit_code, error.path = "locked", 75, path
             error.reason = "changed-while-reading"
             raise error
-        return _newest(log if self.scan._source.table else _without_inert_markers(log), self.keys)
+        changes = _newest(log if is_table else _without_inert_markers(log), self.keys)
+        return _with_statuses(changes, accounts) if self.active_only else changes
 
 
 class Fold:
@@ -79,6 +126,7 @@ class Fold:
     def __init__(self, state: Scan) -> None:
         self._request = request = state._request
         source = state._source
+        self.active_only = "active-only" in request.filters | dict(source.options)
         self.columns: list[str] = pyarrow.table(state._with(schema_only=True)).column_names
         self.keys = ["uri"] if source.table else ["collection", "rkey"]  # within an account
         filters = {name: request.filters[name] for name in _PATH_FILTERS & set(request.filters)}
@@ -87,7 +135,9 @@ class Fold:
             filters["with-deletes"] = ["1"]
         else:
             needed.append("payload")
-        self.changes = state._with(
+        if "active-only" in dict(source.options):
+            source = _without_options(source, "active-only")
+        self.changes = Scan(source, request)._with(
             face="log",
             seq_first=None,
             seq_last=None,
@@ -104,17 +154,18 @@ class Fold:
         request = scan._request
         foldable = (
             request.face == "state"
+            and scan._source.table != "accounts"
             and scan._source.native.can_partition()
             and request.limit is None
             and not (request.partial or request.reverse or scan._arguments.empty_filters)
             and set(request.filters) <= _PATH_FILTERS | _FOLD_OPTIONS
-            and "active-only" not in dict(scan._source.options)
         )
         return Fold(scan) if foldable else None
 
     def schema(self) -> pyarrow.Schema:
         """Of the changes."""
-        return pyarrow.table(self.changes._with(schema_only=True)).schema
+        schema = pyarrow.table(self.changes._with(schema_only=True)).schema
+        return _nullable(schema) if self.active_only else schema
 
     def parts(self, count: int | None) -> list[Part]:
         """At most about `count` parts of the log, or one per segment."""
@@ -127,7 +178,7 @@ class Fold:
         planned = log._plan_partitions(max(size, _FOOTERS_PER_PART * footer))
         rows = {log._source.member(one["file"]).path: one.get("rows") for one in segments}
         return [
-            Part(scan, self.keys, rows.get(scan._source.path))
+            Part(scan, self.keys, rows.get(scan._source.path), self.active_only)
             for scan in log._planned_scans(planned)
         ]
 
@@ -140,7 +191,7 @@ class Fold:
 
     def finish(self, changes: pyarrow.Table) -> pyarrow.Table:
         """The live records, in the order of their keys, of all the changes of some accounts."""
-        newest = _newest(changes, self.keys)
+        newest = _newest(_of_shown_accounts(changes) if self.active_only else changes, self.keys)
         ends = newest.filter(_of_kind(newest, ACCOUNT_ENDS))
         rows = newest.filter(_of_kind(newest, VERSIONS))
         ended = ends["seq"].take(pyarrow.compute.index_in(rows["did"], ends["did"]))

@@ -25,7 +25,7 @@ from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
-from . import Scan, Store, _fold
+from . import Scan, Store, _fold, _varve, formats
 
 _SIGNED = {
     pyarrow.uint8(): pyarrow.int16(),
@@ -47,10 +47,16 @@ def _signed(fields: Any) -> list[pyarrow.Field]:
     ]
 
 
+def _is_flag(name: str) -> bool:
+    option = name.replace("_", "-")
+    of_format = any(_varve.format_options(one).get(option) is False for one in formats())
+    return of_format or name in ("strict", "partial", "reverse")
+
+
 def _flag(name: str, text: str) -> bool:
-    if text.lower() not in ("true", "false"):
+    if text.lower() not in ("true", "false", "1", "0"):
         raise ValueError(f"the option {name} must be true or false, not {text!r}")
-    return text.lower() == "true"
+    return text.lower() in ("true", "1")
 
 
 def _scan(options: dict[str, str]) -> Scan:
@@ -60,14 +66,14 @@ def _scan(options: dict[str, str]) -> Scan:
         name = key.replace("-", "_")
         if name in ("path", "format", "lexicon") or name.endswith("_file"):
             opening[name] = text
-        elif name in ("strict", "partial", "reverse"):
+        elif _is_flag(name):
             arguments[name] = _flag(name, text)
         elif name in ("limit", "threads"):
             arguments[name] = int(text)
         elif name == "seq":
             bounds = [int(bound) if bound else None for bound in text.split("..")]
             arguments[name] = bounds * 2 if len(bounds) == 1 else bounds
-        elif name in ("face", "table", "since", "until"):
+        elif name in ("face", "table", "since", "until", "payload"):
             arguments[name] = text
         elif name != "partitions":
             arguments[name] = text.split(",") if text else []
@@ -134,7 +140,7 @@ class _ChangesSource(DataSource):  # type: ignore[misc]
         return "varve_changes"
 
     def schema(self) -> StructType:
-        return _spark_schema(_fold.Fold(_scan(self.options)).changes)
+        return from_arrow_schema(pyarrow.schema(_signed(_fold.Fold(_scan(self.options)).schema())))
 
     def reader(self, schema: StructType) -> _ChangesReader:
         return _ChangesReader(_fold.Fold(_scan(self.options)), _count(self.options))
@@ -147,6 +153,12 @@ def _finish_fold(changes: DataFrame, fold: _fold.Fold, count: int | None) -> Dat
     newest = functions.max(seq).over(Window.partitionBy("did", *fold.keys, ends_account))
     ended = functions.max(functions.when(ends_account, seq)).over(Window.partitionBy("did"))
     live = (seq == newest) & kind.isin(_fold.VERSIONS) & (ended.isNull() | (seq > ended))
+    if fold.active_only:
+        hidden, shown = (
+            functions.max(functions.when(kind == status, seq)).over(Window.partitionBy("did"))
+            for status in (_fold.HIDDEN, _fold.SHOWN)
+        )
+        live &= hidden.isNull() | (shown.isNotNull() & (shown > hidden))
     accounts = changes.repartition(count, "did") if count else changes.repartition("did")
     rows = accounts.withColumn("_live", live).filter("_live")
     for name, low, high in fold.bounds():
@@ -160,9 +172,9 @@ def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
     """A store as a DataFrame. Filters and `columns` among the options limit what is read. The
     state of a jss archive is folded by a shuffle, so the executors together read the log once."""
     texts = {
-        name: ",".join(value) if isinstance(value, (list, tuple, set)) else str(value)
+        name: ",".join(map(str, value)) if isinstance(value, (list, tuple, set)) else str(value)
         for name, value in {**options, "path": path}.items()
-        if value is not None
+        if value is not None and (value is not False or _is_flag(name))
     }
     fold = _fold.Fold.of(_scan(texts))
     source: type[DataSource] = VarveDataSource if fold is None else _ChangesSource

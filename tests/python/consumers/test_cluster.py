@@ -80,6 +80,31 @@ def killer(marker):
     return die_once
 
 
+def with_hidden_accounts(path):
+    """An archive whose accounts go through these statuses, one per segment, and keep posting."""
+    lives = [
+        ["takendown"],
+        ["deactivated", "active"],
+        ["active", "suspended"],
+        ["takendown", "deleted"],
+        ["deleted", "takendown"],
+        ["throttled"],
+        [],
+    ]
+    varve.create(path, "jss")
+    for step in range(2):
+        with varve.writer(path) as writer:
+            for number, life in enumerate(lives):
+                did = {"did": f"did:plc:{number}"}
+                for status in life[step : step + 1]:
+                    body = {"active": status == "active", "status": status}
+                    writer.append(did | {"kind": "account", "record": body})
+                post = {"collection": "app.bsky.feed.post", "rkey": str(step), "record": {}}
+                writer.append(did | post | {"kind": "create"})
+        varve.seal(path)
+    return varve.open(path)
+
+
 class Shuffling:
     """For an engine with `state(source)`, a frame, and `rows(frame, step)`, which computes it and
     passes each partition through `step`."""
@@ -142,6 +167,28 @@ class Dask(Shuffling, ArchiveTest):
                 self.assertEqual(
                     found.sort_by("seq").to_pylist(), wanted.sort_by("seq").to_pylist()
                 )
+
+    def test_active_only_keeps_the_shuffle(self):
+        store = with_hidden_accounts(self.scratch / "feed")
+        opened = varve.open(store.path, active_only=True)
+        for scan in (store.table("posts", active_only=True), opened.state()):
+            found = sorted(scan.to_dask(3).compute()["seq"])
+            self.assertEqual(found, sorted(row["seq"] for row in scan))
+            self.assertEqual(len(found), 7)
+        before = METERS[0]()
+        len(varve.open(LARGE).table("posts", columns=["seq"], active_only=True).to_dask(16))
+        size = sum(file.stat().st_size for file in LARGE.iterdir())
+        self.assertLess((METERS[0]() - before) / size, 2.4)
+
+    def test_saved_lists_and_structs_open_in_a_process_without_varve(self):
+        store = varve.open(ARCHIVE)
+        posts, log = store.table("posts").to_dask(2), store.log(columns=["seq", "at"]).to_dask(2)
+        joined = posts.merge(log, on="seq", shuffle_method="p2p", broadcast=False)
+        joined.to_parquet(self.scratch / "dask")
+        joined.compute().to_parquet(self.scratch / "pandas")
+        program = "import pandas as p; print(*(len(p.read_parquet(n)) for n in ('dask', 'pandas')))"
+        said = subprocess.check_output([sys.executable, "-c", program], cwd=self.scratch)
+        self.assertEqual(list(map(int, said.split())), [store.table("posts").count()] * 2)
 
     def test_frames_with_nested_columns_can_be_joined(self):
         store = varve.open(ARCHIVE)
@@ -231,6 +278,13 @@ class Spark(Shuffling, ArchiveTest):
     def test_a_live_table_is_folded_by_a_shuffle(self):
         likes = varve.spark.load(self.spark, ARCHIVE, table="likes").select("uri", "subject_uri")
         self.assertEqual(sorted(map(tuple, likes.collect())), LIKES)
+
+    def test_active_only_is_true_or_false(self):
+        store = with_hidden_accounts(self.scratch / "feed")
+        for flag in (True, False):
+            found = varve.spark.load(self.spark, store.path, table="posts", active_only=flag)
+            wanted = [row["seq"] for row in store.table("posts", active_only=flag)]
+            self.assertEqual(sorted(row.seq for row in found.collect()), sorted(wanted))
 
     def test_options_skip_blocks_and_a_condition_stays_with_its_query(self):
         log = varve.spark.load(self.spark, self.damaged(), columns=["seq"], seq="..100")

@@ -111,6 +111,17 @@ CEILINGS = [
     ("commands", "export --to csv, one thread", 3.5, "times libzstd"),
     ("commands", "cat, one thread", 2.5, "times libzstd"),
     ("commands", "verify, one thread", 1.25, "times libzstd"),
+    ("week", "100m, service, longest lag", 2, "s"),
+    ("week", "100m, service, peak memory", 512, "MiB"),
+    ("week", "100m, restart", 2, "s"),
+    ("week", "100m, compaction, of libzstd's time", 2, "times"),
+    ("week", "100m, compaction, old files read", 1.3, "archives"),
+    ("week", "100m, newest 50 posts", 0.3, "s"),
+    ("week", "100m, one URI", 1, "s"),
+    ("week", "100m, follow --from now", 0.5, "s"),
+    ("week", "100m, dataset increment with nothing new", 0.5, "s"),
+    *(("week", f"100m, {name}, growth of processor time", 12, "times")
+      for name in ("verify", "state", "compaction")),
     *(("follow", f"{name}, the long log's share", 1.25, "times")
       for name in ("arena", "kladde", "tay", "jss")),
 ]

@@ -1,0 +1,297 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The routine tasks of `record --keep 7d --compact-every 6h` after its eighth day.
+
+1. week_feed.cpp generates the archive that the service has at the end of that day.
+2. The clock advances in steps of six hours. The events lie in the past, and --keep is longer by the
+   distance to the real time. Each step records its events, expires old segments and compacts.
+3. The last pass runs inside the recorder, which takes 2,000 events per second in real time, while a
+   backup, an export and a query read the archive.
+
+--only takes some of these, separated by commas: compact, backup, dataset, follow, query, verify,
+state, service. Bytes are those of read and write calls, whether or not they reach the disk.
+"""
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+import urllib.request
+from collections.abc import Iterator
+
+from measure import VARVE, Report, options, scratch_directory
+
+FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
+DAY = 86_400
+WEEK = 7 * DAY
+STEP = DAY // 4
+RATE = 2000
+PARTS = ["compact", "backup", "dataset", "follow", "query", "verify", "state", "service"]
+LOOPBACK = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+@dataclasses.dataclass
+class Cost:
+    elapsed: float
+    processor: float
+    memory: int
+    read: int
+    written: int
+    output: str
+
+
+def run(*words: object, quiet: bool = False) -> Cost:
+    """Runs a command, which must succeed."""
+    command = list(map(str, words))
+    with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
+        began = time.monotonic()
+        child = subprocess.Popen(command, stdout=subprocess.DEVNULL if quiet else out,
+                                 stderr=errors)
+        os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+        elapsed = time.monotonic() - began
+        counts = pathlib.Path(f"/proc/{child.pid}/io").read_text().split()
+        _, status, usage = os.wait4(child.pid, 0)
+        child.returncode = os.waitstatus_to_exitcode(status)
+        out.seek(0)
+        errors.seek(0)
+        if child.returncode:
+            raise SystemExit(f"{' '.join(command)}: exit {child.returncode}\n{errors.read()}")
+        return Cost(elapsed, usage.ru_utime + usage.ru_stime, usage.ru_maxrss << 10,
+                    int(counts[1]), int(counts[3]), out.read())
+
+
+@contextlib.contextmanager
+def running(*words: object) -> Iterator[subprocess.Popen[bytes]]:
+    with subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE) as child:
+        try:
+            yield child
+        finally:
+            child.terminate()
+
+
+def free_address() -> str:
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+def link_archive(files: list[pathlib.Path], target: pathlib.Path) -> None:
+    """Sealed segments are never changed in place, so copies can share them."""
+    target.mkdir()
+    for file in files:
+        if file.suffix == ".jss" and file.stat().st_size > 256:
+            os.link(file, target / file.name)
+        else:
+            shutil.copy(file, target)
+
+
+class Week:
+    def __init__(self, events: int, steps: int, work: pathlib.Path, report: Report) -> None:
+        self.events, self.steps, self.work, self.report = events, steps, work, report
+        self.feed, self.source = work / "feed", work / "source"
+        self.server, self.metrics_address = free_address(), free_address()
+        self.next_seq = events // 7 + events
+        self.clock = 0.0
+        self.costs: dict[str, Cost] = {}
+
+    def note(self, name: str, value: float, unit: str) -> None:
+        self.report.note(f"{self.events / 1e6:g}m, {name}", value, unit)
+
+    def task(self, name: str, *words: object, quiet: bool = False) -> Cost:
+        cost = self.costs[name] = run(VARVE, *words, quiet=quiet)
+        self.note(name, cost.elapsed, "s")
+        self.note(f"{name}, processor time", cost.processor, "s")
+        self.note(f"{name}, peak memory", cost.memory / 2**20, "MiB")
+        self.note(f"{name}, read", cost.read / 1e6, "MB")
+        self.note(f"{name}, written", cost.written / 1e6, "MB")
+        return cost
+
+    def size(self) -> int:
+        return sum(file.stat().st_size for file in self.feed.glob("*.jss"))
+
+    def prepare(self, history: pathlib.Path) -> None:
+        if not (history / "varve-compaction.json").exists():
+            shutil.rmtree(history, ignore_errors=True)
+            history.mkdir()
+            run(VARVE, "init", "--format", "jss", history)
+            start_us = int((time.time() - WEEK - (self.steps + 1) * STEP) * 1e6)
+            made = run(FEED, "history", history, self.events // 7, self.next_seq, self.events,
+                       start_us)
+            self.note("generating, processor time", made.processor, "s")
+            run(VARVE, "compact", history, "--watermark", self.next_seq - 2)
+        last = run(VARVE, "cat", history, "--reverse", "--limit", 1).output
+        self.clock = json.loads(last)["witnessed_at"] / 1e6
+        link_archive(list(history.iterdir()), self.feed)
+        link_archive(sorted(history.glob("*.jss"))[-3:], self.source)
+        self.note("disk per day", self.size() / 7e6, "MB")
+        self.note("archive", len(list(history.glob("*.jss"))), "segments")
+
+    def recorder(self, *more: object) -> list[object]:
+        keep = f"{int(WEEK + time.time() - self.clock)}s"
+        return ["record", "--keep", keep, f"http://{self.server}", self.feed, *more]
+
+    def step(self) -> None:
+        count, oldest = self.events * STEP // WEEK, min(self.feed.glob("*.jss"))
+        run(FEED, "events", self.source, self.next_seq, self.next_seq + count, self.events,
+            int(self.clock * 1e6))
+        self.next_seq += count
+        self.clock += STEP
+        self.task("backfilling six hours", *self.recorder("--idle-exit", "2s"))
+        if oldest.exists():
+            raise SystemExit("no segment has expired")
+
+    def compact(self) -> None:
+        run(VARVE, "seal", self.feed)
+        size = self.size()
+        blocks, decompress, compress = map(float, run(FEED, "zstd", self.feed).output.split())
+        words = ["compact", self.feed, "--threads", 1, "--json"]
+        cost = self.task("compaction", *words)
+        done = json.loads(cost.output)["detail"]
+        changed = done["blocks_changed"] / blocks
+        self.note("compaction, changed blocks", 100 * changed, "%")
+        self.note("compaction, of libzstd's time",
+                  cost.processor / (decompress + changed * compress), "times")
+        self.note("compaction, old files read", (cost.read - done["bytes_after"]) / size,
+                  "archives")
+        self.note("compaction, new files read back", done["bytes_after"] / size, "archives")
+        self.task("compaction with nothing new", *words)
+
+    def dataset(self, name: str) -> None:
+        self.task(name, "export", self.feed, "--table", "posts", "--partition-by", "day",
+                  "--apply-deletes", "-o", self.work / "lake")
+
+    def queries(self) -> None:
+        self.task("newest 50 posts", "sql", self.feed,
+                  "select uri, text from posts order by seq desc limit 50")
+        middle = self.next_seq - self.events // 2
+        some = f"select uri from posts_log where seq between {middle} and {middle + 1000} limit 5"
+        # An account's activity decides the cost, so the slowest of several counts.
+        statements = [f"select text from posts where uri = '{uri}'"
+                      for uri in run(VARVE, "sql", "--csv", self.feed, some).output.split()[1:]]
+        slowest = max(statements, key=lambda one: run(VARVE, "sql", self.feed, one).processor)
+        self.task("one URI", "sql", self.feed, slowest)
+
+    def metric(self, name: str) -> float:
+        with LOOPBACK.open(f"http://{self.metrics_address}/metrics") as answer:
+            lines = answer.read().decode().splitlines()
+        return next(float(x.split()[1]) for x in lines if x.startswith(f"varve_record_{name} "))
+
+    @contextlib.contextmanager
+    def recording(self) -> Iterator[int]:
+        """Yields the recorder's process id once it has caught up."""
+        words = self.recorder("--compact-every", "6h", "--metrics", self.metrics_address)
+        with running(VARVE, *words) as child:
+            while child.poll() is None:
+                with contextlib.suppress(OSError):
+                    if self.metric("events_total") and self.metric("lag_seconds") < 1:
+                        yield child.pid
+                        return
+                time.sleep(0.02)
+            raise SystemExit("the recorder has ended")
+
+    def service(self) -> None:
+        self.step()
+        os.utime(self.feed / "varve-compaction.json", (time.time() - STEP,) * 2)  # a pass is due
+        day = f"seq > {self.next_seq - self.events // 7}"
+        readers: list[list[object]] = [
+            ["backup", self.feed, "-o", self.work / "during"],
+            ["export", self.feed, "--table", "posts", "--to", "jsonl", "--since",
+             f"@{int(self.clock - DAY)}"],
+            ["sql", self.feed, f"select count(*) from posts where {day}"],
+        ]
+        end = self.next_seq + RATE * DAY
+        with running(FEED, "live", self.source, self.next_seq, end, self.events, RATE):
+            with self.recording() as pid, concurrent.futures.ThreadPoolExecutor() as pool:
+                began, lag = time.monotonic(), 0.0
+                reads = [pool.submit(run, VARVE, *words, quiet=True) for words in readers]
+                while not (self.metric("compactions_total") and all(r.done() for r in reads)):
+                    if self.metric("maintenance_failures_total"):
+                        raise SystemExit("the recorder's maintenance failed")
+                    lag = max(lag, self.metric("lag_seconds"))
+                    time.sleep(0.1)
+                self.note("service, a pass and its readers", time.monotonic() - began, "s")
+                self.note("service, longest lag", lag, "s")
+                status = pathlib.Path(f"/proc/{pid}/status").read_text().split()
+                self.note("service, peak memory", int(status[status.index("VmHWM:") + 1]) / 1024,
+                          "MiB")
+                for read in reads:
+                    read.result()
+                began = time.monotonic()
+            with self.recording():
+                self.note("restart", time.monotonic() - began, "s")
+
+    def measure(self, parts: list[str]) -> None:
+        first, second = self.work / "first", self.work / "second"
+        if "dataset" in parts:
+            self.dataset("first dataset of posts")
+        if "backup" in parts:
+            self.task("first backup", "backup", self.feed, "-o", first)
+        for step in range(self.steps):
+            self.step()
+            if "backup" in parts and step == 0:
+                self.task("backup --since, before a compaction", "backup", self.feed,
+                          "--since", first, "-o", second)
+                shutil.rmtree(second)
+            if "compact" in parts:
+                self.compact()
+        if "backup" in parts:
+            self.task("backup --since", "backup", self.feed, "--since", first, "-o", second)
+            shutil.rmtree(first)
+            self.task("backup --since with nothing new", "backup", self.feed, "--since", second,
+                      "-o", first)
+            shutil.rmtree(first)
+            shutil.rmtree(second)
+        if "dataset" in parts:
+            self.dataset("dataset increment")
+            self.dataset("dataset increment with nothing new")
+        if "follow" in parts:
+            self.task("follow --from now", "follow", self.feed, "--from", "now", "--idle-exit", 0)
+        if "query" in parts:
+            self.queries()
+        if "verify" in parts:
+            self.task("verify", "verify", self.feed)
+        if "state" in parts:
+            self.task("state", "state", self.feed, "--payload", "none", quiet=True)
+        if "service" in parts:
+            self.service()
+
+
+def main() -> None:
+    parser = options(__doc__)
+    parser.add_argument("--millions", type=float, nargs="+", default=[10],
+                        help="events per week; later sizes are compared with the first")
+    parser.add_argument("--steps", type=int, default=1, help="steps before the service runs")
+    parser.add_argument("--keep", type=pathlib.Path,
+                        help="keep the generated archives in this directory, and use them again")
+    arguments = parser.parse_args()
+    parts = [part for part in PARTS if any(text in part for text in arguments.only.split(","))]
+    report = Report("week")
+    first: Week | None = None
+    for millions in arguments.millions if parts else []:
+        with scratch_directory() as scratch:
+            home = arguments.keep or pathlib.Path(scratch)
+            home.mkdir(exist_ok=True)
+            with tempfile.TemporaryDirectory(dir=home) as work:
+                week = Week(int(millions * 1e6), arguments.steps, pathlib.Path(work), report)
+                week.prepare(home / f"week-{week.events}-{week.steps}")
+                with running(VARVE, "serve", week.source, "--listen", week.server,
+                             "--look-back", 1) as server:
+                    assert server.stdout
+                    server.stdout.readline()
+                    week.measure(parts)
+        if first is None:
+            first = week
+            continue
+        for name, cost in week.costs.items():
+            week.note(f"{name}, growth of processor time",
+                      cost.processor / first.costs[name].processor, "times")
+    report.write(arguments.json)
+
+
+if __name__ == "__main__":
+    main()

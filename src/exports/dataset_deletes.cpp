@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // 1. Collect the newest deletion or reset of each record and account after the dataset's place.
-// 2. Read the URI and seq of each row of each file, to find the rows that are deleted.
+// 2. Read only the key columns of each file, to find the rows that are deleted.
 // 3. Have DuckDB write the other rows of such a file, and check their number before it is replaced.
 // 4. Repeat for the deletions that did not fit in memory, and then move the place.
 #include "exports/dataset_deletes.hpp"
@@ -9,9 +9,11 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 
+#include "base/bytes.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "encoders/parquet/duckdb_database.hpp"
@@ -53,6 +55,61 @@ std::string key_expressions(const Schema& schema, const output::DatasetLayout& l
                      in_dataset(schema, layout, "kind") ? column("kind") : "''");
 }
 
+template <class Value>
+const Value* chunk_values(output::DuckdbHandle chunk, std::size_t column) {
+  return static_cast<const Value*>(
+      output::duckdb().vector_get_data(output::duckdb().data_chunk_get_vector(chunk, column)));
+}
+
+// Copies a range to the same place in memory, as far as the file has it.
+Result<void> load_range(const io::File& file, std::uint64_t offset, std::uint64_t length,
+                        output::MemoryFile& memory) {
+  constexpr std::uint64_t k_piece_bytes = 256 << 10;
+  base::Bytes piece;
+  for (; length != 0; offset += piece.size(), length -= piece.size()) {
+    piece.resize(std::min(length, k_piece_bytes));
+    VARVE_ASSIGN(const std::size_t got, file.read_at(piece, offset));
+    VARVE_TRY(memory.write_at(base::as_text(piece).substr(0, got), offset));
+    if (got < piece.size()) {
+      break;
+    }
+  }
+  return {};
+}
+
+// Loads the metadata of a Parquet file, and the columns that key_expressions() names. DuckDB
+// reports a file that is malformed.
+Result<void> load_keys(output::DuckdbDatabase& database, const Schema& schema, const io::File& file,
+                       output::MemoryFile& memory) {
+  VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+  const auto last = [&](std::uint64_t bytes) {
+    return identity.size_bytes - std::min(bytes, identity.size_bytes);
+  };
+  std::array<std::byte, 8> end{};  // | metadata size (4) | magic (4) |
+  VARVE_TRY(file.read_at(end, last(end.size())));
+  const std::uint64_t footer_bytes = end.size() + base::u32le(end.data());
+  VARVE_TRY(load_range(file, 0, sizeof(std::uint32_t), memory));  // the magic
+  VARVE_TRY(load_range(file, last(footer_bytes), footer_bytes, memory));
+  output::DuckdbRows ranges;
+  VARVE_TRY(database.start(
+      fmt::format(
+          "SELECT coalesce(nullif(dictionary_page_offset, 0), data_page_offset, 0)::UBIGINT, "
+          "coalesce(total_compressed_size, 0)::UBIGINT FROM parquet_metadata({}) "
+          "WHERE path_in_schema IN ('seq', 'kind', '{}')",
+          memory.literal(), fmt::join(uri_columns(schema), "', '")),
+      ranges));
+  for (;;) {
+    VARVE_ASSIGN(output::DuckdbHandle chunk, ranges.next_chunk());
+    if (chunk == nullptr) {
+      return {};
+    }
+    for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
+      VARVE_TRY(load_range(file, chunk_values<std::uint64_t>(chunk, 0)[row],
+                           chunk_values<std::uint64_t>(chunk, 1)[row], memory));
+    }
+  }
+}
+
 struct FileRows {
   std::uint64_t all = 0;
   std::vector<std::uint64_t> deleted;  // row numbers
@@ -68,17 +125,13 @@ Result<FileRows> find_deleted(output::DuckdbDatabase& database, const std::strin
     if (chunk == nullptr) {
       return found;
     }
-    const auto column = [&](std::size_t at) {
-      return output::duckdb().data_chunk_get_vector(chunk, at);
-    };
-    const auto* seqs =
-        static_cast<const std::uint64_t*>(output::duckdb().vector_get_data(column(1)));
-    const auto* numbers =
-        static_cast<const std::uint64_t*>(output::duckdb().vector_get_data(column(2)));
-    const auto* is_delete = static_cast<const bool*>(output::duckdb().vector_get_data(column(3)));
+    output::DuckdbHandle uris = output::duckdb().data_chunk_get_vector(chunk, 0);
+    const auto* seqs = chunk_values<std::uint64_t>(chunk, 1);
+    const auto* numbers = chunk_values<std::uint64_t>(chunk, 2);
+    const auto* is_delete = chunk_values<bool>(chunk, 3);
     for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk);
          ++row, ++found.all) {
-      if (deletions.ends(output::duckdb_text_at(column(0), row), seqs[row], is_delete[row])) {
+      if (deletions.ends(output::duckdb_text_at(uris, row), seqs[row], is_delete[row])) {
         found.deleted.push_back(numbers[row]);
       }
     }
@@ -110,8 +163,9 @@ Result<std::uint64_t> clean_file(output::DuckdbDatabase& database, const Schema&
                                  const output::DatasetLayout& layout, DeletionSet& deletions,
                                  output::DatasetDirectory& directory,
                                  const output::DatasetFile& file) {
-  VARVE_ASSIGN(const std::string content, directory.read(file));
-  VARVE_ASSIGN(const auto memory, output::MemoryFile::create(content));
+  VARVE_ASSIGN(const auto stored, directory.open_file(file));
+  VARVE_ASSIGN(const auto memory, output::MemoryFile::create());
+  VARVE_TRY(load_keys(database, schema, *stored, *memory));
   const std::string from =
       fmt::format("FROM read_parquet({}, hive_partitioning = false)", memory->literal());
   VARVE_ASSIGN(
@@ -123,6 +177,7 @@ Result<std::uint64_t> clean_file(output::DuckdbDatabase& database, const Schema&
   if (rows.deleted.size() == rows.all) {
     VARVE_TRY(directory.remove(file));
   } else {
+    VARVE_TRY(load_range(*stored, 0, UINT64_MAX, *memory));
     VARVE_ASSIGN(const std::string rest, without_rows(database, from, rows, layout));
     VARVE_TRY(directory.replace(file, rest));
   }

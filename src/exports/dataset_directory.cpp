@@ -382,15 +382,8 @@ Result<std::vector<DatasetFile>> DatasetDirectory::files() const {
   return found;
 }
 
-Result<std::string> DatasetDirectory::read(const DatasetFile& file) const {
-  VARVE_ASSIGN(const auto opened, files_->open_file(path_ + "/" + file.partition + "/" + file.name,
-                                                    io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, opened->identity());
-  std::string content(identity.size_bytes, ' ');
-  VARVE_ASSIGN(const std::size_t got,
-               opened->read_at(std::as_writable_bytes(std::span(content)), 0));
-  content.resize(got);
-  return content;
+Result<std::unique_ptr<io::File>> DatasetDirectory::open_file(const DatasetFile& file) const {
+  return files_->open_file(path_ + "/" + file.partition + "/" + file.name, io::OpenMode::read);
 }
 
 Result<void> DatasetDirectory::replace(const DatasetFile& file, std::string_view content) {

@@ -104,7 +104,7 @@ class DatasetDirectory {
 
   // The files; after commit(), all are committed. Each change of one is atomic and durable.
   Result<std::vector<DatasetFile>> files() const;
-  Result<std::string> read(const DatasetFile& file) const;
+  Result<std::unique_ptr<io::File>> open_file(const DatasetFile& file) const;
   Result<void> replace(const DatasetFile& file, std::string_view content);
   Result<void> remove(const DatasetFile& file);
 

@@ -146,8 +146,8 @@ TEST(Dataset, PassesItsForeignFilesOnToItsReplacement) {
   const auto old = DatasetDirectory::lock_to_replace(files, environment, "/lake").value();
   auto made = DatasetDirectory::open(files, environment, "/new", 1).value();
   ASSERT_TRUE(old.copy_foreign_files(made));
-  EXPECT_EQ(made.read({"day=1", "notes.txt"}).value(), "mine");
-  EXPECT_EQ(made.read({"old", "part-00000000.parquet"}).value(), "also mine");
+  EXPECT_EQ(base::as_text(files.get("/new/day=1/notes.txt").value()), "mine");
+  EXPECT_EQ(base::as_text(files.get("/new/old/part-00000000.parquet").value()), "also mine");
   EXPECT_TRUE(made.files().value().empty());
 }
 

@@ -20,14 +20,21 @@ Result<std::unique_ptr<MemoryFile>> MemoryFile::create(std::string_view content)
   if (file->descriptor_ < 0) {
     return fail_errno(errno, "create", k_memory_file_name);
   }
+  VARVE_TRY(file->write_at(content, 0));
+  return file;
+}
+
+Result<void> MemoryFile::write_at(std::string_view content, std::uint64_t offset) {
   while (!content.empty()) {
-    const ssize_t written = ::write(file->descriptor_, content.data(), content.size());
+    const ssize_t written =
+        ::pwrite(descriptor_, content.data(), content.size(), static_cast<off_t>(offset));
     if (written <= 0) {
       return fail_errno(written == 0 ? EIO : errno, "write", k_memory_file_name);
     }
     content.remove_prefix(static_cast<std::size_t>(written));
+    offset += static_cast<std::uint64_t>(written);
   }
-  return file;
+  return {};
 }
 
 MemoryFile::~MemoryFile() {

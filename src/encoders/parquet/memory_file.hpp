@@ -2,6 +2,7 @@
 // A file in memory that DuckDB can open by name, so that it never touches the disk itself.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -20,6 +21,8 @@ class MemoryFile {
   // The name as a string literal of SQL.
   std::string literal() const;
   Result<std::string> content() const;
+  // What is never written reads as zeros, and takes no memory.
+  Result<void> write_at(std::string_view content, std::uint64_t offset);
 
  private:
   MemoryFile() = default;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve export --partition-by`, as pyarrow, Polars, pandas, Dask and DuckDB read it."""
 
+import collections
 import datetime
 import json
 import os
@@ -211,27 +212,29 @@ class Dataset(ArchiveTest):
         self.export(store, "--apply-deletes")
         self.assertEqual(self.column(), [3, 5, 6])
 
-    def test_with_nothing_new_neither_old_blocks_nor_files_are_read(self):
+    def test_a_run_reads_no_old_block_and_of_old_files_at_most_their_keys(self):
         def read():
             return int(pathlib.Path("/proc/self/io").read_text().split()[1])
 
         store, chance = self.scratch / "store", random.Random(1)
         post = {"kind": "create", "collection": "app.bsky.feed.post"}
-        costs = {"posts": [], "posts_log": []}
+        costs = collections.defaultdict(list)
         for count in (10, 100):
             texts = (chance.randbytes(20_000).hex() for _ in range(count))
             self.append(store, *(post | {"rkey": t[:9], "record": {"text": t}} for t in texts))
             varve.seal(store)
-            self.append(store, post | {"rkey": "1", "record": {}})
-            self.append(store, post | {"kind": "delete", "rkey": "1"})
-            for table, found in costs.items():
-                self.lake = self.scratch / table
-                for _ in range(2):
-                    before = read()
+            for news in ("posts", "deletion", "nothing"):
+                if news != "nothing":
+                    self.append(store, post | {"rkey": "1", "record": {}})
+                    self.append(store, post | {"kind": "delete", "rkey": "1"})
+                for table in ("posts", "posts_log"):
+                    self.lake, before = self.scratch / table, read()
                     self.export(store, "--table", table, "--apply-deletes", by="day")
-                found.append(read() - before)
-        for small, large in costs.values():
-            self.assertLess(large - small, 100_000)
+                    costs[news, table].append(read() - before)
+        for table in ("posts", "posts_log"):
+            for news, most in (("deletion", 200_000), ("nothing", 20_000)):  # of 2 MB more
+                small, large = costs[news, table]
+                self.assertLess(large - small, most, (news, table))
 
     def test_a_rebuild_keeps_foreign_files(self):
         self.export(ARCHIVE, "--seq", "..10")

@@ -34,6 +34,29 @@ std::uint32_t DidTable::insert(std::string_view did, const BloomKey& key) {
   }
 }
 
+// A segment's table is larger than the processor's cache, and a search reads a slot, its entry and
+// that entry's text in turn. Each of these is fetched a few DIDs before the next one is needed.
+std::vector<std::uint32_t> DidTable::insert_all(const DidTable& other) {
+  constexpr std::uint32_t k_ahead = 6;
+  const auto slot = [&](std::uint32_t did) {
+    return &slots_[other.key(did).high & (slots_.size() - 1)];
+  };
+  std::vector<std::uint32_t> numbers(other.size());
+  for (std::uint32_t did = 0; did < numbers.size(); ++did) {
+    numbers[did] = insert(other.text(did), other.key(did));
+    if (did + 3 * k_ahead < numbers.size()) {
+      __builtin_prefetch(slot(did + 3 * k_ahead));
+      if (const std::uint32_t number = *slot(did + 2 * k_ahead); number != k_free) {
+        __builtin_prefetch(&entries_[number]);
+      }
+      if (const std::uint32_t number = *slot(did + k_ahead); number != k_free) {
+        __builtin_prefetch(entries_[number].text);
+      }
+    }
+  }
+  return numbers;
+}
+
 void DidTable::grow() {
   slots_.assign(std::max(k_least_slots, slots_.size() * 2), k_free);
   const std::size_t mask = slots_.size() - 1;

@@ -21,6 +21,8 @@ class DidTable {
 
   // The number of a DID, which is put in if it is new.
   std::uint32_t insert(std::string_view did, const BloomKey& key);
+  // Inserts the DIDs of another table in its order, and returns their numbers here.
+  std::vector<std::uint32_t> insert_all(const DidTable& other);
   std::size_t size() const { return entries_.size(); }
   const BloomKey& key(std::uint32_t number) const { return entries_[number].key; }
   std::string_view text(std::uint32_t number) const {

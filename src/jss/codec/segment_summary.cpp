@@ -61,11 +61,7 @@ void SegmentSummary::add(const BlockSummary& block, const IndexEntry& entry) {
   event_count_ += entry.event_count;
   entries_.push_back(entry);
 
-  std::vector<std::uint32_t>& dids = block_dids_.emplace_back();
-  dids.reserve(block.dids().size());
-  for (std::uint32_t i = 0; i < block.dids().size(); ++i) {
-    dids.push_back(dids_.insert(block.dids().text(i), block.dids().key(i)));
-  }
+  block_dids_.push_back(dids_.insert_all(block.dids()));
   std::vector<std::uint32_t>& names = block_names_.emplace_back();
   names.reserve(block.names().size());
   for (const BlockSummary::Name& name : block.names()) {

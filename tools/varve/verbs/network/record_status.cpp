@@ -7,7 +7,7 @@
 #include <array>
 #include <utility>
 
-#include "http/answers.hpp"
+#include "http/monitor.hpp"
 #include "terminal/numbers.hpp"
 
 namespace varve::cli {
@@ -60,17 +60,8 @@ Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
                 [this] { return lag_s().value_or(0); }});
   metrics_.add({"varve_record_healthy", "1 while /healthz answers 200.",
                 [this] { return problem().empty() ? 1.0 : 0.0; }});
-  options.max_connections = 16;
-  server_ = std::make_unique<serve::HttpServer>(std::move(options));
-  server_->add("GET", "/metrics", [this](const serve::HttpRequest&) {
-    return serve::text_answer(metrics_.text(), "text/plain; version=0.0.4; charset=utf-8");
-  });
-  server_->add("GET", "/healthz", [this](const serve::HttpRequest&) {
-    const std::string_view fault = problem();
-    return serve::text_answer(std::string(fault.empty() ? "ok" : fault) + '\n',
-                              "text/plain; charset=utf-8", fault.empty() ? 200 : 503);
-  });
-  VARVE_TRY(server_->start());
+  VARVE_ASSIGN(server_, serve::start_monitor(std::move(options), metrics_,
+                                             [this] { return std::string(problem()); }));
   say("metrics at " + server_->url() + "metrics");
   return {};
 }

@@ -68,7 +68,7 @@ inline std::uint64_t segment_bytes(const std::string& store) {
 // Gives the id of the job in the middle.
 inline tay::JobId make_jobs(const std::string& path, const JobsShape& shape) {
   constexpr std::size_t k_batch = 1000;
-  tay::JobEngine engine(tay::JobTable(true), new_log(path, tay::k_default_rotation_bytes), {});
+  tay::JobEngine engine(tay::JobTable(false), new_log(path, tay::k_default_rotation_bytes), {});
   tay::JobDefinition work;
   work.worker_key = "mail.send";
   work.args_json = "{\"text\":\"" + std::string(shape.text_bytes, 'x') + "\"}";

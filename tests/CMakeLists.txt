@@ -64,6 +64,7 @@ if(VARVE_THREADED_TESTS_ONLY AND TARGET varve_tool)
   varve_test_program(test_races
     base/pipeline_test.cpp io/group_commit_test.cpp store/row_stream_test.cpp
     store/view_pool_test.cpp arena/write/compaction_live_test.cpp kladde/read/ahead_test.cpp
+    tay/queue/live_compaction_test.cpp
     tay/queue/job_store_test.cpp serve/stream_live_test.cpp cli/append_pipeline_test.cpp
     cli/fake_format.cpp process/exports_test.cpp process/failing_allocations.cpp)
   target_link_libraries(test_races PRIVATE varve_serve varve_cli)
@@ -170,7 +171,10 @@ if(TARGET varve_tool)
                    $<TARGET_FILE:varve_tool>)
   add_test(NAME queue.server
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
-  set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  add_test(NAME queue.deploy
+           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_deploy.py")
+  set_tests_properties(queue.server queue.deploy PROPERTIES
+                       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   foreach(name record endurance unattended)
     add_test(NAME record.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/record/${name}_test.py")

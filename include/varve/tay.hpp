@@ -59,6 +59,17 @@ struct JobStoreOptions {
   std::optional<std::uint64_t> compact_after_bytes = std::nullopt;
 };
 
+// For monitoring. The totals count from the opening of the store.
+struct JobStoreStatistics {
+  std::array<std::uint64_t, k_job_states> states{};
+  std::uint64_t longest_wait_ms = 0;  // of the jobs that are ready to run
+  std::uint64_t log_bytes = 0;
+  bool compacting = false;
+  std::uint64_t compactions = 0;
+  std::uint64_t failed_compactions = 0;
+  ListenerStatistics listener;
+};
+
 // The one owner of a store, from recovery to the end. Thread-safe: many threads may call at once,
 // and what they bring at the same moment becomes one write, one read-back and one sync.
 //
@@ -72,7 +83,8 @@ struct JobStoreOptions {
 // state does not allow it, or the execution is not its current one), `conflict` (the id is taken by
 // a job of another definition), `invalid_definition`, `job_id`; limit with the word of the budget
 // that is reached (retained_jobs, payload_bytes, sequence_exhausted...). None of these changes
-// anything. Nor does ErrorCode::io from a lack of disk space, unless poisoned() is true.
+// anything. Nor does a lack of disk space or a failure to read a job's arguments, which stay on
+// disk, unless poisoned() is true.
 class JobStore {
  public:
   // Makes a new store in a directory that must not exist, and opens it. With `finish_existing` it
@@ -91,7 +103,7 @@ class JobStore {
   // creation left. A directory that holds anything else is refused.
   VARVE_NODISCARD static Result<std::unique_ptr<JobStore>> open_or_create(
       io::FileSystem& files, const std::string& path, const JobStoreOptions& options = {});
-  ~JobStore();  // lets go of the lock
+  ~JobStore();  // waits for a compaction, and lets go of the lock
   JobStore(const JobStore&) = delete;
   JobStore& operator=(const JobStore&) = delete;
 
@@ -130,6 +142,8 @@ class JobStore {
   // The stored result as JSON. If there is none, invalid_argument with the reason `unknown_job`,
   // `result_not_ready`, `task_failed`, `task_cancelled` or `result_missing`.
   VARVE_NODISCARD Result<std::string> result(const JobId& id) const;
+  // Why the job last failed on a connected worker, if it has. It expires with the job.
+  VARVE_NODISCARD Result<std::optional<JobError>> last_error(const JobId& id) const;
   // Of any job that has not ended, running or not.
   VARVE_NODISCARD Result<JobInfo> cancel(const JobId& id);
   // Makes a job available at once: a retryable one now instead of later, a discarded one anew from
@@ -150,6 +164,11 @@ class JobStore {
   // Lets other processes enqueue and run jobs, with Tay's executor protocol on a Unix socket, until
   // the store is destroyed. Returns the socket's absolute path. Their runs always have timeouts.
   VARVE_NODISCARD Result<std::string> listen(const ListenOptions& options = {});
+  // Prepares for closing: connected workers get no more jobs, and a compaction in the background is
+  // dropped. Waits up to `timeout` for their runs, and returns how many are still open. Producers
+  // are served as before.
+  VARVE_NODISCARD Result<std::uint64_t> drain(std::chrono::milliseconds timeout);
+  VARVE_NODISCARD Result<JobStoreStatistics> statistics() const;
   // Why listening has stopped, which happens when the store is poisoned; otherwise unset.
   std::optional<Error> listener_error() const;
 
@@ -174,9 +193,9 @@ class JobStore {
       std::span<const Completion> completions);
 
   // Store v2: publishes a new epoch without the expired jobs, whose ids become free again, and
-  // deletes the old one. Other calls wait meanwhile; running jobs are not affected. After a failure
-  // the store continues in its old epoch, unless poisoned() is true. ErrorCode::unsupported for a
-  // Store v1.
+  // deletes the old one. Other calls continue meanwhile, unless the disk is nearly full. After a
+  // failure the store continues in its old epoch, unless poisoned() is true. ErrorCode::unsupported
+  // for a Store v1.
   VARVE_NODISCARD Result<Compaction> compact();
   // Why the last compaction failed; unset if it succeeded. An automatic compaction reports its
   // failure only here, and is tried again after the log has grown by as much again.

@@ -76,6 +76,14 @@ struct JobInfo {
   std::optional<std::uint8_t> diagnostic;
 };
 
+// Why a run on a connected worker failed.
+struct JobError {
+  std::string message;    // such as "KeyError: 'name'"
+  std::string traceback;  // may be empty
+  std::uint32_t attempt = 0;
+  std::uint64_t at_ms = 0;
+};
+
 // What a compaction of a Store v2 did.
 struct Compaction {
   std::uint64_t jobs = 0;          // in the new epoch

@@ -22,6 +22,31 @@ struct ListenOptions {
   // schedule and full disk, on the listener's thread and without a lock held. No peer is served
   // until it returns. It must not close the store. Exceptions are ignored.
   std::function<void(std::string_view)> log;
+  // Gives the requests of Tay's SDK the defaults of a JobStore: ten attempts, and an interval's
+  // first run after one period. Tay's own are one attempt, and a first run at once.
+  bool legacy_defaults = false;
+  // Each worker takes jobs from the queues in turn, instead of the oldest job of any queue.
+  bool fair_queues = false;
+  // The jobs of a worker that disconnects use no attempt, but each then runs alone on a worker. If
+  // that worker disconnects too, the job uses an attempt.
+  bool isolate_crashes = false;
+  // Cancels a schedule that an SDK has replaced with another, instead of only reporting it.
+  bool cancel_replaced_schedules = false;
+  // How long a run that timed out or was cancelled keeps its worker's slot without a report.
+  std::uint32_t report_grace_ms = 10'000;
+};
+
+// What a listener is doing. The totals count from listen().
+struct ListenerStatistics {
+  std::uint64_t rounds = 0;  // grows at least once a second while the listener works
+  std::uint64_t connections = 0;
+  std::uint64_t workers = 0;
+  std::uint64_t slots = 0;         // of all workers
+  std::uint64_t open_runs = 0;     // not reported by their workers, of jobs that have not ended
+  std::uint64_t overdue_runs = 0;  // timed out or cancelled, and not reported
+  std::uint64_t runs_started = 0;
+  std::uint64_t runs_failed = 0;
+  bool stalled = false;  // jobs cannot start or end, as on a full disk
 };
 
 }  // namespace varve::tay

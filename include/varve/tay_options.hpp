@@ -36,9 +36,9 @@ struct Budgets {
   std::uint64_t retained_jobs = k_no_limit;
   std::uint64_t retained_bytes = k_no_limit;
   std::uint64_t retained_nodes = k_no_limit;
-  // The memory of the live jobs, above which no job is inserted: about 600 bytes per job, plus its
-  // arguments. It never stops a store from opening.
-  std::uint64_t backlog_bytes = std::uint64_t{1} << 30;
+  // The size of the live jobs, above which no job is inserted. Each counts about 600 bytes plus its
+  // arguments, of which about 160 bytes are in memory. It never stops a store from opening.
+  std::uint64_t backlog_bytes = std::uint64_t{4} << 30;
 };
 
 // When an append is acknowledged (section 10).

@@ -33,8 +33,8 @@ struct ScheduleDefinition {
   std::string timezone = "UTC";
   CatchUp catch_up = CatchUp::latest;
   Overlap overlap = Overlap::skip;
-  // No due time is earlier; an interval counts from it. It is not stored. Unset: now, and an
-  // interval is first due one period from now.
+  // No due time is earlier; an interval counts from it. Unset: now, and an interval is
+  // first due one period from now. Declaring a schedule again with another start moves it.
   std::optional<std::uint64_t> start_at_ms;
 };
 
@@ -47,6 +47,10 @@ struct ScheduleInfo {
   bool cancelled = false;
   // Why the schedule does not run, such as a time zone that this machine lacks; else empty.
   std::string problem;
+  // Why the original engine would not run this active schedule; else empty.
+  std::string warning = {};
+  std::optional<std::uint64_t> cancelled_at_ms = std::nullopt;
+  std::uint64_t revision = 0;
 };
 
 }  // namespace varve::tay

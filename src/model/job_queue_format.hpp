@@ -2,11 +2,13 @@
 // What a format whose stores are job queues offers besides the Format interface.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "model/descriptor.hpp"
 #include "varve/store.hpp"
@@ -16,9 +18,70 @@ namespace varve::model {
 // The file in which the owner of a job store names its socket. Readers and copies ignore it.
 inline constexpr std::string_view k_socket_note_name = ".varve-socket";
 
-// A change to one job. Unset fields get the format's defaults.
+// Selects jobs. An empty member admits all.
+struct JobFilter {
+  std::vector<std::string> states;
+  std::vector<std::string> queues;
+  std::string worker;
+  std::string id;
+};
+
+// Why a job last failed on a connected worker; `message` is empty if it has not.
+struct JobFailure {
+  std::string message;
+  std::string traceback;
+};
+using FindJobFailure = std::function<JobFailure(std::string_view id, std::uint64_t inserted_at)>;
+
+// Times, here and below, are milliseconds since 1970.
+struct ListedJob {
+  std::string id;
+  std::string state;
+  std::string queue;
+  std::string worker;
+  std::string args_json;
+  std::uint64_t attempt = 0;
+  std::uint64_t max_attempts = 0;
+  std::uint64_t inserted_at = 0;
+  std::optional<std::uint64_t> eligible_at;
+  std::optional<std::uint64_t> attempted_at;
+  std::optional<std::uint64_t> completed_at;
+  JobFailure failure;
+  std::string line;  // as `varve state` prints it, if that was asked for
+};
+
+struct JobListing {
+  JobFilter filter;
+  std::uint64_t limit = 0;
+  bool lines = false;
+  bool int64_as_string = false;
+  std::function<void(ListedJob)> take;
+};
+
+struct ListedSchedule {
+  std::string id;
+  std::string worker;
+  std::string rule;                      // a cron expression and its time zone, or an interval
+  std::optional<std::uint64_t> next_at;  // unset if it is cancelled
+  std::string problem;
+  std::string json;
+};
+
+struct JobServerStatus {
+  struct Metric {
+    std::string name;  // a counter's ends in "_total"
+    std::string help;
+    double value = 0;
+  };
+  std::vector<Metric> metrics;  // always the same ones
+  std::uint64_t heartbeat = 0;  // changes while requests are answered
+  bool stopping = false;
+  std::string problem;  // why jobs do not run; else empty
+};
+
+// A change to jobs or to a schedule. Unset fields get the format's defaults.
 struct JobChange {
-  enum class Action : std::uint8_t { add, retry, cancel };
+  enum class Action : std::uint8_t { add, retry, cancel, retry_matching, unschedule };
   Action action = Action::add;
   std::string id;  // add: empty for a random one
   // The rest is for `add`.
@@ -29,6 +92,9 @@ struct JobChange {
   std::optional<std::uint64_t> timeout_ms;
   std::optional<std::uint64_t> scheduled_at_ms;
   bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
+  // For `retry_matching`.
+  JobFilter filter;
+  std::string error_text;  // a part of the last error
 };
 
 // How to serve a store's jobs to other processes.
@@ -37,13 +103,19 @@ struct JobService {
   std::uint32_t socket_mode = 0600;
   bool crash_counts_as_attempt = false;
   bool salvage_torn_tail = true;
-  // None may be empty. `log` may be called from another thread, but never by two at once.
+  // None may be empty. `log` may be called by two threads at once.
   std::function<void(const std::string& socket_path)> listening;
   std::function<void(std::string_view sentence)> log;
-  std::function<bool()> stop;  // polled
+  std::function<bool()> stop;                        // polled
+  std::function<void(const JobServerStatus&)> tick;  // several times a second, once it listens
+  std::chrono::milliseconds drain{30'000};  // how long running jobs are awaited after `stop`
+  bool legacy_defaults = false;
+  bool fair_queues = false;
+  bool isolate_crashes = false;
+  bool cancel_replaced_schedules = false;
 };
 
-// Each call takes the store's lock: ErrorCode::locked while another process owns it.
+// A call that writes takes the store's lock: ErrorCode::locked while another process owns it.
 class JobQueueFormat {
  public:
   virtual ~JobQueueFormat() = default;
@@ -52,10 +124,21 @@ class JobQueueFormat {
   virtual Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
                                   const JobService& service, const WriteRequest& request) const = 0;
   // Makes the change durable, through the store's owner if one listens. The report's detail has the
-  // text members `job_id` and `state`.
+  // text members `job_id` and `state`, the number `retried`, or the text `schedule_id`.
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;
+  // Asks the store's owner for the jobs, sorted by id. Returns false, having delivered none, if the
+  // caller is to scan the state instead: no owner answers, or a scan is faster for so many jobs.
+  virtual Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
+                                    const JobListing& listing) const = 0;
+  // For the rows of such a scan.
+  virtual Result<FindJobFailure> job_failures(io::FileSystem& files,
+                                              const std::string& path) const = 0;
+  // Sorted by id; from the store's owner if one listens.
+  virtual Result<std::vector<ListedSchedule>> schedules(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const WriteRequest& request) const = 0;
   // Writes the jobs into the new directory `target`, in the format's latest version. `target`
   // appears complete or not at all, and `path` is not changed.
   virtual Result<WriteReport> convert(io::FileSystem& files, const std::string& path,

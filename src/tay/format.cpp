@@ -13,6 +13,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/backup.hpp"
 #include "tay/commands/explain_member.hpp"
+#include "tay/commands/job_list.hpp"
 #include "tay/commands/view.hpp"
 
 namespace varve::tay {
@@ -133,6 +134,19 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                           const model::JobService& service,
                           const WriteRequest& request) const override {
     return tay::serve_jobs(files, path, service, request);
+  }
+  Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
+                            const model::JobListing& listing) const override {
+    return tay::ask_for_jobs(files, path, listing);
+  }
+  Result<model::FindJobFailure> job_failures(io::FileSystem& files,
+                                             const std::string& path) const override {
+    return tay::job_failures(files, path);
+  }
+  Result<std::vector<model::ListedSchedule>> schedules(io::FileSystem& files,
+                                                       const std::string& path,
+                                                       const WriteRequest& request) const override {
+    return list_schedules(files, path, request);
   }
   Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                  const model::JobChange& change,

@@ -3,6 +3,8 @@
 import json
 import os
 import pathlib
+import socket
+import struct
 import subprocess
 import tempfile
 import time
@@ -18,6 +20,41 @@ def until(condition):
         assert time.monotonic() < deadline, "the condition never held"
         time.sleep(0.02)
     return value
+
+
+class Peer:
+    def __init__(self, test, capacity=0, tasks=(), hello=True):
+        self.socket = socket.socket(socket.AF_UNIX)
+        test.addCleanup(self.socket.close)
+        self.socket.settimeout(PATIENCE_S)
+        self.socket.connect(test.socket)
+        if hello:
+            self.ask("hello", mode="worker" if capacity else "client", runtime_id="test",
+                     max_concurrency=capacity)
+        if tasks:
+            self.ask("register_tasks", tasks=tasks)
+
+    def send(self, kind, **fields):
+        text = json.dumps({"version": 1, "type": kind, "request_id": "r", **fields}).encode()
+        self.socket.sendall(struct.pack(">I", len(text)) + text)
+
+    def read(self, size):
+        data = b""
+        while len(data) < size and (part := self.socket.recv(size - len(data))):
+            data += part
+        return data
+
+    def receive(self):
+        head = self.read(4)
+        return json.loads(self.read(*struct.unpack(">I", head))) if head else None
+
+    def ask(self, kind, **fields):
+        self.send(kind, **fields)
+        return self.receive()
+
+    def report(self, kind, run, **fields):
+        return self.ask(kind, execution_id=run["execution_id"],
+                        reservation_id=run["reservation_id"], **fields)
 
 
 class Served(unittest.TestCase):

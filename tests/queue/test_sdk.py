@@ -6,10 +6,12 @@ import collections
 import contextlib
 import itertools
 import json
+import os
 import pathlib
 import random
 import subprocess
 import sys
+import threading
 import time
 import unittest
 
@@ -25,6 +27,9 @@ except ImportError:
     sys.exit(77)
 
 KILLS = 50
+RESTARTS = 30
+# The longest job between two restarts; 5 is the full size.
+JOB_SECONDS = float(os.environ.get("VARVE_JOB_SECONDS", "0.1"))
 TICK_MS = 200
 
 
@@ -120,6 +125,64 @@ class Sdk(Served):
                                          timeout=PATIENCE_S)
         self.assertEqual(output, b"42\n")
 
+    def test_every_job_runs_once_through_orderly_restarts(self):
+        def restart():
+            self.server.terminate()
+            self.assertEqual(self.server.wait(PATIENCE_S), 0)
+            self.server = self.serve()
+
+        def nap(number, seconds):
+            runs[number] += 1
+            time.sleep(seconds)
+
+        async def scenario():
+            workers = [connect(self.socket, mode="worker", capacity=2) for _ in range(2)]
+            for worker in workers:
+                worker.task(nap, name="nap")
+            async with workers[0], workers[1]:
+                for _ in range(RESTARTS):
+                    begun = len(runs)
+                    async with connect(self.socket, mode="client") as client:
+                        for _ in range(3):
+                            args = {"number": len(jobs), "seconds": choices.uniform(0, JOB_SECONDS)}
+                            jobs.append((await client.enqueue("nap", args)).id)
+                    while len(runs) == begun:
+                        await asyncio.sleep(0.005)
+                    await asyncio.to_thread(restart)
+                async with connect(self.socket, mode="client") as client:
+                    for job in jobs:
+                        await outcome(tay.JobHandle(job, client))
+
+        runs, jobs, choices = collections.Counter(), [], random.Random(1)
+        asyncio.run(asyncio.wait_for(scenario(), PATIENCE_S + 2 * RESTARTS * JOB_SECONDS))
+        self.assertEqual(runs, dict.fromkeys(range(3 * RESTARTS), 1))
+        self.assertIn("waiting for", self.log.read_text())
+
+    def test_a_silent_run_is_retried_only_if_it_has_ended(self):
+        def slow():
+            events.append("begin")
+            released.wait(PATIENCE_S)
+            events.append("end")
+
+        def unreported():
+            if next(calls) == 0:
+                raise ValueError(os.fsdecode(b"\xe9"))  # the SDK cannot send this
+
+        async def scenario():
+            asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+            app = connect(self.socket, capacity=2)
+            tasks = [app.task(one, name=one.__name__, retries=5) for one in (slow, unreported)]
+            async with app:
+                running, ended = [await task.enqueue(timeout=0.3) for task in tasks]
+                await outcome(ended)
+                self.assertIn("attempt 2 of 6", self.varve("job", "show", self.store, running.id))
+                released.set()
+                await outcome(running)
+
+        events, calls, released = [], itertools.count(), threading.Event()
+        asyncio.run(asyncio.wait_for(scenario(), PATIENCE_S))
+        self.assertEqual(events[:4], ["begin", "end", "begin", "end"])
+
     def test_nothing_is_lost_or_completed_twice_through_kills(self):
         async def declare():
             async with connect(self.socket, mode="client") as client:
@@ -169,7 +232,7 @@ class Sdk(Served):
         self.assertTrue(any(job["diagnostic_code"] for job in jobs), "no kill met a running job")
         (schedule,) = self.lines("state", "--schedules")
         self.assertEqual(sum(job["worker_key"] == "tick" for job in jobs),
-                         (schedule["last_at"] - schedule["registered_at"]) // TICK_MS)
+                         (schedule["last_at"] - schedule["registered_at"]) // TICK_MS + 1)
         print(f"{len(acknowledged)} jobs, {KILLS} kills", file=sys.stderr)
 
 

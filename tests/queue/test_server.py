@@ -1,53 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve job serve` with hand-written frames, and the commands that go through it."""
-import json
 import os
 import pathlib
 import shutil
-import socket
 import stat
 import struct
 import subprocess
 import sys
 import unittest
 
-from served import PATIENCE_S, VARVE, Served, until
-
-
-class Peer:
-    def __init__(self, test, capacity=0, tasks=(), hello=True):
-        self.socket = socket.socket(socket.AF_UNIX)
-        test.addCleanup(self.socket.close)
-        self.socket.settimeout(PATIENCE_S)
-        self.socket.connect(test.socket)
-        if hello:
-            self.ask("hello", mode="worker" if capacity else "client", runtime_id="test",
-                     max_concurrency=capacity)
-        if tasks:
-            self.ask("register_tasks", tasks=tasks)
-
-    def send(self, kind, **fields):
-        text = json.dumps({"version": 1, "type": kind, "request_id": "r", **fields}).encode()
-        self.socket.sendall(struct.pack(">I", len(text)) + text)
-
-    def read(self, size):
-        data = b""
-        while len(data) < size and (part := self.socket.recv(size - len(data))):
-            data += part
-        return data
-
-    def receive(self):
-        head = self.read(4)
-        return json.loads(self.read(*struct.unpack(">I", head))) if head else None
-
-    def ask(self, kind, **fields):
-        self.send(kind, **fields)
-        return self.receive()
-
-    def report(self, kind, run, **fields):
-        return self.ask(kind, execution_id=run["execution_id"],
-                        reservation_id=run["reservation_id"], **fields)
+from served import PATIENCE_S, VARVE, Peer, Served, until
 
 
 class Server(Served):
@@ -135,7 +98,7 @@ class Server(Served):
         self.server.kill()
         self.server.wait()
         self.add()
-        self.server = self.serve("--socket-mode", "660")
+        self.server = self.serve("--socket-mode", "660", "--drain", "0")
         self.assertEqual(stat.S_IMODE(os.stat(self.socket).st_mode), 0o660)
         worker = Peer(self, 1, ["w"])
         worker.receive()

@@ -14,6 +14,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"RECOVERY", model::EntryKind::metadata},    {".tay-owner.lock", model::EntryKind::lock},
     {".tay-*", model::EntryKind::temporary},     {"lost+found", model::EntryKind::saved},
     {".varve-reserve", model::EntryKind::saved}, {".varve-socket", model::EntryKind::saved},
+    {".varve-errors", model::EntryKind::saved},  {".varve-errors.tmp", model::EntryKind::temporary},
 };
 
 }  // namespace varve::tay

@@ -15,6 +15,8 @@ inline constexpr std::uint64_t k_u64_max = std::numeric_limits<std::uint64_t>::m
 inline constexpr std::uint64_t k_time_max = k_u64_max >> 1;
 
 // Section 3: the data directory.
+inline constexpr std::string_view k_errors_name = ".varve-errors";  // see queue/error_log.hpp
+inline constexpr std::string_view k_errors_stage_name = ".varve-errors.tmp";
 inline constexpr std::string_view k_lock_name = ".tay-owner.lock";
 inline constexpr std::string_view k_store_name = "STORE";
 inline constexpr std::string_view k_segments_name = "segments";

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `compact` of a closed Store v2.
+#include <algorithm>
+
 #include "io/join.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
-#include "tay/state/other_epochs.hpp"
+#include "tay/queue/compactor.hpp"
 #include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
@@ -17,7 +19,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
       files.identity_of(path + '/' + std::string(k_segments_name))) {
     return needs_store_v2(path);
   }
-  auto opened = recovered(files, path, options, Replayed::jobs_and_values);
+  auto opened = recovered(files, path, options, Replayed::jobs);
   if (!opened && opened.error().reason == "store_busy") {
     opened.error().message +=
         "; stop that process first. A job server or JobStore compacts by itself if the store has a "
@@ -27,27 +29,20 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
   if (!candidate.facts.manifest) {
     return needs_store_v2(path);
   }
-  Manifest next = *candidate.facts.manifest;
+  const Manifest& old = *candidate.facts.manifest;
   VARVE_ASSIGN(const auto epochs, candidate.owner.root().open_directory(k_epochs_name));
-  VARVE_ASSIGN(OtherEpochs others,
-               judge_other_epochs(*epochs, {next, candidate.jobs, candidate.facts.totals.records},
-                                  options.budgets));
-  others.obsolete.insert(others.obsolete.begin(), epoch_name(next.epoch_id));
-  others.obsolete.insert(others.obsolete.end(), others.indexed.begin(), others.indexed.end());
-  Compaction done;
-  std::string new_epoch(k_epochs_name);
-  if (request.dry_run) {
-    next.captured_at = wall_clock_ms(*options.environment);
-    set_retention(next, retention.value_or(retention_of(next)));
-    done.jobs = retained_jobs(candidate.jobs, next).size();
-    done.expired_jobs = candidate.jobs.size() - done.jobs;
-    done.bytes_before = candidate.facts.segment_bytes();
-  } else {
-    VARVE_ASSIGN(JobEngine engine, activated_engine(candidate, options));
-    VARVE_ASSIGN(done, engine.compact(retention));
-    next = engine.writer().manifest().value_or(next);
-    new_epoch = epoch_path(next.epoch_id);
-  }
+  const auto without_writing = [&]() -> Result<JobEngine> {
+    return JobEngine(std::move(candidate.jobs),
+                     LogWriter(std::move(candidate.owner), candidate.facts, nullptr, options), {});
+  };
+  VARVE_ASSIGN(JobEngine engine,
+               request.dry_run ? without_writing() : activated_engine(candidate, options));
+  VARVE_ASSIGN(CompactionReport made, compact_jobs(engine, {retention, request.dry_run}));
+  std::ranges::rotate(made.removed, made.removed.end() - 1);  // the replaced epoch first
+  const Compaction& done = made.totals;
+  const Manifest& next = made.manifest;
+  const std::string new_epoch =
+      request.dry_run ? std::string(k_epochs_name) : epoch_path(next.epoch_id);
   WriteReport report = report_for(request);
   report.actions = {{new_epoch, "write a new epoch", 0, 0},
                     {std::string(k_current_name), "replace", 0, k_current_bytes}};
@@ -56,14 +51,14 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     warning += (warning.empty() ? "" : "; ") + io::join(std::string(k_epochs_name), name);
     warning += why;
   };
-  for (const std::string& name : others.obsolete) {
+  for (const std::string& name : made.removed) {
     if (request.dry_run || !epochs->identity_of(name)) {
       report.actions.push_back({io::join(std::string(k_epochs_name), name), "remove", 0, 0});
     } else {
       warn(name, " could not be removed completely");
     }
   }
-  for (const std::string& name : others.kept) {
+  for (const std::string& name : made.kept) {
     warn(name, " is not removed because it may have records that the current epoch lacks");
   }
   if (!warning.empty()) {
@@ -75,6 +70,12 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
       .set("bytes_before", done.bytes_before);
   if (!request.dry_run) {
     report.detail.set("bytes_after", done.bytes_after);
+  }
+  if (!retention && retention_of(old) == k_keep_forever && old.source_frontier == 0 &&
+      old.source_segments == 0 && candidate.facts.totals.records != 0) {
+    report.detail.set("note",
+                      "after this first compaction the original engine keeps ended jobs for ever, "
+                      "whatever its own setting; use --retention to store a period");
   }
   return report;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `job serve`, and `job add`, `job retry` and `job cancel`, which make one change themselves or ask
+// `job serve`, and the actions of `job` that make a change themselves or ask
 // the store's owner to.
 #include <algorithm>
 #include <cerrno>
@@ -8,11 +8,14 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "io/range_lock.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/commands/job_list.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/queue/job_client.hpp"
+#include "tay/queue/job_protocol.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {
@@ -26,9 +29,92 @@ constexpr std::chrono::seconds k_owner_reply_timeout(60);
 // How long a lock is awaited whose holder does not listen, such as another `job add`.
 constexpr std::chrono::seconds k_lock_wait(2);
 constexpr std::chrono::milliseconds k_job_poll_interval(20);
+// On the store's directory: a server runs, and so will listen; a server is about to exit.
+constexpr std::uint64_t k_serving_signal = 16;
+constexpr std::uint64_t k_draining_signal = 18;
+
+// Waits for the store's lock: briefly, or up to `longest` while another process gives `signal`.
+class LockWait {
+ public:
+  LockWait(io::FileSystem& files, const std::string& path, std::uint64_t signal,
+           std::chrono::milliseconds longest)
+      : root_(files.open_directory(path)), signal_(signal), end_(seen_at_ + longest) {}
+
+  // Sleeps a moment; false if the time is up.
+  bool again() {
+    const auto now = std::chrono::steady_clock::now();
+    if (root_ && now < end_ && io::RangeLocks(**root_).held_elsewhere(signal_, signal_ + 1)) {
+      seen_at_ = now;
+    }
+    std::this_thread::sleep_for(k_job_poll_interval);
+    return now < seen_at_ + k_lock_wait;
+  }
+
+ private:
+  Result<std::unique_ptr<io::Directory>> root_;
+  std::uint64_t signal_;
+  std::chrono::steady_clock::time_point seen_at_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point end_;
+};
+
+bool is_on_one_job(const model::JobChange& change) {
+  return change.action != JobAction::retry_matching && change.action != JobAction::unschedule;
+}
+
+// The other changes are requests, to the owner or to a protocol of our own.
+Result<WriteReport> change_by_requests(
+    const model::JobChange& change,
+    const std::function<Result<Bytes>(const char* type, Json)>& ask) {
+  WriteReport report;
+  if (change.action == JobAction::unschedule) {
+    VARVE_TRY(ask("cancel_schedule", Json::object().set("schedule_id", change.id)));
+    report.detail.set("schedule_id", change.id);
+    return report;
+  }
+  std::uint64_t retried = 0;
+  std::string after;
+  do {
+    auto reply =
+        ask("retry_jobs", page_request(change.filter, after).set("error", change.error_text));
+    if (!reply && retried != 0) {
+      // Beginning again could retry a job that has failed once more meanwhile.
+      reply.error().reason = "partly_retried";
+      reply.error().message += "; at least " + std::to_string(retried) + " jobs were retried";
+    }
+    VARVE_TRY(reply);
+    MapFields in(*reply);
+    retried += in.integer("retried");
+    after = is_given(in, "next") ? in.text("next") : "";
+  } while (!after.empty());
+  report.detail.set("retried", retried);
+  return report;
+}
+
+Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobChange& change) {
+  if (!change.error_text.empty()) {
+    VARVE_TRY(engine.errors().load(&engine.jobs()));
+  }
+  Scheduler scheduler(engine);
+  JobProtocol protocol(engine, scheduler, {}, false, {});
+  return change_by_requests(change, [&](const char* type, Json fields) -> Result<Bytes> {
+    const auto text_of = [](std::string_view frame) {
+      return take_frame(frame, frame.size()).value().value();
+    };
+    JobPeer peer;
+    peer.greeted = true;
+    std::string request;
+    append_frame(request, type, "request", std::move(fields));
+    VARVE_TRY(protocol.handle(peer, text_of(request)));
+    VARVE_TRY(engine.writer().commit());
+    return accepted_reply(text_of(peer.output));
+  });
+}
 
 Result<Id> job_id_for(const model::JobChange& change, io::Environment& environment) {
   Id id{};
+  if (!is_on_one_job(change)) {
+    return id;
+  }
   if (change.id.empty() && change.action == JobAction::add) {
     while (is_zero(id)) {
       environment.random(id);
@@ -60,6 +146,11 @@ JobDefinition definition_for(const model::JobChange& change) {
 
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
                                          const model::JobChange& change, const Id& id) {
+  if (!is_on_one_job(change)) {
+    return change_by_requests(change, [&](const char* type, Json members) {
+      return ask_owner(files, path, type, std::move(members), k_owner_reply_timeout);
+    });
+  }
   const bool adds = change.action == JobAction::add;
   JobDefinition definition = definition_for(change);
   Json fields = Json::object().set("job_id", base::to_hex(id)).set("full", true);
@@ -100,17 +191,17 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
                                     const model::JobChange& change, const Id& id,
                                     const LogWriterOptions& options) {
   const bool adds = change.action == JobAction::add;
-  // Adding a given id again compares the definitions.
-  const bool compares = adds && !change.id.empty();
   LogWriterOptions opening = options;
   opening.budgets = without_retained(options.budgets);
-  auto candidate =
-      recovered(files, path, opening, compares ? Replayed::jobs_and_values : Replayed::jobs);
+  auto candidate = recovered(files, path, opening, Replayed::jobs);
   VARVE_TRY(candidate);
-  if (adds && !compares && candidate->jobs.find(id) != nullptr) {
+  if (adds && change.id.empty() && candidate->jobs.find(id) != nullptr) {
     return fail(ErrorCode::invalid_argument, "conflict", "the random job id is taken; try again");
   }
   VARVE_ASSIGN(JobEngine engine, activated_engine(*candidate, options));
+  if (!is_on_one_job(change)) {
+    return change_by_own_requests(engine, change);
+  }
   JobEngine::Insertion job;
   if (adds) {
     JobDefinition wanted = definition_for(change);
@@ -137,6 +228,68 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   return report;
 }
 
+model::JobServerStatus server_status(const JobStoreStatistics& now, bool stopping) {
+  const ListenerStatistics& socket = now.listener;
+  model::JobServerStatus out;
+  out.heartbeat = socket.rounds;
+  out.stopping = stopping;
+  out.problem = stopping ? "stopping" : socket.stalled ? "jobs cannot start or end" : "";
+  const auto add = [&out](const std::string& name, std::string help, auto value) {
+    out.metrics.push_back({"varve_jobs_" + name, std::move(help), static_cast<double>(value)});
+  };
+  for (std::size_t i = 0; i < k_job_states; ++i) {
+    const std::string state(to_text(static_cast<JobState>(i)));
+    add(state, "Jobs that are " + state + '.', now.states[i]);
+  }
+  add("longest_wait_seconds", "How long the oldest available job has waited.",
+      static_cast<double>(now.longest_wait_ms) / 1000);
+  add("connections", "Open connections.", socket.connections);
+  add("workers", "Connected workers.", socket.workers);
+  add("slots", "Jobs that the connected workers can run at once.", socket.slots);
+  add("overdue_runs", "Unreported runs that timed out or were cancelled.", socket.overdue_runs);
+  add("runs_started_total", "Runs sent to workers.", socket.runs_started);
+  add("runs_failed_total", "Runs that failed, timed out or lost their worker.", socket.runs_failed);
+  add("log_bytes", "The size of the log.", now.log_bytes);
+  add("compacting", "1 during a compaction.", now.compacting);
+  add("compactions_total", "Compactions that succeeded.", now.compactions);
+  add("failed_compactions_total", "Compactions that failed.", now.failed_compactions);
+  add("healthy", "1 while /healthz answers 200.", out.problem.empty());
+  return out;
+}
+
+// Runs until a stop was requested and the running jobs have ended, or their time is up.
+Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
+                            const io::RangeLocks& signals) {
+  std::optional<std::chrono::steady_clock::time_point> stop_at;
+  for (;; std::this_thread::sleep_for(k_job_poll_interval)) {
+    if (auto failure = jobs.listener_error()) {
+      return std::unexpected(*std::move(failure));
+    }
+    const bool stopping = service.stop();
+    if (const auto statistics = jobs.statistics()) {  // else the listener is about to say why
+      service.tick(server_status(*statistics, stopping));
+    }
+    if (!stopping) {
+      continue;
+    }
+    VARVE_ASSIGN(const std::uint64_t open, jobs.drain({}));
+    if (open == 0) {
+      return {};
+    }
+    const auto now = std::chrono::steady_clock::now();
+    const std::string runs = std::to_string(open) + (open == 1 ? " running job" : " running jobs");
+    if (now >= stop_at.value_or(now + service.drain)) {
+      service.log("stopped without waiting longer for " + runs + ", which will run again");
+      return {};
+    }
+    if (!stop_at) {
+      stop_at = now + service.drain;
+      signals.hold(k_draining_signal);
+      service.log("waiting for " + runs + "; a second signal stops the server at once");
+    }
+  }
+}
+
 }  // namespace
 
 Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
@@ -149,7 +302,7 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
   if (change.action == JobAction::add) {
     VARVE_TRY(encode_job_definition(definition_for(change)));  // before the store is opened
   }
-  const auto deadline = std::chrono::steady_clock::now() + k_lock_wait;
+  LockWait wait(files, path, k_serving_signal, k_owner_reply_timeout);
   for (;;) {
     auto direct = change_as_owner(files, path, change, id, options);
     // A user who may not write to the store may still be admitted to its socket.
@@ -163,15 +316,12 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
     if (asked || asked.error().reason != "no_listener") {
       return asked;
     }
-    if (denied) {
+    if (!wait.again()) {
+      direct.error().message += denied ? ""
+                                       : " and does not listen; call listen() in that process, or "
+                                         "run `varve job serve` instead";
       return direct;
     }
-    if (std::chrono::steady_clock::now() >= deadline) {
-      direct.error().message +=
-          " and does not listen; call listen() in that process, or run `varve job serve` instead";
-      return direct;
-    }
-    std::this_thread::sleep_for(k_job_poll_interval);
   }
 }
 
@@ -185,12 +335,13 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   options.crash_counts_as_attempt = service.crash_counts_as_attempt;
   options.salvage_torn_tail = service.salvage_torn_tail;
   VARVE_ASSIGN(options.retention, requested_retention(request.options));
-  // A `job add` may hold the lock for a moment.
-  const auto deadline = std::chrono::steady_clock::now() + k_lock_wait;
+  const auto root = files.open_directory(path);  // opening the store reports a failure
+  const io::RangeLocks signals = root ? io::RangeLocks(**root) : io::RangeLocks();
+  signals.hold(k_serving_signal);
+  // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
+  LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
   auto store = JobStore::open(files, path, options);
-  while (!store && store.error().reason == "store_busy" && !service.stop() &&
-         std::chrono::steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(k_job_poll_interval);
+  while (!store && store.error().reason == "store_busy" && !service.stop() && wait.again()) {
     store = JobStore::open(files, path, options);
   }
   VARVE_TRY(store);
@@ -205,15 +356,13 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   socket.socket_path = service.socket_path;
   socket.socket_mode = service.socket_mode;
   socket.log = service.log;
+  socket.legacy_defaults = service.legacy_defaults;
+  socket.fair_queues = service.fair_queues;
+  socket.isolate_crashes = service.isolate_crashes;
+  socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
   VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
   service.listening(socket_path);
-  while (!service.stop()) {
-    if (auto failure = jobs.listener_error()) {
-      return std::unexpected(*std::move(failure));
-    }
-    std::this_thread::sleep_for(5 * k_job_poll_interval);
-  }
-  return {};
+  return supervise_jobs(jobs, service, signals);
 }
 
 }  // namespace varve::tay

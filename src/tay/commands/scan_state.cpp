@@ -83,50 +83,6 @@ Result<Examination> fold_log(const Snapshot& snapshot, const ScanRequest& reques
   return found;
 }
 
-void add_job_row(const Job& job, const JobTable& jobs, const JobValues& values,
-                 model::RowBatcher& out) {
-  BatchBuilder& row = out.builder();
-  const DefinitionView& definition = values.definition;
-  const auto number = [&row](std::size_t column, std::uint64_t value) {
-    row.add_u64(column, value);
-  };
-  const auto unless = [&row](std::size_t column, std::uint64_t value, std::uint64_t absent) {
-    value == absent ? row.add_null(column) : row.add_u64(column, value);
-  };
-  row.add_bytes(k_state_job_id, base::to_hex(job.id));
-  row.add_bytes(k_state_state, to_text(job.state));
-  number(k_state_revision, job.revision);
-  number(k_state_attempt, job.attempt);
-  unless(k_state_next_attempt, job.next_attempt, 0);
-  number(k_state_cycle_token, job.cycle);
-  unless(k_state_execution_token, job.execution, 0);
-  unless(k_state_eligible_at, job.eligible_at, k_nil);
-  unless(k_state_available_sequence, job.available_sequence, 0);
-  number(k_state_inserted_at, job.inserted_at);
-  unless(k_state_attempted_at, job.attempted_at, k_nil);
-  unless(k_state_completed_at, job.completed_at, k_nil);
-  unless(k_state_diagnostic_code, job.diagnostic, 0);
-  row.add_bytes(k_state_worker_key, jobs.text(job.worker));
-  row.add_bytes(k_state_queue_key, jobs.text(job.queue));
-  number(k_state_max_attempts, job.max_attempts);
-  number(k_state_timeout_ms, definition.timeout_ms);
-  unless(k_state_scheduled_at, definition.scheduled_at, k_nil);
-  row.add_bytes(k_state_definition, base::as_text(definition.bytes));
-  row.add_bytes(k_state_args, base::as_text(definition.args));
-  number(k_state_charge_bytes, job.charge_bytes());
-  number(k_state_charge_nodes, job.charge_nodes());
-  if (out.wants(k_state_args_json)) {
-    row.add_bytes(k_state_args_json, value_json(definition.args));
-  }
-  if (!values.result.empty()) {
-    row.add_bytes(k_state_result, base::as_text(values.result));
-    if (out.wants(k_state_result_json)) {
-      row.add_bytes(k_state_result_json, value_json(values.result));
-    }
-  }
-  row.end_row();
-}
-
 void add_schedule_row(const std::string& id, const Schedule& schedule, BatchBuilder& row) {
   const auto time = [&row](std::size_t column, std::uint64_t value) {
     value == k_nil ? row.add_null(column) : row.add_u64(column, value);
@@ -180,7 +136,8 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
   order.resize(static_cast<std::size_t>(std::min<std::uint64_t>(order.size(), request.limit)));
   model::RowBatcher out(state_schema(), request, sink);
   VARVE_TRY(for_each_job(snapshot, found, order, [&](std::uint32_t index, const JobValues& values) {
-    add_job_row(jobs[index], found.jobs, values, out);
+    add_job_row(jobs[index], values, out.builder(), out.wants(k_state_args_json),
+                out.wants(k_state_result_json));
     return out.row_added();
   }));
   VARVE_ASSIGN(summary.rows, out.finish());

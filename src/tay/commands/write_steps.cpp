@@ -36,7 +36,6 @@ Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
   recovery.threads = options.threads;
   recovery.environment = options.environment;
   recovery.semantic = replayed != Replayed::nothing;
-  recovery.keep_definitions = replayed == Replayed::jobs_and_values;
   auto candidate = recover(files, path, recovery);
   if (!candidate) {
     return std::unexpected(to_error(candidate.error()));
@@ -60,7 +59,8 @@ WriteReport report_for(const WriteRequest& request) {
 
 Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options) {
   VARVE_ASSIGN(LogWriter writer, activated(candidate, options));
-  return JobEngine(std::move(candidate.jobs), std::move(writer), {}, std::move(candidate.epoch));
+  return JobEngine(std::move(candidate.jobs), std::move(writer), {}, std::move(candidate.epoch),
+                   std::move(candidate.value_files));
 }
 
 Result<std::optional<std::chrono::minutes>> requested_retention(const OptionMap& options) {

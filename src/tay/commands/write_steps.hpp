@@ -19,7 +19,7 @@ Result<std::optional<std::chrono::minutes>> requested_retention(const OptionMap&
 std::string retention_text(std::chrono::minutes retention);
 
 // What recovery leaves in memory.
-enum class Replayed : std::uint8_t { nothing, jobs, jobs_and_values };
+enum class Replayed : std::uint8_t { nothing, jobs };
 
 // Takes the lock and recovers. Changes nothing.
 Result<Candidate> recovered(io::FileSystem& files, const std::string& path,

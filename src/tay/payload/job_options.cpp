@@ -91,7 +91,8 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
 }
 
 // What a request and a stored definition have in common.
-Result<void> read_schedule_rules(MapFields& in, ScheduleDefinition& out) {
+Result<void> read_schedule_rules(MapFields& in, std::uint32_t default_attempts,
+                                 ScheduleDefinition& out) {
   if (is_given(in, "timezone")) {
     out.timezone = in.text("timezone");
   }
@@ -102,13 +103,24 @@ Result<void> read_schedule_rules(MapFields& in, ScheduleDefinition& out) {
                 "a schedule needs `cron` as text or `every` with one positive unit; `catch_up` "
                 "may be latest or all, and `overlap` skip, queue or allow");
   }
-  VARVE_ASSIGN(JobRequest request, read_job_request(in));
+  VARVE_ASSIGN(JobRequest request, read_job_request(in, default_attempts));
   if (request.id || request.delay_ms || request.definition.scheduled_at_ms) {
     return fail(ErrorCode::invalid_argument, "invalid_options",
                 "the jobs of a schedule cannot have an id, a delay or a time of their own");
   }
   out.job = std::move(request.definition);
   return {};
+}
+
+// What the original engine cannot parse in a schedule; null if there is nothing.
+const char* engine_objection(const ScheduleDefinition& definition) {
+  if (definition.cron.find_first_not_of("0123456789*,-/ \t") != std::string::npos) {
+    return "its cron expression has names instead of numbers";
+  }
+  const std::string& zone = definition.timezone;
+  const bool is_offset =
+      zone == "UTC" || zone == "Z" || zone.starts_with('+') || zone.starts_with('-');
+  return is_offset ? nullptr : "its time zone is a name instead of an offset";
 }
 
 }  // namespace
@@ -138,8 +150,9 @@ JobId derived_job_id(std::string_view kind, std::string_view name) {
   return load_id(base::sha256(base::as_bytes(text)).data());
 }
 
-Result<JobRequest> read_job_request(MapFields& in) {
+Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts) {
   JobRequest out;
+  out.definition.max_attempts = default_attempts;
   out.definition.worker_key = in.text("task");
   const ByteSpan args = is_given(in, "args") ? in.map("args") : ByteSpan();
   if (!in.good()) {
@@ -174,7 +187,8 @@ Json job_request_json(const JobDefinition& definition, const std::optional<JobId
   return out;
 }
 
-Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now) {
+Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now,
+                                                 std::uint32_t default_attempts) {
   ScheduleDefinition out;
   if (is_given(in, "start_at")) {
     in.require(!is_given(in, "delay"));
@@ -198,7 +212,7 @@ Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t no
     }
     in.require(every.good() && every.size() == 1 && out.every_ms != 0);
   }
-  VARVE_TRY(read_schedule_rules(in, out));
+  VARVE_TRY(read_schedule_rules(in, default_attempts, out));
   return out;
 }
 
@@ -215,14 +229,31 @@ Result<Bytes> encode_schedule_definition(const ScheduleDefinition& definition) {
   return out;
 }
 
-Result<void> decode_schedule_definition(ByteSpan stored, ScheduleDefinition& out) {
-  MapFields in(stored);
-  if (in.text("kind") == "cron") {
-    out.cron = in.text("expression");
-  } else {
-    out.every_ms = in.integer("expression");
+ScheduleInfo stored_schedule_info(const std::string& id, const Schedule& stored) {
+  ScheduleInfo out;
+  out.id = id;
+  out.revision = stored.revision;
+  out.next_at_ms = stored.next_at;
+  if (stored.last_at != k_nil) {
+    out.last_at_ms = stored.last_at;
   }
-  return read_schedule_rules(in, out);
+  MapFields in(stored.definition);
+  if (in.text("kind") == "cron") {
+    out.definition.cron = in.text("expression");
+  } else {
+    out.definition.every_ms = in.integer("expression");
+  }
+  // Varve always stores `retries`, so a schedule without it is the original engine's.
+  if (const auto read = read_schedule_rules(in, k_tay_attempts, out.definition); !read) {
+    out.problem = read.error().message;
+  }
+  out.cancelled = stored.cancelled_at != k_nil;
+  if (out.cancelled) {
+    out.cancelled_at_ms = stored.cancelled_at;
+  } else if (const char* const objection = engine_objection(out.definition)) {
+    out.warning = "the original engine would skip the schedule '" + id + "', because " + objection;
+  }
+  return out;
 }
 
 }  // namespace varve::tay

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "tay/payload/map_fields.hpp"
+#include "tay/payload/schema2.hpp"
 #include "varve/json.hpp"
 #include "varve/result.hpp"
 #include "varve/tay_schedule.hpp"
@@ -24,22 +25,27 @@ std::optional<JobId> job_id_of(std::string_view digits);
 // The id that stands for `name`. Equal names of different kinds give different ids.
 JobId derived_job_id(std::string_view kind, std::string_view name);
 
+// The attempts of a job whose options have no `retries`.
+inline constexpr std::uint32_t k_tay_attempts = 1;
+inline constexpr std::uint32_t k_varve_attempts = 10;
+
 struct JobRequest {
   JobDefinition definition;
   std::optional<JobId> id;
   std::optional<std::uint64_t> delay_ms;
 };
 // Reads the members `task`, `args` and `options`. Refuses an unknown option.
-Result<JobRequest> read_job_request(MapFields& in);
+Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts);
 // Those three members. `definition.args_json` is valid JSON.
 Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id);
 
 // From a request `schedule`, which arrived at `now`.
-Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now);
+Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now,
+                                                 std::uint32_t default_attempts = k_varve_attempts);
 
 // Between a definition and the map that a record stores. Neither checks the cron expression.
 Result<Bytes> encode_schedule_definition(const ScheduleDefinition& definition);
-// `stored` has passed decode_schema2(). After an error, `out` lacks only the job.
-Result<void> decode_schedule_definition(ByteSpan stored, ScheduleDefinition& out);
+// If the options cannot be read, `problem` says why, and the definition lacks the job.
+ScheduleInfo stored_schedule_info(const std::string& id, const Schedule& stored);
 
 }  // namespace varve::tay

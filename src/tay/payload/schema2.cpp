@@ -206,4 +206,16 @@ void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t a
   out.insert(out.end(), result.begin(), result.end());
 }
 
+void set_schedule_revision(Bytes& payload, std::uint64_t expected) {
+  MapFields in(payload);
+  const auto set = [&](std::string_view key, std::uint64_t to) {
+    if (const ByteSpan value = in.has(key) ? in.value(key) : ByteSpan();
+        value.size() == 1 + sizeof to) {
+      base::store_be(payload.data() + (value.data() - payload.data()) + 1, to);
+    }
+  };
+  set("expected_revision", expected);
+  set("revision", expected + 1);
+}
+
 }  // namespace varve::tay

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tay/codec/record.hpp"
 #include "tay/payload/event.hpp"
 
 namespace varve::tay {
@@ -75,5 +76,12 @@ std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
 void encode_schedule_membership(std::string_view id, const Schedule& schedule, Bytes& out);
 void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t at, ByteSpan result,
                        Bytes& out, std::uint64_t execution_token = 0);
+
+inline bool is_schedule_record(const RecordHeader& header) {
+  return header.schema == k_schema2 && Schema2Type{header.type} != Schema2Type::result &&
+         Schema2Type{header.type} != Schema2Type::succeeded;
+}
+// Makes the record of a schedule follow the revision `expected`. `payload` is a checked value.
+void set_schedule_revision(Bytes& payload, std::uint64_t expected);
 
 }  // namespace varve::tay

@@ -55,6 +55,8 @@ class OwnerConnection {
   std::chrono::steady_clock::time_point deadline_;
 };
 
+}  // namespace
+
 Result<Bytes> accepted_reply(std::string_view text) {
   VARVE_ASSIGN(WireMessage reply, decode_message(text));
   if (reply.type == "error") {
@@ -63,8 +65,6 @@ Result<Bytes> accepted_reply(std::string_view text) {
   }
   return std::move(reply.value);
 }
-
-}  // namespace
 
 Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, std::string_view type,
                         Json fields, std::chrono::milliseconds timeout) {

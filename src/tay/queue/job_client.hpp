@@ -23,4 +23,7 @@ Result<base::Bytes> ask_owner(io::FileSystem& files, const std::string& store_pa
                               std::string_view type, Json fields,
                               std::chrono::milliseconds timeout);
 
+// The JSON text of a reply as a canonical map, or the refusal that it contains.
+Result<base::Bytes> accepted_reply(std::string_view text);
+
 }  // namespace varve::tay

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/ensure.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/v2_records.hpp"
 
@@ -57,22 +58,16 @@ std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
 }  // namespace
 
 JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
-                     EpochState epoch)
-    : jobs_(std::make_shared<JobTable>(std::move(jobs))),
+                     EpochState epoch, std::vector<std::string> value_files)
+    : jobs_(std::move(jobs)),
       epoch_(std::move(epoch)),
       writer_(std::move(writer)),
-      limits_(limits) {
-  if (writer_.manifest() && writer_.manifest()->source_epoch_id) {
-    first_uses_.emplace();
-  }
-  index_jobs();
-}
-
-void JobEngine::index_jobs() {
-  ready_ = ReadyIndex(ready_.by_worker());
-  first_end_ms_ = k_nil;
-  for (Index i = 0; i < jobs_->size(); ++i) {
-    ready_.add(job(i), i);
+      limits_(limits),
+      values_(writer_.owner().root(), std::move(value_files)),
+      errors_(writer_.owner().root()),
+      waiting_(make_index(ReadyIndex::Kind::waiting)),
+      opened_compacted_(writer_.manifest() && writer_.manifest()->source_epoch_id) {
+  for (Index i = 0; i < jobs_.size(); ++i) {
     first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
   }
 }
@@ -80,21 +75,43 @@ void JobEngine::index_jobs() {
 // A Store v2 numbers the runs of each job alike, and an id is free again once its job has expired.
 // The time of insertion, which then is at least a minute later, distinguishes the two jobs.
 std::uint64_t JobEngine::run_name(const Job& job) const {
-  const bool is_first_use = !first_uses_ || std::ranges::binary_search(*first_uses_, job.id);
+  const bool is_first_use = !opened_compacted_ && !job.may_reuse_id;
   return job.execution == 0 || is_first_use ? job.execution
                                             : job.inserted_at * 1000 + job.execution;
 }
 
-// The table of a new epoch is sorted by id.
-void JobEngine::note_expiry() {
-  std::vector<Id> kept;
-  for (Index i = 0; i < jobs_->size(); ++i) {
-    if (!first_uses_ || std::ranges::binary_search(*first_uses_, job(i).id)) {
-      kept.push_back(job(i).id);
-    }
+Result<void> JobEngine::before_change(Index index) {
+  if (frozen_ == nullptr) {
+    return {};
   }
-  assert(std::ranges::is_sorted(kept));
-  first_uses_ = std::move(kept);
+  if (std::ranges::binary_search(frozen_->expired, index)) {
+    return bad_call("unknown_job", "the job " + base::to_hex(job(index).id) + " has expired");
+  }
+  if (index < frozen_->jobs) {
+    frozen_->changed.try_emplace(index, job(index));
+  }
+  return {};
+}
+
+void JobEngine::after_change(const Job& job) {
+  forget_deadline(job.id);
+  first_end_ms_ = std::min(first_end_ms_, job.terminal_at);
+  if (frozen_ != nullptr) {
+    frozen_->first_end_ms = std::min(frozen_->first_end_ms, job.terminal_at);
+  }
+}
+
+void JobEngine::remove(Index index) {
+  const auto last = static_cast<Index>(jobs_.size() - 1);
+  has_removed_jobs_ = true;
+  cached_id_ = {};
+  errors_.forget(job(index).id);
+  unlist(last);
+  epoch_.remove_job(index, last);
+  jobs_.remove(index);
+  if (index != last) {
+    list(index);
+  }
 }
 
 bool JobEngine::is_current_run(Index index, std::uint64_t execution) const {
@@ -110,13 +127,6 @@ Result<void> JobEngine::check_run(Index index, std::uint64_t execution) const {
   return bad_call("invalid_transition",
                   "this run has ended or never began: the job is " + std::string(to_text(state)) +
                       (state == JobState::executing ? " in another run" : ""));
-}
-
-JobCopy JobEngine::copy(Index index) const {
-  const Job& one = job(index);
-  JobCopy out{one, jobs_->definition(one), jobs_->text(one.queue), jobs_->text(one.worker), jobs_};
-  out.job.execution = run_name(one);
-  return out;
 }
 
 Id JobEngine::new_id() const {
@@ -162,7 +172,7 @@ Result<std::optional<JobEngine::Index>> JobEngine::find(const Id& id) const {
     return fail(ErrorCode::poisoned, "poisoned",
                 "an earlier write failed; reopen the store and check the job");
   }
-  return jobs_->index_of(id);
+  return jobs_.index_of(id);
 }
 
 Result<JobEngine::Index> JobEngine::require(const Id& id) const {
@@ -174,8 +184,12 @@ Result<JobEngine::Index> JobEngine::require(const Id& id) const {
 }
 
 std::optional<std::uint64_t> JobEngine::scheduled_at_ms(const Id& id) const {
-  const auto index = jobs_->index_of(id);
-  return index ? job_info(copy(*index)).definition.scheduled_at_ms : std::nullopt;
+  const auto index = jobs_.index_of(id);
+  if (!index) {
+    return std::nullopt;
+  }
+  const auto found = copy(*index);  // the insertion that follows reports a failure
+  return found ? job_info(*found).definition.scheduled_at_ms : std::nullopt;
 }
 
 Result<void> JobEngine::require_store_v2(std::string_view what) const {
@@ -209,7 +223,7 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   if (!is_v2) {
     place.revision = place.order = planned.sequence;
   }
-  const std::optional<Index> before = jobs_->index_of(event.job_id);
+  const std::optional<Index> before = jobs_.index_of(event.job_id);
   if (event.type == EventType::inserted && !before) {
     Job added;
     added.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
@@ -221,18 +235,27 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   }
   VARVE_TRY(claim_space(planned, !before));
   if (before) {
-    ready_.remove(job(*before), *before);
+    VARVE_TRY(before_change(*before));
+    unlist(*before);
+  } else if (event.type == EventType::inserted) {
+    const std::size_t at = base::as_text(payload).find(base::as_text(event.definition.bytes));
+    VARVE_ENSURE(at != std::string_view::npos);
+    place.segment = place_of(planned).segment;
+    place.definition_offset =
+        static_cast<std::uint32_t>(planned.offset + k_record_header_bytes + at);
   }
-  const bool applied = jobs_->apply(event, place);
-  const Index index = before.value_or(static_cast<Index>(jobs_->size() - (applied ? 1 : 0)));
+  const bool applied = jobs_.apply(event, place);
+  const Index index = before.value_or(static_cast<Index>(jobs_.size() - (applied ? 1 : 0)));
   if (applied || before) {
-    ready_.add(job(index), index);
+    list(index);
   }
   if (!applied) {
     return illegal(event, before ? &job(index) : nullptr);
   }
-  forget_deadline(event.job_id);
-  first_end_ms_ = std::min(first_end_ms_, job(index).terminal_at);
+  if (!before && has_removed_jobs_) {
+    jobs_.mark_id_as_reusable(index);
+  }
+  after_change(job(index));
   epoch_.set_last_order(std::max(epoch_.last_order(), place.order));
   auto added = writer_.add(is_v2 ? k_type_mutation : static_cast<std::uint8_t>(event.type),
                            k_event_schema, payload);
@@ -249,14 +272,17 @@ Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payloa
                     "original engine would refuse the store");
   }
   VARVE_TRY(claim_space(planned, false));
+  const std::optional<Index> index = jobs_.index_of(record.job_id);
+  if (index) {
+    VARVE_TRY(before_change(*index));
+  }
   // Such a record never changes a waiting or available job, so the ready index stays as it is.
-  if (!epoch_.apply(record, planned.sequence, {}, payload, *jobs_)) {
+  if (!epoch_.apply(record, planned.sequence, place_of(planned), payload, jobs_)) {
     return bad_call("invalid_transition",
                     "the state or revision of its job or schedule does not allow the record");
   }
-  if (const Job* const ended = jobs_->find(record.job_id)) {
-    forget_deadline(record.job_id);
-    first_end_ms_ = std::min(first_end_ms_, ended->terminal_at);
+  if (index) {
+    after_change(job(*index));
   }
   return writer_.add(static_cast<std::uint8_t>(record.type), k_schema2, payload);
 }
@@ -274,7 +300,7 @@ Result<void> JobEngine::emit(Event& event, const Job& job) {
 }
 
 std::uint64_t JobEngine::executing() const {
-  return jobs_->states()[static_cast<std::size_t>(JobState::executing)];
+  return jobs_.states()[static_cast<std::size_t>(JobState::executing)];
 }
 
 NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
@@ -312,7 +338,8 @@ Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
 Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
   VARVE_ASSIGN(const auto existing, find(wanted.event.job_id));
   if (existing) {
-    if (!std::ranges::equal(jobs_->definition(job(*existing)), wanted.definition)) {
+    VARVE_ASSIGN(const ByteSpan stored, definition(*existing));
+    if (!std::ranges::equal(stored, wanted.definition)) {
       return bad_call("conflict", "the id belongs to a job with a different definition");
     }
     return Insertion{*existing, true};
@@ -320,14 +347,14 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
   VARVE_TRY(check_size(wanted));
   VARVE_TRY(check_history(wanted.payload.size()));
   VARVE_TRY(take(wanted.event, wanted.payload));
-  return Insertion{static_cast<Index>(jobs_->size() - 1), false};
+  return Insertion{static_cast<Index>(jobs_.size() - 1), false};
 }
 
-Result<std::uint64_t> JobEngine::make_due_available() {
+Result<std::uint64_t> JobEngine::make_due_available(std::uint64_t max_jobs) {
   const std::uint64_t now = now_ms();
   std::uint64_t count = 0;
-  for (auto first = ready_.first_waiting(); first && job(*first).eligible_at <= now;
-       first = ready_.first_waiting()) {
+  for (auto first = first_waiting(); first && job(*first).eligible_at <= now && count < max_jobs;
+       first = first_waiting()) {
     Event event;
     event.type = EventType::available;
     event.at = now;
@@ -338,42 +365,12 @@ Result<std::uint64_t> JobEngine::make_due_available() {
   return count;
 }
 
-Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
-  VARVE_TRY(make_due_available());
-  const auto queue = jobs_->text_index(queue_key);
-  return queue ? ready_.first_ready(*queue) : std::nullopt;
-}
-
-std::optional<JobEngine::Index> JobEngine::first_ready_for(const std::set<std::string>& workers) {
-  if (!ready_.by_worker()) {
-    ready_ = ReadyIndex(true);
-    index_jobs();
-  }
-  const auto rank = [this](Index index) {
-    return std::pair(job(index).eligible_at, job(index).available_sequence);
-  };
-  std::optional<Index> best;
-  for (const std::string& key : workers) {
-    const auto worker = jobs_->text_index(key);
-    const auto first = worker ? ready_.first_ready_of_worker(*worker) : std::nullopt;
-    if (first && (!best || rank(*first) < rank(*best))) {
-      best = first;
-    }
-  }
-  return best;
-}
-
-std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
-  const auto queue = jobs_->text_index(queue_key);
-  return queue && ready_.first_ready(*queue) ? 0 : idle_ms();
-}
-
 std::optional<std::uint64_t> JobEngine::idle_ms() {
   const auto until = [](std::uint64_t time, std::uint64_t now) {
     return time - std::min(time, now);
   };
   std::optional<std::uint64_t> idle;
-  if (const auto first = ready_.first_waiting()) {
+  if (const auto first = first_waiting()) {
     idle = until(job(*first).eligible_at, now_ms());
   }
   return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
@@ -382,13 +379,14 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
 Result<void> JobEngine::expire_overdue() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
     // An executing job never expires, so it is still in the table.
-    const Index index = jobs_->index_of(deadlines_.begin()->second).value();
+    const Index index = jobs_.index_of(deadlines_.begin()->second).value();
     VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, {}));
   }
   return {};
 }
 
 Result<void> JobEngine::start(Index index, bool timed) {
+  VARVE_ASSIGN(const ByteSpan stored, load(index));
   Event event;
   event.type = EventType::started;
   event.at = now_ms();
@@ -402,9 +400,8 @@ Result<void> JobEngine::start(Index index, bool timed) {
   if (!enforce_timeouts_ && !timed) {
     return {};
   }
-  if (const auto definition =
-          decode_definition(jobs_->definition(job(index)), {k_u64_max, k_u64_max, k_u64_max})) {
-    const std::uint64_t deadline = elapsed_ms() + definition->timeout_ms;
+  if (const auto view = decode_definition(stored, {k_u64_max, k_u64_max, k_u64_max})) {
+    const std::uint64_t deadline = elapsed_ms() + view->timeout_ms;
     deadlines_.emplace(deadline, job(index).id);
     deadline_of_.emplace(job(index).id, deadline);
   }
@@ -465,7 +462,7 @@ Result<void> JobEngine::retry(Index index) {
 
 Result<void> JobEngine::settle(bool as_failure) {
   const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
-  for (Index i = 0; i < jobs_->size(); ++i) {
+  for (Index i = 0; i < jobs_.size(); ++i) {
     if (job(i).state == JobState::executing) {
       VARVE_TRY(finish(i, run_name(job(i)), outcome, Failure::died));
       if (writer_.waiting_bytes() > k_settle_bytes) {

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -16,11 +15,17 @@
 #include <vector>
 
 #include "io/disk_reserve.hpp"
+#include "tay/queue/error_log.hpp"
+#include "tay/queue/value_files.hpp"
 #include "tay/state/ready_index.hpp"
 #include "tay/write/log_writer.hpp"
 #include "varve/tay_job.hpp"
 
 namespace varve::tay {
+
+// On disk: a snapshot without its definition, and the largest disk reserve.
+inline constexpr std::uint64_t k_snapshot_frame_bytes = 512;
+inline constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
 
 // A job to insert, made ready without a look at the others, so that many threads can do it at once.
 struct NewJob {
@@ -30,13 +35,10 @@ struct NewJob {
   Result<void> refusal;  // why there can be no such job, if so
 };
 
-// A job as it was at one moment. The views stay valid whatever happens to the engine.
+// A job as it was at one moment.
 struct JobCopy {
   Job job;  // with `execution` as JobInfo has it
-  ByteSpan definition;
-  std::string_view queue_key;
-  std::string_view worker_key;
-  std::shared_ptr<const JobTable> table;  // owns what the views point to
+  Bytes definition;
 };
 
 // The shorter of two waits, where unset means for ever.
@@ -45,16 +47,17 @@ inline std::optional<std::uint64_t> sooner(std::optional<std::uint64_t> a,
   return a && b ? std::min(a, b) : a ? a : b;
 }
 
-// Jobs are named by their index in jobs().jobs(), which only compact() and with_space() change.
+// Jobs are named by their index in jobs().jobs(), which a compaction may change between two
+// transactions or in with_space(). Definitions and results stay on disk.
 // What a call adds waits in the log until commit(); the table is ahead by as much. A call that is
 // refused changes nothing. After a failed commit the table is worth nothing.
 class JobEngine {
  public:
   using Index = std::uint32_t;
 
-  // `jobs` keeps definitions and is what replaying the log gave.
+  // `jobs`, `epoch` and `value_files` are those of the Candidate.
   JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& limits,
-            EpochState epoch = EpochState());
+            EpochState epoch = EpochState(), std::vector<std::string> value_files = {});
 
   struct Insertion {
     Index job = 0;
@@ -69,8 +72,18 @@ class JobEngine {
   Result<Insertion> insert(const NewJob& job);
   // The first job of the queue that may start now; what became due is made available before.
   Result<std::optional<Index>> next_ready(std::string_view queue_key);
-  // The first available job, of any queue, that has one of these worker keys.
-  std::optional<Index> first_ready_for(const std::set<std::string>& workers);
+  // Builds the index for first_ready_for().
+  void index_by_worker(bool queues_take_turns);
+  // The first available job that has one of these worker keys. If queues take turns, it is from the
+  // next queue after `last_queue` (a Job::queue) that has one.
+  std::optional<Index> first_ready_for(const std::set<std::string>& workers,
+                                       std::uint32_t last_queue) const;
+  // A held job is not offered as ready, whatever its state. This is not stored.
+  void set_held(const Id& id, bool held);
+  const std::set<Id>& held() const { return held_; }
+  // Reads the definition before a change, so that copy() cannot fail after it. A job whose
+  // definition is damaged is held, so that it does not block its queue.
+  Result<ByteSpan> load(Index job);
   // With `timed`, the run has a deadline even without enforce_timeouts().
   Result<void> start(Index job, bool timed = false);
   // `execution`, here and below: as in JobInfo.
@@ -78,13 +91,17 @@ class JobEngine {
   Result<void> finish(Index job, std::uint64_t execution, Outcome outcome, Failure failure);
   // A successful finish and its result, one encoded value, in one record.
   Result<void> complete(Index job, std::uint64_t execution, ByteSpan result);
-  // See JobStore::result().
-  Result<std::string> result_json(Index job) const;
-  // result_json() adds this to its error, for the latest failures and until the store is closed.
-  void remember_failure(const Id& id, std::string reason);
+  // See JobStore::result(). The encoded value is valid until the next call.
+  Result<ByteSpan> result(Index job) const;
+  // The same for the canonical definition.
+  Result<ByteSpan> definition(Index job) const;
+  ErrorLog& errors() { return errors_; }
+  std::optional<JobError> last_error(Index index) const {
+    return errors_.find(job(index).id, job(index).inserted_at);
+  }
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
-  Result<std::uint64_t> make_due_available();
+  Result<std::uint64_t> make_due_available(std::uint64_t max_jobs = k_no_limit);
   // Ends the run of every executing job (after activation, before anything else): as interrupted,
   // or with `as_failure` as an attempt whose worker died. Commits.
   Result<void> settle(bool as_failure);
@@ -132,8 +149,8 @@ class JobEngine {
   // Store v2: the availability order that take() gives this event; 0 for none.
   std::uint64_t order_for(const Event& event) const;
 
-  // See LogWriter::compact(). The tables must keep definitions and results.
-  Result<Compaction> compact(std::optional<std::chrono::minutes> retention);
+  // About the size of an epoch with the live jobs alone.
+  std::uint64_t live_epoch_bytes() const;
 
   Result<std::optional<Index>> find(const Id& id) const;
   // The same, but a missing job is the error `unknown_job`.
@@ -143,14 +160,36 @@ class JobEngine {
   // ErrorCode::unsupported for a Store v1, which cannot store `what`.
   Result<void> require_store_v2(std::string_view what) const;
   const EpochState& epoch() const { return epoch_; }
-  const Job& job(Index index) const { return jobs_->jobs()[index]; }
-  const JobTable& jobs() const { return *jobs_; }
-  JobCopy copy(Index index) const;
-  const ReadyIndex& ready() const { return ready_; }
+  const Job& job(Index index) const { return jobs_.jobs()[index]; }
+  const JobTable& jobs() const { return jobs_; }
+  Result<JobCopy> copy(Index index) const;
+  // The scheduled or retryable job that becomes due first.
+  std::optional<Index> first_waiting() const { return waiting_->first(0, 0); }
+  // Since when the oldest available job has been eligible; k_nil if there is none.
+  std::uint64_t oldest_ready_ms();
   LogWriter& writer() { return writer_; }
   const LogWriter& writer() const { return writer_; }
 
  private:
+  friend class Compactor;
+  // What a compaction needs to see the jobs as they were when it began.
+  struct Frozen {
+    std::size_t jobs = 0;                // their number then
+    std::map<Index, Job> changed;        // as they were before their first change
+    std::vector<Index> expired;          // ascending; these must not change any more
+    std::uint64_t first_end_ms = k_nil;  // among the others
+  };
+
+  Result<void> before_change(Index job);
+  void after_change(const Job& job);
+  void remove(Index job);
+  SegmentPlace place_of(const RecordPlace& record);
+  Result<ByteSpan> read_value(const Id& id, SegmentPlace place, std::uint32_t length) const;
+  ReadyIndex make_index(ReadyIndex::Kind kind) const;
+  const ReadyIndex& by_queue();
+  bool is_listed(const Job& job) const;
+  void list(Index job);
+  void unlist(Index job);
   std::uint64_t run_name(const Job& job) const;
   Result<void> claim_space(const RecordPlace& place, bool is_new_job);
   std::uint64_t compaction_reserve_bytes() const;
@@ -161,20 +200,26 @@ class JobEngine {
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
   void forget_deadline(const Id& id);
-  void index_jobs();
-  void note_expiry();
   std::uint64_t executing() const;
 
-  std::shared_ptr<JobTable> jobs_;  // shared with the copies of its jobs
+  JobTable jobs_;
   EpochState epoch_;
   LogWriter writer_;
   InsertionLimits limits_;
-  ReadyIndex ready_;
-  Bytes payload_;  // used again
+  mutable ValueFiles values_;
+  std::map<std::uint32_t, std::uint64_t> written_segments_;  // of this epoch: number to id
+  mutable Id cached_id_{};
+  mutable Bytes cached_definition_;
+  ErrorLog errors_;
+  std::set<Id> held_;
+  std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
+  std::optional<ReadyIndex> by_queue_;
+  std::optional<ReadyIndex> by_worker_;
+  Frozen* frozen_ = nullptr;  // during a compaction
+  Bytes payload_;             // used again
   bool enforce_timeouts_ = false;
-  // The jobs whose id no earlier job can have had, sorted. Unset: all, since none has expired.
-  std::optional<std::vector<Id>> first_uses_;
-  std::deque<std::pair<Id, std::string>> failure_reasons_;  // the latest first
+  bool opened_compacted_ = false;
+  bool has_removed_jobs_ = false;
   bool claims_space_ = false;
   std::function<bool()> free_space_;
   std::uint64_t reserve_bytes_ = 0;  // the disk reserve has at least this size

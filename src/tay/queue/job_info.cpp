@@ -57,8 +57,8 @@ JobInfo job_info(const JobCopy& from) {
   out.id = job.id;
   out.state = job.state;
   const auto definition = decode_definition(from.definition, {k_u64_max, k_u64_max, k_u64_max});
-  out.definition.worker_key = from.worker_key;
-  out.definition.queue_key = from.queue_key;
+  out.definition.worker_key = definition->worker_key;
+  out.definition.queue_key = definition->queue_key;
   out.definition.args_json = value_json(definition->args);
   out.definition.max_attempts = job.max_attempts;
   out.definition.timeout_ms = definition->timeout_ms;

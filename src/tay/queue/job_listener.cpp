@@ -19,6 +19,9 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_receive_bytes = 65'536;  // per connection and round
+// For the unfinished frames of all connections.
+constexpr std::size_t k_max_total_input_bytes = std::size_t{32} << 20;
+constexpr std::size_t k_kept_input_bytes = 4096;  // of an idle connection's buffer
 // The time of day is read again this often, in case the clock was set.
 constexpr std::uint64_t k_max_poll_ms = 1000;
 constexpr std::chrono::seconds k_hello_timeout(10);
@@ -85,7 +88,7 @@ void JobListener::shut_down(Result<void> served) {
   base::best_effort([&] { return transact_(give_jobs_back); });
   connections_.clear();
   if (!served) {
-    const std::lock_guard lock(mutex_);
+    const base::MutexLock lock(mutex_);
     failure_ = std::move(served).error();
   }
 }
@@ -93,17 +96,17 @@ void JobListener::shut_down(Result<void> served) {
 void JobListener::wake() const { ::eventfd_write(wake_.get(), 1); }
 
 void JobListener::note(std::string sentence) {
-  const std::lock_guard lock(mutex_);
+  const base::MutexLock lock(mutex_);
   notes_.push_back(std::move(sentence));
 }
 
 std::optional<Error> JobListener::failure() const {
-  const std::lock_guard lock(mutex_);
+  const base::MutexLock lock(mutex_);
   return failure_;
 }
 
 void JobListener::write_log() {
-  std::unique_lock lock(mutex_);
+  base::MutexLock lock(mutex_);
   const std::vector<std::string> notes = std::exchange(notes_, {});
   lock.unlock();
   for (const std::string& sentence : notes) {
@@ -130,6 +133,26 @@ void JobListener::accept_all() {
       return;
     }
     connections_.emplace_back(std::move(accepted));
+  }
+}
+
+// Closes the connections whose unfinished frames have made no progress for the longest time.
+void JobListener::limit_input() {
+  std::vector<Connection*> waiting;
+  std::size_t total = 0;
+  for (Connection& connection : connections_) {
+    if (!connection.input.empty() && !connection.closing) {
+      waiting.push_back(&connection);
+      total += connection.input.size();
+    }
+  }
+  std::ranges::sort(waiting, {}, &Connection::read_at);
+  for (auto next = waiting.begin(); total > k_max_total_input_bytes; ++next) {
+    Connection& connection = **next;
+    total -= connection.input.size();
+    connection.closing = true;
+    protocol_->disconnect(connection.peer, false);
+    note("closed a connection: the unfinished requests of all connections exceed 32 MiB");
   }
 }
 
@@ -163,6 +186,7 @@ void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
     }
     const ssize_t count = ::recv(connection.socket.get(), buffer_.data(), buffer_.size(), 0);
     if (count > 0) {
+      connection.read_at = now;
       connection.input.append(buffer_.data(), static_cast<std::size_t>(count));
     } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
       connection.closing = true;
@@ -210,6 +234,9 @@ void JobListener::answer(Connection& connection) {
     }
   }
   connection.input.erase(0, connection.input.size() - rest.size());
+  if (connection.input.capacity() > 2 * connection.input.size() + k_kept_input_bytes) {
+    connection.input.shrink_to_fit();
+  }
   if (connection.closing) {
     protocol_->disconnect(connection.peer, true);
   }
@@ -264,6 +291,7 @@ Result<void> JobListener::serve(const std::stop_token& stop) {
       answer(connection);
       peers.push_back(&connection.peer);
     }
+    limit_input();
     idle_ms = protocol_->dispatch(peers);
     for (std::string& sentence : protocol_->take_notes()) {
       note(std::move(sentence));

@@ -18,6 +18,7 @@
 #include <stop_token>
 #include <thread>
 
+#include "base/mutex.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "tay/queue/job_socket.hpp"
 
@@ -41,6 +42,8 @@ class JobListener {
   Result<void> open();
   Result<void> start();
   const std::string& path() const { return path_; }
+  // Only with exclusive use of the engine.
+  JobProtocol& protocol() { return *protocol_; }
 
   // The rest is thread-safe.
 
@@ -59,12 +62,14 @@ class JobListener {
     JobPeer peer;
     std::string input;
     Clock::time_point accepted_at = Clock::now();
+    Clock::time_point read_at = accepted_at;
     bool closing = false;  // no more input is read; the next round removes it
   };
 
   Result<void> serve(const std::stop_token& stop);
   void shut_down(Result<void> served);
   void wait_and_read(std::optional<std::uint64_t> idle_ms);
+  void limit_input();
   void accept_all();
   void stay_reachable();
   void answer(Connection& connection);
@@ -88,9 +93,9 @@ class JobListener {
   std::string path_;     // constant after open()
   io::Descriptor wake_;  // an eventfd; constant after open()
 
-  mutable std::mutex mutex_;
-  std::vector<std::string> notes_;  // guarded by mutex_
-  std::optional<Error> failure_;    // guarded by mutex_
+  mutable base::Mutex mutex_;
+  std::vector<std::string> notes_ VARVE_GUARDED_BY(mutex_);
+  std::optional<Error> failure_ VARVE_GUARDED_BY(mutex_);
 
   std::jthread thread_;
 };

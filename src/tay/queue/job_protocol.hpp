@@ -3,10 +3,23 @@
 // collect in each peer's output. The caller commits the engine's log before it sends any output, so
 // a reply or a job never leaves the process before it is durable. One thread at a time.
 //
-//   a run ends by             the job                                   the worker's slot
-//   `succeeded`, `failed`     completes, or uses an attempt             is free
-//   a timeout, `cancel`       as in the engine; `cancel_execution`      is free after its report
-//   a closed connection       is interrupted, and runs again            is gone
+// A run lasts until its worker is known to have ended it. Until then its job is held, so it starts
+// nowhere else, even if the log has long recorded a timeout.
+//
+//   state     takes a slot  event                        next state  the job
+//   current   yes           `succeeded`, `failed`        ended       completes, or uses an attempt
+//                           refused for lack of a slot   ended       is available again
+//                           the connection closes        ended       is interrupted
+//                           a timeout, `cancel`          overdue     as in the engine
+//   overdue   yes           the grace period passes      silent
+//   silent    no            another run is refused       overdue
+//                           its job is available (*)     current     starts its next attempt
+//                           an hour, and its job ended   ended
+//   overdue or silent       a report, a closed socket    ended
+//
+// (*) The SDK loses some reports, and has no request that asks about a run. But it starts nothing
+// for an execution id that is still running, and then omits `job_id` from `started`. The next
+// attempt is therefore sent under the same id. If the worker answers in that way, it is taken back.
 #pragma once
 
 #include <list>
@@ -16,8 +29,10 @@
 #include <string>
 #include <vector>
 
+#include "tay/queue/declarations.hpp"
 #include "tay/queue/job_wire.hpp"
 #include "tay/queue/scheduler.hpp"
+#include "varve/tay_listen.hpp"
 
 namespace varve::tay {
 
@@ -27,17 +42,30 @@ inline constexpr std::size_t k_max_unsent_bytes = std::size_t{1} << 20;
 // One connection, as the protocol sees it.
 struct JobPeer {
   struct Run {
+    enum class State : std::uint8_t { current, overdue, silent };
     JobId job{};
     std::uint64_t execution = 0;
-    bool started = false;  // the worker has acknowledged it
-    bool revoked = false;  // `cancel_execution` was sent
+    bool started = false;     // the worker has acknowledged it
+    bool revoked = false;     // `cancel_execution` was sent
+    bool repeatable = false;  // its `started` named the job; see (*)
+    State state = State::current;
+    std::uint64_t overdue_at_ms = 0;
+    std::string reservation = {};
+    std::string earlier_reservation = {};  // of the silent run with the same id
   };
   std::string output;
   bool greeted = false;
   std::uint64_t capacity = 0;
   std::set<std::string> tasks;
   std::map<std::string, Run, std::less<>> runs;  // by execution id
-  std::uint64_t paused_until_ms = 0;             // of JobEngine::elapsed_ms()
+  std::size_t silent_runs = 0;
+  std::optional<JobId> alone;      // a job that runs, or waits to run, with no other on this worker
+  std::uint32_t last_queue = ~0U;  // so that the first turn is that of queue 0
+  std::set<std::string> schedules;  // that it has declared
+  bool is_varve = false;            // JobClient or `varve job`, and not an SDK
+  // These and a run's times are of JobEngine::elapsed_ms().
+  std::uint64_t paused_until_ms = 0;
+  std::uint64_t heard_at_ms = 0;
 };
 
 class JobProtocol {
@@ -45,7 +73,7 @@ class JobProtocol {
   // `store_token` identifies the store to clients that ask for it. With `crash_counts_as_attempt`,
   // a lost worker uses an attempt of each of its jobs.
   JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
-              bool crash_counts_as_attempt);
+              bool crash_counts_as_attempt, ListenOptions options);
 
   // Answers one frame. After an error the caller closes the connection.
   Result<void> handle(JobPeer& peer, std::string_view frame);
@@ -54,6 +82,11 @@ class JobProtocol {
   // Applies timeouts and schedules, and hands ready jobs to the peers that can run them. Returns
   // the milliseconds until it may have work without another change; unset for never.
   std::optional<std::uint64_t> dispatch(std::span<JobPeer* const> peers);
+
+  // From now on dispatch() starts no job.
+  void drain() { draining_ = true; }
+  // As of the last dispatch().
+  const ListenerStatistics& statistics() const { return statistics_; }
 
   // Removes and returns the sentences for ListenOptions::log.
   std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
@@ -83,18 +116,32 @@ class JobProtocol {
   Result<Json> schedule(Request& request);
   Result<Json> cancel_schedule(Request& request);
   Result<Json> list_schedules(Request& request);
+  Result<Json> schedule_status(Request& request);
+  Result<Json> list_jobs(Request& request);
+  Result<Json> retry_jobs(Request& request);
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
 
   Result<JobEngine::Index> job_of(Request& request) const;
-  Json job_reply(Request& request, JobEngine::Index index) const;
+  Result<Json> job_json(JobEngine::Index index, bool full) const;
+  Result<Json> job_reply(Request& request, JobEngine::Index index) const;
+  bool has_tay_defaults(const JobPeer& peer) const {
+    return !peer.is_varve && !options_.legacy_defaults;
+  }
+  void check_declarations();
   Ending ending_of(Request& request, const JobPeer::Run& run);
   void note_failure(const JobId& id, const std::string& summary, const std::string& detail = {});
   // The job's index, if the run is still its current one.
   std::optional<JobEngine::Index> running(const JobPeer::Run& run) const;
   Result<void> record(const Ending& ending);
   void end(Ending ending);
-  void revoke_stale_runs(JobPeer& peer);
+  void set_state(JobPeer& peer, JobPeer::Run& run, JobPeer::Run::State state);
+  void acknowledge(Request& request, JobPeer::Run& run);
+  void release(JobPeer& peer, JobPeer::Run& run);
+  void watch_runs(JobPeer& peer);
+  void count_runs(std::span<JobPeer* const> peers);
+  std::optional<JobEngine::Index> available(const JobPeer& peer, const JobId& id) const;
+  std::optional<JobEngine::Index> next_job(JobPeer& peer);
   void note_progress(const Result<void>& written);
   // False if the peer can take no ready job.
   Result<bool> start_one(JobPeer& peer);
@@ -103,11 +150,14 @@ class JobProtocol {
   Scheduler& scheduler_;
   std::string store_token_;
   bool crash_counts_as_attempt_;
+  ListenOptions options_;
+  bool draining_ = false;
+  std::set<JobId> suspects_;  // their workers disconnected; see ListenOptions::isolate_crashes
+  Declarations declarations_;
+  ListenerStatistics statistics_;
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
-  std::uint64_t runs_started_ = 0;
   std::size_t next_peer_ = 0;
   std::list<Ending> unrecorded_;  // for lack of disk space
-  bool stalled_ = false;          // the last dispatch could not write everything
   std::vector<std::string> notes_;
 };
 

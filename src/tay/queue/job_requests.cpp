@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The requests of producers. `retry`, `counts` and `schedules`, the member `store` of `hello`, and
-// the member `full` are Varve's additions to the protocol.
+// The requests of producers. `retry`, `counts`, `jobs` and `retry_jobs`, the member `store` of
+// `hello`, and the member `full` are Varve's additions to the protocol.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -76,7 +76,16 @@ Json schedule_json(const ScheduleInfo& schedule) {
       .set("next_at", schedule.next_at_ms)
       .set("last_at", optional_json(schedule.last_at_ms))
       .set("cancelled", schedule.cancelled)
-      .set("problem", schedule.problem.empty() ? Json() : Json(schedule.problem));
+      .set("problem", schedule.problem.empty() ? Json() : Json(schedule.problem))
+      .set("warning", schedule.warning.empty() ? Json() : Json(schedule.warning))
+      .set("cancelled_at", optional_json(schedule.cancelled_at_ms))
+      .set("revision", schedule.revision);
+  if (const auto stored = encode_schedule_definition(definition)) {
+    MapFields in(*stored);
+    for (const char* key : {"kind", "expression", "overlap", "catch_up", "options"}) {
+      out.set(key, Json::raw(value_json(in.value(key))));
+    }
+  }
   return out;
 }
 
@@ -99,6 +108,9 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"schedule", "scheduled", &JobProtocol::schedule},
       Route{"cancel_schedule", "schedule_cancelled", &JobProtocol::cancel_schedule},
       Route{"schedules", "schedules", &JobProtocol::list_schedules},
+      Route{"schedule_status", "schedule_status", &JobProtocol::schedule_status},
+      Route{"jobs", "jobs", &JobProtocol::list_jobs},
+      Route{"retry_jobs", "jobs_retried", &JobProtocol::retry_jobs},
       Route{"started", "accepted", &JobProtocol::report},
       Route{"succeeded", "accepted", &JobProtocol::report},
       Route{"failed", "accepted", &JobProtocol::report},
@@ -107,6 +119,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   VARVE_ASSIGN(const WireMessage message, decode_message(frame));
   const auto route = std::ranges::find(k_routes, message.type, &Route::request);
   Request request{peer, message, MapFields(message.value)};
+  peer.heard_at_ms = engine_.elapsed_ms();
   Result<Json> reply;
   if (route == k_routes.end()) {
     reply = bad_request("unknown_type", "this type of message is not known");
@@ -141,6 +154,7 @@ Result<Json> JobProtocol::hello(Request& request) {
     return bad_request("other_store", "the socket belongs to another store");
   }
   request.peer.greeted = true;
+  request.peer.is_varve = is_given(in, "store");
   request.peer.capacity = capacity;
   return Json::object();
 }
@@ -176,8 +190,9 @@ Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {
 }
 
 // The arguments are left out unless asked for, because they could exceed the client's frame size.
-Json JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
-  const JobInfo info = job_info(engine_.copy(index));
+Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
+  VARVE_ASSIGN(const JobCopy copy, engine_.copy(index));
+  const JobInfo info = job_info(copy);
   const JobDefinition& definition = info.definition;
   Json job = Json::object();
   job.set("id", base::to_hex(info.id))
@@ -186,7 +201,7 @@ Json JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
       .set("queue", definition.queue_key)
       .set("attempt", info.attempt)
       .set("durability", "persistent");
-  if (request.in.has("full")) {
+  if (full) {
     job.set("args", Json::raw(definition.args_json))
         .set("max_attempts", definition.max_attempts)
         .set("timeout_ms", definition.timeout_ms)
@@ -198,7 +213,20 @@ Json JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
         .set("inserted_at", info.inserted_at_ms)
         .set("attempted_at", optional_json(info.attempted_at_ms))
         .set("completed_at", optional_json(info.completed_at_ms));
+    if (const auto error = engine_.last_error(index)) {
+      job.set("last_error", Json::object()
+                                .set("message", error->message)
+                                .set("traceback", error->traceback)
+                                .set("attempt", error->attempt)
+                                .set("at", error->at_ms));
+    }
   }
+  return job;
+}
+
+Result<Json> JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
+  VARVE_ASSIGN(Json job, job_json(index, request.in.has("full")));
+  const Job& info = engine_.job(index);
   Json out = Json::object();
   out.set("job_id", base::to_hex(info.id))
       .set("status", to_text(info.state))
@@ -207,8 +235,16 @@ Json JobProtocol::job_reply(Request& request, JobEngine::Index index) const {
 }
 
 Result<Json> JobProtocol::enqueue(Request& request) {
-  VARVE_ASSIGN(JobRequest wanted, read_job_request(request.in));
+  VARVE_ASSIGN(JobRequest wanted,
+               read_job_request(
+                   request.in, has_tay_defaults(request.peer) ? k_tay_attempts : k_varve_attempts));
   const JobId id = wanted.id ? *wanted.id : engine_.new_id();
+  // A repeated submission is the same job, whichever default applied to the first.
+  if (const Job* const first = engine_.jobs().find(id);
+      first != nullptr &&
+      (first->max_attempts == k_tay_attempts || first->max_attempts == k_varve_attempts)) {
+    VARVE_ASSIGN(wanted, read_job_request(request.in, first->max_attempts));
+  }
   if (const std::uint64_t at = wanted.definition.scheduled_at_ms.value_or(0);
       at >= k_min_seconds_like && at < k_min_seconds_like * 1000) {
     notes_.push_back("job " + base::to_hex(id) + ": `run_at` " + std::to_string(at) +
@@ -222,7 +258,8 @@ Result<Json> JobProtocol::enqueue(Request& request) {
   VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted.definition));
   const NewJob job = engine_.prepare(id, definition);
   VARVE_ASSIGN(const auto inserted, engine_.with_space([&] { return engine_.insert(job); }));
-  return std::move(job_reply(request, inserted.job).set("existed", inserted.existed));
+  VARVE_ASSIGN(Json reply, job_reply(request, inserted.job));
+  return std::move(reply.set("existed", inserted.existed));
 }
 
 Result<Json> JobProtocol::status(Request& request) {
@@ -232,22 +269,23 @@ Result<Json> JobProtocol::status(Request& request) {
 
 Result<Json> JobProtocol::result(Request& request) {
   VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
-  VARVE_ASSIGN(const std::string value, engine_.result_json(index));
+  VARVE_ASSIGN(const ByteSpan value, engine_.result(index));
   // The SDK would close its connection, which interrupts its runs.
-  if (!request.in.has("full") &&
-      longest_collection(engine_.epoch().result_value(index)) > k_max_sdk_items) {
+  if (!request.in.has("full") && longest_collection(value) > k_max_sdk_items) {
     return fail(ErrorCode::limit, "result_items",
                 "the result has a list or object of more than 10000 items, which Tay's SDK "
                 "refuses; read it with varve.JobClient or `varve state`");
   }
   Json out = Json::object();
-  out.set("job_id", base::to_hex(engine_.job(index).id)).set("result", Json::raw(value));
+  out.set("job_id", base::to_hex(engine_.job(index).id))
+      .set("result", Json::raw(value_json(value)));
   return out;
 }
 
 Result<Json> JobProtocol::cancel_or_retry(Request& request) {
   return engine_.with_space([&]() -> Result<Json> {
     VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
+    VARVE_TRY(engine_.load(index));
     VARVE_TRY(request.message.type == "retry" ? engine_.retry(index) : engine_.cancel(index));
     return job_reply(request, index);
   });
@@ -263,17 +301,46 @@ Result<Json> JobProtocol::counts(Request& /*request*/) {
 
 Result<Json> JobProtocol::schedule(Request& request) {
   MapFields& in = request.in;
-  VARVE_ASSIGN(const ScheduleDefinition definition, read_schedule_request(in, engine_.now_ms()));
+  VARVE_ASSIGN(ScheduleDefinition definition, read_schedule_request(in, 0));
   std::string id;
   if (is_given(in, "declaration_id")) {
     id = storable_schedule_id(in.text("declaration_id"));
   } else {
     // An application that declares the same schedule at each start must not multiply it.
+    // Stored ids derive from the definition with Varve's defaults.
     VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
     id = base::to_hex(derived_job_id("definition", base::as_text(map)));
   }
-  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition));
+  ScheduleStart start;
+  if (has_tay_defaults(request.peer)) {
+    VARVE_ASSIGN(definition, read_schedule_request(in, 0, k_tay_attempts));
+    start.at_once = true;
+  }
+  if (is_given(in, "delay")) {
+    start.delay_ms = std::exchange(definition.start_at_ms, std::nullopt);
+  }
+  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition, start));
+  if (!request.peer.is_varve && request.peer.schedules.insert(id).second) {
+    declarations_.add(id, engine_.elapsed_ms());
+  }
   return schedule_reply(made);
+}
+
+void JobProtocol::check_declarations() {
+  for (const auto& [old, new_id] :
+       declarations_.take_replaced(scheduler_, engine_.epoch().schedules(), engine_.elapsed_ms())) {
+    const bool cancelled = options_.cancel_replaced_schedules && scheduler_.cancel(old.id);
+    notes_.push_back(
+        "the task " + old.definition.job.worker_key + " has the new schedule '" + new_id +
+        "'; its schedule '" + old.id + "' was not declared again and " +
+        (cancelled ? "is now cancelled" : "still runs; `varve job unschedule` cancels it"));
+  }
+}
+
+Result<Json> JobProtocol::schedule_status(Request& request) {
+  VARVE_ASSIGN(const ScheduleInfo found,
+               scheduler_.find(storable_schedule_id(request.in.text("schedule_id"))));
+  return schedule_reply(found);
 }
 
 Result<Json> JobProtocol::cancel_schedule(Request& request) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The results of a JobEngine's jobs, and why a job has none.
+// The definitions and results of a JobEngine's jobs, and why a job has no result.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -14,7 +14,6 @@ namespace {
 
 // Of a result's JSON text, so that a reply with it fits in a frame.
 constexpr std::size_t k_max_result_bytes = std::size_t{512} << 10;
-constexpr std::size_t k_max_kept_reasons = 256;
 
 std::unexpected<Error> no_result(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
@@ -42,31 +41,69 @@ Result<void> JobEngine::complete(Index index, std::uint64_t execution, ByteSpan 
   return {};
 }
 
-Result<std::string> JobEngine::result_json(Index index) const {
+SegmentPlace JobEngine::place_of(const RecordPlace& record) {
+  if (written_segments_.empty() || written_segments_.rbegin()->second != record.segment_id) {
+    written_segments_.emplace(values_.next_number(), record.segment_id);
+    values_.add(writer_.segments_path() + '/' + segment_name(record.segment_id));
+  }
+  return {written_segments_.rbegin()->first, static_cast<std::uint32_t>(record.offset)};
+}
+
+Result<ByteSpan> JobEngine::read_value(const Id& id, SegmentPlace place,
+                                       std::uint32_t length) const {
+  if (const auto own = written_segments_.find(place.segment); own != written_segments_.end()) {
+    if (const ByteSpan waiting = writer_.waiting_from(own->second, place.offset);
+        !waiting.empty()) {
+      return waiting.first(length);
+    }
+  }
+  return values_.read(id, place, length);
+}
+
+Result<ByteSpan> JobEngine::definition(Index index) const {
+  if (const Job& one = job(index); one.id != cached_id_) {
+    VARVE_ASSIGN(
+        const ByteSpan bytes,
+        read_value(one.id, {one.definition_segment, one.definition_offset}, one.definition_length));
+    cached_definition_.assign(bytes.begin(), bytes.end());
+    cached_id_ = one.id;
+  }
+  return ByteSpan(cached_definition_);
+}
+
+Result<ByteSpan> JobEngine::load(Index index) {
+  auto stored = definition(index);
+  if (!stored && stored.error().code == ErrorCode::damaged) {
+    set_held(job(index).id, true);
+  }
+  return stored;
+}
+
+Result<JobCopy> JobEngine::copy(Index index) const {
+  VARVE_ASSIGN(const ByteSpan bytes, definition(index));
+  JobCopy out{job(index), Bytes(bytes.begin(), bytes.end())};
+  out.job.execution = run_name(out.job);
+  return out;
+}
+
+Result<ByteSpan> JobEngine::result(Index index) const {
+  const auto reason = [&](const char* lead) {
+    const auto error = last_error(index);
+    return error ? lead + error->message : std::string();
+  };
   switch (const JobState state = job(index).state) {
     case JobState::completed:
-      if (const ByteSpan value = epoch_.result_value(index); !value.empty()) {
-        return value_json(value);
+      if (const StoredResult stored = epoch_.result(index); stored.length != 0) {
+        return read_value(job(index).id, stored.place, stored.length);
       }
       return no_result("result_missing", "the job completed without a stored result");
-    case JobState::discarded: {
-      const auto known =
-          std::ranges::find(failure_reasons_, job(index).id, &std::pair<Id, std::string>::first);
-      return no_result("task_failed",
-                       "the job failed its last attempt" +
-                           (known != failure_reasons_.end() ? ": " + known->second : ""));
-    }
+    case JobState::discarded:
+      return no_result("task_failed", "the job failed its last attempt" + reason(": "));
     case JobState::cancelled:
       return no_result("task_cancelled", "the job was cancelled");
     default:
-      return no_result("result_not_ready", "the job is " + std::string(to_text(state)));
-  }
-}
-
-void JobEngine::remember_failure(const Id& id, std::string reason) {
-  failure_reasons_.emplace_front(id, std::move(reason));
-  if (failure_reasons_.size() > k_max_kept_reasons) {
-    failure_reasons_.pop_back();
+      return no_result("result_not_ready", "the job is " + std::string(to_text(state)) +
+                                               reason("; an earlier run failed: "));
   }
 }
 

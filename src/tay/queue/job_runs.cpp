@@ -14,28 +14,41 @@ namespace varve::tay {
 
 namespace {
 
+using RunState = JobPeer::Run::State;
+
 constexpr std::size_t k_max_reported_bytes = 8192;
 // How long a worker that has no free slot gets no job, and a refused write waits.
 constexpr std::uint64_t k_dispatch_pause_ms = 500;
+// How long the silent run of a job that has ended keeps the job's schedule waiting.
+constexpr std::uint64_t k_max_silence_ms = 3'600'000;
+// So that requests are answered while very many jobs become due.
+constexpr std::uint64_t k_max_due_per_round = 4096;
 
 Json run_json(std::string_view id, const JobPeer::Run& run) {
   Json out = Json::object();
-  out.set("reservation_id", id).set("execution_id", id).set("job_id", base::to_hex(run.job));
+  out.set("reservation_id", run.reservation)
+      .set("execution_id", id)
+      .set("job_id", base::to_hex(run.job));
   return out;
 }
 
 std::string reported_text(MapFields& error, std::string_view key) {
-  return std::string(error.has(key) ? error.text(key).substr(0, k_max_reported_bytes) : "");
+  std::string_view text = error.has(key) ? error.text(key).substr(0, k_max_reported_bytes) : "";
+  while (!base::is_utf8(text)) {
+    text.remove_suffix(1);  // the cut fell inside a character
+  }
+  return std::string(text);
 }
 
 }  // namespace
 
 JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
-                         bool crash_counts_as_attempt)
+                         bool crash_counts_as_attempt, ListenOptions options)
     : engine_(engine),
       scheduler_(scheduler),
       store_token_(std::move(store_token)),
       crash_counts_as_attempt_(crash_counts_as_attempt),
+      options_(std::move(options)),
       run_prefix_(base::to_hex(engine.new_id()) + '-') {}
 
 std::optional<JobEngine::Index> JobProtocol::running(const JobPeer::Run& run) const {
@@ -49,7 +62,14 @@ void JobProtocol::note_failure(const JobId& id, const std::string& summary,
   const std::string task(job != nullptr ? engine_.jobs().text(job->worker) : "expired");
   notes_.push_back("job " + base::to_hex(id) + " (" + task + "): " + summary +
                    (detail.empty() ? "" : '\n' + detail));
-  engine_.remember_failure(id, base::is_utf8(summary) ? summary : "the worker failed");
+  ++statistics_.runs_failed;
+  if (job != nullptr) {
+    if (const auto kept =
+            engine_.errors().put(*job, {summary, detail, job->attempt, engine_.now_ms()});
+        !kept) {
+      notes_.push_back("that error was not stored: " + kept.error().text());
+    }
+  }
 }
 
 Result<void> JobProtocol::record(const Ending& ending) {
@@ -96,11 +116,49 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
   // After it has reconnected, the SDK's slots may still be taken by runs of its old connection.
   if (!run.started && message == "executor capacity exceeded") {
     request.peer.paused_until_ms = engine_.elapsed_ms() + k_dispatch_pause_ms;
+    for (auto& [id, other] : request.peer.runs) {
+      if (other.state == RunState::silent) {
+        set_state(request.peer, other, RunState::overdue);
+      }
+    }
     return {run, Outcome::interrupted, Failure::returned_error, {}, true};
   }
   note_failure(run.job, reported_text(error, "type") + ": " + message,
                reported_text(error, "traceback"));
   return {run, Outcome::worker_failure, Failure::raised};
+}
+
+void JobProtocol::set_state(JobPeer& peer, JobPeer::Run& run, RunState state) {
+  peer.silent_runs -= run.state == RunState::silent ? 1 : 0;
+  peer.silent_runs += state == RunState::silent ? 1 : 0;
+  run.state = state;
+  if (state == RunState::overdue) {
+    run.overdue_at_ms = engine_.elapsed_ms();
+  }
+  if (state == RunState::silent && peer.alone == run.job) {
+    peer.alone.reset();
+  }
+}
+
+// The caller removes the run.
+void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
+  set_state(peer, run, RunState::current);
+  engine_.set_held(run.job, false);
+  if (peer.alone == run.job) {
+    peer.alone.reset();
+  }
+}
+
+void JobProtocol::acknowledge(Request& request, JobPeer::Run& run) {
+  run.started = true;
+  if (request.in.has("job_id")) {
+    run.repeatable = true;
+  } else if (!run.earlier_reservation.empty()) {
+    end({run, Outcome::interrupted, Failure::returned_error, {}, true});
+    run.reservation = std::exchange(run.earlier_reservation, {});
+    run.revoked = true;
+    set_state(request.peer, run, RunState::overdue);
+  }
 }
 
 // A late report has no effect. It is not answered with an error, because the SDK would then close
@@ -109,8 +167,13 @@ Result<Json> JobProtocol::report(Request& request) {
   JobPeer& peer = request.peer;
   const std::string_view id = request.in.text("execution_id");
   const std::string_view reservation = request.in.text("reservation_id");
-  const auto found = peer.runs.find(id);
-  if (!request.in.good() || (found != peer.runs.end() && reservation != id)) {
+  auto found = peer.runs.find(id);
+  if (found != peer.runs.end() && !reservation.empty() &&
+      reservation == found->second.earlier_reservation) {
+    found = peer.runs.end();
+  }
+  if (!request.in.good() ||
+      (found != peer.runs.end() && reservation != found->second.reservation)) {
     return fail(ErrorCode::invalid_argument, "invalid_execution",
                 "a report must repeat the `execution_id` and `reservation_id` of `execute`");
   }
@@ -118,54 +181,136 @@ Result<Json> JobProtocol::report(Request& request) {
   if (found == peer.runs.end()) {
     peer.paused_until_ms = 0;
   } else if (request.message.type == "started") {
-    found->second.started = true;
+    acknowledge(request, found->second);
   } else {
     if (current) {
-      end(ending_of(request, found->second));
+      Ending ending = ending_of(request, found->second);
+      if (!ending.again_now) {
+        suspects_.erase(ending.run.job);
+      }
+      end(std::move(ending));
     }
+    release(peer, found->second);
     peer.runs.erase(found);
   }
   return std::move(Json::object().set("stale", !current));
 }
 
 void JobProtocol::disconnect(JobPeer& peer, bool lost) {
-  for (const auto& [id, run] : std::exchange(peer.runs, {})) {
-    if (lost && running(run)) {
-      note_failure(run.job, "the worker disconnected during the run");
-    }
-    const bool counts_as_attempt = lost && crash_counts_as_attempt_;
-    end({run, counts_as_attempt ? Outcome::worker_failure : Outcome::interrupted, Failure::died});
+  if (!peer.runs.empty()) {
+    std::erase_if(suspects_,
+                  [this](const JobId& id) { return engine_.jobs().find(id) == nullptr; });
   }
+  for (auto& [id, run] : std::exchange(peer.runs, {})) {
+    const bool was_alone = peer.alone == run.job;
+    if (lost && running(run)) {
+      note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
+                                      : "the worker disconnected during the run");
+      if (options_.isolate_crashes) {
+        suspects_.insert(run.job);
+      }
+    }
+    const bool counts_as_attempt =
+        lost && (options_.isolate_crashes ? was_alone : crash_counts_as_attempt_);
+    end({run, counts_as_attempt ? Outcome::worker_failure : Outcome::interrupted, Failure::died});
+    release(peer, run);
+  }
+  if (const auto waiting = std::exchange(peer.alone, std::nullopt)) {
+    engine_.set_held(*waiting, false);
+  }
+  declarations_.remove(std::exchange(peer.schedules, {}), engine_.elapsed_ms());
   peer.capacity = 0;
 }
 
-// The SDK never reports a run that is cancelled before it began, so the slot would stay taken.
-void JobProtocol::revoke_stale_runs(JobPeer& peer) {
-  for (auto& [id, run] : peer.runs) {
-    if (run.started && !run.revoked && !running(run)) {
-      run.revoked = true;
-      append_frame(peer.output, "cancel_execution", id, run_json(id, run));
-      const Job* const job = engine_.jobs().find(run.job);
+void JobProtocol::watch_runs(JobPeer& peer) {
+  for (auto next = peer.runs.begin(); next != peer.runs.end();) {
+    const auto at = next++;
+    auto& [id, run] = *at;
+    if (running(run)) {
+      continue;
+    }
+    const Job* const job = engine_.jobs().find(run.job);
+    if (run.state == RunState::current) {
+      set_state(peer, run, RunState::overdue);
       if (job != nullptr && job->state != JobState::cancelled) {
         note_failure(run.job, "the run exceeded its timeout");
       }
     }
+    // The SDK never reports a run that is cancelled before it began.
+    if (run.started && !std::exchange(run.revoked, true)) {
+      append_frame(peer.output, "cancel_execution", id, run_json(id, run));
+    }
+    // A worker that has stopped reading must not get, and fail, one job after another.
+    const bool responds = run.started || peer.heard_at_ms > run.overdue_at_ms;
+    const std::uint64_t silence_ms = engine_.elapsed_ms() - run.overdue_at_ms;
+    if (run.state == RunState::overdue && responds && silence_ms >= options_.report_grace_ms) {
+      set_state(peer, run, RunState::silent);
+    } else if (run.state == RunState::silent && silence_ms >= k_max_silence_ms &&
+               (job == nullptr || is_terminal(job->state))) {
+      release(peer, run);
+      peer.runs.erase(at);
+    }
   }
 }
 
+std::optional<JobEngine::Index> JobProtocol::available(const JobPeer& peer, const JobId& id) const {
+  const Job* const job = engine_.jobs().find(id);
+  const bool can_run = job != nullptr && job->state == JobState::available &&
+                       peer.tasks.contains(std::string(engine_.jobs().text(job->worker)));
+  return can_run ? engine_.jobs().index_of(id) : std::nullopt;
+}
+
+std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
+  const bool is_idle = peer.runs.size() == peer.silent_runs;
+  if (peer.alone) {
+    if (!is_idle) {
+      return std::nullopt;
+    }
+    if (const auto index = available(peer, *peer.alone)) {
+      return index;
+    }
+    engine_.set_held(*std::exchange(peer.alone, std::nullopt), false);
+  }
+  for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
+    if (const JobPeer::Run& run = at->second;
+        run.state == RunState::silent && run.repeatable && available(peer, run.job)) {
+      return engine_.jobs().index_of(run.job);
+    }
+  }
+  const auto index = engine_.first_ready_for(peer.tasks, peer.last_queue);
+  if (index && suspects_.contains(engine_.job(*index).id)) {
+    // This worker finishes its other runs first, while the other workers continue.
+    peer.alone = engine_.job(*index).id;
+    engine_.set_held(*peer.alone, true);
+    return is_idle ? index : std::nullopt;
+  }
+  return index;
+}
+
 Result<bool> JobProtocol::start_one(JobPeer& peer) {
-  if (peer.runs.size() >= peer.capacity || peer.output.size() >= k_max_unsent_bytes ||
-      peer.paused_until_ms > engine_.elapsed_ms()) {
+  if (peer.runs.size() - peer.silent_runs >= peer.capacity ||
+      peer.output.size() >= k_max_unsent_bytes || peer.paused_until_ms > engine_.elapsed_ms()) {
     return false;
   }
-  const auto index = engine_.first_ready_for(peer.tasks);
+  const auto index = next_job(peer);
   if (!index) {
     return false;
   }
   VARVE_TRY(engine_.start(*index, true));
-  const JobInfo job = job_info(engine_.copy(*index));
-  const JobPeer::Run run{job.id, job.execution.value_or(0)};
-  const std::string id = run_prefix_ + std::to_string(++runs_started_);
+  VARVE_ASSIGN(const JobCopy copy, engine_.copy(*index));
+  const JobInfo job = job_info(copy);
+  peer.last_queue = copy.job.queue;
+  JobPeer::Run run{job.id, job.execution.value_or(0)};
+  run.reservation = run_prefix_ + std::to_string(++statistics_.runs_started);
+  std::string id = run.reservation;
+  for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
+    if (at->second.job == job.id) {
+      id = at->first;
+      run.earlier_reservation = at->second.reservation;
+      run.repeatable = true;
+      set_state(peer, at->second, RunState::current);
+    }
+  }
   Json fields = run_json(id, run);
   fields.set("task", job.definition.worker_key)
       .set("args", Json::raw(job.definition.args_json))
@@ -174,7 +319,8 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
       .set("attempt", job.attempt);
   const std::size_t before = peer.output.size();
   if (append_frame(peer.output, "execute", id, std::move(fields)) <= k_max_frame_bytes) {
-    peer.runs.emplace(id, run);
+    peer.runs.insert_or_assign(id, run);
+    engine_.set_held(job.id, true);
   } else {
     peer.output.resize(before);
     note_failure(job.id, "the arguments do not fit in a frame of 1 MiB");
@@ -185,7 +331,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
 
 void JobProtocol::note_progress(const Result<void>& written) {
   const bool stalled = !written || !unrecorded_.empty();
-  if (std::exchange(stalled_, stalled) == stalled) {
+  if (std::exchange(statistics_.stalled, stalled) == stalled) {
     return;
   }
   if (!stalled) {
@@ -198,19 +344,40 @@ void JobProtocol::note_progress(const Result<void>& written) {
   }
 }
 
+void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
+  ListenerStatistics& out = statistics_;
+  ++out.rounds;
+  out.connections = peers.size();
+  out.workers = out.slots = out.overdue_runs = 0;
+  out.open_runs = unrecorded_.size();
+  for (const JobPeer* peer : peers) {
+    out.workers += peer->capacity != 0 ? 1 : 0;
+    out.slots += peer->capacity;
+    for (const auto& [id, run] : peer->runs) {
+      const Job* const job = engine_.jobs().find(run.job);
+      out.open_runs += job != nullptr && !is_terminal(job->state) ? 1 : 0;
+      out.overdue_runs += run.state != RunState::current ? 1 : 0;
+    }
+  }
+}
+
 std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> peers) {
   for (Ending& ending : std::exchange(unrecorded_, {})) {
     end(std::move(ending));
   }
+  check_declarations();
   scheduler_.run_due();
   scheduler_.report_problems(notes_);
   Result<void> written = engine_.with_space([&]() -> Result<void> {
     VARVE_TRY(engine_.expire_overdue());
-    VARVE_TRY(engine_.make_due_available());
+    VARVE_TRY(engine_.make_due_available(k_max_due_per_round));
     return {};
   });
+  for (JobPeer* peer : peers) {
+    watch_runs(*peer);
+  }
   // The peers take turns, one job each, until none of them takes one.
-  for (std::size_t passed = 0; passed < peers.size();) {
+  for (std::size_t passed = 0; passed < peers.size() && !draining_;) {
     JobPeer& peer = *peers[(next_peer_ + passed) % peers.size()];
     const auto started = engine_.with_space([&] { return start_one(peer); });
     if (!started) {
@@ -225,13 +392,13 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   std::optional<std::uint64_t> idle = sooner(engine_.idle_ms(), scheduler_.idle_ms());
   const std::uint64_t now = engine_.elapsed_ms();
   for (JobPeer* peer : peers) {
-    revoke_stale_runs(*peer);
     if (peer->paused_until_ms > now) {
       idle = sooner(idle, peer->paused_until_ms - now);
     }
   }
   note_progress(written);
-  return stalled_ ? k_dispatch_pause_ms : idle;
+  count_runs(peers);
+  return statistics_.stalled ? k_dispatch_pause_ms : idle;
 }
 
 }  // namespace varve::tay

@@ -7,21 +7,18 @@
 
 #include "io/disk_reserve.hpp"
 #include "tay/queue/job_engine.hpp"
-#include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
 
 namespace {
 
-// A job's record in the table, its slot there, and its entries in the ready index.
+// What a job counts against `backlog_bytes` besides its definition.
 constexpr std::uint64_t k_job_memory_bytes = 300;
-// On disk: the records of one run, and a snapshot without its definition.
+// On disk: the records of one run.
 constexpr std::uint64_t k_run_record_bytes = 1024;
-constexpr std::uint64_t k_snapshot_frame_bytes = 512;
 constexpr std::uint64_t k_max_run_headroom_bytes = std::uint64_t{8} << 20;
 // An epoch without jobs fits in one step of the reserve.
 constexpr std::uint64_t k_reserve_step_bytes = std::uint64_t{128} << 10;
-constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
 
 std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_t wanted,
                              const char* message) {
@@ -47,12 +44,12 @@ Result<void> shrink_disk_reserve(io::Directory& root, std::uint64_t bytes) {
 // Whether the budgets allow one more live job.
 Result<void> JobEngine::check_retained(const Job& added) const {
   const Budgets& budgets = writer_.options().budgets;
-  LiveCharge live = jobs_->live();
+  LiveCharge live = jobs_.live();
   live.add(added);
   if (const std::uint64_t memory = live.jobs * k_job_memory_bytes + live.definition_bytes;
       memory > budgets.backlog_bytes) {
     return above("backlog_bytes", budgets.backlog_bytes, memory,
-                 "the jobs that have not ended fill their memory budget; let some finish or raise "
+                 "the jobs that have not ended fill their budget; let some finish or raise "
                  "it (--backlog-bytes)");
   }
   if (live.jobs > budgets.retained_jobs) {
@@ -101,10 +98,13 @@ Result<void> JobEngine::check_size(const NewJob& wanted) const {
   return {};
 }
 
+std::uint64_t JobEngine::live_epoch_bytes() const {
+  const LiveCharge& live = jobs_.live();
+  return k_reserve_step_bytes + live.definition_bytes + live.jobs * k_snapshot_frame_bytes;
+}
+
 std::uint64_t JobEngine::compaction_reserve_bytes() const {
-  const LiveCharge& live = jobs_->live();
-  const std::uint64_t steps =
-      2 + (live.definition_bytes + live.jobs * k_snapshot_frame_bytes) / k_reserve_step_bytes;
+  const std::uint64_t steps = 1 + live_epoch_bytes() / k_reserve_step_bytes;
   return free_space_ ? std::min(steps * k_reserve_step_bytes, k_max_reserve_bytes) : 0;
 }
 
@@ -147,7 +147,7 @@ Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
     return writer_.claim(place, 0);
   }
   const std::uint64_t headroom =
-      std::min((jobs_->live().jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes);
+      std::min((jobs_.live().jobs + 1) * k_run_record_bytes, k_max_run_headroom_bytes);
   std::uint64_t wanted = compaction_reserve_bytes();
   // The part of the headroom that lies in the next segment, and that segment's beginning.
   const std::uint64_t end = place.offset + place.frame_bytes + headroom + k_footer_bytes;
@@ -166,30 +166,6 @@ Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
     reserve_bytes_ = wanted;
   }
   return writer_.claim(place, headroom);
-}
-
-Result<Compaction> JobEngine::compact(std::optional<std::chrono::minutes> retention) {
-  Compaction out;
-  out.bytes_before = writer_.history_bytes();
-  epoch_.drop_invalid_members();
-  // Only for the message about a full disk.
-  const std::uint64_t needed = k_reserve_step_bytes + jobs_->live().definition_bytes +
-                               jobs_->live().jobs * k_snapshot_frame_bytes;
-  reserve_bytes_ = 0;
-  VARVE_TRY(io::with_reserve(writer_.owner().root(), needed, [&]() -> Result<void> {
-    VARVE_ASSIGN(NewEpoch made, writer_.compact(*jobs_, epoch_, retention));
-    out.jobs = made.jobs.size();
-    out.expired_jobs = jobs_->size() - made.jobs.size();
-    out.bytes_after = writer_.history_bytes();
-    jobs_ = std::make_shared<JobTable>(std::move(made.jobs));
-    epoch_ = std::move(made.state);
-    index_jobs();
-    if (out.expired_jobs != 0) {
-      note_expiry();
-    }
-    return {};
-  }));
-  return out;
 }
 
 }  // namespace varve::tay

@@ -37,11 +37,17 @@ Result<void> JobStore::Impl::transact(const std::function<void()>& step, bool by
 
 Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
   return change([&] {
+    mutex.assume_held();
+    const std::size_t held = engine.held().size();
     const std::uint64_t before = engine.writer().next_sequence();
     auto done = perform_all(batch);
-    const bool has_news = !done || engine.writer().next_sequence() != before;
+    const bool has_news =
+        !done || engine.writer().next_sequence() != before || engine.held().size() != held;
     if (done) {
-      guard.after_commit([this] { compact_if_due(); });
+      guard.after_commit([this] {
+        mutex.assume_held();
+        compact_if_due();
+      });
     }
     if (has_news || !guard.usable()) {
       changed.notify_all();
@@ -58,11 +64,11 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
                                       const std::stop_token& stop) {
   const std::stop_callback wake(stop, [this] {
     if (!guard.inherited()) {
-      const std::lock_guard lock(mutex);
+      const base::MutexLock lock(mutex);
       changed.notify_all();
     }
   });
-  std::unique_lock lock(mutex);
+  base::MutexLock lock(mutex);
   for (;;) {
     const auto now = std::chrono::steady_clock::now();
     if (stop.stop_requested() || now >= deadline) {
@@ -86,7 +92,10 @@ Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
   LogWriter& writer = engine.writer();
   const bool was_poisoned = writer.poison().has_value();
   for (JobOperation* operation : batch) {
-    operation->refusal = engine.with_space([&] { return perform(*operation); });
+    operation->refusal = engine.with_space([&] {
+      mutex.assume_held();
+      return perform(*operation);
+    });
     if (writer.waiting_bytes() > k_part_bytes) {
       VARVE_TRY(writer.commit());
     }
@@ -109,7 +118,7 @@ Result<void> JobStore::Impl::perform(JobOperation& operation) {
     case JobOperation::Kind::insert: {
       VARVE_ASSIGN(const auto inserted, engine.insert(*operation.new_job));
       operation.existed = inserted.existed;
-      operation.job = engine.copy(inserted.job);
+      VARVE_ASSIGN(operation.job, engine.copy(inserted.job));
       return {};
     }
     case JobOperation::Kind::make_due_available: {
@@ -131,6 +140,7 @@ Result<void> JobStore::Impl::perform(JobOperation& operation) {
 }
 
 Result<void> JobStore::Impl::perform_on(JobOperation& operation, JobEngine::Index index) {
+  VARVE_TRY(engine.load(index));
   switch (operation.kind) {
     case JobOperation::Kind::start:
     case JobOperation::Kind::start_next:
@@ -148,7 +158,7 @@ Result<void> JobStore::Impl::perform_on(JobOperation& operation, JobEngine::Inde
     default:
       break;
   }
-  operation.job = engine.copy(index);
+  VARVE_ASSIGN(operation.job, engine.copy(index));
   return {};
 }
 
@@ -171,11 +181,11 @@ Result<std::optional<JobInfo>> JobStore::Impl::submit_for_queue(JobOperation::Ki
 JobStore::JobStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 JobStore::~JobStore() { impl_->guard.leak_if_inherited(impl_); }
 
-JobId JobStore::new_id() { return impl_->engine.new_id(); }
+JobId JobStore::new_id() { return impl_->unlocked_engine.new_id(); }
 
 Result<JobStore::Insertion> JobStore::insert(const JobId& id, const JobDefinition& definition) {
   VARVE_ASSIGN(const Bytes bytes, encode_job_definition(definition));
-  const NewJob job = impl_->engine.prepare(id, bytes);
+  const NewJob job = impl_->unlocked_engine.prepare(id, bytes);
   JobOperation operation;
   operation.new_job = &job;
   VARVE_TRY(impl_->submit({&operation, 1}));
@@ -196,7 +206,7 @@ Result<std::vector<Result<JobStore::Insertion>>> JobStore::insert_all(
     if (const auto& bytes =
             definitions.emplace_back(encode_job_definition(submission.definition))) {
       operations.emplace_back().new_job =
-          &prepared.emplace_back(impl_->engine.prepare(submission.id, *bytes));
+          &prepared.emplace_back(impl_->unlocked_engine.prepare(submission.id, *bytes));
     }
   }
   VARVE_TRY(impl_->submit(operations));
@@ -304,10 +314,12 @@ Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
   if (const auto encoded = encode_json(result_json, false, result); !encoded) {
     return fail(ErrorCode::invalid_argument, "invalid_result", encoded.error().message);
   }
-  JobEngine& engine = impl_->engine;
   const auto step = [&]() -> Result<JobCopy> {
+    impl_->mutex.assume_held();
+    JobEngine& engine = impl_->engine;
     VARVE_TRY(engine.expire_overdue());
     VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
+    VARVE_TRY(engine.load(index));
     VARVE_TRY(engine.complete(index, execution, result));
     return engine.copy(index);
   };
@@ -316,9 +328,16 @@ Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
 }
 
 Result<std::string> JobStore::result(const JobId& id) const {
-  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_ASSIGN(const JobEngine::Index index, impl_->engine.require(id));
-  return impl_->engine.result_json(index);
+  VARVE_ASSIGN(const ByteSpan value, impl_->engine.result(index));
+  return value_json(value);
+}
+
+Result<std::optional<JobError>> JobStore::last_error(const JobId& id) const {
+  VARVE_ASSIGN(const auto lock, impl_->hold());
+  VARVE_ASSIGN(const JobEngine::Index index, impl_->engine.require(id));
+  return impl_->engine.last_error(index);
 }
 
 Result<JobInfo> JobStore::cancel(const JobId& id) {
@@ -345,57 +364,52 @@ Result<std::uint64_t> JobStore::make_due_available() {
 
 Result<std::uint64_t> JobStore::seal() {
   return impl_->change([this] {
+    impl_->mutex.assume_held();
     auto sealed = impl_->engine.rotate();
     impl_->changed.notify_all();  // a failure poisons the store
     return sealed;
   });
 }
 
-Result<Compaction> JobStore::compact() {
-  return impl_->change([this] {
-    const base::Interruptible until_the_epoch_is_built(true);
-    return impl_->compact();
-  });
-}
-
 std::optional<Error> JobStore::compaction_error() const {
-  const auto lock = impl_->guard.lock(impl_->mutex);
+  const auto lock = impl_->hold();
   return lock ? impl_->compaction_error : std::optional(lock.error());
 }
 
 Result<std::optional<JobInfo>> JobStore::find(const JobId& id) const {
-  VARVE_ASSIGN(auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(auto lock, impl_->hold());
   VARVE_ASSIGN(const auto index, impl_->engine.find(id));
   if (!index) {
     return std::nullopt;
   }
-  const JobCopy found = impl_->engine.copy(*index);
+  VARVE_ASSIGN(const JobCopy found, impl_->engine.copy(*index));
   lock.unlock();
   return job_info(found);
 }
 
 Result<std::vector<JobInfo>> JobStore::jobs() const {
-  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
   const JobTable& table = impl_->engine.jobs();
   std::vector<JobInfo> out;
   out.reserve(table.size());
   for (const std::uint32_t index : table.sorted()) {
-    out.push_back(job_info(impl_->engine.copy(index)));
+    VARVE_ASSIGN(const JobCopy job, impl_->engine.copy(index));
+    out.push_back(job_info(job));
   }
   return out;
 }
 
 Result<std::array<std::uint64_t, k_job_states>> JobStore::states() const {
-  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
   return impl_->engine.jobs().states();
 }
 
 Result<std::optional<std::uint64_t>> JobStore::next_due_ms() const {
-  VARVE_ASSIGN(const auto lock, impl_->guard.lock(impl_->mutex));
+  VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
-  const auto first = impl_->engine.ready().first_waiting();
+  const auto first = impl_->engine.first_waiting();
   return first ? std::optional(impl_->engine.job(*first).eligible_at) : std::nullopt;
 }
 
@@ -404,12 +418,12 @@ std::uint64_t JobStore::settled() const { return impl_->settled; }
 const std::string& JobStore::original_path() const { return impl_->original_path; }
 
 std::uint64_t JobStore::next_sequence() const {
-  const auto lock = impl_->guard.lock(impl_->mutex);
+  const auto lock = impl_->hold();
   return lock && impl_->engine.writer().writable() ? impl_->engine.writer().next_sequence() : 0;
 }
 
 bool JobStore::poisoned() const {
-  const auto lock = impl_->guard.lock(impl_->mutex);
+  const auto lock = impl_->hold();
   return !lock || impl_->engine.writer().poison().has_value();
 }
 

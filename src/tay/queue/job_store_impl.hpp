@@ -2,6 +2,7 @@
 // What an open JobStore consists of.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <memory>
@@ -9,8 +10,10 @@
 #include <thread>
 #include <utility>
 
+#include "base/mutex.hpp"
 #include "io/group_commit.hpp"
 #include "io/writer_guard.hpp"
+#include "tay/queue/compactor.hpp"
 #include "tay/queue/job_listener.hpp"
 #include "tay/queue/scheduler.hpp"
 #include "varve/tay.hpp"
@@ -59,7 +62,10 @@ struct JobStore::Impl {
   template <class Step>
   auto transact_for(Step step) -> decltype(step()) {
     decltype(step()) out = fail(ErrorCode::poisoned, "poisoned", {});
-    VARVE_TRY(transact([&] { out = engine.with_space(step); }));
+    VARVE_TRY(transact([&] {
+      mutex.assume_held();
+      out = engine.with_space(step);
+    }));
     return out;
   }
 
@@ -75,32 +81,42 @@ struct JobStore::Impl {
     }
   }
 
+  // Takes the mutex, unless the store is unusable. The analysis cannot follow a lock into a Result.
+  Result<std::unique_lock<std::mutex>> hold() const VARVE_THREAD_SAFETY(assert_capability(mutex)) {
+    return guard.lock(mutex);
+  }
+
   Result<void> commit(std::span<JobOperation* const> batch);
-  Result<void> perform_all(std::span<JobOperation* const> batch);
-  Result<void> perform(JobOperation& operation);
+  Result<void> perform_all(std::span<JobOperation* const> batch) VARVE_REQUIRES(mutex);
+  Result<void> perform(JobOperation& operation) VARVE_REQUIRES(mutex);
   // False if the deadline passed or a stop was requested first.
   bool sleep_until_work(std::string_view queue_key, std::chrono::steady_clock::time_point deadline,
                         const std::stop_token& stop);
-  Result<void> perform_on(JobOperation& operation, JobEngine::Index index);
+  Result<void> perform_on(JobOperation& operation, JobEngine::Index index) VARVE_REQUIRES(mutex);
   // Ends the runs that were interrupted, and starts the timer if it is needed.
   Result<void> begin();
   void run_timer();
-  // From here to plan_compaction(), the mutex is held.
-  Result<void> start_timer();
+  Result<void> start_timer() VARVE_REQUIRES(mutex);
   // Runs the schedules and applies the retention.
-  void tend();
+  void tend() VARVE_REQUIRES(mutex);
   // False for `pause_ms` after a compaction.
-  bool has_expired_jobs(std::uint64_t pause_ms) const;
-  bool is_retention_due() const;
-  bool free_disk_space();
-  Result<Compaction> compact();
-  void compact_if_due();
+  bool has_expired_jobs(std::uint64_t pause_ms) const VARVE_REQUIRES(mutex);
+  bool is_retention_due() const VARVE_REQUIRES(mutex);
+  bool free_disk_space() VARVE_REQUIRES(mutex);
+  // Compacts on this thread, and keeps the mutex throughout.
+  Result<Compaction> compact_at_once() VARVE_REQUIRES(mutex);
+  // The same while other calls continue. The caller has set `compacting`, and released the mutex.
+  Result<Compaction> compact_concurrently();
+  // An automatic compaction, in the background unless it is short.
+  void start_compaction() VARVE_REQUIRES(mutex);
+  Result<Compaction> end_compaction(Result<CompactionReport> done) VARVE_REQUIRES(mutex);
+  void compact_if_due() VARVE_REQUIRES(mutex);
   // Sets `compact_at_bytes` for a log that has `from_bytes` now.
-  void plan_compaction(std::uint64_t from_bytes);
+  void plan_compaction(std::uint64_t from_bytes) VARVE_REQUIRES(mutex);
   Result<JobInfo> submit_for_job(JobOperation operation);
   Result<std::optional<JobInfo>> submit_for_queue(JobOperation::Kind kind,
                                                   std::string_view queue_key);
-  Result<void> check_poison() const {
+  Result<void> check_poison() const VARVE_REQUIRES(mutex) {
     const auto& poison = engine.writer().poison();
     return poison ? fail(ErrorCode::poisoned, "poisoned",
                          "an earlier write failed (" + poison->text() +
@@ -109,25 +125,32 @@ struct JobStore::Impl {
   }
 
   io::WriterGuard guard;
-  mutable std::mutex mutex;         // of the engine; held while a batch is written
-  std::condition_variable changed;  // a job changed, or the writer failed
-  JobEngine engine;
-  Scheduler scheduler;
+  mutable base::Mutex mutex;        // of the engine; held while a batch is written
+  std::condition_variable changed;  // a job changed, a compaction ended, or the writer failed
+  JobEngine engine VARVE_GUARDED_BY(mutex);
+  // For the calls that any thread may make, and for a compaction, which takes the mutex itself.
+  JobEngine& unlocked_engine;
+  Scheduler scheduler VARVE_GUARDED_BY(mutex);
   bool crash_counts_as_attempt;
   std::uint64_t settled = 0;
   std::string original_path;
   std::optional<std::chrono::minutes> retention;  // replaces the store's
   std::uint64_t compact_after_bytes = 0;          // 0: only on request
-  std::uint64_t compact_at_bytes = k_no_limit;    // the size of the log that triggers it
-  std::optional<Error> compaction_error;
+  std::uint64_t compact_at_bytes VARVE_GUARDED_BY(mutex) =
+      k_no_limit;  // the size of the log that triggers it
+  std::optional<Error> compaction_error VARVE_GUARDED_BY(mutex);
   std::optional<std::uint64_t> expiry_ms;  // the retention, if it is applied automatically
-  std::uint64_t compacted_at_ms = 0;       // of the last attempt
+  std::uint64_t compacted_at_ms VARVE_GUARDED_BY(mutex) = 0;  // of the last attempt
+  bool compacting VARVE_GUARDED_BY(mutex) = false;
+  std::uint64_t compactions VARVE_GUARDED_BY(mutex) = 0;
+  std::uint64_t failed_compactions VARVE_GUARDED_BY(mutex) = 0;
+  std::atomic<bool> draining = false;
   io::GroupCommit<JobOperation> queue;
-  // Guarded by the mutex, too.
-  std::unique_ptr<JobListener> listener;
+  std::unique_ptr<JobListener> listener VARVE_GUARDED_BY(mutex);
   std::condition_variable timer_changed;
-  bool closing = false;
-  std::jthread timer;  // calls tend(); runs only with the system's clock
+  bool closing VARVE_GUARDED_BY(mutex) = false;
+  std::jthread compactor;  // started under the mutex, unless `closing`
+  std::jthread timer;      // calls tend(); runs only with the system's clock
 };
 
 }  // namespace varve::tay

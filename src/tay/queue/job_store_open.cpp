@@ -40,7 +40,6 @@ RecoveryOptions recovery_options(const JobStoreOptions& options) {
   RecoveryOptions out;
   out.budgets = without_retained(options.budgets);
   out.threads = options.threads;
-  out.keep_definitions = true;
   out.environment = options.environment;
   return out;
 }
@@ -87,7 +86,8 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
     return std::unexpected(to_error(writer.error()));
   }
   JobEngine engine(std::move(candidate->jobs), *std::move(writer), options.insertion,
-                   std::move(candidate->epoch));
+                   std::move(candidate->epoch), std::move(candidate->value_files));
+  std::ignore = engine.errors().load(&engine.jobs());  // reported when an error is to be stored
   if (options.enforce_timeouts) {
     engine.enforce_timeouts();
   }
@@ -99,6 +99,7 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
 JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOptions& options)
     : guard(path),
       engine(std::move(made)),
+      unlocked_engine(engine),
       scheduler(engine),
       crash_counts_as_attempt(options.crash_counts_as_attempt),
       retention(options.retention),
@@ -113,19 +114,25 @@ JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOpti
     compacted_at_ms = manifest->captured_at;
     if (expires && compact_after_bytes != 0) {
       expiry_ms = static_cast<std::uint64_t>(std::chrono::milliseconds(period).count());
-      engine.on_full_disk([this] { return free_disk_space(); });
+      engine.on_full_disk([this] {
+        mutex.assume_held();
+        return free_disk_space();
+      });
     }
   }
 }
 
 Result<void> JobStore::Impl::begin() {
-  const std::lock_guard lock(mutex);
+  const base::MutexLock lock(mutex);
   if (!engine.writer().writable()) {
     return {};
   }
   settled = engine.jobs().states()[static_cast<std::size_t>(JobState::executing)];
   if (settled != 0) {
-    VARVE_TRY(engine.with_space([this] { return engine.settle(crash_counts_as_attempt); }));
+    VARVE_TRY(engine.with_space([this] {
+      mutex.assume_held();
+      return engine.settle(crash_counts_as_attempt);
+    }));
   }
   return expiry_ms || scheduler.idle_ms() ? start_timer() : Result<void>();
 }

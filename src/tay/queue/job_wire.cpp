@@ -121,7 +121,7 @@ Error error_from_reply(MapFields& reply) {
   Error out;
   const std::string_view kind = in.text("kind");
   for (const ErrorCode code : {ErrorCode::invalid_argument, ErrorCode::limit,
-                               ErrorCode::unsupported, ErrorCode::poisoned}) {
+                               ErrorCode::unsupported, ErrorCode::poisoned, ErrorCode::damaged}) {
     out.code = kind == to_text(code) ? code : out.code;
   }
   out.reason = in.text("reason");

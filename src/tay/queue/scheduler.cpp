@@ -24,6 +24,8 @@ constexpr std::size_t k_max_schedule_members = 1000;
 constexpr std::uint64_t k_clock_correction_ms = std::uint64_t{2} * 86'400'000;
 // A smaller step back is not reported.
 constexpr std::uint64_t k_clock_jitter_ms = 60'000;
+// Earlier releases read the clock twice for a delay, and so stored a slightly earlier start.
+constexpr std::uint64_t k_delay_tolerance_ms = 100;
 constexpr const char* k_clock_was_ahead =
     "the clock was set back, and due times that were already handled are not repeated";
 
@@ -38,11 +40,10 @@ std::unexpected<Error> never_due() {
 Scheduler::Scheduler(JobEngine& engine) : engine_(engine) {
   for (const auto& [id, schedule] : engine.epoch().schedules()) {
     Entry& entry = entries_[id];
-    auto runnable = decode_schedule_definition(schedule.definition, entry.definition);
-    if (runnable) {
-      runnable = prepare(entry);
-    }
-    if (!runnable) {
+    ScheduleInfo found = stored_schedule_info(id, schedule);
+    entry.definition = std::move(found.definition);
+    entry.problem = std::move(found.problem);
+    if (const auto runnable = entry.problem.empty() ? prepare(entry) : Result<void>(); !runnable) {
       entry.problem = runnable.error().message;
     }
   }
@@ -62,14 +63,19 @@ const Schedule& Scheduler::stored(const std::string& id) const {
 }
 
 ScheduleInfo Scheduler::info(const std::string& id) const {
-  const Schedule& schedule = stored(id);
+  ScheduleInfo out = stored_schedule_info(id, stored(id));
   const Entry& entry = entries_.at(id);
-  return {id,
-          entry.definition,
-          schedule.next_at,
-          schedule.last_at == k_nil ? std::nullopt : std::optional(schedule.last_at),
-          schedule.cancelled_at != k_nil,
-          entry.problem};
+  out.definition = entry.definition;
+  out.problem = entry.problem;
+  return out;
+}
+
+Result<ScheduleInfo> Scheduler::find(const std::string& id) const {
+  if (!entries_.contains(id)) {
+    return fail(ErrorCode::invalid_argument, "unknown_schedule",
+                "the store has no schedule '" + id + "'");
+  }
+  return info(id);
 }
 
 std::vector<ScheduleInfo> Scheduler::list() const {
@@ -97,7 +103,41 @@ Result<void> Scheduler::record(Schema2Type type, const std::string& id, std::uin
   return {};
 }
 
-Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition) {
+// The format does not store a start. A start is unchanged if it leads to the stored next due time.
+Result<void> Scheduler::follow_start(const std::string& id, const Entry& entry,
+                                     std::optional<std::uint64_t> start_at,
+                                     std::optional<std::uint64_t> delay_ms) {
+  const Schedule& schedule = stored(id);
+  const Recurrence& rule = *entry.rule;
+  const std::uint64_t now = engine_.now_ms();
+  const std::uint64_t last = schedule.last_at == k_nil ? 0 : schedule.last_at;
+  const std::uint64_t handled = std::max(now, last);
+  if (const auto then = rule.first(now, delay_ms ? schedule.registered_at + *delay_ms : start_at)) {
+    // The due time of this start that corresponds to the stored one.
+    const std::uint64_t due =
+        *then >= schedule.next_at ? *then : rule.after(schedule.next_at - 1, *then).value_or(k_nil);
+    const std::uint64_t tolerance = delay_ms ? k_delay_tolerance_ms : 0;
+    if (due - schedule.next_at <= tolerance &&
+        (due == *then ||
+         (*then <= handled + tolerance && due <= rule.after(handled + tolerance, *then)))) {
+      return {};
+    }
+  }
+  auto next = rule.first(now, delay_ms ? now + *delay_ms : start_at);
+  // Moving a schedule does not make up for due times that it never had.
+  if (const std::uint64_t past = std::max(now - std::min(now, k_clock_jitter_ms), last);
+      next && *next <= past) {
+    next = rule.after(handled, *next);
+  }
+  if (!next) {
+    return never_due();
+  }
+  check_at_ = std::min(check_at_, *next);
+  return move_next(id, *next, now);
+}
+
+Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition,
+                                    const ScheduleStart& start) {
   VARVE_TRY(engine_.require_store_v2("schedules"));
   if (definition.job.scheduled_at_ms) {
     return fail(ErrorCode::invalid_argument, "invalid_schedule",
@@ -109,13 +149,23 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   VARVE_TRY(prepare(entry));
   VARVE_TRY(engine_.check_size(engine_.prepare(derived_job_id("schedule", id), entry.job)));
   VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
-  if (const auto old = entries_.find(id);
-      old != entries_.end() && old->second.rule && stored(id).cancelled_at == k_nil &&
-      encode_schedule_definition(old->second.definition) == map) {
+  const auto old = entries_.find(id);
+  const bool is_active =
+      old != entries_.end() && old->second.rule && stored(id).cancelled_at == k_nil;
+  if (is_active && encode_schedule_definition(old->second.definition) == map) {
+    if (definition.start_at_ms || start.delay_ms) {
+      VARVE_TRY(follow_start(id, old->second, definition.start_at_ms, start.delay_ms));
+    }
     return info(id);
   }
   const std::uint64_t now = engine_.now_ms();
-  const auto first = entry.rule->first(now, definition.start_at_ms);
+  auto start_at = start.delay_ms ? now + *start.delay_ms : definition.start_at_ms;
+  if (!start_at && start.at_once && definition.every_ms != 0) {
+    // A change of the job's options alone is no reason for an extra run.
+    const bool same_period = is_active && old->second.definition.every_ms == definition.every_ms;
+    start_at = same_period ? stored(id).next_at : now;
+  }
+  const auto first = entry.rule->first(now, start_at);
   if (!first) {
     return never_due();
   }
@@ -123,15 +173,13 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   fields.set("definition", Json::raw(value_json(map))).set("next_at", *first);
   VARVE_TRY(record(Schema2Type::schedule_registered, id, now, std::move(fields)));
   entries_.insert_or_assign(id, std::move(entry));
+  has_problems_to_report_ = true;
   check_at_ = std::min(check_at_, *first);
   return info(id);
 }
 
 Result<ScheduleInfo> Scheduler::cancel(const std::string& id) {
-  if (!entries_.contains(id)) {
-    return fail(ErrorCode::invalid_argument, "unknown_schedule",
-                "the store has no schedule '" + id + "'");
-  }
+  VARVE_TRY(find(id));
   if (stored(id).cancelled_at == k_nil) {
     VARVE_TRY(record(Schema2Type::schedule_cancelled, id, engine_.now_ms(), Json::object()));
   }
@@ -154,8 +202,14 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
     if (job != nullptr && !is_terminal(job->state)) {
       ++live;
       was_busy = was_busy || !each || job->inserted_at <= due;
+    } else if (job != nullptr) {
+      entry.lingering.insert(job->id);
     }
   }
+  std::erase_if(entry.lingering,
+                [this](const JobId& job) { return !engine_.held().contains(job); });
+  live += entry.lingering.size();
+  was_busy = was_busy || !entry.lingering.empty();
   const bool skips = definition.overlap == Overlap::skip && was_busy;
   if (!skips && live != 0 && definition.overlap != Overlap::allow) {
     return false;
@@ -191,15 +245,21 @@ Result<void> Scheduler::rewind(const std::string& id, const Entry& entry, std::u
     return {};
   }
   const std::uint64_t next = entry.rule->after(now, schedule.next_at).value_or(schedule.next_at);
+  return move_next(id, next, std::min(schedule.registered_at, now));
+}
+
+Result<void> Scheduler::move_next(const std::string& id, std::uint64_t next,
+                                  std::uint64_t registered_at) {
+  const Schedule& schedule = stored(id);
   Json fields = Json::object();
   fields.set("active_job_id", Json())
       .set("cancelled_at", Json())
       .set("definition", Json::raw(value_json(schedule.definition)))
       .set("last_at", time_json(schedule.last_at < next ? schedule.last_at : k_nil))
       .set("next_at", next)
-      .set("registered_at", std::min(schedule.registered_at, now))
+      .set("registered_at", registered_at)
       .set("revision", schedule.revision + 1);
-  return record(Schema2Type::schedule_state, id, now, std::move(fields));
+  return record(Schema2Type::schedule_state, id, engine_.now_ms(), std::move(fields));
 }
 
 void Scheduler::run_due() {
@@ -240,6 +300,9 @@ void Scheduler::report_problems(std::vector<std::string>& sentences) {
     return;
   }
   for (auto& [id, entry] : entries_) {
+    if (!std::exchange(entry.warned, true) && !info(id).warning.empty()) {
+      sentences.push_back(info(id).warning);
+    }
     if (std::exchange(entry.reported, entry.problem) != entry.problem && !entry.problem.empty() &&
         stored(id).cancelled_at == k_nil) {
       sentences.push_back("the schedule '" + id + "' does not run: " + entry.problem);

@@ -17,13 +17,22 @@
 
 namespace varve::tay {
 
+// How a declaration means its start.
+struct ScheduleStart {
+  // Instead of `start_at_ms`. It counts from the first declaration that had this delay.
+  std::optional<std::uint64_t> delay_ms;
+  bool at_once = false;  // an interval without a start is first due now
+};
+
 class Scheduler {
  public:
   // `engine` outlives the scheduler, and nothing else changes its schedules.
   explicit Scheduler(JobEngine& engine);
 
   // See JobStore::schedule(), cancel_schedule() and schedules().
-  Result<ScheduleInfo> put(const std::string& id, const ScheduleDefinition& definition);
+  Result<ScheduleInfo> put(const std::string& id, const ScheduleDefinition& definition,
+                           const ScheduleStart& start = {});
+  Result<ScheduleInfo> find(const std::string& id) const;
   Result<ScheduleInfo> cancel(const std::string& id);
   std::vector<ScheduleInfo> list() const;
 
@@ -31,7 +40,7 @@ class Scheduler {
   void run_due();
   // Milliseconds until run_due() may have work; unset if no schedule is active.
   std::optional<std::uint64_t> idle_ms() const;
-  // Appends a sentence for each schedule whose problem was not reported yet.
+  // Appends a sentence for each schedule whose problem or warning was not reported yet.
   void report_problems(std::vector<std::string>& sentences);
 
  private:
@@ -41,6 +50,8 @@ class Scheduler {
     std::optional<Recurrence> rule;  // unset if this build or machine cannot run it
     std::string problem;
     std::string reported;  // `problem` at the last report
+    bool warned = false;
+    std::set<JobId> lingering;  // its jobs that have ended, but may still run on a worker
   };
 
   static Result<void> prepare(Entry& entry);
@@ -49,6 +60,10 @@ class Scheduler {
   Result<void> record(Schema2Type type, const std::string& id, std::uint64_t at, Json fields);
   // False if the due time has to wait for an earlier job.
   Result<bool> deliver(const std::string& id, Entry& entry, std::uint64_t now);
+  Result<void> follow_start(const std::string& id, const Entry& entry,
+                            std::optional<std::uint64_t> start_at,
+                            std::optional<std::uint64_t> delay_ms);
+  Result<void> move_next(const std::string& id, std::uint64_t next, std::uint64_t registered_at);
   Result<void> rewind(const std::string& id, const Entry& entry, std::uint64_t now);
 
   JobEngine& engine_;

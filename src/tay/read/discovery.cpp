@@ -155,7 +155,8 @@ class Judge {
       return true;
     }
     if (entry.identity.type == io::FileType::regular &&
-        (name == io::k_reserve_name || name == model::k_socket_note_name)) {
+        (name == io::k_reserve_name || name == model::k_socket_note_name || name == k_errors_name ||
+         name == k_errors_stage_name)) {
       return true;
     }
     if (!directory && (name == k_store_v2_name || name == k_current_name)) {

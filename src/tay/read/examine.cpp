@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/beyond_salvage.hpp"
+#include "tay/payload/job_options.hpp"
 #include "tay/read/checkpoint.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
@@ -61,6 +62,14 @@ void judge_for_engine(const Snapshot& snapshot, const ExamineRequest& request, E
         "refuses the store; `varve compact` removes such names");
     refusal.sequence = sequence;
     report(refusal);
+  }
+  for (const auto& [id, schedule] : out.epoch.schedules()) {
+    if (const std::string warning = stored_schedule_info(id, schedule).warning; !warning.empty()) {
+      Finding finding = to_finding(epoch_refusal(
+          "schedule_not_portable", epoch_path(snapshot.v2->current.epoch_id), warning));
+      finding.severity = Severity::warning;
+      request.warned(finding);
+    }
   }
   if (const char* const limit = exceeded_engine_budget(snapshot, out)) {
     Refusal refusal = semantic_refusal(
@@ -171,15 +180,18 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
   if (request.replay && request.policy == Policy::report && !snapshot.v2 && !out.first) {
     along.emplace(out.jobs, request.budgets, options);
   }
-  VARVE_ASSIGN(LogPassResult walked,
-               run_log_pass(*snapshot.segments_directory, out.segments, options));
-  out.totals = walked.totals;
+  if (request.walked != nullptr) {
+    out.segments = *request.walked;
+  } else {
+    VARVE_ASSIGN(LogPassResult walked,
+                 run_log_pass(*snapshot.segments_directory, out.segments, options));
+    out.totals = walked.totals;
+  }
   if (snapshot.v2 && request.policy == Policy::report) {
     check_base_coordinates(snapshot, out.segments, refuse);
   }
   if (request.replay && (!along || !along->complete() || out.first)) {
-    out.jobs = JobTable(request.keep_values);
-    out.epoch = EpochState(request.keep_values);
+    out.jobs = JobTable();
     VARVE_TRY(replay_by_itself(snapshot, request, refuse, out));
   }
   judge_retained(out, request, refuse);

@@ -15,7 +15,8 @@ namespace varve::tay {
 struct ExamineRequest {
   Policy policy = Policy::report;
   bool replay = true;
-  bool keep_values = false;  // Store v2: definitions and results stay in memory
+  // Store v2: the segments, if the caller holds the lock and has verified their records.
+  const std::vector<Segment>* walked = nullptr;
   unsigned threads = 1;
   Budgets budgets;
   std::function<void(const Refusal&)> refused;  // each refusal, in order; may be empty

@@ -6,6 +6,7 @@
 #include <span>
 
 #include "tay/read/examine.hpp"
+#include "tay/read/rows.hpp"
 
 namespace varve::tay {
 
@@ -21,5 +22,9 @@ struct JobValues {
 Result<void> for_each_job(const Snapshot& snapshot, const Examination& found,
                           std::span<const std::uint32_t> order,
                           const std::function<Result<bool>(std::uint32_t, const JobValues&)>& take);
+
+// Adds a row of state_schema(). The last two arguments select its computed columns.
+void add_job_row(const Job& job, const JobValues& values, BatchBuilder& row, bool args_json,
+                 bool result_json);
 
 }  // namespace varve::tay

@@ -61,15 +61,29 @@ bool EpochState::apply(const Schema2Record& record, std::uint64_t sequence, Segm
   if (!allowed) {
     return false;
   }
-  results_.resize(std::max(results_.size(), std::size_t{*index} + 1));
+  if (!has_result(*index)) {
+    result_of_.resize(jobs.size());
+    results_.emplace_back();
+    result_of_[*index] = static_cast<std::uint32_t>(results_.size());
+  }
   place.offset += static_cast<std::uint32_t>(k_record_header_bytes) +
                   static_cast<std::uint32_t>(record.result.data() - payload.data());
-  results_[*index] = {place, static_cast<std::uint32_t>(record.result.size()), record.at};
-  if (keep_results_) {
-    values_.resize(results_.size());
-    values_[*index].assign(record.result.begin(), record.result.end());
-  }
+  results_[result_of_[*index] - 1] = {place, static_cast<std::uint32_t>(record.result.size()),
+                                      *index, record.at};
   return true;
+}
+
+void EpochState::remove_job(std::uint32_t job, std::uint32_t last) {
+  if (has_result(job)) {
+    results_[result_of_[job] - 1] = results_.back();
+    result_of_[results_.back().job] = result_of_[job];
+    results_.pop_back();
+    result_of_[job] = 0;
+  }
+  if (has_result(last)) {
+    result_of_[job] = std::exchange(result_of_[last], 0);
+    results_[result_of_[job] - 1].job = job;
+  }
 }
 
 std::uint64_t EpochState::result_bytes() const {

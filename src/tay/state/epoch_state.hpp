@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -24,14 +25,14 @@ struct SegmentPlace {
 struct StoredResult {
   SegmentPlace place;
   std::uint32_t length = 0;  // 0: the job has no result
+  std::uint32_t job = 0;     // its index
   std::uint64_t at = 0;      // when it was recorded
 };
 
+using Schedules = std::map<std::string, Schedule, std::less<>>;
+
 class EpochState {
  public:
-  // With `keep_results`, the values of results are also held in memory.
-  explicit EpochState(bool keep_results = false) : keep_results_(keep_results) {}
-
   // Applies the record with this sequence, which starts at `place` and was decoded from `payload`.
   // Returns false, and changes nothing, if the state does not allow it.
   bool apply(const Schema2Record& record, std::uint64_t sequence, SegmentPlace place,
@@ -43,13 +44,14 @@ class EpochState {
 
   // `job`: an index in JobTable::jobs().
   StoredResult result(std::uint32_t job) const {
-    return job < results_.size() ? results_[job] : StoredResult();
+    return has_result(job) ? results_[result_of_[job] - 1] : StoredResult();
   }
-  // The encoded value of a kept result; empty if the job has none.
-  ByteSpan result_value(std::uint32_t job) const {
-    return job < values_.size() ? ByteSpan(values_[job]) : ByteSpan();
-  }
-  const std::map<std::string, Schedule, std::less<>>& schedules() const { return schedules_; }
+  // The job has a result.
+  void move_result(std::uint32_t job, SegmentPlace to) { results_[result_of_[job] - 1].place = to; }
+  // Follows JobTable::remove(), which gives the job `last` the index `job`.
+  void remove_job(std::uint32_t job, std::uint32_t last);
+  const Schedules& schedules() const { return schedules_; }
+  void set_revision(const std::string& id, std::uint64_t to) { schedules_.at(id).revision = to; }
   std::uint64_t result_bytes() const;
 
   // The first record that names a schedule's job by something other than an id; 0 if none does.
@@ -62,13 +64,15 @@ class EpochState {
 
  private:
   bool apply_to_schedule(const Schema2Record& record, std::uint64_t sequence, const JobTable& jobs);
+  bool has_result(std::uint32_t job) const {
+    return job < result_of_.size() && result_of_[job] != 0;
+  }
 
-  bool keep_results_;
   std::uint64_t last_order_ = 0;
   std::uint64_t invalid_member_sequence_ = 0;
-  std::vector<StoredResult> results_;
-  std::vector<Bytes> values_;
-  std::map<std::string, Schedule, std::less<>> schedules_;
+  std::vector<std::uint32_t> result_of_;  // by job: an index in `results_` plus 1, or 0
+  std::deque<StoredResult> results_;
+  Schedules schedules_;
 };
 
 }  // namespace varve::tay

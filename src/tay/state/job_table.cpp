@@ -121,6 +121,40 @@ void JobTable::put(const Job& job) {
   }
   charged_bytes_ += job.charge_bytes();
   charged_nodes_ += job.charge_nodes();
+  ++text_uses_[job.queue];
+  ++text_uses_[job.worker];
+}
+
+void JobTable::remove(std::uint32_t index) {
+  const Job job = jobs_[index];
+  // Later entries move into the gap, unless that would put them before their first slot.
+  const std::size_t mask = slots_.size() - 1;
+  std::size_t gap = slot_of(job.id, hash(job.id));
+  for (std::size_t next = (gap + 1) & mask; slots_[next].job != 0; next = (next + 1) & mask) {
+    if (((next - slots_[next].mark) & mask) >= ((next - gap) & mask)) {
+      slots_[gap] = slots_[next];
+      gap = next;
+    }
+  }
+  slots_[gap] = {};
+  if (const Job& last = jobs_[jobs_.size() - 1]; last.id != job.id) {
+    slots_[slot_of(last.id, hash(last.id))].job = index + 1;
+    jobs_[index] = last;
+  }
+  jobs_.pop_back();
+  --states_[static_cast<std::size_t>(job.state)];
+  charged_bytes_ -= job.charge_bytes();
+  charged_nodes_ -= job.charge_nodes();
+  release_text(job.queue);
+  release_text(job.worker);
+}
+
+void JobTable::release_text(std::uint32_t key) {
+  if (--text_uses_[key] == 0) {
+    text_index_.erase(text_index_.find(texts_[key]));
+    texts_[key] = {};
+    free_texts_.push_back(key);
+  }
 }
 
 std::uint32_t JobTable::intern(std::string_view text, std::uint32_t& recent) {
@@ -129,8 +163,14 @@ std::uint32_t JobTable::intern(std::string_view text, std::uint32_t& recent) {
   }
   auto found = text_index_.find(text);
   if (found == text_index_.end()) {
-    found = text_index_.emplace(text, static_cast<std::uint32_t>(texts_.size())).first;
-    texts_.push_back(found->first);
+    if (free_texts_.empty()) {
+      free_texts_.push_back(static_cast<std::uint32_t>(texts_.size()));
+      texts_.emplace_back();
+      text_uses_.push_back(0);
+    }
+    found = text_index_.emplace(text, free_texts_.back()).first;
+    free_texts_.pop_back();
+    texts_[found->second] = found->first;
   }
   recent = found->second;
   return recent;

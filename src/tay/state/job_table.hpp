@@ -34,6 +34,7 @@ struct alignas(64) Job {
   std::uint32_t max_attempts = 0;
   JobState state = JobState::scheduled;
   std::uint8_t diagnostic = 0;  // its code; 0 for nil
+  bool may_reuse_id = false;    // not stored: see JobEngine::run_name()
 
   std::uint64_t available_sequence = 0;
   std::uint64_t attempted_at = k_nil;
@@ -61,12 +62,33 @@ class JobList {
  public:
   std::size_t size() const { return size_; }
   const Job& operator[](std::size_t i) const { return pieces_[i / k_piece][i % k_piece]; }
+  Job& operator[](std::size_t i) { return pieces_[i / k_piece][i % k_piece]; }
+  void pop_back() {
+    pieces_.back().pop_back();
+    if (--size_ % k_piece == 0) {
+      pieces_.pop_back();
+    }
+  }
   void push_back(const Job& job) {
     if (size_ % k_piece == 0) {
       pieces_.emplace_back().reserve(k_piece);
     }
     pieces_.back().push_back(job);
     ++size_;
+  }
+
+  // The ids of the present jobs. Another thread may read them while jobs are added and changed,
+  // until one is removed.
+  struct Ids {
+    std::vector<const Job*> pieces;
+    const Id& operator[](std::size_t i) const { return pieces[i / k_piece][i % k_piece].id; }
+  };
+  Ids ids() const {
+    Ids out;
+    for (const std::vector<Job>& piece : pieces_) {
+      out.pieces.push_back(piece.data());
+    }
+    return out;
   }
 
  private:
@@ -122,7 +144,7 @@ class JobTable {
   bool apply(const Event& event, const EventPlace& place);
 
   std::size_t size() const { return jobs_.size(); }
-  // In order of insertion. Pointers stay good as long as the table lives.
+  // In order of insertion. Pointers and the order stay valid until remove().
   const JobList& jobs() const { return jobs_; }
   const Job* find(const Id& id) const;
   // Its place in jobs().
@@ -151,6 +173,13 @@ class JobTable {
   // Store v2: adds a job as a snapshot gives it; false if the id is there already.
   bool add(const Job& job, ByteSpan definition, std::string_view queue_key,
            std::string_view worker_key);
+  // Removes a job that has ended. The last job takes its index.
+  void remove(std::uint32_t index);
+  void move_definition(std::uint32_t index, std::uint32_t segment, std::uint32_t offset) {
+    jobs_[index].definition_segment = segment;
+    jobs_[index].definition_offset = offset;
+  }
+  void mark_id_as_reusable(std::uint32_t index) { jobs_[index].may_reuse_id = true; }
 
  private:
   // A place in the index. The mark is a part of the id's hash, which tells nearly all other jobs
@@ -176,6 +205,7 @@ class JobTable {
   void grow();
   // `recent`: the last one asked for in the same place, which most often is the same again.
   std::uint32_t intern(std::string_view text, std::uint32_t& recent);
+  void release_text(std::uint32_t key);
   void change_state(Job& job, JobState to);
 
   JobList jobs_;
@@ -189,6 +219,8 @@ class JobTable {
   std::vector<Bytes> chunks_;            // kept definitions, one behind the other
   std::vector<std::string_view> texts_;  // views of the keys below
   std::unordered_map<std::string, std::uint32_t, TextHash, std::equal_to<>> text_index_;
+  std::vector<std::uint32_t> text_uses_;
+  std::vector<std::uint32_t> free_texts_;
   std::uint32_t recent_queue_ = 0;
   std::uint32_t recent_worker_ = 0;
 };

@@ -5,7 +5,8 @@
 //
 //   the other epoch                       is obsolete if
 //   the source of the current one         it has no record past the frontier that was compacted
-//   compacted from the current one        its tail is empty and the current one has all its jobs
+//   compacted from the current one        the current one has all its jobs, and its tail is a copy
+//                                         of the records before the frontier
 //   any other                             it has no records
 //
 // An epoch with an index (release 2.0) may point into any older epoch. Those are then part of it,

@@ -2,54 +2,53 @@
 // Which jobs are to run next, and which wait for their time (section 15, "Order of ready jobs").
 #pragma once
 
-#include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "tay/state/job_table.hpp"
 
 namespace varve::tay {
 
-// Holds indexes into JobTable::jobs(). A job is removed before an event changes it, and added
-// again behind that.
+// Whether `a` is to run, or to become available, before `b`.
+bool runs_before(const Job& a, const Job& b);
+
+// Jobs in groups, each a binary heap of indexes into a JobList: 8 bytes per job. A job is removed
+// before it changes, and added again afterwards.
 class ReadyIndex {
  public:
-  // With `by_worker`, available jobs are also indexed by their worker key.
-  explicit ReadyIndex(bool by_worker = false) : by_worker_(by_worker) {}
-  bool by_worker() const { return by_worker_; }
+  enum class Kind : std::uint8_t {
+    waiting,  // scheduled and retryable jobs, in group 0; the others hold available jobs
+    by_queue,
+    by_worker,
+    by_worker_and_queue,
+  };
+  explicit ReadyIndex(Kind kind) : kind_(kind) {}
+  Kind kind() const { return kind_; }
 
-  void add(const Job& job, std::uint32_t index);
-  void remove(const Job& job, std::uint32_t index);
+  // From the numbers of the keys in the table, with 0 for a key that the kind does not use.
+  static std::uint64_t group(std::uint32_t worker, std::uint32_t queue) {
+    return std::uint64_t{worker} << 32 | queue;
+  }
 
-  // The first available job of a queue (its number in the table), however late it becomes eligible.
-  std::optional<std::uint32_t> first_ready(std::uint32_t queue) const;
-  // The same among the jobs of one worker key, in all queues.
-  std::optional<std::uint32_t> first_ready_of_worker(std::uint32_t worker) const;
-  // The scheduled or retryable job that becomes due first.
-  std::optional<std::uint32_t> first_waiting() const;
+  // Both ignore a job that does not belong in the index.
+  void add(const JobList& jobs, std::uint32_t index);
+  void remove(const JobList& jobs, std::uint32_t index);
+
+  // The first job of the lowest group in [low, high] that has any.
+  std::optional<std::uint32_t> first(std::uint64_t low, std::uint64_t high) const;
+  // The earliest time at which one of the jobs is eligible; k_nil if there is none.
+  std::uint64_t earliest(const JobList& jobs) const;
 
  private:
-  struct Entry {
-    std::uint64_t eligible_at = 0;
-    std::uint64_t order = 0;  // available_sequence; 0 while waiting
-    Id id{};
-    std::uint32_t index = 0;
-    friend auto operator<=>(const Entry&, const Entry&) = default;
-  };
-  static Entry entry_of(const Job& job, std::uint32_t index) {
-    return {job.eligible_at, job.available_sequence, job.id, index};
-  }
-  using Sets = std::vector<std::set<Entry>>;  // by the number of a key
-  template <class Change>
-  void change_sets(const Job& job, Change change);
-  static std::optional<std::uint32_t> first_of(const Sets& sets, std::uint32_t key);
+  using Heap = std::vector<std::uint32_t>;
+  std::uint64_t group_of(const Job& job) const;
+  void settle(const JobList& jobs, Heap& heap, std::size_t gap, std::uint32_t index);
 
-  bool by_worker_;
-  Sets of_queue_;
-  Sets of_worker_;
-  std::set<Entry> waiting_;
+  Kind kind_;
+  std::map<std::uint64_t, Heap> heaps_;   // none is empty
+  std::vector<std::uint32_t> positions_;  // by job: its position in its heap plus 1, or 0
 };
 
 }  // namespace varve::tay

@@ -42,7 +42,8 @@ std::optional<Refusal> check_successor(const PhysicalFacts& facts, const Budgets
 // Q5: all of Q2 again.
 std::optional<Refusal> look_again(Candidate& candidate, const LogWriterOptions& options,
                                   const Deadline& deadline) {
-  const auto now = physical_pass(candidate.owner, options.budgets, options.threads, &deadline);
+  const auto now = physical_pass(candidate.owner, options.budgets, options.threads, &deadline,
+                                 candidate.facts.segments);
   if (!now) {
     return now.error();
   }

@@ -6,12 +6,13 @@
 #include <tuple>
 #include <utility>
 
+#include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "io/group_commit.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/refusal.hpp"
+#include "tay/read/window.hpp"
 #include "tay/state/replay.hpp"
-#include "tay/state/v2_judge.hpp"
 
 namespace varve::tay {
 
@@ -30,135 +31,20 @@ Result<std::unique_ptr<io::Directory>> make_epoch_directory(io::Directory& paren
   return made;
 }
 
-auto stored_fields(const Job& job) {
-  return std::tie(job.id, job.revision, job.cycle, job.execution, job.eligible_at, job.attempt,
-                  job.next_attempt, job.state, job.diagnostic, job.available_sequence,
-                  job.attempted_at, job.completed_at, job.terminal_at, job.inserted_at);
+std::uint32_t content_checksum(const Id& id, std::initializer_list<std::uint64_t> numbers,
+                               ByteSpan value, std::uint32_t before) {
+  const ByteSpan fields = std::as_bytes(std::span(numbers.begin(), numbers.size()));
+  return base::crc32c(value, base::crc32c(fields, base::crc32c(id, before)));
 }
 
-class EpochBuilder {
- public:
-  EpochBuilder(Manifest manifest, const JobTable& jobs, const EpochState& state,
-               const LogWriterOptions& options, const AccessPattern& access)
-      : manifest_(std::move(manifest)),
-        jobs_(jobs),
-        state_(state),
-        options_(options),
-        access_(access),
-        order_(retained_jobs(jobs, manifest_)) {}
-
-  Result<NewEpoch> build(io::Directory& epochs, const std::string& candidate) {
-    NewEpoch out;
-    {
-      VARVE_ASSIGN(const auto epoch, make_epoch_directory(epochs, candidate, access_));
-      VARVE_ASSIGN(const auto segments, make_epoch_directory(*epoch, k_segments_name, access_));
-      VARVE_TRY(write_segments(*segments));
-      VARVE_TRY(write_manifest(*epoch, out));
-      VARVE_TRY(read_back(*segments, out));
-    }
-    if (!matches_memory(out)) {
-      return fail(ErrorCode::damaged, "epoch_check",
-                  "the new epoch does not replay to the jobs in memory", epochs.path());
-    }
-    VARVE_TRY(epochs.rename_under_lock(candidate, epoch_name(manifest_.epoch_id)));
-    VARVE_TRY(epochs.sync());
-    return out;
-  }
-
- private:
-  Result<void> write_segments(io::Directory& segments) {
-    SegmentSeries series(segments, {1, 1, manifest_.store_id}, options_.rotation_bytes, access_);
-    const auto from_memory = [this](std::span<const std::uint32_t> order,
-                                    const TakeBaseJob& take) -> Result<void> {
-      for (const std::uint32_t index : order) {
-        base::interruption_point();
-        const Job& job = jobs_.jobs()[index];
-        VARVE_TRY(take(index, job, jobs_.definition(job), state_.result_value(index)));
-      }
-      return {};
-    };
-    VARVE_TRY(write_base(series, state_, order_, from_memory, manifest_));
-    VARVE_TRY(series.finish());
-    return segments.sync();
-  }
-
-  Result<void> write_manifest(io::Directory& epoch, NewEpoch& out) const {
-    Bytes bytes;
-    encode_manifest(manifest_, bytes);
-    if (const auto fault = decode_manifest(bytes, out.facts.manifest.emplace())) {
-      return fail(ErrorCode::limit, fault->word, "the new manifest is not valid", epoch.path());
-    }
-    VARVE_ASSIGN(const auto file, epoch.open_file(k_manifest_name, io::OpenMode::create_exclusive));
-    VARVE_TRY(access_.apply(*file, io::MadeFor::reading));
-    VARVE_TRY(io::commit_bytes(*file, bytes, 0, {.read_back = true, .sync = false}));
-    VARVE_TRY(file->sync());
-    out.current = {manifest_.store_id, manifest_.epoch_id, base::sha256(bytes)};
-    return epoch.sync();
-  }
-
-  Result<void> read_back(const io::Directory& segments, NewEpoch& out) const {
-    PhysicalFacts& facts = out.facts;
-    facts.store_id = manifest_.store_id;
-    facts.segments_prefix = epoch_path(manifest_.epoch_id) + "/segments/";
-    for (std::uint64_t id = 1; id <= manifest_.tail_segment_id; ++id) {
-      Segment& segment = facts.segments.emplace_back();
-      segment.id = id;
-      segment.name = segment_name(id);
-      VARVE_ASSIGN(segment.identity, segments.identity_of(segment.name));
-    }
-    LogPassOptions pass;
-    pass.store_id = manifest_.store_id;
-    pass.threads = options_.threads;
-    pass.payload_budget = options_.budgets.payload_bytes;
-    pass.file_prefix = facts.segments_prefix;
-    VARVE_ASSIGN(const LogPassResult walked, run_log_pass(segments, facts.segments, pass));
-    if (!walked.refusals.empty()) {
-      return std::unexpected(to_error(walked.refusals.front()));
-    }
-    facts.totals = walked.totals;
-
-    EpochPlan plan;
-    plan.store_id = manifest_.store_id;
-    plan.base_segments = manifest_.base_segments.size();
-    plan.availability_frontier = manifest_.availability_frontier;
-    V2Judge judge(out.jobs, out.state, options_.budgets.event, plan);
-    ReplayOptions replay_options;
-    replay_options.v2 = &judge;
-    replay_options.threads = options_.threads;
-    replay_options.budgets = options_.budgets;
-    replay_options.file_prefix = facts.segments_prefix;
-    VARVE_ASSIGN(const auto refusals, replay(segments, facts.segments, replay_options, out.jobs));
-    if (!refusals.empty()) {
-      return std::unexpected(to_error(refusals.front()));
-    }
-    return {};
-  }
-
-  bool matches_memory(const NewEpoch& read) const {
-    if (read.jobs.size() != order_.size() || read.state.schedules() != state_.schedules() ||
-        read.state.last_order() != state_.last_order()) {
-      return false;
-    }
-    for (std::uint32_t i = 0; i < order_.size(); ++i) {
-      const Job& before = jobs_.jobs()[order_[i]];
-      const Job& after = read.jobs.jobs()[i];
-      if (stored_fields(before) != stored_fields(after) ||
-          base::as_text(jobs_.definition(before)) != base::as_text(read.jobs.definition(after)) ||
-          base::as_text(state_.result_value(order_[i])) !=
-              base::as_text(read.state.result_value(i))) {
-        return false;
-      }
-    }
-    return true;
-  }
-
-  Manifest manifest_;
-  const JobTable& jobs_;
-  const EpochState& state_;
-  const LogWriterOptions& options_;
-  const AccessPattern& access_;
-  std::vector<std::uint32_t> order_;
-};
+std::uint32_t job_checksum(const Job& job, ByteSpan definition, std::uint32_t before) {
+  return content_checksum(
+      job.id,
+      {job.revision, job.cycle, job.execution, job.eligible_at, job.attempt, job.next_attempt,
+       static_cast<std::uint64_t>(job.state), job.diagnostic, job.available_sequence,
+       job.attempted_at, job.completed_at, job.terminal_at, job.inserted_at},
+      definition, before);
+}
 
 }  // namespace
 
@@ -191,17 +77,21 @@ void set_retention(Manifest& manifest, std::chrono::minutes retention) {
   }
 }
 
-std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& manifest) {
+bool has_expired(const Job& job, const Manifest& manifest) {
   const std::chrono::minutes retention = retention_of(manifest);
   const std::uint64_t retention_ms =
       retention == k_keep_forever ? k_u64_max
                                   : static_cast<std::uint64_t>(retention.count()) * k_minute_ms;
+  return is_terminal(job.state) && retention_ms <= manifest.captured_at &&
+         job.terminal_at <= manifest.captured_at - retention_ms;
+}
+
+std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& manifest) {
   // The ids are copied out, because comparing them in place costs a cache miss each.
   std::vector<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>> kept;
   for (std::uint32_t i = 0; i < jobs.size(); ++i) {
     const Job& job = jobs.jobs()[i];
-    if (!is_terminal(job.state) || retention_ms > manifest.captured_at ||
-        job.terminal_at > manifest.captured_at - retention_ms) {
+    if (!has_expired(job, manifest)) {
       kept.emplace_back(base::u64be(job.id.data()), base::u64be(job.id.data() + 8), i);
     }
   }
@@ -211,68 +101,244 @@ std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& m
   return order;
 }
 
+Result<void> BaseWriter::add(std::uint8_t type, std::uint8_t schema) {
+  base::interruption_point();
+  auto added = out_.add(type, schema, payload_);
+  payload_.clear();
+  return added;
+}
+
+Result<void> BaseWriter::add_job(const Job& job, ByteSpan definition) {
+  checksum_ = job_checksum(job, definition, checksum_);
+  encode_snapshot(job, definition, payload_);
+  return add(k_type_snapshot, k_event_schema);
+}
+
+Result<void> BaseWriter::add_schedules(const Schedules& schedules) {
+  schedules_ = schedules;
+  for (const auto& [id, schedule] : schedules) {
+    encode_schedule_membership(id, schedule, payload_);
+    VARVE_TRY(add(static_cast<std::uint8_t>(Schema2Type::schedule_membership), k_schema2));
+  }
+  return {};
+}
+
+Result<void> BaseWriter::add_result(const Job& job, std::uint64_t at, ByteSpan result) {
+  checksum_ = content_checksum(job.id, {job.revision, at}, result, checksum_);
+  encode_job_result(job.id, job.revision, at, result, payload_);
+  return add(static_cast<std::uint8_t>(Schema2Type::result), k_schema2);
+}
+
+Result<void> BaseWriter::seal(Manifest& manifest) {
+  VARVE_TRY(out_.seal());
+  manifest.base_segments = out_.sealed();
+  manifest.tail_segment_id = out_.header().segment_id;
+  manifest.tail_first_sequence = out_.header().first_sequence;
+  return {};
+}
+
 Result<void> write_base(SegmentSeries& out, const EpochState& state,
                         std::vector<std::uint32_t> order, const VisitBaseJobs& visit,
                         Manifest& manifest) {
-  Bytes payload;
-  const auto add = [&](std::uint8_t type, std::uint8_t schema) {
-    auto added = out.add(type, schema, payload);
-    payload.clear();
-    return added;
-  };
+  BaseWriter writer(out);
   VARVE_TRY(visit(order, [&](std::uint32_t, const Job& job, ByteSpan definition, ByteSpan) {
-    encode_snapshot(job, definition, payload);
-    return add(k_type_snapshot, k_event_schema);
+    return writer.add_job(job, definition);
   }));
-  for (const auto& [id, schedule] : state.schedules()) {
-    encode_schedule_membership(id, schedule, payload);
-    VARVE_TRY(add(static_cast<std::uint8_t>(Schema2Type::schedule_membership), k_schema2));
-  }
+  VARVE_TRY(writer.add_schedules(state.schedules()));
   std::erase_if(order, [&](std::uint32_t index) { return state.result(index).length == 0; });
   VARVE_TRY(visit(order, [&](std::uint32_t index, const Job& job, ByteSpan, ByteSpan result) {
-    encode_job_result(job.id, job.revision, state.result(index).at, result, payload);
-    return add(static_cast<std::uint8_t>(Schema2Type::result), k_schema2);
+    return writer.add_result(job, state.result(index).at, result);
   }));
-  VARVE_TRY(out.seal());
-  manifest.base_segments = out.sealed();
-  manifest.tail_segment_id = out.header().segment_id;
-  manifest.tail_first_sequence = out.header().first_sequence;
+  return writer.seal(manifest);
+}
+
+EpochBuilder::EpochBuilder(io::Directory& epochs, Manifest manifest, std::uint64_t last_order,
+                           const LogWriterOptions& options, AccessPattern access)
+    : epochs_(epochs),
+      manifest_(std::move(manifest)),
+      options_(options),
+      access_(std::move(access)) {
+  assert(options.environment != nullptr);
+  io::Environment& environment = *options.environment;
+  // A failure removes the directory of this name, so the name must be free.
+  do {
+    environment.random(manifest_.epoch_id);
+  } while (is_zero(manifest_.epoch_id) || manifest_.epoch_id == manifest_.source_epoch_id ||
+           epochs.identity_of(epoch_name(manifest_.epoch_id)));
+  manifest_.captured_at = wall_clock_ms(environment);
+  if (last_order != 0) {
+    manifest_.availability_frontier = last_order;
+  }
+  candidate_ = io::staging_name(environment, k_candidate_prefix, k_stage_suffix, k_id_bytes);
+  made_.facts.store_id = manifest_.store_id;
+  made_.facts.segments_prefix = epoch_path(manifest_.epoch_id) + "/segments/";
+}
+
+EpochBuilder::~EpochBuilder() {
+  series_.reset();
+  if (discards_) {
+    base::best_effort([this] {
+      remove_epoch(epochs_, candidate_);
+      remove_epoch(epochs_, epoch_name(manifest_.epoch_id));
+    });
+  }
+}
+
+Result<void> EpochBuilder::add_base(const std::function<Result<void>(BaseWriter&)>& fill) {
+  discards_ = true;
+  VARVE_ASSIGN(epoch_, make_epoch_directory(epochs_, candidate_, access_));
+  VARVE_ASSIGN(segments_, make_epoch_directory(*epoch_, k_segments_name, access_));
+  BaseWriter writer(series_.emplace(*segments_, SegmentHeader{1, 1, manifest_.store_id},
+                                    options_.rotation_bytes, access_));
+  VARVE_TRY(fill(writer));
+  written_checksum_ = writer.checksum();
+  unread_schedules_ = writer.schedules();
+  return writer.seal(manifest_);
+}
+
+Result<std::uint64_t> EpochBuilder::add_to_tail(std::uint8_t type, std::uint8_t schema,
+                                                ByteSpan payload) {
+  written_checksum_ = base::crc32c(payload, written_checksum_);
+  VARVE_TRY(series_->add(type, schema, payload));
+  return series_->next_sequence() - 1;
+}
+
+bool EpochBuilder::read_back(const RecordHeader& header, SegmentPlace place, ByteSpan payload,
+                             const std::function<void(const Value&)>& found) {
+  const EventBudget& budget = options_.budgets.event;
+  const bool in_base = header.sequence < manifest_.tail_first_sequence;
+  Id id{};
+  ByteSpan value;
+  if (header.schema == k_schema2) {
+    Schema2Record record;
+    if (decode_schema2(Schema2Type{header.type}, payload, budget, record)) {
+      return false;
+    }
+    id = record.job_id;
+    value = record.result;
+    if (in_base && is_schedule_record(header)) {
+      const auto given = unread_schedules_.extract(std::string(record.schedule_id));
+      return given && given.mapped() == record.schedule;
+    }
+    if (in_base) {
+      read_checksum_ =
+          content_checksum(id, {record.expected_revision, record.at}, value, read_checksum_);
+    }
+  } else if (in_base) {
+    V2Snapshot snapshot;
+    if (decode_snapshot(payload, budget, snapshot) || snapshot.job.id <= last_read_id_ ||
+        snapshot.job.available_sequence > manifest_.availability_frontier.value_or(0)) {
+      return false;
+    }
+    id = last_read_id_ = snapshot.job.id;
+    value = snapshot.definition;
+    read_checksum_ = job_checksum(snapshot.job, value, read_checksum_);
+  } else {
+    V2Mutation mutation;
+    if (decode_mutation(payload, budget, mutation)) {
+      return false;
+    }
+    id = mutation.event.job_id;
+    value = mutation.event.definition.bytes;
+  }
+  if (!in_base) {
+    read_checksum_ = base::crc32c(payload, read_checksum_);
+  }
+  if (!value.empty()) {
+    place.offset += static_cast<std::uint32_t>(k_record_header_bytes) +
+                    static_cast<std::uint32_t>(value.data() - payload.data());
+    found({id, place, header.schema == k_schema2, in_base});
+  }
+  return true;
+}
+
+Result<void> EpochBuilder::verify(const std::function<void(const Value&)>& found) {
+  PhysicalFacts& facts = made_.facts;
+  if (!facts.segments.empty() && facts.totals.next_sequence == series_->next_sequence()) {
+    return {};
+  }
+  VARVE_TRY(sync());
+  LogPassOptions pass;
+  facts.segments.resize(series_->header().segment_id);
+  for (Segment& segment : facts.segments) {
+    pass.proven.push_back(verified_part(std::exchange(segment, Segment())));
+    segment.id = pass.proven.size();
+    segment.name = segment_name(segment.id);
+    VARVE_ASSIGN(segment.identity, segments_->identity_of(segment.name));
+  }
+  pass.store_id = manifest_.store_id;
+  pass.payload_budget = options_.budgets.payload_bytes;
+  pass.file_prefix = facts.segments_prefix;
+  VARVE_ASSIGN(const LogPassResult walked, run_log_pass(*segments_, facts.segments, pass));
+  if (!walked.refusals.empty()) {
+    return std::unexpected(to_error(walked.refusals.front()));
+  }
+  facts.totals = walked.totals;
+  Bytes bytes;
+  bool valid = true;
+  for (const Segment& segment : facts.segments) {
+    const auto check = [&](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
+      const SegmentPlace place{static_cast<std::uint32_t>(segment.id - 1),
+                               static_cast<std::uint32_t>(offset)};
+      valid = valid && read_back(header, place, payload, found);
+      return valid;
+    };
+    for (const LogRun& run : segment.runs) {
+      VARVE_ASSIGN(const auto file, open_listed(*segments_, segment.name));
+      VARVE_TRY(read_run(*file, run, bytes));
+      for_each_record(bytes, run.begin, check);
+    }
+  }
+  if (!valid || read_checksum_ != written_checksum_ || !unread_schedules_.empty()) {
+    return fail(ErrorCode::damaged, "epoch_check",
+                "the new epoch does not replay to the jobs in memory", epochs_.path());
+  }
   return {};
+}
+
+Result<void> EpochBuilder::write_manifest() {
+  Bytes bytes;
+  encode_manifest(manifest_, bytes);
+  if (const auto fault = decode_manifest(bytes, made_.facts.manifest.emplace())) {
+    return fail(ErrorCode::limit, fault->word, "the new manifest is not valid", epoch_->path());
+  }
+  VARVE_ASSIGN(const auto file, epoch_->open_file(k_manifest_name, io::OpenMode::create_exclusive));
+  VARVE_TRY(access_.apply(*file, io::MadeFor::reading));
+  VARVE_TRY(io::commit_bytes(*file, bytes, 0, {.read_back = true, .sync = false}));
+  VARVE_TRY(file->sync());
+  made_.current = {manifest_.store_id, manifest_.epoch_id, base::sha256(bytes)};
+  return epoch_->sync();
+}
+
+Result<NewEpoch> EpochBuilder::finish(std::uint64_t source_frontier) {
+  VARVE_ENSURE(!made_.facts.segments.empty() &&
+               made_.facts.totals.next_sequence == series_->next_sequence());
+  series_.reset();
+  VARVE_TRY(segments_->sync());
+  manifest_.source_frontier = source_frontier;
+  VARVE_TRY(write_manifest());
+  segments_.reset();
+  epoch_.reset();
+  VARVE_TRY(epochs_.rename_under_lock(candidate_, epoch_name(manifest_.epoch_id)));
+  VARVE_TRY(epochs_.sync());
+  return std::move(made_);
 }
 
 Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const JobTable& jobs,
                              const EpochState& state, const LogWriterOptions& options,
                              const AccessPattern& access) {
-  assert(options.environment != nullptr);
-  io::Environment& environment = *options.environment;
-  // A failure removes the directory of this name, so the name must be free.
-  do {
-    environment.random(manifest.epoch_id);
-  } while (is_zero(manifest.epoch_id) || manifest.epoch_id == manifest.source_epoch_id ||
-           epochs.identity_of(epoch_name(manifest.epoch_id)));
-  manifest.captured_at = wall_clock_ms(environment);
-  if (state.last_order() != 0) {
-    manifest.availability_frontier = state.last_order();
-  }
-  const std::string name = epoch_name(manifest.epoch_id);
-  const std::string candidate =
-      io::staging_name(environment, k_candidate_prefix, k_stage_suffix, k_id_bytes);
-  const auto discard = [&] {
-    remove_epoch(epochs, candidate);
-    remove_epoch(epochs, name);
-  };
-  Result<NewEpoch> built;
-  try {
-    built =
-        EpochBuilder(std::move(manifest), jobs, state, options, access).build(epochs, candidate);
-  } catch (...) {
-    base::best_effort(discard);
-    throw;
-  }
-  if (!built) {
-    discard();
-  }
-  return built;
+  EpochBuilder builder(epochs, std::move(manifest), state.last_order(), options, access);
+  VARVE_TRY(builder.add_base([&](BaseWriter& out) -> Result<void> {
+    for (const std::uint32_t index : retained_jobs(jobs, builder.manifest())) {
+      const Job& job = jobs.jobs()[index];
+      VARVE_TRY(out.add_job(job, jobs.definition(job)));
+    }
+    return out.add_schedules(state.schedules());
+  }));
+  VARVE_TRY(builder.verify([](const EpochBuilder::Value&) {}));
+  VARVE_ASSIGN(NewEpoch made, builder.finish(builder.manifest().source_frontier));
+  builder.keep();
+  return made;
 }
 
 Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view prefix, ByteSpan bytes,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Builds the epochs of a Store v2 (section 21), for initialization, conversion and compaction.
 //
-// 1. Write the base, an empty tail and MANIFEST into epochs/.tay-candidate-<nonce>.tmp; sync them.
-// 2. Read the segments back, replay them, and compare the result with the state in memory.
-// 3. Rename the candidate to e-<id> and sync epochs/.
+// 1. Write the base and the tail into epochs/.tay-candidate-<nonce>.tmp, and sync them.
+// 2. Read the records back, decode them, and compare their content with what was given.
+// 3. Write MANIFEST, rename the candidate to e-<id>, and sync epochs/.
 //
 // The epoch has no effect until the caller publishes a CURRENT that names it.
 #pragma once
@@ -24,6 +24,8 @@ Result<void> check_retention(std::chrono::minutes retention);
 std::chrono::minutes retention_of(const Manifest& manifest);
 void set_retention(Manifest& manifest, std::chrono::minutes retention);
 
+// Whether an epoch with this manifest's time and retention leaves the job out.
+bool has_expired(const Job& job, const Manifest& manifest);
 // The indexes of the jobs that an epoch with this manifest's time and retention keeps, by id.
 std::vector<std::uint32_t> retained_jobs(const JobTable& jobs, const Manifest& manifest);
 
@@ -33,6 +35,29 @@ using TakeBaseJob =
     std::function<Result<void>(std::uint32_t index, const Job&, ByteSpan, ByteSpan)>;
 using VisitBaseJobs =
     std::function<Result<void>(std::span<const std::uint32_t> order, const TakeBaseJob& take)>;
+
+// Encodes a base: first the jobs, then the schedules, then the results, each sorted by id.
+class BaseWriter {
+ public:
+  explicit BaseWriter(SegmentSeries& out) : out_(out) {}
+  Result<void> add_job(const Job& job, ByteSpan definition);
+  Result<void> add_schedules(const Schedules& schedules);
+  Result<void> add_result(const Job& job, std::uint64_t at, ByteSpan result);
+  // Records the base and the start of the tail in `manifest`.
+  Result<void> seal(Manifest& manifest);
+
+  // Of the jobs and results as they were given, not of their encoding.
+  std::uint32_t checksum() const { return checksum_; }
+  const Schedules& schedules() const { return schedules_; }
+
+ private:
+  Result<void> add(std::uint8_t type, std::uint8_t schema);
+
+  SegmentSeries& out_;
+  Bytes payload_;
+  std::uint32_t checksum_ = 0;
+  Schedules schedules_;
+};
 
 // Writes and seals a base: the snapshots of `order`, the schedules, then the results. Records the
 // base and the start of the tail in `manifest`.
@@ -44,12 +69,64 @@ Result<void> write_base(SegmentSeries& out, const EpochState& state,
 struct NewEpoch {
   Current current;
   PhysicalFacts facts;  // without a listing
-  JobTable jobs = JobTable(true);
-  EpochState state = EpochState(true);
 };
 
-// `jobs` and `state` keep their values. `manifest` supplies the store id, the retention and the
-// source. `options.environment` is not null. A failure removes what was written, where possible.
+// Streams one epoch to disk; its memory does not depend on the number of jobs. The calls come in
+// the order of their declarations, and add_to_tail() and verify() may be repeated. Unless keep()
+// was called, the destructor removes what was written, where possible.
+class EpochBuilder {
+ public:
+  // Where a job's definition or result is stored; segment 1 has the index 0.
+  struct Value {
+    Id job{};
+    SegmentPlace place;
+    bool is_result = false;
+    bool in_base = false;
+  };
+
+  // `manifest` supplies the store id, the retention and the source epoch. `options.environment` is
+  // not null, and only the constructor uses it. Nothing is written yet.
+  EpochBuilder(io::Directory& epochs, Manifest manifest, std::uint64_t last_order,
+               const LogWriterOptions& options, AccessPattern access);
+  ~EpochBuilder();
+  EpochBuilder(const EpochBuilder&) = delete;
+  EpochBuilder& operator=(const EpochBuilder&) = delete;
+  const Manifest& manifest() const { return manifest_; }
+
+  Result<void> add_base(const std::function<Result<void>(BaseWriter&)>& fill);
+  // Returns the record's sequence.
+  Result<std::uint64_t> add_to_tail(std::uint8_t type, std::uint8_t schema, ByteSpan payload);
+  // Syncs and reads back the records added since the last call, and reports their values in order.
+  Result<void> verify(const std::function<void(const Value&)>& found);
+  Result<NewEpoch> finish(std::uint64_t source_frontier);
+  void keep() { discards_ = false; }
+
+  // May be called at any time from `fill` on.
+  Result<void> sync() { return series_->sync(); }
+
+ private:
+  // False if the record does not decode or is out of order.
+  bool read_back(const RecordHeader& header, SegmentPlace place, ByteSpan payload,
+                 const std::function<void(const Value&)>& found);
+  Result<void> write_manifest();
+
+  io::Directory& epochs_;
+  Manifest manifest_;
+  LogWriterOptions options_;
+  AccessPattern access_;
+  std::string candidate_;
+  bool discards_ = false;
+  std::unique_ptr<io::Directory> epoch_;
+  std::unique_ptr<io::Directory> segments_;
+  std::optional<SegmentSeries> series_;
+  NewEpoch made_;
+  std::uint32_t written_checksum_ = 0;
+  std::uint32_t read_checksum_ = 0;
+  Schedules unread_schedules_;
+  Id last_read_id_{};
+};
+
+// The first epoch of a store. `jobs` keeps its definitions, and has no results.
 Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const JobTable& jobs,
                              const EpochState& state, const LogWriterOptions& options,
                              const AccessPattern& access);

@@ -17,7 +17,7 @@ namespace varve::tay {
 // The jobs that a new Store v2 starts with. Both tables keep their values.
 struct InitialJobs {
   JobTable jobs = JobTable(true);
-  EpochState state = EpochState(true);
+  EpochState state;
   std::uint64_t source_frontier = 0;  // the last sequence of the store that they come from
   Budgets budgets;                    // for reading them back
 };

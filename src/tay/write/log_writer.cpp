@@ -33,6 +33,7 @@ LogWriter::LogWriter(Ownership owner, const PhysicalFacts& facts, std::unique_pt
     : owner_(std::move(owner)),
       options_(options),
       manifest_(facts.manifest),
+      verified_(facts.segments),
       active_(std::move(active)) {
   if (options_.environment == nullptr) {
     options_.environment = &io::system_environment();
@@ -60,6 +61,22 @@ void LogWriter::plan_from_here() {
 }
 
 std::uint64_t LogWriter::history_bytes() const { return planned_earlier_bytes_ + planned_size_; }
+
+ByteSpan LogWriter::waiting_from(std::uint64_t segment_id, std::uint64_t offset) const {
+  std::uint64_t id = header_.segment_id;
+  for (const Run& run : runs_) {
+    id += run.rotate_before ? 1 : 0;
+    const std::uint64_t begin = run.rotate_before ? k_header_bytes : size_;
+    if (id == segment_id && offset >= begin) {
+      return ByteSpan(waiting_).subspan(run.begin + (offset - begin));
+    }
+  }
+  return {};
+}
+
+std::string LogWriter::segments_path() const {
+  return (manifest_ ? epoch_path(manifest_->epoch_id) + '/' : "") + std::string(k_segments_name);
+}
 
 void LogWriter::poison(Error& error) {
   if (!error.message.empty()) {

@@ -32,8 +32,6 @@ inline std::uint64_t wall_clock_ms(io::Environment& environment) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(environment.now_us(), 0)) / 1000;
 }
 
-struct NewEpoch;  // epoch_writer.hpp
-
 // The error for an attempt to compact a Store v1.
 std::unexpected<Error> needs_store_v2(const std::string& path);
 
@@ -82,15 +80,18 @@ class LogWriter {
   Result<void> seal();
   // R3 to R7 for a sealed segment that nothing follows yet.
   Result<void> complete_rotation();
-  // Store v2: commits, publishes an epoch that holds `jobs` and `state` without the expired jobs,
-  // and continues in it. `retention` replaces the store's. Only a failure of the commit or of the
-  // switch itself poisons the writer; after any other it continues in the old epoch.
-  Result<NewEpoch> compact(const JobTable& jobs, const EpochState& state,
-                           std::optional<std::chrono::minutes> retention);
+  // Store v2: publishes `current`, and continues in the epoch that it names. No record may wait.
+  Result<void> switch_epoch(io::StagedFile& current, const PhysicalFacts& facts) {
+    return guarded([&] { return enter_epoch(current, facts); });
+  }
 
   // Of the next record added; 0: there can be none.
   std::uint64_t next_sequence() const { return next_sequence_; }
   std::size_t waiting_bytes() const { return waiting_.size(); }
+  // The waiting bytes from this position on; empty if the position has been written.
+  ByteSpan waiting_from(std::uint64_t segment_id, std::uint64_t offset) const;
+  // The directory of the segments, as a path below the root.
+  std::string segments_path() const;
   // Of the active segment, without what waits.
   std::uint64_t segment_id() const { return header_.segment_id; }
   std::uint64_t segment_bytes() const { return size_; }
@@ -147,6 +148,7 @@ class LogWriter {
   LogWriterOptions options_;
   std::optional<Error> poison_;
   std::optional<Manifest> manifest_;
+  std::vector<Segment> verified_;  // by the last pass over the store
   // The active segment.
   std::unique_ptr<io::File> active_;
   io::FileIdentity identity_;

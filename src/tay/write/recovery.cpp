@@ -158,10 +158,13 @@ std::optional<Refusal> replay_epoch(const RecoveryOptions& options, Candidate& o
   ExamineRequest request;
   request.threads = options.threads;
   request.budgets = options.budgets;
-  request.keep_values = options.keep_definitions;
+  request.walked = &out.facts.segments;
   auto found = examine(*snapshot, request);
   if (!found) {
     return refusal_of(found.error(), "replay");
+  }
+  for (const Segment& older : found->older) {
+    out.value_files.push_back(older.name);
   }
   out.jobs = std::move(found->jobs);
   out.epoch = std::move(found->epoch);
@@ -197,8 +200,17 @@ bool PhysicalFacts::exhausted() const {
   return totals.next_sequence == 0 || (highest_sealed() && segments.back().id == k_u64_max);
 }
 
+ProvenRun verified_part(const Segment& segment) {
+  if (segment.records == 0) {
+    return {};
+  }
+  return {segment.bytes() - (segment.sealed ? k_footer_bytes : 0), segment.records,
+          segment.last_sequence, segment.crc};
+}
+
 std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budgets& budgets,
-                                                    unsigned threads, const Deadline* deadline) {
+                                                    unsigned threads, const Deadline* deadline,
+                                                    std::span<const Segment> known) {
   PhysicalFacts facts;
   std::unique_ptr<io::Directory> segments;
   auto listing = list_store(owner.root(), budgets.directory_entries, true, segments);
@@ -220,6 +232,15 @@ std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budg
   options.threads = threads;
   options.payload_budget = budgets.payload_bytes;
   options.record_budget = budgets.replay_records;
+  options.proven.resize(facts.segments.size());
+  for (std::size_t i = 0; i < std::min(known.size(), facts.segments.size()); ++i) {
+    const io::FileIdentity& then = known[i].identity;
+    const io::FileIdentity& now = facts.segments[i].identity;
+    if (known[i].sealed && now.same_object(then) && now.size_bytes == then.size_bytes &&
+        now.modified_ns == then.modified_ns && now.changed_ns == then.changed_ns) {
+      options.proven[i] = verified_part(known[i]);
+    }
+  }
   if (deadline != nullptr) {
     options.tick = [deadline] { return deadline->check(); };
   }
@@ -260,6 +281,9 @@ std::expected<Candidate, Refusal> recover(Ownership owner, const RecoveryOptions
     return std::unexpected(std::move(facts).error());
   }
   out.facts = *std::move(facts);
+  for (const Segment& segment : out.facts.segments) {
+    out.value_files.push_back(out.facts.segments_prefix + segment.name);
+  }
   if (options.semantic && out.facts.manifest) {
     auto refusal = replay_epoch(options, out);
     if (!refusal) {

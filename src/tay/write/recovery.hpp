@@ -33,7 +33,7 @@ struct RecoveryOptions {
   Budgets budgets;
   unsigned threads = 1;
   bool semantic = true;           // replay; else the physical pass alone
-  bool keep_definitions = false;  // in the candidate's memory, with the results
+  bool keep_definitions = false;  // Store v1: in the candidate's memory
   io::Environment* environment = nullptr;
 };
 
@@ -45,6 +45,8 @@ struct Candidate {
   std::int64_t recovered_at_us = 0;  // by the monotonic clock of `recovered_in`
   EpochState epoch = EpochState();   // Store v2
   io::Environment* recovered_in = &io::system_environment();
+  // The segments, as jobs and results number them, by their paths below the root.
+  std::vector<std::string> value_files = {};
 };
 
 // A clock that refuses once a number of milliseconds has passed.
@@ -59,9 +61,15 @@ class Deadline {
   const char* word_;
 };
 
-// Q2: everything, physically. `deadline` may be null.
+// What a later pass need not read again of a segment that a pass has found intact.
+ProvenRun verified_part(const Segment& segment);
+
+// Q2: everything, physically. `deadline` may be null. `known` is the result of an earlier pass
+// under the same lock: of a sealed segment with the same inode, size and times, only the header and
+// the footer are read again.
 std::expected<PhysicalFacts, Refusal> physical_pass(Ownership& owner, const Budgets& budgets,
-                                                    unsigned threads, const Deadline* deadline);
+                                                    unsigned threads, const Deadline* deadline,
+                                                    std::span<const Segment> known = {});
 
 // Q0 to Q3.
 std::expected<Candidate, Refusal> recover(io::FileSystem& files, const std::string& path,

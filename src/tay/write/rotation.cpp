@@ -59,7 +59,7 @@ Result<void> LogWriter::complete_rotation() {
 // The whole store once more; what is known of it must not have changed.
 Result<PhysicalFacts> LogWriter::look_again() {
   VARVE_TRY(owner_.check());
-  auto facts = physical_pass(owner_, options_.budgets, options_.threads, nullptr);
+  auto facts = physical_pass(owner_, options_.budgets, options_.threads, nullptr, verified_);
   if (!facts) {
     return std::unexpected(to_error(facts.error()));
   }
@@ -67,6 +67,7 @@ Result<PhysicalFacts> LogWriter::look_again() {
   if (facts->store_id != header_.store_id || facts->totals.next_sequence != written_sequence_) {
     return unlike_memory(owner_.root(), "the store differs from what this process wrote");
   }
+  verified_ = facts->segments;
   return *std::move(facts);
 }
 
@@ -89,6 +90,8 @@ Result<void> LogWriter::seal_active() {
   Bytes bytes;
   encode_footer(footer, bytes);
   VARVE_TRY(write_verified(bytes, true));
+  VARVE_ASSIGN(verified_.back().identity, active_->identity());
+  verified_.back().sealed = true;
   active_.reset();
   size_ += bytes.size();
   return {};

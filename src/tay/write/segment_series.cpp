@@ -25,6 +25,7 @@ Result<void> SegmentSeries::open() {
 
 Result<void> SegmentSeries::flush() {
   VARVE_TRY(file_->write_at(pending_, written_));
+  synced_ = false;
   digest_->update(pending_);
   crc_ = base::crc32c(pending_, crc_);
   written_ += pending_.size();
@@ -64,10 +65,18 @@ Result<void> SegmentSeries::seal() {
   return {};
 }
 
-Result<void> SegmentSeries::finish() {
+Result<void> SegmentSeries::sync() {
   VARVE_TRY(open());
+  if (pending_.empty() && synced_) {
+    return {};
+  }
   VARVE_TRY(flush());
-  VARVE_TRY(file_->sync());
+  synced_ = true;
+  return file_->sync();
+}
+
+Result<void> SegmentSeries::finish() {
+  VARVE_TRY(sync());
   file_.reset();
   return {};
 }

@@ -38,6 +38,8 @@ class SegmentSeries {
   Result<void> add(std::uint8_t type, std::uint8_t schema, ByteSpan payload);
   // Seals the current segment, unless it has no record.
   Result<void> seal();
+  // Makes the records so far durable; more may follow.
+  Result<void> sync();
   // Finishes the current segment as the active one, even if it has no record.
   Result<void> finish();
 
@@ -45,6 +47,7 @@ class SegmentSeries {
   const std::vector<BaseSegment>& sealed() const { return sealed_; }
   // Of the current segment.
   const SegmentHeader& header() const { return header_; }
+  std::uint64_t next_sequence() const { return header_.first_sequence + records_; }
 
  private:
   Result<void> open();
@@ -61,6 +64,7 @@ class SegmentSeries {
   Bytes pending_;
   std::uint64_t written_ = 0;
   std::uint64_t records_ = 0;
+  bool synced_ = false;
   std::uint32_t crc_ = 0;  // of what is written
 };
 

@@ -7,6 +7,7 @@
 #include "tests/tay/queue_fixtures.hpp"
 
 namespace varve::tay::test::queues {
+namespace fs = std::filesystem;
 namespace {
 
 JobDefinition padded_work(std::size_t bytes) {

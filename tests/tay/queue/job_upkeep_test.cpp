@@ -11,6 +11,7 @@
 #include "tests/tay/queue_fixtures.hpp"
 
 namespace varve::tay::test::queues {
+namespace fs = std::filesystem;
 namespace {
 
 constexpr std::int64_t k_day_ns = 1440 * k_minute_ns;
@@ -110,6 +111,27 @@ TEST_F(Upkeep, AScheduleRunsOncePerDueTimeAcrossRestartsAndClockSteps) {
   open();
   EXPECT_EQ(jobs_after(k_day_ns), 6U);
   EXPECT_EQ(store->cancel_schedule("t").error().reason, "unknown_schedule");
+}
+
+TEST_F(Upkeep, AChangedStartMovesAScheduleAndTheSameStartDoesNot) {
+  open();
+  const auto zero = static_cast<std::uint64_t>(environment.now_us() / 1000);
+  const auto declare = [&](std::uint64_t start_s) {
+    ScheduleDefinition definition = each_minute();
+    definition.start_at_ms = zero + start_s * 1000;
+    return (store->schedule("s", definition).value().next_at_ms - zero) / 1000;
+  };
+  EXPECT_EQ(declare(130), 130U);
+  EXPECT_EQ(declare(190), 190U);
+  EXPECT_EQ(declare(10), 10U);
+  EXPECT_EQ(jobs_after(10 * k_minute_ns), 1U);
+  EXPECT_EQ(declare(10), 610U);
+  EXPECT_EQ(declare(30), 630U);
+  environment.advance_ns(5 * k_minute_ns);
+  open();
+  const std::uint64_t sequence = store->next_sequence();
+  EXPECT_EQ(declare(30), 630U) << "the missed due time is still owed";
+  EXPECT_EQ(store->next_sequence(), sequence);
 }
 
 TEST_F(Upkeep, AJobMadeUnderAWrongClockLeavesTheEarlierDueTimesToRun) {
@@ -316,7 +338,7 @@ TEST_F(Upkeep, AStoreAboveItsBudgetsOpensAndDrains) {
   }
 }
 
-// A thousandth of the default budget admits a thousand jobs with 400 bytes of arguments.
+// A thousandth of the default budget admits a thousand jobs with 3,000 bytes of arguments.
 TEST_F(Upkeep, TheDefaultBudgetAdmitsAMillionOrdinaryJobs) {
   EXPECT_EQ(options.budgets.retained_jobs & options.budgets.retained_bytes &
                 options.budgets.retained_nodes,
@@ -326,7 +348,7 @@ TEST_F(Upkeep, TheDefaultBudgetAdmitsAMillionOrdinaryJobs) {
   std::vector<JobStore::Submission> batch(1000);
   for (JobStore::Submission& one : batch) {
     one = {store->new_id(), work(0)};
-    one.definition.args_json = R"({"text":")" + std::string(400, 'x') + "\"}";
+    one.definition.args_json = R"({"text":")" + std::string(3000, 'x') + "\"}";
   }
   EXPECT_TRUE(store->insert_all(batch).value().back());
 }

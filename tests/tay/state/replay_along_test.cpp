@@ -85,7 +85,7 @@ TEST(ReplayAlong, SeesWhatRecoverySeesAndSaysWhatReplaySays) {
   {
     auto writer = open_writer(recover_at(files, &environment), options(environment));
     ASSERT_TRUE(writer);
-    JobEngine engine(JobTable(true), *std::move(writer), {});
+    JobEngine engine(JobTable(false), *std::move(writer), {});
     fill(engine, environment);
     EXPECT_GE(engine.writer().segment_id(), 2U);
   }

@@ -1,0 +1,502 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/queue/compactor.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <deque>
+#include <thread>
+#include <tuple>
+#include <utility>
+
+#include "engine/safe_change.hpp"
+#include "engine/tree_walk.hpp"
+#include "tay/payload/map_fields.hpp"
+#include "tay/read/window.hpp"
+#include "tay/state/other_epochs.hpp"
+#include "tay/write/epoch_writer.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+// What is handled under one lock, and what is read and synced at a time. A larger sync would delay
+// those of the log.
+constexpr std::size_t k_compaction_part_jobs = 4096;
+constexpr std::size_t k_compaction_part_bytes = std::size_t{4} << 20;
+// The tail is copied without the lock until a round has this few bytes, or does not catch up.
+constexpr std::uint64_t k_caught_up_bytes = std::uint64_t{256} << 10;
+constexpr int k_max_catch_up_rounds = 32;
+// Left free for the log while the engine works.
+constexpr std::uint64_t k_live_headroom_bytes = std::uint64_t{16} << 20;
+// A mutex is not fair: without a pause, the threads that wait for it would not get it.
+constexpr std::chrono::microseconds k_lock_pause(100);
+
+// Those of compactions that were killed.
+void remove_staged_pointers(io::Directory& root) {
+  for (const auto& entry : root.list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.starts_with(k_current_stage_prefix) && entry.name.ends_with(k_stage_suffix)) {
+      std::ignore = root.remove_file(entry.name);
+    }
+  }
+}
+
+}  // namespace
+
+// Uses the engine only within locked().
+class Compactor {
+ public:
+  Compactor(JobEngine& engine, const CompactionRequest& request)
+      : engine_(engine), request_(request), root_(engine.writer().owner().root()) {}
+  ~Compactor() {
+    const auto held = lock();
+    abandon_if_switching();
+    engine_.frozen_ = nullptr;
+  }
+  Compactor(const Compactor&) = delete;
+  Compactor& operator=(const Compactor&) = delete;
+
+  Result<CompactionReport> run();
+  // About the size of the new base.
+  std::uint64_t needed_bytes() const { return needed_bytes_; }
+
+ private:
+  using Index = JobEngine::Index;
+  struct Position {
+    std::uint64_t segment_id = 0;
+    std::uint64_t offset = 0;
+    std::uint64_t sequence = 0;
+  };
+  // The definitions or the results of the base: their jobs by id, and their new places.
+  struct Values {
+    std::vector<Index> jobs;
+    std::deque<SegmentPlace> places;
+  };
+
+  std::unique_lock<std::mutex> lock() const {
+    if (request_.mutex == nullptr) {
+      return {};
+    }
+    std::this_thread::sleep_for(k_lock_pause);
+    return std::unique_lock(*request_.mutex);
+  }
+  void abandon_if_switching() const {
+    if (switching_ && request_.guard != nullptr) {
+      request_.guard->abandon();
+    }
+  }
+  template <class Step>
+  auto locked(Step step) -> decltype(step()) {
+    const auto held = lock();
+    const base::Interruptible never(false);
+    if (request_.guard != nullptr) {
+      VARVE_TRY(request_.guard->check());
+    }
+    try {
+      VARVE_TRY(engine_.writer().commit());
+      return step();
+    } catch (...) {
+      abandon_if_switching();
+      throw;
+    }
+  }
+  // Calls `step` for each number below `count`, under the lock.
+  template <class Step>
+  Result<void> in_parts(std::size_t count, Step step) {
+    for (std::size_t i = 0; i < count;) {
+      VARVE_TRY(locked([&] {
+        for (const std::size_t end = std::min(count, i + k_compaction_part_jobs); i < end; ++i) {
+          step(i);
+        }
+        return Result<void>();
+      }));
+    }
+    return {};
+  }
+
+  Position log_end() const {
+    const LogWriter& writer = engine_.writer();
+    return {writer.segment_id(), writer.segment_bytes(), writer.next_sequence()};
+  }
+  Result<void> freeze();
+  Result<void> select();
+  Result<void> build();
+  Result<void> write_values(BaseWriter& out, bool results);
+  Result<void> copy_record(const DecodedRecord& record);
+  Result<std::uint64_t> copy_tail(const Position& end);
+  Result<void> catch_up();
+  Result<void> switch_epoch();
+  Result<void> update_jobs();
+
+  JobEngine& engine_;
+  CompactionRequest request_;
+  io::Directory& root_;
+  CompactionReport report_;
+  std::unique_ptr<io::Directory> epochs_;
+  std::unique_ptr<io::Directory> old_segments_;
+  Manifest old_manifest_;
+  OtherEpochs others_;
+  std::optional<EpochBuilder> builder_;
+
+  JobEngine::Frozen frozen_;  // shared with the engine
+  JobList::Ids ids_;
+  Schedules schedules_;  // as frozen; then with their revisions in the new epoch
+  std::optional<ValueFiles> old_values_;
+  Position copied_;
+  std::uint64_t needed_bytes_ = 0;
+  Values definitions_;
+  Values results_;
+  std::deque<EpochBuilder::Value> tail_values_;
+  std::uint32_t first_number_ = 0;  // of the new epoch's segments in the engine's ValueFiles
+  bool switching_ = false;          // the jobs in memory are between two epochs
+};
+
+Result<void> Compactor::freeze() {
+  const LogWriter& writer = engine_.writer();
+  if (!writer.manifest()) {
+    return needs_store_v2(writer.owner().path());
+  }
+  VARVE_ENSURE(engine_.frozen_ == nullptr);
+  VARVE_TRY(writer.owner().check());
+  old_manifest_ = *writer.manifest();
+  copied_ = log_end();
+  VARVE_ASSIGN(epochs_, root_.open_directory(k_epochs_name));
+  VARVE_ASSIGN(old_segments_, model::open_directory_below(root_, writer.segments_path()));
+  VARVE_ASSIGN(others_,
+               judge_other_epochs(*epochs_, {old_manifest_, engine_.jobs(), copied_.sequence - 1},
+                                  writer.options().budgets));
+  std::ignore = engine_.errors_.load(&engine_.jobs());  // an unreadable file is left alone
+  Manifest next;
+  next.store_id = old_manifest_.store_id;
+  next.source_epoch_id = old_manifest_.epoch_id;
+  set_retention(next, request_.retention.value_or(retention_of(old_manifest_)));
+  builder_.emplace(*epochs_, std::move(next), engine_.epoch().last_order(), writer.options(),
+                   AccessPattern{old_segments_.get(), segment_name(copied_.segment_id)});
+  report_.manifest = builder_->manifest();
+  report_.kept = others_.kept;
+  report_.totals.bytes_before = writer.history_bytes();
+  engine_.epoch_.drop_invalid_members();
+  schedules_ = engine_.epoch().schedules();
+  ids_ = engine_.jobs().jobs().ids();
+  old_values_ = engine_.values_.copy();
+  engine_.reserve_bytes_ = 0;
+  frozen_.jobs = engine_.jobs().size();
+  engine_.frozen_ = &frozen_;
+  return {};
+}
+
+Result<void> Compactor::select() {
+  // The start of each id is copied out, because comparing ids in place costs a cache miss each.
+  std::vector<std::pair<std::uint32_t, Index>> kept;
+  kept.reserve(frozen_.jobs);
+  VARVE_TRY(in_parts(frozen_.jobs, [&](std::size_t i) {
+    const auto index = static_cast<Index>(i);
+    const Job& job = engine_.job(index);
+    if (has_expired(job, report_.manifest) && !frozen_.changed.contains(index)) {
+      frozen_.expired.push_back(index);
+      return;
+    }
+    kept.emplace_back(base::u32be(job.id.data()), index);
+    frozen_.first_end_ms = std::min(frozen_.first_end_ms, job.terminal_at);
+    needed_bytes_ +=
+        k_snapshot_frame_bytes + job.definition_length + engine_.epoch().result(index).length;
+  }));
+  std::ranges::sort(kept, [this](const auto& a, const auto& b) {
+    return a.first != b.first ? a.first < b.first : ids_[a.second] < ids_[b.second];
+  });
+  definitions_.jobs.resize(kept.size());
+  std::ranges::transform(kept, definitions_.jobs.begin(),
+                         [](const auto& one) { return one.second; });
+  report_.totals.jobs = kept.size();
+  report_.totals.expired_jobs = frozen_.jobs - kept.size();
+  return {};
+}
+
+// Each part is read in the order of the files and written in the order of the ids.
+Result<void> Compactor::write_values(BaseWriter& out, bool results) {
+  struct Read {
+    StoredResult value;
+    std::size_t job = 0;     // in `jobs`
+    std::size_t offset = 0;  // in `buffer`
+  };
+  std::vector<Job> jobs;
+  std::vector<Read> reads;
+  Bytes buffer;
+  std::span<const Index> rest = (results ? results_ : definitions_).jobs;
+  while (!rest.empty()) {
+    jobs.clear();
+    reads.clear();
+    std::size_t bytes = 0;
+    VARVE_TRY(locked([&] {
+      for (;
+           !rest.empty() && jobs.size() < k_compaction_part_jobs && bytes < k_compaction_part_bytes;
+           rest = rest.subspan(1)) {
+        const Index index = rest.front();
+        const auto saved = frozen_.changed.find(index);
+        const Job& job =
+            jobs.emplace_back(saved != frozen_.changed.end() ? saved->second : engine_.job(index));
+        StoredResult value = engine_.epoch().result(index);
+        if (!results) {
+          if (job.state == JobState::completed && value.length != 0) {
+            results_.jobs.push_back(index);
+          }
+          value.place = {job.definition_segment, job.definition_offset};
+          value.length = job.definition_length;
+        }
+        reads.push_back({value, reads.size(), bytes});
+        bytes += value.length;
+      }
+      return Result<void>();
+    }));
+    buffer.resize(bytes);
+    std::vector<Read> by_place = reads;
+    std::ranges::sort(by_place, {}, [](const Read& read) { return read.value.place; });
+    for (const Read& read : by_place) {
+      VARVE_ASSIGN(const ByteSpan value,
+                   old_values_->read(jobs[read.job].id, read.value.place, read.value.length));
+      std::copy_n(value.data(), value.size(), buffer.data() + read.offset);
+    }
+    for (const Read& read : reads) {
+      const ByteSpan value = ByteSpan(buffer).subspan(read.offset, read.value.length);
+      VARVE_TRY(results ? out.add_result(jobs[read.job], read.value.at, value)
+                        : out.add_job(jobs[read.job], value));
+    }
+    if (request_.mutex != nullptr && !rest.empty()) {
+      VARVE_TRY(builder_->sync());
+    }
+  }
+  return {};
+}
+
+Result<void> Compactor::build() {
+  // CURRENT is durable since activation, and these may be what fills the disk.
+  for (const std::string& name : others_.obsolete) {
+    // In an epoch with an index, a rotation lists the files of all epochs.
+    const auto held =
+        old_manifest_.recovery_index.empty() ? std::unique_lock<std::mutex>() : lock();
+    remove_epoch(*epochs_, name);
+  }
+  if (const std::uint64_t wanted = needed_bytes_ + k_live_headroom_bytes;
+      request_.mutex != nullptr && io::free_bytes(root_).value_or(wanted) < wanted) {
+    return std::unexpected(
+        io::explain_full_disk(fail_errno(ENOSPC, "compact", root_.path()).error(), root_, wanted));
+  }
+  return builder_->add_base([this](BaseWriter& out) -> Result<void> {
+    VARVE_TRY(write_values(out, false));
+    VARVE_TRY(out.add_schedules(schedules_));
+    VARVE_TRY(write_values(out, true));
+    old_values_.reset();
+    return {};
+  });
+}
+
+// A job's records are the same in any epoch. A schedule's revision may be a record's sequence.
+Result<void> Compactor::copy_record(const DecodedRecord& record) {
+  const RecordHeader& header = record.header;
+  if (!is_schedule_record(header)) {
+    VARVE_TRY(builder_->add_to_tail(header.type, header.schema, record.payload));
+    return {};
+  }
+  Bytes payload(record.payload.begin(), record.payload.end());
+  std::uint64_t& revision =
+      schedules_[std::string(MapFields(payload).text("schedule_id"))].revision;
+  set_schedule_revision(payload, revision);
+  VARVE_ASSIGN(const std::uint64_t sequence,
+               builder_->add_to_tail(header.type, header.schema, payload));
+  revision = Schema2Type{header.type} <= Schema2Type::schedule_cancelled ? sequence : revision + 1;
+  return {};
+}
+
+// Copies and verifies the records up to `end`, and returns their size.
+Result<std::uint64_t> Compactor::copy_tail(const Position& end) {
+  std::uint64_t total = 0;
+  while (copied_.sequence != end.sequence) {
+    VARVE_ENSURE(copied_.segment_id <= end.segment_id);
+    VARVE_ASSIGN(const auto file, open_listed(*old_segments_, segment_name(copied_.segment_id)));
+    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+    const bool sealed = copied_.segment_id != end.segment_id;
+    const std::uint64_t limit = sealed ? identity.size_bytes - k_footer_bytes : end.offset;
+    Window window;
+    window.open(*file, limit);
+    while (copied_.offset < limit) {
+      VARVE_ASSIGN(const ByteSpan head, window.view(copied_.offset, k_record_header_bytes));
+      DecodedRecord record = decode_record_header(head);
+      if (record.status == RecordStatus::record) {
+        VARVE_ASSIGN(const ByteSpan frame,
+                     window.view(copied_.offset, record.header.frame_bytes()));
+        record = decode_record(frame);
+      }
+      if (record.status != RecordStatus::record || record.header.sequence != copied_.sequence) {
+        return fail(ErrorCode::damaged, "changed_view",
+                    "the log differs from what this process wrote; run `varve verify`",
+                    file->path());
+      }
+      VARVE_TRY(copy_record(record));
+      const std::uint64_t bytes = record.header.frame_bytes();
+      if (total % k_compaction_part_bytes + bytes >= k_compaction_part_bytes) {
+        VARVE_TRY(builder_->sync());
+      }
+      total += bytes;
+      copied_.offset += bytes;
+      ++copied_.sequence;
+    }
+    if (copied_.sequence != end.sequence) {
+      copied_ = {copied_.segment_id + 1, k_header_bytes, copied_.sequence};
+    }
+  }
+  VARVE_TRY(builder_->verify([this](const EpochBuilder::Value& value) {
+    if (value.in_base) {
+      (value.is_result ? results_ : definitions_).places.push_back(value.place);
+    } else {
+      tail_values_.push_back(value);
+    }
+  }));
+  return total;
+}
+
+Result<void> Compactor::catch_up() {
+  VARVE_TRY(copy_tail(copied_));  // verifies the base
+  std::uint64_t bytes = k_no_limit;
+  for (int round = 0; round < k_max_catch_up_rounds && bytes > k_caught_up_bytes; ++round) {
+    VARVE_ASSIGN(const Position end, locked([this] { return Result<Position>(log_end()); }));
+    VARVE_ASSIGN(bytes, copy_tail(end));
+  }
+  return {};
+}
+
+Result<void> Compactor::switch_epoch() {
+  LogWriter& writer = engine_.writer();
+  VARVE_TRY(copy_tail(log_end()));
+  const auto inserted = static_cast<std::size_t>(
+      std::ranges::count(tail_values_, false, &EpochBuilder::Value::is_result));
+  report_.totals.jobs = definitions_.places.size() + inserted;
+  VARVE_ENSURE(report_.totals.jobs + frozen_.expired.size() == engine_.jobs().size());
+  VARVE_ENSURE(results_.places.size() == results_.jobs.size());
+  VARVE_ENSURE(schedules_.size() == engine_.epoch().schedules().size());
+  // With a frontier of 0 the engine would take the store for a new one and ignore its retention.
+  VARVE_ASSIGN(const NewEpoch made,
+               builder_->finish(copied_.sequence == 1 ? old_manifest_.source_frontier
+                                                      : copied_.sequence - 1));
+  Bytes current;
+  encode_current(made.current, current);
+  VARVE_ASSIGN(io::StagedFile staged, stage_root_file(root_, k_current_stage_prefix, current,
+                                                      *writer.options().environment,
+                                                      {&root_, std::string(k_current_name)}));
+  first_number_ = engine_.values_.next_number();
+  for (const Segment& segment : made.facts.segments) {
+    engine_.values_.add(made.facts.segments_prefix + segment.name);
+  }
+  builder_->keep();
+  switching_ = true;
+  if (auto switched = writer.switch_epoch(staged, made.facts); !switched) {
+    switching_ = false;  // the writer is poisoned, and knows why
+    return switched;
+  }
+  engine_.written_segments_.clear();
+  for (const auto& [id, schedule] : schedules_) {
+    engine_.epoch_.set_revision(id, schedule.revision);
+  }
+  frozen_.jobs = 0;
+  report_.totals.bytes_after = writer.history_bytes();
+  return {};
+}
+
+Result<void> Compactor::update_jobs() {
+  const auto point = [this](Index index, bool is_result, SegmentPlace to) {
+    to.segment += first_number_;
+    if (is_result) {
+      engine_.epoch_.move_result(index, to);
+    } else {
+      engine_.jobs_.move_definition(index, to.segment, to.offset);
+    }
+  };
+  for (const Values* values : {&definitions_, &results_}) {
+    VARVE_TRY(in_parts(values->jobs.size(), [&](std::size_t i) {
+      point(values->jobs[i], values == &results_, values->places[i]);
+    }));
+  }
+  VARVE_TRY(in_parts(tail_values_.size(), [&](std::size_t i) {
+    const EpochBuilder::Value& value = tail_values_[i];
+    point(engine_.jobs().index_of(value.job).value(), value.is_result, value.place);
+  }));
+  // From the highest index down, so that no expired job changes its index.
+  VARVE_TRY(in_parts(report_.totals.expired_jobs, [this](std::size_t) {
+    engine_.remove(frozen_.expired.back());
+    frozen_.expired.pop_back();
+  }));
+  return locked([this] {
+    engine_.values_.forget_before(first_number_);
+    engine_.first_end_ms_ = frozen_.first_end_ms;
+    switching_ = false;
+    remove_staged_pointers(root_);
+    return Result<void>();
+  });
+}
+
+Result<CompactionReport> Compactor::run() {
+  std::optional<base::Interruptible> never;
+  model::SafeChange change;
+  change.check = [this]() -> Result<std::vector<model::Removal>> {
+    VARVE_TRY(locked([this] { return freeze(); }));
+    VARVE_TRY(select());
+    // The old epoch goes last, so that what its index needs never outlives it.
+    std::vector<model::Removal> old;
+    for (const auto* names : {&others_.obsolete, &others_.indexed}) {
+      for (const std::string& name : *names) {
+        old.push_back({name});
+      }
+    }
+    old.push_back({epoch_name(old_manifest_.epoch_id)});
+    return old;
+  };
+  change.build = [this] { return build(); };
+  change.verify = [this] { return catch_up(); };
+  change.swap = [&]() -> Result<void> {
+    never.emplace(false);
+    VARVE_TRY(locked([this] { return switch_epoch(); }));
+    return update_jobs();
+  };
+  change.remove = [this](const model::Removal& old) -> Result<void> {
+    remove_epoch(*epochs_, old.file);
+    return {};
+  };
+  VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, request_.dry_run));
+  for (const model::Removal& old : outcome.removed) {
+    report_.removed.push_back(old.file);
+  }
+  // After a failure the errors of expired jobs stay until the next compaction.
+  for (bool done = request_.dry_run; !done;) {
+    done = locked([this] { return engine_.errors_.shrink_step(); }).value_or(true);
+  }
+  return std::move(report_);
+}
+
+Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request) {
+  io::Directory& root = engine.writer().owner().root();
+  Result<CompactionReport> done;
+  std::uint64_t needed = 0;
+  CompactionRequest now = request;
+  const auto attempt = [&]() -> Result<void> {
+    try {
+      Compactor compactor(engine, now);
+      done = compactor.run();
+      needed = compactor.needed_bytes();
+    } catch (const std::bad_alloc&) {
+      done = fail_errno(ENOMEM, "compact", root.path());
+    }
+    return done ? Result<void>() : std::unexpected(done.error());
+  };
+  std::unique_lock<std::mutex> held;
+  if (request.mutex != nullptr) {
+    if (attempt() || !io::is_out_of_space(done.error()) ||
+        needed > io::free_bytes(root).value_or(needed) + k_max_reserve_bytes) {
+      return done;
+    }
+    held = std::unique_lock(*std::exchange(now.mutex, nullptr));
+  } else {
+    VARVE_TRY(engine.writer().commit());  // an exception in here must reach the caller's guard
+  }
+  VARVE_TRY(io::with_reserve(root, engine.live_epoch_bytes(), attempt));
+  return done;
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// One compaction of a Store v2 (section 21), while its engine continues to work.
+//
+//   step                                           lock       after a failure or crash
+//   1. freeze the state, select the jobs to keep   in parts   nothing has changed
+//   2. remove obsolete epochs                      no         the old epoch is current
+//   3. write the frozen state as a base, verify    in parts   the same; the writer continues in it
+//   4. copy the records since step 1 as the tail   no         the same
+//   5. copy the last of them, write the manifest   yes        the same
+//      replace CURRENT, sync the root                         either is current; writer poisoned
+//   6. point the jobs to the new epoch, and drop   in parts   the new epoch is current
+//      the expired ones and their errors
+//   7. remove the old epoch                        no         the next compaction finishes this
+//
+// Freezing copies no table: the engine saves a job before its first change. A compaction thus needs
+// 12 bytes per job and result. The old epoch is not sealed, so a full disk cannot tear it. Any
+// other epoch with records of its own stays (state/other_epochs.hpp).
+#pragma once
+
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "io/writer_guard.hpp"
+#include "tay/queue/job_engine.hpp"
+
+namespace varve::tay {
+
+struct CompactionRequest {
+  std::optional<std::chrono::minutes> retention;  // replaces the store's
+  bool dry_run = false;
+  // The engine's lock, which the caller does not hold; null if it has the engine to itself.
+  std::mutex* mutex = nullptr;
+  // Abandoned if the jobs in memory no longer match the log. May be null.
+  io::WriterGuard* guard = nullptr;
+};
+
+struct CompactionReport {
+  Compaction totals;
+  Manifest manifest;
+  // Names in epochs/.
+  std::vector<std::string> removed;
+  std::vector<std::string> kept;
+};
+
+// One at a time per engine. On a nearly full disk it holds the lock throughout, and uses the disk
+// reserve. A lack of memory is an error. It has interruption points in steps 1 to 4.
+Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request);
+
+}  // namespace varve::tay

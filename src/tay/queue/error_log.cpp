@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/queue/error_log.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <tuple>
+#include <utility>
+
+#include "base/cursor.hpp"
+#include "base/text_coding.hpp"
+#include "io/take_after.hpp"
+#include "tay/codec/record.hpp"
+#include "tay/read/window.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+constexpr std::size_t k_error_head_bytes = 40;
+constexpr std::uint32_t k_max_error_entry_bytes = 32'768;
+constexpr std::size_t k_error_part_bytes = std::size_t{1} << 20;
+
+// The payload of the entry at the start of `bytes`; empty if there is none.
+ByteSpan error_entry(ByteSpan bytes) {
+  const DecodedRecord record = decode_record(bytes, k_max_error_entry_bytes - k_record_frame_bytes);
+  return record.status == RecordStatus::record && record.payload.size() >= k_error_head_bytes
+             ? record.payload
+             : ByteSpan();
+}
+
+}  // namespace
+
+Result<std::uint64_t> ErrorLog::scan(std::uint64_t offset, const Take& take) const {
+  Bytes bytes(
+      std::min<std::uint64_t>(size_ - offset, k_error_part_bytes + k_max_error_entry_bytes));
+  VARVE_TRY(read_exactly(*file_, offset, bytes));
+  const std::size_t end = std::min(bytes.size(), k_error_part_bytes);
+  std::size_t at = 0;
+  while (at < end) {
+    const ByteSpan rest = ByteSpan(bytes).subspan(at);
+    if (const ByteSpan payload = error_entry(rest); payload.empty()) {
+      at = std::min(base::as_text(bytes).find(k_record_magic, at + 1), end);
+    } else {
+      take(offset + at, rest.first(k_record_frame_bytes + payload.size()), payload);
+      at += k_record_frame_bytes + payload.size();
+    }
+  }
+  return offset + at;
+}
+
+void ErrorLog::index(const Id& id, std::uint64_t offset, std::size_t bytes) {
+  Entry& entry = entries_[id];
+  live_bytes_ = live_bytes_ - entry.bytes + bytes;
+  entry.offset[side_] = offset;
+  entry.bytes = static_cast<std::uint32_t>(bytes);
+}
+
+void ErrorLog::forget(const Id& id) {
+  if (const auto entry = entries_.extract(id)) {
+    live_bytes_ -= entry.mapped().bytes;
+  }
+}
+
+Result<void> ErrorLog::load(const JobTable* jobs) {
+  if (loaded_) {
+    return {};
+  }
+  auto opened = root_->open_file(k_errors_name, io::OpenMode::read);
+  if (opened || opened.error().system_errno != ENOENT) {
+    VARVE_ASSIGN(file_, std::move(opened));
+    VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
+    size_ = identity.size_bytes;
+  }
+  const Take take = [&](std::uint64_t offset, ByteSpan frame, ByteSpan payload) {
+    if (const Id id = load_id(payload.data()); jobs == nullptr || jobs->find(id) != nullptr) {
+      index(id, offset, frame.size());
+    }
+  };
+  for (std::uint64_t offset = 0; file_ && offset < size_;) {
+    VARVE_ASSIGN(offset, scan(offset, take));
+  }
+  loaded_ = true;
+  return {};
+}
+
+std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {
+  const auto found = entries_.find(id);
+  if (found == entries_.end()) {
+    return std::nullopt;
+  }
+  Bytes bytes(found->second.bytes);
+  const ByteSpan payload =
+      read_exactly(*file_, found->second.offset[side_], bytes) ? error_entry(bytes) : ByteSpan();
+  if (payload.empty() || load_id(payload.data()) != id ||
+      base::u64be(&payload[16]) != inserted_at) {
+    return std::nullopt;
+  }
+  const std::string_view text = base::as_text(payload.subspan(k_error_head_bytes));
+  JobError out;
+  out.at_ms = base::u64be(&payload[24]);
+  out.attempt = base::u32be(&payload[32]);
+  out.message = text.substr(0, base::u32be(&payload[36]));
+  out.traceback = text.substr(out.message.size());
+  return base::is_utf8(out.message) && base::is_utf8(out.traceback) ? std::optional(std::move(out))
+                                                                    : std::nullopt;
+}
+
+Result<std::unique_ptr<io::File>> ErrorLog::create(std::string_view name) const {
+  VARVE_ASSIGN(auto file, root_->open_file(name, io::OpenMode::create));
+  VARVE_TRY(io::take_after(*file, *root_, std::string(k_lock_name), io::MadeFor::writing));
+  return file;
+}
+
+// The file is opened for each entry, because an operator may have removed it to free space.
+Result<void> ErrorLog::put(const Job& job, const JobError& error) {
+  VARVE_TRY(load(nullptr));
+  forget(job.id);
+  Bytes payload;
+  base::ByteWriter out(payload);
+  out.bytes(job.id);
+  out.u64be(job.inserted_at);
+  out.u64be(error.at_ms);
+  out.u32be(error.attempt);
+  out.u32be(static_cast<std::uint32_t>(error.message.size()));
+  out.text(error.message);
+  out.text(error.traceback);
+  Bytes frame;
+  if (encode_record(1, 1, 1, payload, frame) || frame.size() > k_max_error_entry_bytes) {
+    return fail(ErrorCode::limit, "error_bytes", "the error's text is too long");
+  }
+  VARVE_ASSIGN(auto file, create(k_errors_name));
+  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+  if (identity.size_bytes < size_) {
+    *this = ErrorLog(*root_);
+    VARVE_TRY(load(nullptr));
+  }
+  file_ = std::move(file);
+  VARVE_TRY(file_->write_at(frame, size_));
+  index(job.id, size_, frame.size());
+  size_ += frame.size();
+  return {};
+}
+
+Result<bool> ErrorLog::copy_part() {
+  if (!copy_) {
+    VARVE_ASSIGN(copy_, create(k_errors_stage_name));
+    VARVE_TRY(copy_->truncate(0));
+    copied_to_ = copy_size_ = 0;
+  }
+  Bytes kept;
+  const Take take = [&](std::uint64_t offset, ByteSpan frame, ByteSpan payload) {
+    const auto found = entries_.find(load_id(payload.data()));
+    if (found != entries_.end() && found->second.offset[side_] == offset) {
+      found->second.offset[1 - side_] = copy_size_ + kept.size();
+      kept.insert(kept.end(), frame.begin(), frame.end());
+    }
+  };
+  VARVE_ASSIGN(copied_to_, scan(copied_to_, take));
+  if (!kept.empty()) {
+    VARVE_TRY(copy_->write_at(kept, copy_size_));
+    VARVE_TRY(copy_->data_sync());
+    copy_size_ += kept.size();
+  }
+  if (copied_to_ < size_) {
+    return false;
+  }
+  VARVE_TRY(root_->rename(k_errors_stage_name, *root_, k_errors_name));
+  file_ = std::move(copy_);
+  size_ = copy_size_;
+  side_ = 1 - side_;
+  return true;
+}
+
+Result<bool> ErrorLog::shrink_step() {
+  if (!loaded_ || live_bytes_ == size_) {
+    return true;
+  }
+  auto done = copy_part();
+  if (!done) {
+    copy_.reset();
+    std::ignore = root_->remove_file(k_errors_stage_name);
+  }
+  return done;
+}
+
+}  // namespace varve::tay

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The last error of each job. The format has no place for it, so it is kept in a file in the
+// store's root, where the original engine ignores regular files. Each entry is framed like a log
+// record:
+//
+//   job id (16) | inserted_at (8) | at (8) | attempt (4) | message size (4) | message | traceback
+//
+// The last entry of a job counts; `inserted_at` distinguishes jobs that use the same id. No job
+// depends on the file, so appends are not synced, and bytes that are not an entry are skipped.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "tay/state/job_table.hpp"
+#include "varve/file_system.hpp"
+
+namespace varve::tay {
+
+// Holds only the positions in memory. Not thread-safe.
+class ErrorLog {
+ public:
+  // `root` outlives the object. Changes need the store's lock.
+  explicit ErrorLog(io::Directory& root) : root_(&root) {}
+
+  // Indexes the file, if there is one and that has not been done; with `jobs`, only their entries.
+  Result<void> load(const JobTable* jobs);
+  std::optional<JobError> find(const Id& id, std::uint64_t inserted_at) const;
+  Result<void> put(const Job& job, const JobError& error);
+  void forget(const Id& id);
+  // Copies the next part of the entries that still count to a new file, and finally replaces the
+  // old one. Returns true when nothing is left to do. Other calls may come between two steps.
+  Result<bool> shrink_step();
+
+ private:
+  struct Entry {
+    std::array<std::uint64_t, 2> offset{};  // [side_] in the file; the other in its copy
+    std::uint32_t bytes = 0;
+  };
+  using Take = std::function<void(std::uint64_t offset, ByteSpan frame, ByteSpan payload)>;
+  // Reads a part of the file from `offset`, and returns where the next part begins.
+  Result<std::uint64_t> scan(std::uint64_t offset, const Take& take) const;
+  void index(const Id& id, std::uint64_t offset, std::size_t bytes);
+  Result<std::unique_ptr<io::File>> create(std::string_view name) const;
+  Result<bool> copy_part();
+
+  io::Directory* root_;
+  bool loaded_ = false;
+  std::unique_ptr<io::File> file_;
+  std::map<Id, Entry> entries_;
+  std::size_t side_ = 0;
+  std::uint64_t size_ = 0;
+  std::uint64_t live_bytes_ = 0;
+  std::unique_ptr<io::File> copy_;
+  std::uint64_t copied_to_ = 0;  // in `file_`
+  std::uint64_t copy_size_ = 0;
+};
+
+}  // namespace varve::tay

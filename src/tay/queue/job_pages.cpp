@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The requests on many jobs. Each handles one page, sorted by id, so that other requests do not
+// wait long. `states`, `queues`, `task` and `job_id` select jobs; `after` is the last reply's
+// `next`.
+#include <algorithm>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/queue/job_protocol.hpp"
+#include "tay/read/job_values.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+constexpr std::uint64_t k_max_listed_jobs = 500;
+constexpr std::size_t k_max_listed_bytes = std::size_t{2} << 20;
+constexpr std::uint64_t k_max_retried_jobs = 2000;
+
+struct JobPage {
+  std::vector<JobEngine::Index> jobs;
+  std::uint64_t matches = 0;  // on this and all later pages
+};
+
+Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs) {
+  const auto items = [&in](const char* key) {
+    return is_given(in, key) ? in.list(key) : std::vector<ByteSpan>();
+  };
+  const auto id_of = [&in](const char* key) {
+    const auto id = is_given(in, key) ? job_id_of(in.text(key)) : JobId{};
+    in.require(id.has_value());
+    return id.value_or(JobId{});
+  };
+  unsigned states = 0;
+  for (const ByteSpan item : items("states")) {
+    const auto state = job_state_of(in.text_of(item));
+    in.require(state.has_value());
+    states |= 1U << static_cast<unsigned>(state.value_or(JobState()));
+  }
+  std::vector<std::optional<std::uint32_t>> queues;
+  for (const ByteSpan item : items("queues")) {
+    queues.push_back(table.text_index(in.text_of(item)));
+  }
+  const bool any_task = !is_given(in, "task");
+  const auto task = table.text_index(any_task ? "" : in.text("task"));
+  const auto rank = [](const JobId& id) {
+    return std::pair(base::u64be(id.data()), base::u64be(id.data() + 8));
+  };
+  const auto after = rank(id_of("after"));
+  const std::uint64_t limit =
+      is_given(in, "limit") ? std::min(in.integer("limit", 1), max_jobs) : max_jobs;
+  JobEngine::Index index = 0;
+  auto end = static_cast<JobEngine::Index>(table.size());
+  if (const JobId only = id_of("job_id"); !is_zero(only)) {
+    index = table.index_of(only).value_or(end);
+    end = std::min(end, index + 1);
+  }
+  if (!in.good()) {
+    return fail(ErrorCode::invalid_argument, "filter",
+                "`states` and `queues` must be lists of names, `job_id` and `after` job ids, and "
+                "`limit` a positive integer");
+  }
+  JobPage out;
+  std::vector<std::pair<std::pair<std::uint64_t, std::uint64_t>, JobEngine::Index>>
+      lowest;  // a heap
+  for (; index < end; ++index) {
+    const Job& job = table.jobs()[index];
+    if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) ||
+        rank(job.id) <= after || (!any_task && task != job.worker) ||
+        (!queues.empty() && std::ranges::count(queues, std::optional(job.queue)) == 0)) {
+      continue;
+    }
+    ++out.matches;
+    if (lowest.size() == limit && rank(job.id) < lowest.front().first) {
+      std::ranges::pop_heap(lowest);
+      lowest.pop_back();
+    }
+    if (lowest.size() < limit) {
+      lowest.emplace_back(rank(job.id), index);
+      std::ranges::push_heap(lowest);
+    }
+  }
+  std::ranges::sort_heap(lowest);
+  for (const auto& one : lowest) {
+    out.jobs.push_back(one.second);
+  }
+  return out;
+}
+
+Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled) {
+  Json out = Json::object();
+  out.set("matches", page.matches)
+      .set("next", handled < page.matches
+                       ? Json(base::to_hex(table.jobs()[page.jobs[handled - 1]].id))
+                       : Json());
+  return out;
+}
+
+// The job's line in `varve state`.
+Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
+                                   bool int64_as_string) {
+  VARVE_ASSIGN(const ByteSpan definition, engine.definition(index));
+  JobValues values{decode_definition(definition, {k_u64_max, k_u64_max, k_u64_max}).value(), {}};
+  if (engine.epoch().result(index).length != 0) {
+    VARVE_ASSIGN(values.result, engine.result(index));
+  }
+  BatchBuilder row(state_schema());
+  add_job_row(engine.job(index), values, row, false, false);
+  RenderOptions options;
+  options.int64_as_string = int64_as_string;
+  std::string line;
+  render_state(row.finish(), options, line);
+  return line;
+}
+
+}  // namespace
+
+// With `line`, which is "number" or "string" as in --int64, each job also has its line of the
+// state.
+Result<Json> JobProtocol::list_jobs(Request& request) {
+  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_listed_jobs));
+  Json jobs = Json::array();
+  std::size_t count = 0;
+  for (std::size_t bytes = 0; count < page.jobs.size() && bytes < k_max_listed_bytes; ++count) {
+    VARVE_ASSIGN(Json job, job_json(page.jobs[count], true));
+    if (is_given(request.in, "line")) {
+      VARVE_ASSIGN(std::string line,
+                   job_state_line(engine_, page.jobs[count], request.in.text("line") == "string"));
+      job.set("line", std::move(line));
+    }
+    std::string text = job.text();
+    bytes += text.size();
+    jobs.push(Json::raw(std::move(text)));
+  }
+  return std::move(page_reply(engine_.jobs(), page, count).set("jobs", std::move(jobs)));
+}
+
+// With `error`, only the jobs whose last error contains that text.
+Result<Json> JobProtocol::retry_jobs(Request& request) {
+  const std::string_view text = is_given(request.in, "error") ? request.in.text("error") : "";
+  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_retried_jobs));
+  std::uint64_t retried = 0;
+  for (const JobEngine::Index index : page.jobs) {
+    if (!text.empty() && !engine_.last_error(index).value_or(JobError()).message.contains(text)) {
+      continue;
+    }
+    // A job that cannot be retried, or has just expired, is passed over.
+    if (auto done = engine_.retry(index)) {
+      ++retried;
+    } else if (done.error().code != ErrorCode::invalid_argument) {
+      done.error().message +=
+          "; the selected jobs before " + base::to_hex(engine_.job(index).id) + " were retried";
+      return std::unexpected(std::move(done).error());
+    }
+  }
+  return std::move(page_reply(engine_.jobs(), page, page.jobs.size()).set("retried", retried));
+}
+
+}  // namespace varve::tay

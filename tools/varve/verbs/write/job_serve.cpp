@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve job serve`: its options, messages, metrics and notifications for systemd.
+#include <fmt/format.h>
+
+#include <mutex>
+#include <ranges>
+
+#include "base/mutex.hpp"
+#include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
+#include "http/monitor.hpp"
+#include "verbs/network/listen_address.hpp"
+#include "verbs/network/record_service.hpp"
+#include "verbs/read/scan_verb.hpp"
+#include "verbs/write/job_actions.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+// Passes the server's status on to systemd and to /metrics.
+class JobMonitor {
+ public:
+  // Returns the address of the metrics.
+  Result<std::string> listen(serve::HttpServerOptions options) {
+    VARVE_ASSIGN(server_, serve::start_monitor(std::move(options), metrics_, [this] {
+                   const base::MutexLock lock(mutex_);
+                   return status_ ? status_->problem : "starting";
+                 }));
+    return server_->url() + "metrics";
+  }
+
+  void tick(const model::JobServerStatus& now) {
+    base::MutexLock lock(mutex_);
+    const auto before = std::exchange(status_, now);
+    lock.unlock();
+    for (std::size_t i = 0; !before && i < now.metrics.size(); ++i) {
+      const model::JobServerStatus::Metric& metric = now.metrics[i];
+      metrics_.add({metric.name, metric.help, [this, i] { return value(i); },
+                    metric.name.ends_with("_total")});
+    }
+    notifier_.tick(now.heartbeat);
+    if (now.stopping && !(before && before->stopping)) {
+      notifier_.stopping();
+    }
+  }
+
+ private:
+  double value(std::size_t metric) {
+    const base::MutexLock lock(mutex_);
+    return status_->metrics[metric].value;
+  }
+
+  base::Mutex mutex_;
+  std::optional<model::JobServerStatus> status_ VARVE_GUARDED_BY(mutex_);
+  ServiceNotifier notifier_;
+  serve::Metrics metrics_;
+  std::unique_ptr<serve::HttpServer> server_;  // last, because its handlers use the other members
+};
+
+// A number without a unit is seconds, as in a systemd unit.
+Result<std::chrono::milliseconds> drain_time(const std::string& text) {
+  const bool has_unit = text.find_first_not_of("0123456789") != std::string::npos;
+  const auto time = base::parse_typed_time('+' + text + (has_unit ? "" : "s"), 0);
+  if (!time || std::chrono::microseconds(time->microseconds) > std::chrono::days(1)) {
+    return fail(
+        ErrorCode::invalid_argument, "drain",
+        fmt::format("--drain '{}': expected a duration up to 24h, such as 0, 30s or 5m", text));
+  }
+  return std::chrono::milliseconds(time->microseconds / 1000);
+}
+
+}  // namespace
+
+Result<int> serve_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue) {
+  model::JobService service;
+  service.socket_path = session.arguments().value("socket");
+  service.socket_mode = session.arguments().value("socket-mode") == "660" ? 0660 : 0600;
+  service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
+  service.salvage_torn_tail = !session.has("no-salvage");
+  service.legacy_defaults = session.has("legacy-defaults");
+  service.fair_queues = session.has("fair-queues");
+  service.isolate_crashes = session.has("isolate-crashes");
+  service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
+  if (session.has("drain")) {
+    VARVE_ASSIGN(service.drain, drain_time(session.arguments().value("drain")));
+  }
+  std::mutex printing;
+  service.log = [&](std::string_view sentence) {
+    std::string lines;
+    for (const auto line : std::views::split(sentence, '\n')) {
+      if (!line.empty()) {
+        lines += lines.empty() ? "varve: " : "  ";
+        lines += terminal::printable(std::string_view(line.begin(), line.end())) + '\n';
+      }
+    }
+    const std::lock_guard lock(printing);
+    session.err().print(lines);
+    session.err().flush();
+  };
+  service.listening = [&](const std::string& socket_path) {
+    if (session.json()) {
+      WriteReport report;
+      report.detail.set("socket", socket_path);
+      print_write_report(session, target, report);
+    } else {
+      session.out().print(fmt::format("serving {} on {}\n", terminal::printable(target.path),
+                                      terminal::printable(socket_path)));
+    }
+    session.out().flush();
+  };
+  JobMonitor monitor;
+  service.tick = [&monitor](const model::JobServerStatus& status) { monitor.tick(status); };
+  if (session.has("metrics")) {
+    serve::HttpServerOptions address;
+    VARVE_TRY(read_listen_address("metrics", session.arguments().value("metrics"), address));
+    VARVE_ASSIGN(const std::string url, monitor.listen(std::move(address)));
+    service.log("metrics at " + url);
+  }
+  const SignalGuard signals;
+  service.stop = [] { return SignalGuard::pending() != 0; };
+  VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service,
+                             write_request(session, target)));
+  return k_done;
+}
+
+}  // namespace varve::cli

@@ -7,6 +7,7 @@
 
 #include "encoders/report_json.hpp"
 #include "engine/batch_slice.hpp"
+#include "model/job_queue_format.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve::serve {
@@ -42,6 +43,7 @@ struct PageRow {
   std::string line;
   std::uint64_t cut_from = 0;  // bytes of the whole line, if what a user stored was left out
   std::optional<std::uint64_t> seq;
+  std::string error;  // of a job
 };
 
 }  // namespace
@@ -71,6 +73,10 @@ class RecordList {
     const bool numbers =
         seq >= 0 && schema.fields[static_cast<std::size_t>(seq)].type == ColumnType::uint64;
     seq_column_ = numbers ? seq : -1;
+    if (const auto* queue = store.format().descriptor().job_queue;
+        queue != nullptr && schema.find("inserted_at") >= 0) {
+      job_failure_ = queue->job_failures(store.files(), store.path()).value_or(nullptr);
+    }
     scan_ = std::make_unique<store::RowStream>(view_, std::move(request));
     return {};
   }
@@ -164,6 +170,14 @@ class RecordList {
       row.line = line_of(one, PayloadForm::none);
     }
     row.seq = seq_of(one, 0);
+    if (job_failure_) {
+      const auto column = [&](const char* name) -> const Column& {
+        return one.columns[static_cast<std::size_t>(view_->schema(face_).find(name))];
+      };
+      row.error =
+          job_failure_(column("job_id").bytes(0), column("inserted_at").value<std::uint64_t>(0))
+              .message;
+    }
     return row;
   }
 
@@ -189,6 +203,7 @@ class RecordList {
   std::size_t position_ = 0;
   bool ended_ = false;
   int seq_column_ = -1;
+  model::FindJobFailure job_failure_;
   std::unique_ptr<store::RowStream> scan_;  // last: its thread uses the others
 };
 
@@ -213,6 +228,9 @@ bool narrow(Predicate& predicate, std::uint64_t seq, bool above) {
 Json row_json(const PageRow& row) {
   Json json = Json::object();
   json.set("record", Json::raw(row.line));
+  if (!row.error.empty()) {
+    json.set("error", row.error);
+  }
   if (row.cut_from != 0) {
     json.set("cut_from_bytes", row.cut_from);
   }

@@ -42,8 +42,23 @@ function cellOf(name, value, type) {
       title: text.length > 24 ? text.slice(0, 400) : null }, number ? grouped(text) : text.slice(0, 400)));
 }
 
-function table(told, columns, open) {
+// By a job's diagnostic code, for a failure whose text the store does not have.
+const failures = [null, "returned an error", "raised an exception", "threw a value", "the worker died",
+  "timed out", "returned an invalid result", "interrupted"];
+
+// A job's row begins with what an operator looks for.
+function jobFirst(row) {
+  if (!("worker_key" in row.record)) return row;
+  const { worker_key: task, state, args = null, ...rest } = row.record;
+  const time = `${rest.completed_at ?? rest.attempted_at ?? rest.inserted_at}000`;
+  const error = row.error ?? failures[rest.diagnostic_code] ?? null;
+  return { ...row, record: { task, state, time, error, args, ...rest } };
+}
+
+function table(page, columns, open) {
+  const told = { rows: page.rows.map(jobFirst) };
   const typeOf = Object.fromEntries(columns.map((c) => [c.name, c.type]));
+  if ("worker_key" in typeOf) typeOf.time = "timestamp_us";
   // Columns in which no row of the page says anything are left out.
   const says = (name, value) => value !== null && value !== "" && !(value === "0" && typeOf[name] === "timestamp_us");
   const all = new Set(told.rows.flatMap(({ record }) => Object.keys(record)));

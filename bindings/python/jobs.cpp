@@ -163,12 +163,30 @@ class SharedJobStore {
     return out;
   }
 
-  std::string listen(const std::string& socket_path, std::uint32_t mode) {
+  std::string listen(const std::string& socket_path, std::uint32_t mode, bool fair_queues,
+                     bool isolate_crashes, bool cancel_replaced_schedules, bool legacy_defaults) {
     const auto lock = use();
     tay::ListenOptions options;
     options.socket_path = socket_path;
     options.socket_mode = mode;
+    options.legacy_defaults = legacy_defaults;
+    options.fair_queues = fair_queues;
+    options.isolate_crashes = isolate_crashes;
+    options.cancel_replaced_schedules = cancel_replaced_schedules;
     return unwrap(store_->listen(options));
+  }
+
+  std::uint64_t drain(std::uint32_t wait_ms) {
+    const auto lock = use();
+    return unwrap(store_->drain(std::chrono::milliseconds(wait_ms)));
+  }
+
+  auto last_error(const std::string& id) {
+    const auto lock = use();
+    const auto error = unwrap(store_->last_error(parse_job_id(id)));
+    return error ? std::optional(
+                       std::tuple(error->message, error->traceback, error->attempt, error->at_ms))
+                 : std::nullopt;
   }
 
   JobFields cancel(const std::string& id) {
@@ -264,6 +282,8 @@ void define_jobs(py::module_& module) {
       .def("cancel_schedule", &SharedJobStore::cancel_schedule, without_gil)
       .def("schedules", &SharedJobStore::schedules, without_gil)
       .def("listen", &SharedJobStore::listen, without_gil)
+      .def("drain", &SharedJobStore::drain, without_gil)
+      .def("last_error", &SharedJobStore::last_error, without_gil)
       .def("cancel", &SharedJobStore::cancel, without_gil)
       .def("retry", &SharedJobStore::retry, without_gil)
       .def("find", &SharedJobStore::find, without_gil)

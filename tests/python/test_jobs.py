@@ -15,7 +15,9 @@ import unittest
 import varve
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "docs"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "queue"))
 import pages
+from served import Peer
 
 
 def result_of(jobs, job_id):
@@ -139,6 +141,20 @@ class Jobs(unittest.TestCase):
         self.assertEqual(client.counts()["executing"], 1)
         self.store.close()
         self.assertFalse(os.path.exists(socket))
+
+    def test_an_owner_drains_its_workers_and_keeps_their_errors(self):
+        self.socket = self.store.listen(self.path.with_name("socket"), fair_queues=True)
+        _, left, job = (self.store.insert("mail", queue=queue) for queue in "aab")
+        worker = Peer(self, 2, ["mail"])
+        first, second = worker.receive(), worker.receive()
+        self.assertEqual(self.store.drain(0), 2)
+        worker.report("succeeded", first)
+        worker.report("failed", second, error={"type": "Oops", "message": "m", "traceback": "t"})
+        self.assertEqual(self.store.drain(60), 0)
+        for jobs in (self.store, varve.JobClient(self.path, timeout=60)):
+            self.assertEqual(jobs.last_error(job.id)[:3], ("Oops: m", "t", 1))
+            self.assertIsNone(jobs.last_error(left.id))
+            self.assertRaisesRegex(varve.Error, "Oops", jobs.result, job.id)
 
     def test_schedules_run_without_any_call(self):
         self.store.schedule("s", "mail", every=datetime.timedelta(milliseconds=10), overlap="allow")

@@ -23,7 +23,7 @@ from . import _arguments, _follow, _varve
 from ._damage import DamageWarning
 from ._follow import Batch
 from ._job_client import JobClient
-from ._jobs import Job, JobStore, Schedule
+from ._jobs import Job, JobFailure, JobStore, Schedule
 from ._log import Log, LogReader, NumberedRecord, Position, Record
 from ._scan import Request, Scan, Source
 from ._varve import Error
@@ -32,7 +32,7 @@ __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
-__all__ += ["Batch"]
+__all__ += ["Batch", "JobFailure"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from . import _varve
-from ._jobs import Job, Schedule, Schedules, _arguments, _milliseconds, _schedule
+from ._jobs import Job, JobFailure, Schedule, Schedules, _arguments, _milliseconds, _schedule
 
 _RECONNECT_SECONDS = 0.02
 # Repeating one of these after a lost reply could be refused, or run a job once more.
@@ -85,6 +85,11 @@ class JobClient(Schedules):
     def result(self, job_id: str) -> Any:
         """The stored result of a completed job; see JobStore.result."""
         return self._ask("result", job_id=job_id, full=True)["result"]
+
+    def last_error(self, job_id: str) -> JobFailure | None:
+        """Why the job last failed on a connected worker, or None."""
+        found = self._ask("status", job_id=job_id, full=True)["job"].get("last_error")
+        return None if found is None else JobFailure._make(found[key] for key in JobFailure._fields)
 
     def counts(self) -> dict[str, int]:
         """The number of jobs in each state."""

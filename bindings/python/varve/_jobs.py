@@ -42,6 +42,15 @@ class Job(NamedTuple):
     completed_at: int | None
 
 
+class JobFailure(NamedTuple):
+    """Why a run on a connected worker failed."""
+
+    message: str
+    traceback: str
+    attempt: int
+    at: int  # milliseconds since 1970
+
+
 class Schedule(NamedTuple):
     """A recurring job. Times are milliseconds since 1970."""
 
@@ -111,7 +120,8 @@ class Schedules(abc.ABC):
                  max_attempts: int = 10, timeout_ms: int = 30_000) -> Schedule:
         """Store v2: makes or replaces a schedule, which inserts a job at each time of the `cron`
         expression in `timezone`, or once in `every`. Declaring the same schedule again changes
-        nothing. See docs/guide/job-queue.md for `catch_up` and `overlap`."""
+        nothing, unless `start_at` differs.
+        See docs/guide/job-queue.md for `catch_up` and `overlap`."""
         if every is not None and not isinstance(every, datetime.timedelta):
             raise TypeError("every must be a timedelta")
         args = _arguments(args)
@@ -162,11 +172,29 @@ class JobStore(Schedules):
         return cls(path, create=True, exist_ok=True, format_version=format_version, **options)
 
     def listen(self, socket_path: str | os.PathLike[str] | None = None, *,
-               mode: int = 0o600) -> str:
+               mode: int = 0o600, fair_queues: bool = False, isolate_crashes: bool = False,
+               cancel_replaced_schedules: bool = False, legacy_defaults: bool = False) -> str:
         """Serves JobClient, `varve job` and Tay's SDK on a Unix socket until the store is closed.
         Returns the socket's path, by default the one that the SDK looks for. Any process that
-        `mode` (0o600 or 0o660) admits can read, change and run every job."""
-        return self._native.listen(os.fsencode(socket_path or ""), mode)
+        `mode` (0o600 or 0o660) admits can read, change and run every job. The other options are
+        those of `varve job serve`."""
+        return self._native.listen(os.fsencode(socket_path or ""), mode, fair_queues,
+                                   isolate_crashes, cancel_replaced_schedules, legacy_defaults)
+
+    def drain(self, timeout: float = 30) -> int:
+        """Prepares for closing: gives connected workers no more jobs, waits up to `timeout` seconds
+        for their runs, and returns how many are still open."""
+        deadline = time.monotonic() + timeout
+        while True:
+            left = max(deadline - time.monotonic(), 0)
+            runs = self._native.drain(math.ceil(min(left, _SIGNAL_SECONDS) * 1000))
+            if runs == 0 or left <= _SIGNAL_SECONDS:
+                return runs
+
+    def last_error(self, job_id: str) -> JobFailure | None:
+        """Why the job last failed on a connected worker, or None."""
+        found = self._native.last_error(job_id)
+        return None if found is None else JobFailure._make(found)
 
     def insert(self, worker: str, args: Mapping[str, Any] | None = None, *, queue: str = "default",
                job_id: str | None = None, max_attempts: int = 10, timeout_ms: int = 30_000,

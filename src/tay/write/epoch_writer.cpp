@@ -328,13 +328,14 @@ Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const Job
                              const EpochState& state, const LogWriterOptions& options,
                              const AccessPattern& access) {
   EpochBuilder builder(epochs, std::move(manifest), state.last_order(), options, access);
-  VARVE_TRY(builder.add_base([&](BaseWriter& out) -> Result<void> {
+  const auto fill = [&](BaseWriter& out) -> Result<void> {
     for (const std::uint32_t index : retained_jobs(jobs, builder.manifest())) {
       const Job& job = jobs.jobs()[index];
       VARVE_TRY(out.add_job(job, jobs.definition(job)));
     }
     return out.add_schedules(state.schedules());
-  }));
+  };
+  VARVE_TRY(builder.add_base(fill));
   VARVE_TRY(builder.verify([](const EpochBuilder::Value&) {}));
   VARVE_ASSIGN(NewEpoch made, builder.finish(builder.manifest().source_frontier));
   builder.keep();

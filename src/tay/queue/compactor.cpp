@@ -119,6 +119,7 @@ class Compactor {
   }
   Result<void> freeze();
   Result<void> select();
+  Result<void> check_space(std::uint64_t bytes) const;
   Result<void> build();
   Result<void> write_values(BaseWriter& out, bool results);
   Result<void> copy_record(const DecodedRecord& record);
@@ -211,6 +212,16 @@ Result<void> Compactor::select() {
   return {};
 }
 
+// Checked after each part too: the log grows meanwhile, and a rotation must not find the disk full.
+Result<void> Compactor::check_space(std::uint64_t bytes) const {
+  const std::uint64_t wanted = bytes + k_live_headroom_bytes;
+  if (request_.mutex == nullptr || io::free_bytes(root_).value_or(wanted) >= wanted) {
+    return {};
+  }
+  return std::unexpected(
+      io::explain_full_disk(fail_errno(ENOSPC, "compact", root_.path()).error(), root_, wanted));
+}
+
 // Each part is read in the order of the files and written in the order of the ids.
 Result<void> Compactor::write_values(BaseWriter& out, bool results) {
   struct Read {
@@ -262,6 +273,7 @@ Result<void> Compactor::write_values(BaseWriter& out, bool results) {
     }
     if (request_.mutex != nullptr && !rest.empty()) {
       VARVE_TRY(builder_->sync());
+      VARVE_TRY(check_space(0));
     }
   }
   return {};
@@ -275,11 +287,7 @@ Result<void> Compactor::build() {
         old_manifest_.recovery_index.empty() ? std::unique_lock<std::mutex>() : lock();
     remove_epoch(*epochs_, name);
   }
-  if (const std::uint64_t wanted = needed_bytes_ + k_live_headroom_bytes;
-      request_.mutex != nullptr && io::free_bytes(root_).value_or(wanted) < wanted) {
-    return std::unexpected(
-        io::explain_full_disk(fail_errno(ENOSPC, "compact", root_.path()).error(), root_, wanted));
-  }
+  VARVE_TRY(check_space(needed_bytes_));
   return builder_->add_base([this](BaseWriter& out) -> Result<void> {
     VARVE_TRY(write_values(out, false));
     VARVE_TRY(out.add_schedules(schedules_));
@@ -334,6 +342,7 @@ Result<std::uint64_t> Compactor::copy_tail(const Position& end) {
       const std::uint64_t bytes = record.header.frame_bytes();
       if (total % k_compaction_part_bytes + bytes >= k_compaction_part_bytes) {
         VARVE_TRY(builder_->sync());
+        VARVE_TRY(check_space(0));
       }
       total += bytes;
       copied_.offset += bytes;

@@ -13,6 +13,8 @@ Rows are what the program's `cat` and `state` print, as dicts. Options and filte
 keywords: what is `--next-seq` on the command line is `next_seq=` here. Failures are varve.Error;
 damage that a scan skips raises a DamageWarning and is listed in `findings`. Reading and writing
 release the interpreter lock."""
+from __future__ import annotations
+
 import json
 import os
 import threading

@@ -4,7 +4,7 @@
 include(CMakePackageConfigHelpers)
 
 set(varve_config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/varve")
-install(TARGETS varve EXPORT varve_targets
+install(TARGETS varve varve_c EXPORT varve_targets
         ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
 if(VARVE_BUILD_SHARED)
   install(TARGETS varve_shared EXPORT varve_targets

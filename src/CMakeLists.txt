@@ -53,6 +53,16 @@ endfunction()
 add_library(varve STATIC $<TARGET_OBJECTS:varve_objects>)
 varve_form(varve)
 add_library(varve::varve ALIAS varve)
+# For varve.h: imposes no C++ standard, and names the C++ runtime, which a C linker would omit.
+add_library(varve_c INTERFACE)
+set(varve_cxx_runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
+list(REMOVE_ITEM varve_cxx_runtime ${CMAKE_C_IMPLICIT_LINK_LIBRARIES})
+target_include_directories(varve_c INTERFACE
+  "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
+  "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
+target_link_libraries(varve_c INTERFACE $<LINK_ONLY:varve::varve> ${varve_cxx_runtime})
+set_target_properties(varve_c PROPERTIES EXPORT_NAME c)
+add_library(varve::c ALIAS varve_c)
 if(VARVE_BUILD_SHARED)
   add_library(varve_shared SHARED $<TARGET_OBJECTS:varve_objects>)
   varve_form(varve_shared)

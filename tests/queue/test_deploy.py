@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve job serve` through deploys, and what its operator sees."""
 import contextlib
+import datetime
 import http.client
 import json
 import os
@@ -10,9 +11,14 @@ import socket
 import struct
 import subprocess
 import unittest
+import zoneinfo
 from typing import Any
 
 from served import PATIENCE_S, VARVE, Peer, Served, until
+
+ZIC, TZDATA = "/usr/sbin/zic", "/usr/share/zoneinfo/tzdata.zi"
+ZONES = ["Europe/Berlin", "Europe/Lisbon", "Europe/Dublin", "America/Ojinaga", "America/Nuuk",
+         "America/St_Johns", "Australia/Lord_Howe", "Asia/Tokyo"]
 
 
 class Deploy(Served):
@@ -149,6 +155,21 @@ class Deploy(Served):
             for delay in (3600, 3600, 7200))
         self.assertEqual(same, first)
         self.assertGreaterEqual(later["next_at"], first["next_at"] + 3_600_000)
+
+    @unittest.skipUnless(os.path.exists(ZIC) and os.path.exists(TZDATA), "needs zic and tzdata")
+    def test_a_slim_time_zone_is_right_or_refused(self) -> None:
+        for form in "fat", "slim":
+            subprocess.run([ZIC, "-b", form, "-d", self.directory / form, TZDATA], check=True)
+            client = self.restart(env={**os.environ, "TZDIR": str(self.directory / form)})
+            for zone, month in ((zone, month) for zone in ZONES for month in (1, 7)):
+                noon = datetime.datetime(2036, month, 15, 12, tzinfo=zoneinfo.ZoneInfo(zone))
+                due = round(noon.timestamp() * 1000)
+                reply = client.ask("schedule", task=f"{form} {zone} {month}", cron="0 12 * * *",
+                                   timezone=zone, start_at=due - 6 * 3_600_000)
+                if "error" in reply and form == "slim" and zone != "Europe/Berlin":
+                    self.assertIn("zic -b fat", reply["error"]["message"])
+                else:
+                    self.assertEqual(reply.get("schedule", {}).get("next_at"), due, (zone, reply))
 
     def test_errors_survive_a_restart_and_select_the_jobs_to_retry(self) -> None:
         client, worker = Peer(self), Peer(self, 1, ["w"])

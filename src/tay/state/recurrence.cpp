@@ -13,6 +13,7 @@
 
 #include "base/whole_number.hpp"
 #include "tay/codec/layout.hpp"
+#include "tay/state/zone_rule.hpp"
 
 namespace varve::tay {
 
@@ -142,18 +143,42 @@ std::optional<cctz::time_zone> offset_zone(std::string_view text) {
   return cctz::fixed_time_zone(text[0] == '-' ? -offset : offset);
 }
 
-std::optional<cctz::time_zone> find_zone(const std::string& name) {
+// CCTZ 2.3 extends a zone by repeating its last two listed changes. A slim file lists none that its
+// rule implies, so those two may date from before the zone's present rule.
+bool follows_its_rule(const cctz::time_zone& zone, const ZoneOffsets& rule) {
+  constexpr int k_unlisted_year = 2200;
+  const auto offset_in = [&zone](int month) {
+    return zone.lookup(cctz::convert(cctz::civil_second(k_unlisted_year, month), zone)).offset;
+  };
+  return offset_in(1) == rule.january && offset_in(7) == rule.july;
+}
+
+Result<cctz::time_zone> find_zone(const std::string& name) {
   if (name == "Z" || name == "UTC") {
     return cctz::utc_time_zone();
   }
   if (name.starts_with('+') || name.starts_with('-')) {
-    return offset_zone(name);
+    if (const auto fixed = offset_zone(name)) {
+      return *fixed;
+    }
   }
   // The library would also read any file by its path.
   const bool plain = !name.empty() && name[0] >= 'A' && name[0] <= 'Z' &&
                      name.find_first_of(".:") == std::string::npos;
   cctz::time_zone zone;
-  return plain && cctz::load_time_zone(name, &zone) ? std::optional(zone) : std::nullopt;
+  const bool loaded = plain && cctz::load_time_zone(name, &zone);
+  if (const auto rule = plain ? yearly_offsets(name) : std::nullopt;
+      rule && (!loaded || !follows_its_rule(zone, *rule))) {
+    return bad_recurrence(
+        "the CCTZ library misreads this machine's file for the time zone '" + name +
+        "'; set TZDIR to files made with `zic -b fat`, or name another zone with the same rules");
+  }
+  if (!loaded) {
+    return bad_recurrence("the time zone '" + name +
+                          "' is unknown; use UTC, an offset such as +05:30, or a name from the "
+                          "package tzdata such as Europe/Berlin");
+  }
+  return zone;
 }
 
 // As in crontab(5): if both kinds of day are restricted, either may match.
@@ -204,18 +229,13 @@ Result<Recurrence> Recurrence::of(const ScheduleDefinition& definition) {
   if (definition.cron.empty() == (definition.every_ms == 0) || definition.every_ms > k_time_max) {
     return bad_recurrence("a schedule needs either a cron expression or a positive interval");
   }
-  const auto zone = find_zone(definition.timezone);
-  if (!zone) {
-    return bad_recurrence("the time zone '" + definition.timezone +
-                          "' is unknown; use UTC, an offset such as +05:30, or a name from the "
-                          "package tzdata such as Europe/Berlin");
-  }
+  VARVE_ASSIGN(const cctz::time_zone zone, find_zone(definition.timezone));
   Recurrence out;
   out.every_ms_ = definition.every_ms;
   if (!definition.cron.empty()) {
     CronRule rule;
     VARVE_TRY(parse_cron(definition.cron, rule));
-    rule.zone = *zone;
+    rule.zone = zone;
     out.cron_ = std::make_shared<const CronRule>(rule);
   }
   return out;

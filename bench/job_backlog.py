@@ -24,6 +24,7 @@ import huey
 from measure import VARVE, Report, options, scratch_directory
 
 ARGUMENTS = {"text": "x" * 1000}
+BUDGET = ("--backlog-bytes", "64G")
 BATCH = 1000
 PAUSE_SECONDS = 0.002
 
@@ -78,7 +79,7 @@ def start_seconds(program: str, store: pathlib.Path) -> float:
 
 def work_during_compaction(store: pathlib.Path, report: Report) -> None:
     (old_epoch,) = (store / "epochs").iterdir()
-    with server(str(VARVE), store, "--retention", "1d", "--drain", "0") as process_id, \
+    with server(str(VARVE), store, "--retention", "1d", "--drain", "0", *BUDGET) as process_id, \
          open(f"{store}.probe", "wb", buffering=0) as probe:
         client, worker = Connection(store), Connection(store, 1)
         worker.ask("register_tasks", tasks=["send"])
@@ -128,7 +129,7 @@ def main() -> None:
         store = pathlib.Path(directory, "jobs")
         subprocess.run([VARVE, "init", "--format", "tay", "--format-version", "2", store],
                        check=True, stdout=subprocess.DEVNULL)
-        with server(str(VARVE), store) as process_id:
+        with server(str(VARVE), store, *BUDGET) as process_id:
             client = Connection(store)
             for _ in range(arguments.jobs // BATCH):
                 client.ask("enqueue", BATCH, task="send", args=ARGUMENTS)

@@ -38,7 +38,7 @@ struct Budgets {
   std::uint64_t retained_nodes = k_no_limit;
   // The size of the live jobs, above which no job is inserted. Each counts about 600 bytes plus its
   // arguments, of which about 160 bytes are in memory. It never stops a store from opening.
-  std::uint64_t backlog_bytes = std::uint64_t{4} << 30;
+  std::uint64_t backlog_bytes = std::uint64_t{1} << 30;
 };
 
 // When an append is acknowledged (section 10).

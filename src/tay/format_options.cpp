@@ -36,7 +36,7 @@ constexpr std::array k_options = {
     OptionSpec{"retained-bytes", "BYTES", "maximum bytes charged to live jobs (no limit)",
                k_replaying},
     OptionSpec{"retained-nodes", "N", "maximum nodes charged to live jobs (no limit)", k_replaying},
-    OptionSpec{"backlog-bytes", "BYTES", "size of live jobs above which none is added (4G)",
+    OptionSpec{"backlog-bytes", "BYTES", "size of live jobs above which none is added (1G)",
                "append job"},
     OptionSpec{"store-id", "HEX", "the new store's id, 32 hex digits (random)", "init"},
     OptionSpec{"format-version", "N", "1 for Store v1 (the default), 2 for Store v2", "init",

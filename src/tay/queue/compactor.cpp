@@ -490,6 +490,9 @@ Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest
       done = compactor.run();
       needed = compactor.needed_bytes();
     } catch (const std::bad_alloc&) {
+      if (!request.automatic) {
+        throw;
+      }
       done = fail_errno(ENOMEM, "compact", root.path());
     }
     return done ? Result<void>() : std::unexpected(done.error());

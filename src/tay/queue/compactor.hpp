@@ -35,6 +35,8 @@ struct CompactionRequest {
   std::mutex* mutex = nullptr;
   // Abandoned if the jobs in memory no longer match the log. May be null.
   io::WriterGuard* guard = nullptr;
+  // Nobody asked for it, so a lack of memory is an error instead of an exception.
+  bool automatic = false;
 };
 
 struct CompactionReport {
@@ -46,7 +48,7 @@ struct CompactionReport {
 };
 
 // One at a time per engine. On a nearly full disk it holds the lock throughout, and uses the disk
-// reserve. A lack of memory is an error. It has interruption points in steps 1 to 4.
+// reserve. It has interruption points in steps 1 to 4.
 Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request);
 
 }  // namespace varve::tay

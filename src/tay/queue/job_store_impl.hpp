@@ -106,7 +106,7 @@ struct JobStore::Impl {
   // Compacts on this thread, and keeps the mutex throughout.
   Result<Compaction> compact_at_once() VARVE_REQUIRES(mutex);
   // The same while other calls continue. The caller has set `compacting`, and released the mutex.
-  Result<Compaction> compact_concurrently();
+  Result<Compaction> compact_concurrently(bool automatic);
   // An automatic compaction, in the background unless it is short.
   void start_compaction() VARVE_REQUIRES(mutex);
   Result<Compaction> end_compaction(Result<CompactionReport> done) VARVE_REQUIRES(mutex);

@@ -47,15 +47,20 @@ Result<Compaction> JobStore::Impl::end_compaction(Result<CompactionReport> done)
 }
 
 Result<Compaction> JobStore::Impl::compact_at_once() {
-  return end_compaction(compact_jobs(engine, {retention, false, nullptr, &guard}));
+  return end_compaction(compact_jobs(engine, {retention, false, nullptr, &guard, true}));
 }
 
-Result<Compaction> JobStore::Impl::compact_concurrently() {
+Result<Compaction> JobStore::Impl::compact_concurrently(bool automatic) {
   Result<CompactionReport> done;
   std::exception_ptr thrown;
   try {
-    done = compact_jobs(unlocked_engine, {retention, false, &mutex, &guard});
+    done = compact_jobs(unlocked_engine, {retention, false, &mutex, &guard, automatic});
+  } catch (const base::Interrupted&) {
+    thrown = std::current_exception();
   } catch (...) {
+    if (!automatic) {
+      guard.abandon();  // as after an exception in any other call
+    }
     thrown = std::current_exception();
   }
   const base::MutexLock lock(mutex);
@@ -77,7 +82,7 @@ void JobStore::Impl::start_compaction() {
       base::best_effort([this] {
         const base::InterruptScope until([this] { return draining.load(); });
         const base::Interruptible allowed(true);
-        return compact_concurrently();
+        return compact_concurrently(true);
       });
     });
     if (thread) {
@@ -97,7 +102,7 @@ Result<Compaction> JobStore::compact() {
   impl_->compacting = true;
   lock.unlock();
   const base::Interruptible until_the_epoch_is_built(true);
-  return impl_->compact_concurrently();
+  return impl_->compact_concurrently(false);
 }
 
 // The batch is already committed, so a failure here is not its callers' error.

@@ -338,7 +338,7 @@ TEST_F(Upkeep, AStoreAboveItsBudgetsOpensAndDrains) {
   }
 }
 
-// A thousandth of the default budget admits a thousand jobs with 3,000 bytes of arguments.
+// A thousandth of the default budget admits a thousand jobs with 400 bytes of arguments.
 TEST_F(Upkeep, TheDefaultBudgetAdmitsAMillionOrdinaryJobs) {
   EXPECT_EQ(options.budgets.retained_jobs & options.budgets.retained_bytes &
                 options.budgets.retained_nodes,
@@ -348,7 +348,7 @@ TEST_F(Upkeep, TheDefaultBudgetAdmitsAMillionOrdinaryJobs) {
   std::vector<JobStore::Submission> batch(1000);
   for (JobStore::Submission& one : batch) {
     one = {store->new_id(), work(0)};
-    one.definition.args_json = R"({"text":")" + std::string(3000, 'x') + "\"}";
+    one.definition.args_json = R"({"text":")" + std::string(400, 'x') + "\"}";
   }
   EXPECT_TRUE(store->insert_all(batch).value().back());
 }

@@ -139,12 +139,24 @@ TEST_F(LiveCompaction, AJobThatIsBeingRemovedCannotBeRetried) {
   EXPECT_EQ(reason, "unknown_job");
 }
 
-TEST_F(LiveCompaction, ALackOfMemoryLeavesTheStoreUsable) {
+TEST_F(LiveCompaction, ALackOfMemoryOnlyPutsAnAutomaticCompactionOff) {
   add_every_state(*store);
-  EXPECT_EQ(compact_during(*store, [] { throw std::bad_alloc(); }).error().system_errno, ENOMEM);
+  options.compact_after_bytes = 1000;
+  open();
+  files.set_hook([](const io::Call& call) {
+    if (call.kind == io::CallKind::write && call.path.contains(k_candidate_prefix)) {
+      throw std::bad_alloc();
+    }
+  });
+  ASSERT_TRUE(store->cancel(numbered(8)));
+  files.set_hook(nullptr);
+  EXPECT_EQ(store->compaction_error().value().system_errno, ENOMEM);
   EXPECT_EQ(store->statistics().value().failed_compactions, 1U);
   EXPECT_EQ(epochs_in(files), 1U);
   EXPECT_TRUE(store->insert(numbered(9), work(9)) && store->compact());
+  EXPECT_THROW(std::ignore = compact_during(*store, [] { throw std::bad_alloc(); }),
+               std::bad_alloc);
+  EXPECT_TRUE(store->poisoned());
 }
 
 TEST_F(LiveCompaction, ArgumentsThatRotAreNeitherRunNorCopied) {

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <concepts>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -21,6 +22,8 @@ namespace varve::kladde {
 
 template <class T>
 class Ref;
+template <class T>
+class Document;
 
 namespace detail {
 
@@ -100,8 +103,34 @@ VARVE_NODISCARD Result<void> create_heap(io::FileSystem& files, const std::strin
                                          const StoreOptions& options);
 VARVE_NODISCARD Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                                               const TypeTable& table, const StoreOptions& options);
-// Replaces the heap's file by one with another type and value.
-VARVE_NODISCARD Result<void> migrate_heap(HeapPointer heap, const TypeTable& table, Encoder value);
+// Reads the value at `root`, converts it, and passes the result to `store`.
+using StoreValue = std::function<Result<void>(Encoder)>;
+using Conversion = std::function<Result<void>(const Location& root, const StoreValue& store)>;
+template <class Old, class New, class Convert>
+Conversion conversion_of(Convert convert) {
+  return [shared = std::make_shared<Convert>(std::move(convert))](
+             const Location& root, const StoreValue& store) -> Result<void> {
+    VARVE_ASSIGN(Old value, Ref<Old>(root).get());
+    VARVE_ASSIGN(const New converted, Result<New>((*shared)(std::move(value))));
+    return store(encoder_of(converted));
+  };
+}
+struct History {
+  std::uint32_t first = 1;  // the version of layouts[0]
+  std::optional<std::uint32_t> unversioned;
+  std::vector<TypeTable> layouts;
+  std::vector<Conversion> steps;  // from each layout to the next
+};
+VARVE_NODISCARD Result<HeapPointer> open_versioned_heap(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const History& history, Encoder initial,
+                                                        const StoreOptions& options);
+VARVE_NODISCARD Result<HeapPointer> open_migrated_heap(io::FileSystem& files,
+                                                       const std::string& path,
+                                                       const TypeTable& old, const TypeTable& table,
+                                                       const Conversion& convert,
+                                                       const StoreOptions& options);
+VARVE_NODISCARD Result<void> close_heap(Heap& heap);
 VARVE_NODISCARD Result<void> purge_heap(Heap& heap);
 Location root_of(Heap& heap);
 // Fails inside a transaction.
@@ -390,6 +419,38 @@ class Ref<M> : public detail::RefBase<M> {
   }
 };
 
+// The versions of a document, for Document::open_versioned(). T is the type of the newest one.
+//
+//   const auto versions = Migrations<ShopV1>().then<ShopV2>(to_cents).then<Shop>(drop_trial);
+template <class T>
+class Migrations {
+ public:
+  // `first` is the number of the oldest version. Raise it when you remove the oldest steps.
+  explicit Migrations(std::uint32_t first = 1)
+      : history_{first, std::nullopt, {Document<T>::types()}, {}} {}
+  // Adds the next version. `convert` takes a T and returns a New or a Result<New>; New may be T.
+  template <class New, std::invocable<T> Convert>
+  [[nodiscard]] Migrations<New> then(Convert convert) const {
+    Migrations<New> next;
+    next.history_ = history_;
+    next.history_.layouts.push_back(Document<New>::types());
+    next.history_.steps.push_back(detail::conversion_of<T, New>(std::move(convert)));
+    return next;
+  }
+  // States the version of a file that has none, in case several versions have its layout.
+  [[nodiscard]] Migrations unversioned_is(std::uint32_t number) const {
+    Migrations stated = *this;
+    stated.history_.unversioned = number;
+    return stated;
+  }
+
+ private:
+  template <class>
+  friend class Migrations;
+  friend class Document<T>;
+  detail::History history_;
+};
+
 // A file whose root is a T. Not thread-safe. Durability is that of Store: a completed mutation
 // survives the death of the process, and a power cut once sync() or close() has returned. A change
 // after which the file would not open with the same options fails with ErrorCode::limit.
@@ -418,24 +479,36 @@ class Document {
     return options.read_only || files.identity_of(path) ? open(files, path, options)
                                                         : create(files, path, initial, options);
   }
+  // Creates the file at the newest version, or opens it and runs the steps that are due. Each step
+  // replaces value and version together, as migrate() replaces a value, so it takes effect once. A
+  // file without a version gets the one that has its layout. Fails with ErrorCode::unsupported and
+  // the reason "ambiguous-version" if several have it, "schema-mismatch" if none has, and
+  // "unknown-version" if the file's version is not listed.
+  VARVE_NODISCARD static Result<Document> open_versioned(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const Migrations<T>& versions,
+                                                         const T& initial = {},
+                                                         const StoreOptions& options = {}) {
+    VARVE_ASSIGN(detail::HeapPointer heap,
+                 detail::open_versioned_heap(files, path, versions.history_,
+                                             detail::encoder_of(initial), options));
+    return Document(std::move(heap));
+  }
   // Opens a file whose root is a T, or converts one whose root is an Old. `convert` takes the Old
   // and returns a T or a Result<T>. The file is replaced atomically: after a crash it has the old
   // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
-  // memory for both values, and disk space for both files.
+  // memory for both values, and disk space for both files. It goes by layout, so prefer
+  // open_versioned(). It refuses a step that the file has passed ("schema-mismatch"), and one
+  // between equal layouts unless the file has the type names of T ("ambiguous-version").
   template <class Old, std::invocable<Old> Convert>
   VARVE_NODISCARD static Result<Document> migrate(io::FileSystem& files, const std::string& path,
                                                   Convert convert,
                                                   const StoreOptions& options = {}) {
-    if (auto current = open(files, path, options);
-        current || current.error().reason != "schema-mismatch") {
-      return current;
-    }
-    io::FileSystem& anchored = files.anchored();  // `convert` may change the working directory
-    VARVE_ASSIGN(auto old, Document<Old>::open(anchored, path, options));
-    VARVE_ASSIGN(Old value, old.root().get());
-    VARVE_ASSIGN(const T converted, Result<T>(convert(std::move(value))));
-    VARVE_TRY(detail::migrate_heap(std::move(old.heap_), types(), detail::encoder_of(converted)));
-    return open(anchored, path, options);
+    const auto step = detail::conversion_of<Old, T>(std::ref(convert));
+    VARVE_ASSIGN(
+        detail::HeapPointer heap,
+        detail::open_migrated_heap(files, path, Document<Old>::types(), types(), step, options));
+    return Document(std::move(heap));
   }
   // The descriptor table that the file stores.
   static TypeTable types() {
@@ -459,15 +532,13 @@ class Document {
   VARVE_NODISCARD Result<void> sync() { return with_store(&Store::sync); }
   VARVE_NODISCARD Result<void> flush() { return with_store(&Store::flush); }
   VARVE_NODISCARD Result<void> compact() { return with_store(&Store::compact); }
-  VARVE_NODISCARD Result<void> close() { return with_store(&Store::close); }
+  VARVE_NODISCARD Result<void> close() { return detail::close_heap(*heap_); }
   // Replaces the file, atomically and durably, by one that has only the current value: no erased
   // key and no overwritten byte. References into maps that had erased keys become stale. Needs disk
   // space for both files; not allowed inside transact() or for_each().
   VARVE_NODISCARD Result<void> purge() { return detail::purge_heap(*heap_); }
 
  private:
-  template <class>
-  friend class Document;
   explicit Document(detail::HeapPointer heap) : heap_(std::move(heap)) {}
   VARVE_NODISCARD Result<void> with_store(Result<void> (Store::*call)()) {
     VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The operations of Ref, on bytes and descriptors. A map is a vector of slots {live, key, value}:
-// an insert takes the lowest dead slot, and a removal clears the flag.
+// an insert takes the lowest dead slot, and a removal clears the flag. A large map that is mostly
+// dead slots is packed.
 #include <algorithm>
 #include <array>
 
@@ -46,6 +47,12 @@ Result<ValuePlace> place_of(const Location& location) {
   return place;
 }
 
+bool is_over(const Walk& walk, const ValuePlace& place) {
+  ValuePlace walked;
+  return locate(walk.container, walked) == nullptr && walked.bytes == place.bytes &&
+         walked.type == place.type;
+}
+
 // The slots of a map, by key. Nothing but check() and fault() may be called if there is a fault.
 class MapSlots {
  public:
@@ -68,7 +75,7 @@ class MapSlots {
     return {&heap_, id_, offset, layout_.value_type, layout_.value_type, image_->generation};
   }
   const std::byte* bytes_in(std::size_t slot) const {
-    return image_->bytes.data() + slot * layout_.slot_bytes;
+    return image_->bytes.slots().data() + slot * layout_.slot_bytes;
   }
   const std::byte* value_bytes(std::size_t slot) const {
     return bytes_in(slot) + 1 + layout_.key_bytes;
@@ -121,16 +128,32 @@ class MapSlots {
     heap_.unindex_slot(id_, slot);
     heap_.release(layout_.slot_type, false, {bytes_in(slot), layout_.slot_bytes});
     heap_.invalidate(*image_);
-    return heap_.splice(id_, slot * layout_.slot_bytes, 1, std::array{std::byte{0}});
+    VARVE_TRY(heap_.splice(id_, slot * layout_.slot_bytes, 1, std::array{std::byte{0}}));
+    const std::size_t bytes = image_->bytes.size();
+    const bool sparse =
+        bytes > k_page_bytes && size() * layout_.slot_bytes < bytes / k_drained_ratio;
+    return sparse ? pack() : Result<void>();
   }
 
  private:
+  Result<void> pack() const {
+    for (Walk* walk : heap_.walks()) {
+      if (is_over(*walk, place_)) {
+        std::size_t passed = 0;
+        for (auto slot = live_from(0); slot && *slot < walk->next; slot = live_from(*slot + 1)) {
+          ++passed;
+        }
+        heap_.move_walk(*walk, passed);
+      }
+    }
+    return heap_.pack_slots(id_, layout_.slot_bytes);
+  }
   bool has(std::size_t slot) const { return slot * layout_.slot_bytes < image_->bytes.size(); }
   // The map must have an allocation.
   MapIndex& index() const {
     Image& image = *image_;
     if (!image.index) {
-      image.index = std::make_unique<MapIndex>(heap_.images(), image.bytes, layout_);
+      image.index = std::make_unique<MapIndex>(heap_.images(), image.bytes.slots(), layout_);
     }
     return *image.index;
   }
@@ -148,9 +171,7 @@ class MapSlots {
 void shift_walks(Heap& heap, const ValuePlace& place, std::size_t index, std::size_t removed,
                  std::size_t inserted) {
   for (Walk* walk : heap.walks()) {
-    ValuePlace walked;
-    if (locate(walk->container, walked) == nullptr && walked.bytes == place.bytes &&
-        walked.type == place.type && walk->next > index) {
+    if (is_over(*walk, place) && walk->next > index) {
       heap.move_walk(*walk, walk->next - std::min(removed, walk->next - index) + inserted);
     }
   }
@@ -215,7 +236,7 @@ Location element_of(const Location& vector, std::size_t index) {
   }
   const Container elements(*vector.heap, std::move(place));
   const auto offset = elements.offset_of(index);
-  if (!offset || *offset == elements.bytes().size()) {
+  if (!offset || *offset == elements.size_bytes()) {
     return faulty(vector, k_out_of_range);
   }
   return element_at(vector, elements, index, *offset);
@@ -263,7 +284,7 @@ Result<std::size_t> count_of(const Location& container, Counted what) {
   }
   VARVE_ASSIGN(ValuePlace place, place_of(container));
   const Container counted(*container.heap, std::move(place));
-  return what == Counted::bytes ? counted.bytes().size() : counted.count();
+  return what == Counted::bytes ? counted.size_bytes() : counted.count();
 }
 
 Result<void> assign(const Location& location, Encoder value) {
@@ -271,10 +292,11 @@ Result<void> assign(const Location& location, Encoder value) {
   VARVE_ASSIGN(const ValuePlace place, place_of(location));
   Scope scope(heap);
   Output out{heap, heap.scratch(), place.packed};
-  VARVE_TRY(value.encode(out, value.value));
   const base::ByteSpan old = bytes_of(heap, place);
-  heap.release(place.type, place.packed, old);
-  VARVE_TRY(splice_within(heap, place.spot, old.size(), out.bytes, place.smalls));
+  VARVE_ASSIGN(const bool owned, heap.encode_over(place.type, old, value, out));
+  if (!owned || !std::ranges::equal(old, out.bytes)) {
+    VARVE_TRY(splice_within(heap, place.spot, old.size(), out.bytes, place.smalls));
+  }
   return scope.commit();
 }
 
@@ -283,7 +305,7 @@ Result<void> insert_element(const Location& vector, std::optional<std::size_t> i
   Heap& heap = *vector.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(vector));
   const Container elements(heap, place);
-  const std::size_t end = elements.bytes().size();
+  const std::size_t end = elements.size_bytes();
   const auto offset = index ? elements.offset_of(*index) : end;
   if (!offset) {
     return misuse(heap, k_out_of_range);
@@ -328,13 +350,13 @@ Result<void> replace_text(const Location& text, std::optional<std::size_t> offse
   Heap& heap = *text.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(text));
   const Container characters(heap, std::move(place));
-  const base::ByteSpan bytes = characters.bytes();
-  const std::size_t from = offset.value_or(bytes.size());
-  if (from > bytes.size() || length > bytes.size() - from) {
+  const std::size_t size = characters.size_bytes();
+  const std::size_t from = offset.value_or(size);
+  if (from > size || length > size - from) {
     return misuse(heap, k_out_of_range);
   }
   const auto splits = [&](std::size_t at) {
-    return at < bytes.size() && (base::u8(bytes[at]) & 0xC0) == 0x80;
+    return at < size && (base::u8(characters.from(at)[0]) & 0xC0) == 0x80;
   };
   if (splits(from) || splits(from + length)) {
     return misuse(heap, "the range splits a character");
@@ -390,10 +412,10 @@ Result<bool> Walk::next_element() {
   VARVE_ASSIGN(ValuePlace place, place_of(container));
   const Container elements(*container.heap, std::move(place));
   const auto offset = elements.offset_of(next);
-  if (!offset || *offset == elements.bytes().size()) {
+  if (!offset || *offset == elements.size_bytes()) {
     return false;
   }
-  value = {container.heap, elements.bytes().data() + *offset, elements.packed(), 0};
+  value = {container.heap, elements.from(*offset).data(), elements.packed(), 0};
   location = element_at(container, elements, next++, *offset);
   return true;
 }

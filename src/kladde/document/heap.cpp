@@ -11,6 +11,10 @@ namespace varve::kladde::detail {
 
 namespace {
 
+// A compaction takes several syncs, so a smaller value that fills and drains is left alone.
+constexpr std::uint64_t k_min_drained_bytes = std::uint64_t{1} << 20;
+constexpr std::uint64_t k_min_drained_bytes_on_close = std::uint64_t{64} << 10;
+
 // Grows geometrically, as an insertion would.
 template <class Vector>
 void reserve_for(Vector& vector, std::size_t size) {
@@ -19,21 +23,13 @@ void reserve_for(Vector& vector, std::size_t size) {
   }
 }
 
-void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
-  auto& bytes = image.bytes;
-  const auto at = bytes.begin() + static_cast<std::ptrdiff_t>(offset);
+// GapBuffer::prepare_splice() comes first.
+void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
+                  Cut cut) {
+  image.bytes.splice(offset, removed, inserted, cut);
   if (removed == inserted.size()) {
-    std::ranges::copy(inserted, at);
     return;
   }
-  const std::size_t after = bytes.size() - offset - removed;
-  const std::size_t size = offset + inserted.size() + after;
-  bytes.resize(std::max(size, bytes.size()));
-  if (after > 0) {
-    std::memmove(&bytes[offset + inserted.size()], &bytes[offset + removed], after);
-  }
-  base::copy_bytes(bytes.data() + offset, inserted.data(), inserted.size());
-  bytes.resize(size);
   while (!image.ends.empty() && image.ends.back() >= offset) {
     image.ends.pop_back();
   }
@@ -114,6 +110,7 @@ void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
   assert(open_scopes_ > 0 || !store_);
   prepare_log(removed.size() + inserted.size());
   edits_.emplace_back() = {kind,
+                           Cut::anywhere,
                            id,
                            static_cast<std::uint32_t>(offset),
                            static_cast<std::uint32_t>(removed.size()),
@@ -136,6 +133,10 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     do {
       id = ++last_id_;
     } while (std::ranges::binary_search(reserved_ids_, id));
+  } else if (vacant_end_ > vacant_begin_) {
+    id = edits_[--vacant_end_].id;
+    log(EditKind::refill, id, edits_[vacant_end_].offset, {}, bytes);
+    edits_[vacant_end_].kind = EditKind::vacate;
   } else {
     if (spare_ids_.empty()) {
       VARVE_ASSIGN(id, store_->fresh_id());
@@ -154,24 +155,25 @@ void Heap::free(Id id) {
   const std::size_t size = bytes(id).size();
   prepare_log(0);
   images_.detach(id);
-  log(EditKind::free, id, 0, {}, {});
+  log(EditKind::free, id, size, {}, {});
   charge_bytes_ -= size + k_allocation_charge_bytes;
 }
 
-Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted) {
+Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
+                          Cut cut) {
   Image& image = *find(id);
   const std::size_t new_size = image.bytes.size() - removed + inserted.size();
   if (new_size > k_max_u32) {
     return allocation_too_large(path_);
   }
-  reserve_for(image.bytes, new_size);
-  const base::ByteSpan old = image.bytes;
-  const bool at_end = offset + removed == old.size();
+  const base::ByteSpan old = image.bytes.prepare_splice(offset, removed, inserted.size());
+  const bool at_end = offset + removed == image.bytes.size();
   const EditKind kind = at_end && removed == 0       ? EditKind::append
                         : at_end && inserted.empty() ? EditKind::truncate
                                                      : EditKind::splice;
-  log(kind, id, offset, old.subspan(offset, removed), inserted);
-  splice_bytes(image, offset, removed, inserted);
+  log(kind, id, offset, old, inserted);
+  edits_.back().cut = cut;
+  splice_bytes(image, offset, removed, inserted, cut);
   charge_bytes_ = charge_bytes_ + inserted.size() - removed;
   return {};
 }
@@ -190,6 +192,34 @@ void Heap::release(std::uint32_t type, bool packed, base::ByteSpan value) {
     }
     free(next.target);
   }
+}
+
+Result<bool> Heap::encode_over(std::uint32_t type, base::ByteSpan old, Encoder value, Output& out) {
+  vacant_begin_ = edits_.size();
+  release(type, out.packed, old);
+  vacant_end_ = edits_.size();
+  const bool owned = vacant_end_ > vacant_begin_;
+  VARVE_TRY(value.encode(out, value.value));  // after a failure, roll_back() ends the range
+  vacant_end_ = 0;
+  return owned;
+}
+
+Result<void> Heap::pack_slots(Id map, std::size_t slot_bytes) {
+  const base::ByteSpan content = bytes(map);
+  base::Bytes& live = scratch();
+  for (std::size_t at = 0; at < content.size(); at += slot_bytes) {
+    if (content[at] != std::byte{0}) {
+      live.insert(live.end(), content.data() + at, content.data() + at + slot_bytes);
+    }
+  }
+  if (live.size() == content.size()) {
+    return {};
+  }
+  Image& image = *find(map);
+  log(EditKind::reindex, map, 0, {}, {});
+  image.index.reset();
+  invalidate(image);
+  return splice(map, 0, content.size(), live);
 }
 
 void Heap::index_slot(Image& map, std::uint32_t slot) noexcept {
@@ -228,31 +258,47 @@ std::size_t Heap::begin() {
   return edits_.size();
 }
 
-// Appends to one allocation become one record, also across the edits of others.
+// Appends to one allocation become one record, also across the edits of others. So do removals
+// from its front, which follow the appends.
 void Heap::make_transaction() {
   transaction_.clear();
   base::Bytes& appended = scratch();
-  const Edit* first_append = nullptr;
+  Id queue = 0;
+  std::uint32_t old_end = 0;
+  std::uint32_t dropped = 0;
   const auto end_appends = [&] {
-    if (first_append != nullptr) {
-      transaction_.write(first_append->id, first_append->offset, appended);
-      first_append = nullptr;
-      appended.clear();
+    if (!appended.empty()) {
+      transaction_.write(queue, old_end, appended);
     }
+    if (dropped != 0) {
+      transaction_.splice(queue, 0, dropped, {});
+    }
+    appended.clear();
+    queue = dropped = 0;
   };
   for (const Edit& edit : edits_) {
     if (edit.kind >= EditKind::unindex) {
       continue;
     }
-    const bool same_id = first_append != nullptr && first_append->id == edit.id;
-    if (same_id != (edit.kind == EditKind::append)) {
+    const bool drops = edit.kind == EditKind::splice && edit.offset == 0 && edit.inserted == 0;
+    if ((queue == edit.id) != (drops || edit.kind == EditKind::append) ||
+        std::uint64_t{dropped} + edit.offset + edit.inserted > k_max_u32) {
       end_appends();
     }
     const auto inserted =
         base::ByteSpan(logged_).subspan(edit.logged_at + edit.removed, edit.inserted);
     if (edit.kind == EditKind::append) {
-      first_append = first_append != nullptr ? first_append : &edit;
+      queue = edit.id;
+      old_end = appended.empty() ? edit.offset + dropped : old_end;
       appended.insert(appended.end(), inserted.begin(), inserted.end());
+    } else if (drops) {
+      queue = edit.id;
+      dropped += edit.removed;
+    } else if (edit.kind == EditKind::refill) {
+      if (edit.inserted < edit.offset) {
+        transaction_.resize(edit.id, edit.inserted);
+      }
+      transaction_.write(edit.id, 0, inserted);
     } else if (edit.kind == EditKind::free) {
       transaction_.free(edit.id);
     } else if (edit.kind == EditKind::truncate) {
@@ -284,13 +330,34 @@ void Heap::forget_edits() noexcept {
   images_.drop_detached();
 }
 
+void Heap::shrink_file(std::uint64_t min_peak_bytes) {
+  if (options_.consolidate && peak_bytes_ >= min_peak_bytes &&
+      charge_bytes_ < peak_bytes_ / k_drained_ratio) {
+    peak_bytes_ = 0;
+    // The change is committed. A full disk leaves the store usable, and a failed write poisons it,
+    // which the next call reports.
+    (void)store_->compact();
+  }
+}
+
+Result<void> Heap::close() {
+  VARVE_ASSIGN(Store * store, idle_store());
+  shrink_file(k_min_drained_bytes_on_close);
+  return store->close();
+}
+
 Result<void> Heap::commit() {
   VARVE_TRY(guard_.check());
   if (open_scopes_ == 1 && !edits_.empty()) {
     VARVE_TRY(check_charge());
     make_transaction();
     VARVE_TRY(store_->commit(transaction_));
+    const std::uint64_t before = edits_.front().charge_before;
     forget_edits();
+    if (charge_bytes_ < before) {
+      peak_bytes_ = std::max(peak_bytes_, before);
+      guard_.after_commit([this] { shrink_file(k_min_drained_bytes); });
+    }
   }
   --open_scopes_;
   return {};
@@ -302,6 +369,13 @@ void Heap::undo(const Edit& edit) {
       images_.remove(edit.id);
       spare_ids_.push_back(edit.id);
       break;
+    case EditKind::refill:
+      images_.remove(edit.id);
+      break;
+    case EditKind::reindex:
+      find(edit.id)->index.reset();
+      break;
+    case EditKind::vacate:
     case EditKind::free:
       images_.reattach(edit.id);
       break;
@@ -320,8 +394,9 @@ void Heap::undo(const Edit& edit) {
       if (edit.indexed != 0 && image.index) {
         image.index->erase(edit.indexed - 1);
       }
+      image.bytes.prepare_splice(edit.offset, edit.inserted, edit.removed);
       splice_bytes(image, edit.offset, edit.inserted,
-                   base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed));
+                   base::ByteSpan(logged_).subspan(edit.logged_at, edit.removed), edit.cut);
       if (edit.id != root_) {
         invalidate(image);
       }
@@ -332,6 +407,7 @@ void Heap::undo(const Edit& edit) {
 }
 
 void Heap::roll_back(std::size_t mark) {
+  vacant_end_ = 0;
   try {
     for (; guard_.usable() && edits_.size() > mark; edits_.pop_back()) {
       undo(edits_.back());
@@ -360,6 +436,8 @@ void HeapDeleter::operator()(Heap* heap) const {
   std::unique_ptr<Heap> owned(heap);
   heap->guard().leak_if_inherited(owned);
 }
+
+Result<void> close_heap(Heap& heap) { return heap.close(); }
 
 Result<Store*> idle_store(Heap& heap) { return heap.idle_store(); }
 

@@ -21,6 +21,10 @@
 
 namespace varve::kladde::detail {
 
+// A map or a file is rewritten once its content has shrunk by this factor, so the erasures before
+// pay for the work.
+inline constexpr std::size_t k_drained_ratio = 4;
+
 class Heap {
  public:
   // `table` must break no rule. Without a store the heap can build a value but not commit it.
@@ -33,6 +37,11 @@ class Heap {
   // Replaces the file by one with this type and value, and closes the heap.
   Result<void> migrate(const TypeTable& schema, Encoder value);
   Result<void> purge();
+  Result<void> close();
+  // The descriptors in the file, with their names and lineage; empty if the file has none.
+  Result<TypeTable> stored_schema() const;
+  // Durably replaces them by a table with the same fingerprint.
+  Result<void> store_schema(const TypeTable& schema);
 
   // The document's types, then one struct per variant of an enum, named by the enum's references.
   const TypeTable& table() const { return table_; }
@@ -62,7 +71,13 @@ class Heap {
   // Changes; they need an open scope. `inserted` must not point into the image.
   Result<Id> create(base::ByteSpan bytes);
   void free(Id id);
-  Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted);
+  Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
+                      Cut cut = Cut::anywhere);
+  // Removes the dead slots of a map, if it has any.
+  Result<void> pack_slots(Id map, std::size_t slot_bytes);
+  // Releases `old` and encodes `value`, whose allocations take over the released ids: the store
+  // sees overwrites. Returns whether `old` owned any allocation.
+  Result<bool> encode_over(std::uint32_t type, base::ByteSpan old, Encoder value, Output& out);
   // Frees everything that `bytes`, a value of that type, owns.
   void release(std::uint32_t type, bool packed, base::ByteSpan bytes);
   // For a map that has an index: right after the splice that wrote the slot.
@@ -87,16 +102,20 @@ class Heap {
   static constexpr std::uint64_t k_allocation_charge_bytes = 128;
   enum class EditKind : std::uint8_t {
     create,
-    free,
+    free,    // `offset` is the size
+    refill,  // a create that takes over a vacated id; `offset` is the former size
     splice,
     append,
     truncate,
     // These change nothing in the store.
     unindex,  // `offset` is the slot
+    vacate,   // a free whose id was taken over
+    reindex,  // the slots of a map have moved
     walk,     // `id` is the walk's serial number and `offset` its former position
   };
   struct Edit {
     EditKind kind = EditKind::create;
+    Cut cut = Cut::anywhere;
     Id id = 0;
     std::uint32_t offset = 0;
     std::uint32_t removed = 0;
@@ -113,6 +132,8 @@ class Heap {
   // Makes the logged changes final in memory.
   void forget_edits() noexcept;
   Result<void> check_charge() const;
+  // Compacts the file if the value has drained from a charge of at least `min_peak_bytes`.
+  void shrink_file(std::uint64_t min_peak_bytes);
 
   Result<void> load_one(const PointerUse& use, std::vector<PointerUse>& found);
   Result<Roots> build(const TypeTable& schema, Encoder value);
@@ -134,11 +155,15 @@ class Heap {
   Id root_ = 0;
   Images images_;
   std::uint64_t charge_bytes_ = 0;  // what opening would count for the value
+  std::uint64_t peak_bytes_ = 0;    // the highest charge that was lowered since shrink_file() ran
   std::vector<Walk*> walks_;
   std::uint32_t walk_serial_ = 0;
 
   unsigned open_scopes_ = 0;
   std::vector<Edit> edits_;
+  // During encode_over(): the range of edits_ with the frees whose ids create() may take.
+  std::size_t vacant_begin_ = 0;
+  std::size_t vacant_end_ = 0;
   base::Bytes logged_;
   base::Bytes scratch_;
   std::vector<PointerUse> owned_;  // release()'s stack

@@ -10,6 +10,7 @@
 #include <array>
 #include <numeric>
 
+#include "base/ensure.hpp"
 #include "base/text_coding.hpp"
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
@@ -259,6 +260,33 @@ Result<void> Heap::migrate(const TypeTable& schema, Encoder value) {
   return {};
 }
 
+Result<TypeTable> Heap::stored_schema() const {
+  const Id id = store_->roots().schema_table;
+  if (id == 0) {
+    return TypeTable();
+  }
+  if (store_->size(id) > options_.max_memory_bytes) {
+    return fail(ErrorCode::limit, word::limit, "the schema exceeds the memory limit", path_);
+  }
+  base::Bytes encoded(store_->size(id));
+  VARVE_TRY(store_->read(id, 0, encoded));
+  return decode_type_table(encoded);
+}
+
+Result<void> Heap::store_schema(const TypeTable& schema) {
+  Roots roots = store_->roots();
+  VARVE_ENSURE(type_fingerprint(schema) == roots.root_fingerprint);
+  VARVE_ASSIGN(const base::Bytes encoded, encode_type_table(schema));
+  if (roots.schema_table == 0) {
+    VARVE_ASSIGN(roots.schema_table, store_->fresh_id());
+  }
+  Transaction change;
+  change.splice(roots.schema_table, 0, store_->size(roots.schema_table), encoded);
+  VARVE_TRY(store_->commit(change));
+  store_->set_roots(roots);
+  return store_->flush();
+}
+
 // A dead slot still has the key and the value that were erased.
 Result<void> Heap::drop_dead_slots() {
   std::vector<PointerUse> waiting;
@@ -270,18 +298,8 @@ Result<void> Heap::drop_dead_slots() {
     if (scanner_.owns(next.type)) {
       scanner_.scan(next.type, false, content, waiting);
     }
-    const std::size_t slot_bytes = scanner_.slot_bytes(next.type);
-    base::Bytes& live = scratch();
-    for (std::size_t at = 0; slot_bytes != 0 && at < content.size(); at += slot_bytes) {
-      if (content[at] != std::byte{0}) {
-        live.insert(live.end(), content.data() + at, content.data() + at + slot_bytes);
-      }
-    }
-    if (slot_bytes != 0 && live.size() < content.size()) {
-      Image& map = *find(next.target);
-      map.index.reset();
-      invalidate(map);
-      VARVE_TRY(splice(next.target, 0, content.size(), live));
+    if (const std::size_t slot_bytes = scanner_.slot_bytes(next.type); slot_bytes != 0) {
+      VARVE_TRY(pack_slots(next.target, slot_bytes));
     }
   }
   return {};
@@ -333,11 +351,6 @@ Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
       return std::unexpected(std::move(loaded).error());
     }
   }
-}
-
-Result<void> migrate_heap(HeapPointer heap, const TypeTable& table, Encoder value) {
-  VARVE_TRY(encode_type_table(table));
-  return heap->migrate(table, value);
 }
 
 Result<void> purge_heap(Heap& heap) { return heap.purge(); }

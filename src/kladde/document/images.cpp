@@ -91,8 +91,7 @@ Images::Handle Images::make_short(std::size_t size) {
 }
 
 Images::Handle Images::make_image(std::size_t size) {
-  auto image = std::make_unique<Image>();
-  image->bytes.resize(size);
+  auto image = std::make_unique<Image>(size);
   invalidate(*image);
   return reinterpret_cast<Handle>(image.release());
 }
@@ -107,7 +106,7 @@ std::span<std::byte> Images::add(Id id, std::size_t size) {
 
 Image* Images::unpack(Id id, Handle handle) {
   const Handle opened = make_image(size_of(handle));
-  std::ranges::copy(bytes_of(handle), image_of(opened)->bytes.begin());
+  std::ranges::copy(bytes_of(handle), image_of(opened)->bytes.all().begin());
   cell(id) = opened;
   retire(handle);
   return image_of(opened);

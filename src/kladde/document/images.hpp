@@ -12,14 +12,15 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "kladde/document/gap_buffer.hpp"
 #include "kladde/document/map_index.hpp"
-#include "kladde/state/large_vector.hpp"
 #include "varve/kladde.hpp"
 
 namespace varve::kladde::detail {
 
 struct Image {
-  LargeVector<std::byte> bytes;
+  explicit Image(std::size_t size) : bytes(size) {}
+  GapBuffer bytes;
   std::uint64_t generation = 0;     // changes when references into it become stale
   std::unique_ptr<MapIndex> index;  // of a map, once it is needed
   std::vector<std::uint32_t> ends;  // of a packed vector's first elements, as far as known
@@ -38,6 +39,12 @@ class Images {
   bool contains(Id id) const { return handle_of(id) != 0; }
   // Empty if there is no such allocation.
   base::ByteSpan bytes(Id id) const { return bytes_of(handle_of(id)); }
+  // The bytes from `offset` on, at least to the end of the element there. Moves no byte.
+  base::ByteSpan bytes_from(Id id, std::size_t offset) const {
+    const Handle handle = handle_of(id);
+    return is_short(handle) ? bytes_of(handle).subspan(offset)
+                            : image_of(handle)->bytes.from(offset);
+  }
   // Null if there is no such allocation. Valid until the allocation is removed.
   Image* open(Id id) {
     const Handle handle = handle_of(id);
@@ -78,7 +85,7 @@ class Images {
     if (is_short(handle)) {
       return {blocks_[handle >> 32].get() + ((handle >> 16) & 0xFFFF), size_of(handle)};
     }
-    return handle != 0 ? std::span(image_of(handle)->bytes) : std::span<std::byte>();
+    return handle != 0 ? image_of(handle)->bytes.all() : std::span<std::byte>();
   }
   const Handle* find(Id id) const {
     if (id / k_page_ids < pages_.size() && pages_[id / k_page_ids] && far_.empty()) {

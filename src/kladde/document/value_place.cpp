@@ -15,7 +15,7 @@ constexpr std::size_t k_max_inline_bytes = 128;  // a longer small container spi
 constexpr std::size_t k_min_spilled_bytes = 64;  // a shorter one returns
 
 base::ByteSpan bytes_from(const Heap& heap, Spot spot) {
-  return heap.bytes(spot.id).subspan(spot.offset);
+  return heap.images().bytes_from(spot.id, spot.offset);
 }
 
 void advance(ValuePlace& place, std::size_t length) {
@@ -48,7 +48,7 @@ const char* take_step(Heap& heap, ValuePlace& place, const Location::Step& step)
     return k_stale_reference;
   }
   const auto offset = elements.offset_of(step.index);
-  if (!offset || *offset == elements.bytes().size()) {
+  if (!offset || *offset == elements.size_bytes()) {
     return k_out_of_range;
   }
   place = elements.place_at(*offset);
@@ -149,7 +149,7 @@ const char* locate(const Location& location, ValuePlace& place) {
     return k_stale_reference;
   }
   place.spot = {location.id, location.offset};
-  place.bytes = image->bytes.data() + location.offset;
+  place.bytes = image->bytes.at(location.offset);
   place.type = location.first_type;
   place.packed = !heap.is_fixed(location.first_type);
   for (const Location::Step& step : location.steps) {
@@ -186,29 +186,26 @@ Container::Container(Heap& heap, ValuePlace place) : heap_(heap), place_(std::mo
   element_ = content->references.front();
   if (small_ && place_.bytes[0] != k_spilled) {
     content_ = {place_.spot.id, place_.spot.offset + 1};
-    bytes_ = {place_.bytes + 1, base::u8(place_.bytes[0])};
+    inline_ = {place_.bytes + 1, base::u8(place_.bytes[0])};
     return;
   }
   Input in{&heap, place_.bytes + (small_ ? 1 : 0), true, 0};
   content_.id =
       place_.packed ? static_cast<Id>(take_number(in, sizeof(Id))) : base::u32le(place_.bytes);
   image_ = heap.find(content_.id);
-  if (image_ != nullptr) {
-    bytes_ = image_->bytes;
-  }
 }
 
 std::pair<std::size_t, std::size_t> Container::seek(std::size_t index) const {
   if (!packed_) {
     const std::size_t size = heap_.size_of(element_);
-    const std::size_t passed = std::min(index, bytes_.size() / size);
+    const std::size_t passed = std::min(index, size_bytes() / size);
     return {passed, passed * size};
   }
   std::vector<std::uint32_t> inline_ends;
   std::vector<std::uint32_t>& ends = image_ != nullptr ? image_->ends : inline_ends;
   for (std::size_t end = ends.empty() ? 0 : ends.back();
-       ends.size() < index && end < bytes_.size();) {
-    end += heap_.packed_length(element_, bytes_.subspan(end));
+       ends.size() < index && end < size_bytes();) {
+    end += heap_.packed_length(element_, from(end));
     ends.push_back(static_cast<std::uint32_t>(end));
   }
   const std::size_t passed = std::min(index, ends.size());
@@ -231,7 +228,7 @@ std::vector<Spot> Container::smalls_of_elements() const {
 
 ValuePlace Container::place_at(std::size_t offset) const {
   return {{content_.id, content_.offset + offset},
-          bytes_.data() + offset,
+          from(offset).data(),
           element_,
           packed_,
           smalls_of_elements()};
@@ -247,6 +244,9 @@ Result<void> Container::splice(std::size_t offset, std::size_t removed,
                                base::ByteSpan inserted) const {
   if (removed == 0 && inserted.empty()) {
     return {};
+  }
+  if (content_.id != 0 && !small_) {
+    return heap_.splice(content_.id, offset, removed, inserted, Cut::between_elements);
   }
   if (content_.id != 0) {
     return splice_within(heap_, {content_.id, content_.offset + offset}, removed, inserted,

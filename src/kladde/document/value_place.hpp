@@ -49,7 +49,13 @@ class Container {
  public:
   Container(Heap& heap, ValuePlace place);
 
-  base::ByteSpan bytes() const { return bytes_; }
+  std::size_t size_bytes() const {
+    return image_ != nullptr ? image_->bytes.size() : inline_.size();
+  }
+  // The bytes from `offset` on, at least to the end of the element there.
+  base::ByteSpan from(std::size_t offset) const {
+    return image_ != nullptr ? image_->bytes.from(offset) : inline_.subspan(offset);
+  }
   std::uint32_t element() const { return element_; }
   bool packed() const { return packed_; }
   // What a reference to a packed element compares to detect that it is stale.
@@ -78,7 +84,7 @@ class Container {
   Heap& heap_;
   ValuePlace place_;
   Spot content_;  // id 0 if there is neither an allocation nor inline content
-  base::ByteSpan bytes_;
+  base::ByteSpan inline_;
   Image* image_ = nullptr;
   std::uint32_t element_ = 0;
   bool packed_ = false;

@@ -312,7 +312,8 @@ Result<Document<RatedAccount>> open_rated(io::FileSystem& files) {
 TEST_F(DocumentLife, AMigrationRunsOnceAndKeepsWhatIsNotPartOfTheValue) {
   Account account{"ada", numbered_words(20)};
   auto created = must(Document<Account>::create(files_, k_path, account));
-  must(created.root().field(&Account::name).set(account.name = "frees allocation 1"));
+  must(created.root().field(&Account::name).set(""));  // frees allocation 1
+  must(created.root().field(&Account::name).set(account.name = "in another allocation"));
   must(created.close());
   Transaction foreign;
   foreign.write(1, 0, base::as_bytes("foreign"));

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Decides which migrations are due.
+//
+// A file's history is stored as marks: empty structs at the end of its descriptor table, which no
+// type refers to. They do not change the fingerprint, are replaced atomically with the value, and
+// survive every copy. Their names are:
+//
+//   varve.version.N          the version, from open_versioned()
+//   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/text_coding.hpp"
+#include "base/whole_number.hpp"
+#include "kladde/document/heap.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+constexpr std::string_view k_mark_prefix = "varve.";
+constexpr std::string_view k_version_mark = "varve.version.";
+constexpr const char* k_schema_mismatch = "schema-mismatch";
+
+TypeTable with_mark(TypeTable table, std::string_view name) {
+  table.push_back(Descriptors::struct_of(name, "", {}));
+  return table;
+}
+
+TypeTable versioned_schema(const History& history, std::size_t index) {
+  return with_mark(history.layouts[index],
+                   fmt::format("{}{}", k_version_mark, history.first + index));
+}
+
+std::optional<std::uint64_t> version_in(const TypeTable& stored) {
+  for (const Type& type : stored) {
+    if (const std::string_view name = type.name; name.starts_with(k_version_mark)) {
+      return base::whole_number<std::uint64_t>(name.substr(k_version_mark.size()))
+          .value_or(UINT64_MAX);
+    }
+  }
+  return std::nullopt;
+}
+
+bool has_names_of(const TypeTable& stored, const TypeTable& table) {
+  return std::ranges::mismatch(stored, table, {}, &Type::name, &Type::name).in2 == table.end();
+}
+
+// The position in the history of a file that has the layout at `opened`.
+Result<std::size_t> position_in(const History& history, std::size_t opened,
+                                std::optional<std::uint64_t> version, const std::string& path) {
+  const Fingerprint found = type_fingerprint(history.layouts[opened]);
+  if (!version && std::ranges::count(history.layouts, found, type_fingerprint) == 1) {
+    return opened;
+  }
+  if (!version && !history.unversioned) {
+    return fail(ErrorCode::unsupported, "ambiguous-version",
+                "the file has no version, and several versions have its layout; state which one "
+                "it is with Migrations::unversioned_is",
+                path);
+  }
+  const std::uint64_t number = version ? *version : *history.unversioned;
+  if (number < history.first || number - history.first >= history.layouts.size()) {
+    return fail(ErrorCode::unsupported, "unknown-version",
+                fmt::format("the file has version {}, but this program knows versions {} to {}; "
+                            "use a release that knows it",
+                            number, history.first, history.first + history.steps.size()),
+                path);
+  }
+  if (type_fingerprint(history.layouts[number - history.first]) != found) {
+    return fail(ErrorCode::unsupported, k_schema_mismatch,
+                fmt::format("the file does not have the layout declared for its version {}; add a "
+                            "step instead of changing a released type",
+                            number),
+                path);
+  }
+  return number - history.first;
+}
+
+Result<void> run_step(Heap& heap, const Conversion& convert, const TypeTable& schema,
+                      const StoreOptions& options) {
+  if (options.read_only) {
+    return fail(ErrorCode::invalid_argument, "read_only",
+                "the file needs a migration, but was opened read-only", heap.path());
+  }
+  VARVE_TRY(encode_type_table(schema));
+  return convert(root_of(heap), [&](Encoder value) { return heap.migrate(schema, value); });
+}
+
+}  // namespace
+
+// Every decision is made under the file's lock, so no two processes run the same step.
+Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string& path,
+                                        const History& history, Encoder initial,
+                                        const StoreOptions& options) {
+  io::FileSystem& anchored = files.anchored();  // a step may change the working directory
+  const std::size_t newest = history.steps.size();
+  if (!options.read_only && !anchored.identity_of(path)) {
+    VARVE_TRY(create_heap(anchored, path, versioned_schema(history, newest), initial, options));
+  }
+  for (std::size_t index = newest;;) {
+    auto opened = open_heap(anchored, path, history.layouts[index], options);
+    if (!opened && opened.error().reason == k_schema_mismatch && index > 0) {
+      --index;
+      continue;
+    }
+    VARVE_ASSIGN(HeapPointer heap, std::move(opened));
+    VARVE_ASSIGN(const TypeTable stored, heap->stored_schema());
+    const auto version = version_in(stored);
+    VARVE_ASSIGN(const std::size_t position, position_in(history, index, version, path));
+    if (position != index) {
+      index = position;
+    } else if (index < newest) {
+      VARVE_TRY(
+          run_step(*heap, history.steps[index], versioned_schema(history, index + 1), options));
+      ++index;
+    } else {
+      if (!version && !options.read_only) {
+        VARVE_TRY(heap->store_schema(versioned_schema(history, newest)));
+      }
+      return heap;
+    }
+  }
+}
+
+Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string& path,
+                                       const TypeTable& old, const TypeTable& table,
+                                       const Conversion& convert, const StoreOptions& options) {
+  io::FileSystem& anchored = files.anchored();
+  auto current = open_heap(anchored, path, table, options);
+  if (current && type_fingerprint(old) == type_fingerprint(table)) {
+    VARVE_ASSIGN(const TypeTable stored, (*current)->stored_schema());
+    if (has_names_of(stored, old) || !has_names_of(stored, table)) {
+      return fail(ErrorCode::unsupported, "ambiguous-version",
+                  "the old and the new type have the same layout, so migrate would skip the step; "
+                  "use Document::open_versioned",
+                  path);
+    }
+  }
+  if (current || current.error().reason != k_schema_mismatch) {
+    return current;
+  }
+  VARVE_ASSIGN(HeapPointer heap, open_heap(anchored, path, old, options));
+  VARVE_ASSIGN(const TypeTable stored, heap->stored_schema());
+  const std::string step =
+      fmt::format("{}migrated.{}.{}", k_mark_prefix, base::to_hex(type_fingerprint(old)),
+                  base::to_hex(type_fingerprint(table)));
+  if (version_in(stored) || std::ranges::count(stored, step, &Type::name) != 0) {
+    return fail(ErrorCode::unsupported, k_schema_mismatch,
+                "the file has the old type's layout, but has passed this step already or carries a "
+                "version; use Document::open_versioned",
+                path);
+  }
+  TypeTable schema = with_mark(table, step);
+  for (const Type& type : stored) {
+    if (type.name.starts_with(k_mark_prefix)) {
+      schema = with_mark(std::move(schema), type.name);
+    }
+  }
+  VARVE_TRY(run_step(*heap, convert, schema, options));
+  heap.reset();
+  return open_heap(anchored, path, table, options);
+}
+
+}  // namespace varve::kladde::detail

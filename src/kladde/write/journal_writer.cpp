@@ -24,6 +24,7 @@ void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
   transactions_ = 0;
   stream_bytes_ = 0;
   pages_.clear();
+  spare_images_.swap(images_);
   images_.clear();
   by_page_.clear();
 }
@@ -37,8 +38,13 @@ std::size_t JournalWriter::pages_needed(std::size_t record_bytes) const {
 
 void JournalWriter::enter(PageNumber page) {
   pages_.push_back(page);
-  images_.push_back(std::make_unique<Image>());
-  images_.back()->fill(std::byte{0});
+  if (spare_images_.empty()) {
+    images_.push_back(std::make_unique<Image>());
+  } else {
+    images_.push_back(std::move(spare_images_.back()));
+    spare_images_.pop_back();
+    images_.back()->fill(std::byte{0});
+  }
   by_page_[page] = images_.back().get();
   position_ = 0;
 }
@@ -120,9 +126,9 @@ Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
   }
   const std::size_t first_image = images_.size() - 1;
   const std::size_t from = position_;
-  base::Bytes prefix;
-  base::ByteWriter(prefix).varint(records.size());
-  put(prefix, true);
+  stream_.clear();
+  base::ByteWriter(stream_).varint(records.size());
+  put(stream_, true);
   extents_ = &extents;
   record_position_ = 0;
   put(records, true);

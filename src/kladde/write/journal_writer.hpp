@@ -64,6 +64,7 @@ class JournalWriter {
   // Images of the last pages of `pages_`: what readers and the fold want again soon.
   std::vector<std::unique_ptr<Image>> images_;
   std::unordered_map<PageNumber, const Image*> by_page_;  // the same
+  std::vector<std::unique_ptr<Image>> spare_images_;      // of the segment before
   std::span<const PageNumber> fresh_;
   std::vector<Extent>* extents_ = nullptr;
   std::size_t record_position_ = 0;

@@ -143,6 +143,7 @@ Result<std::unique_ptr<Appender>> append_to_store(io::FileSystem& files, const s
                                                   const WriteRequest& request) {
   VARVE_ASSIGN(const StoreOptions options, store_options(request));
   VARVE_ASSIGN(auto store, Store::open(files, path, options));
+  StoreCore::of(*store).waits_for_followers = true;
   VARVE_ASSIGN(auto opening, saved_when_opened(files, *store));
   return std::make_unique<RecordAppender>(std::move(store), std::move(opening));
 }

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "io/range_lock.hpp"
 #include "kladde/codec/record_count.hpp"
+#include "kladde/read/follower_signal.hpp"
 
 namespace varve::kladde {
 
@@ -16,8 +18,9 @@ RecordCount folded_before(const Slots& slots, unsigned slot) {
 
 }  // namespace
 
-JournalFollower::JournalFollower(const io::File& file, model::ResumableSink* sink)
-    : file_(file), sink_(sink) {
+JournalFollower::JournalFollower(io::FileSystem& files, const io::File& file,
+                                 model::ResumableSink* sink)
+    : files_(files), file_(file), sink_(sink) {
   if (const Bookmark* const last = sink != nullptr ? sink->bookmark<Bookmark>() : nullptr) {
     bookmark_ = *last;
   }
@@ -74,6 +77,9 @@ std::optional<JournalPosition> JournalFollower::resume(const World& world) {
   if (sink_ == nullptr) {
     return std::nullopt;
   }
+  // Held until the view closes, which covers the time between two bookmarks.
+  can_signal_ =
+      io::RangeLocks(file_).hold(follower_signal(folded_before(world.slots, world.slot).records));
   if (!bookmark_ || bookmark_->epoch != world.header.epoch ||
       bookmark_->position.transactions == 0 || !bookmark_->mark.matches(file_)) {
     return std::nullopt;
@@ -89,10 +95,20 @@ Result<void> JournalFollower::set_bookmark(const World& world, const Journal& jo
     VARVE_ASSIGN(const model::FileMark mark,
                  model::FileMark::at(file_, end.file_offset(), end.file_offset() - end.offset));
     const std::uint64_t records = skipped_records_ + journal.records;
-    sink_->set_bookmark(
-        Bookmark{
-            world.header.epoch, {{end, journal.stop_chain}, journal.transactions}, mark, records},
-        folded_before(world.slots, world.slot).records + records);
+    const std::uint64_t next = folded_before(world.slots, world.slot).records + records;
+    std::shared_ptr<io::File> signal;
+    if (can_signal_) {
+      signal = files_.open_file(file_.path(), io::OpenMode::read).value_or(nullptr);
+    }
+    if (signal) {
+      io::RangeLocks(*signal).hold(follower_signal(next));
+    }
+    sink_->set_bookmark(Bookmark{world.header.epoch,
+                                 {{end, journal.stop_chain}, journal.transactions},
+                                 mark,
+                                 records,
+                                 signal},
+                        next);
   }
   return {};
 }

@@ -4,6 +4,7 @@
 // the address table, which the journal's records do not depend on.
 #pragma once
 
+#include <memory>
 #include <optional>
 
 #include "kladde/read/reader.hpp"
@@ -13,8 +14,8 @@ namespace varve::kladde {
 
 class JournalFollower {
  public:
-  // Does nothing if `sink` is null. Both arguments outlive the object.
-  JournalFollower(const io::File& file, model::ResumableSink* sink);
+  // Does nothing if `sink` is null. The arguments outlive the object.
+  JournalFollower(io::FileSystem& files, const io::File& file, model::ResumableSink* sink);
 
   // A world with only its header, or nullopt if the whole world must be loaded.
   Result<std::optional<World>> load_header(Generation generation) const;
@@ -30,13 +31,16 @@ class JournalFollower {
     std::uint64_t epoch = 0;
     JournalPosition position;
     model::FileMark mark;
-    std::uint64_t records = 0;  // before it
+    std::uint64_t records = 0;         // before it
+    std::shared_ptr<io::File> signal;  // holds follower_signal() between scans
   };
 
+  io::FileSystem& files_;
   const io::File& file_;
   model::ResumableSink* sink_;
   std::optional<Bookmark> bookmark_;
   std::uint64_t skipped_records_ = 0;
+  bool can_signal_ = false;
 };
 
 }  // namespace varve::kladde

@@ -196,7 +196,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, SettledSink& sink
   const bool full = request.options.contains("full");
   LoadRequest load_options = load_request(full, request.threads);
   VARVE_ASSIGN(auto ids, wanted_ids(request.predicate));
-  JournalFollower follower(*file_, sink.next().resumable_sink());
+  JournalFollower follower(files_, *file_, sink.next().resumable_sink());
   VARVE_ASSIGN(auto world, follower.load_header(generation_));
   if (!world) {
     VARVE_ASSIGN(world, load(load_options, policy));

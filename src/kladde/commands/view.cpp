@@ -59,7 +59,8 @@ Result<std::unique_ptr<View>> View::open(io::FileSystem& files, const std::strin
   VARVE_ASSIGN(const Dialect dialect, dialect_option(options.options));
   VARVE_ASSIGN(const Generation generation, generation_option(options.options));
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
-  return std::unique_ptr<View>(new View(std::move(file), path, options, dialect, generation));
+  return std::unique_ptr<View>(
+      new View(files, std::move(file), path, options, dialect, generation));
 }
 
 LoadRequest View::load_request(bool check_data, unsigned threads) const {

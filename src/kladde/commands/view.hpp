@@ -49,9 +49,10 @@ class View final : public StoreView {
   const io::File& file() const { return *file_; }
 
  private:
-  View(std::unique_ptr<io::File> file, std::string path, OpenOptions options, Dialect dialect,
-       Generation generation)
-      : file_(std::move(file)),
+  View(io::FileSystem& files, std::unique_ptr<io::File> file, std::string path, OpenOptions options,
+       Dialect dialect, Generation generation)
+      : files_(files),
+        file_(std::move(file)),
         path_(std::move(path)),
         options_(std::move(options)),
         dialect_(dialect),
@@ -103,6 +104,7 @@ class View final : public StoreView {
   Result<ScanSummary> explain_spans(const ExplainRequest& request, ExplainSink& sink,
                                     FindingSink& findings) const;
 
+  io::FileSystem& files_;
   std::unique_ptr<io::File> file_;
   std::string path_;
   OpenOptions options_;

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstring>
+#include <thread>
 
 #include "engine/replace_file.hpp"
+#include "kladde/read/follower_signal.hpp"
 
 namespace varve::kladde {
 
@@ -47,6 +50,19 @@ class PageRun {
   PageNumber first_ = 0;
 };
 
+// A follower that misses one flush is not waited for again until it has reached the journal.
+void wait_for_followers(const StoreCore& store) {
+  constexpr std::chrono::seconds k_max_wait{2};  // four of a follower's longest pauses
+  constexpr std::chrono::milliseconds k_pause{5};
+  const auto deadline = std::chrono::steady_clock::now() + k_max_wait;
+  const std::uint64_t end = store.count.records;
+  while (store.signals.held_elsewhere(follower_signal(end - store.journal_records),
+                                      follower_signal(end)) &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(k_pause);
+  }
+}
+
 }  // namespace
 
 Result<void> StoreCore::write_page(PageNumber page, base::ByteSpan bytes) {
@@ -55,6 +71,9 @@ Result<void> StoreCore::write_page(PageNumber page, base::ByteSpan bytes) {
 }
 
 Result<void> StoreCore::flush() {
+  if (waits_for_followers && journal_records > 0) {
+    wait_for_followers(*this);
+  }
   settled();
   Consolidation consolidation;
   if (options.consolidate && !recovering) {

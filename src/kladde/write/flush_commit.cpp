@@ -40,6 +40,7 @@ void Flush::commit() {
   store_.mixed_tables.clear();
   store_.space.committed(epoch_);
   store_.lifetimes = 0;
+  store_.journal_records = 0;
   store_.state.clear();
   store_.journal.begin(epoch_ + 1, next_journal_);
   store_.recovered_journal.clear();

@@ -259,9 +259,9 @@ Result<void> StoreCore::append(const TransactionBody& body) {
   }
   VARVE_ASSIGN(const std::vector<PageNumber> fresh,
                space.take(*file, journal.pages_needed(body.bytes.size())));
-  std::vector<Extent> extents;
-  VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, extents)));
+  VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, appended)));
   count.records += body.records.size();
+  journal_records += body.records.size();
   Result<void> outcome;
   guard.after_commit([&] {
     checked.add_journal(journal.evicted());
@@ -273,7 +273,7 @@ Result<void> StoreCore::append(const TransactionBody& body) {
         highest_id = std::max(highest_id, record.id);
         lifetimes += created || record.kind == RecordKind::free ? 1 : 0;
       }
-      if (const auto applied = state.apply(record, extents); !applied) {
+      if (const auto applied = state.apply(record, appended); !applied) {
         poisoned = true;
         outcome =
             fail(ErrorCode::damaged, applied.error().word, "a checked record did not apply", path);

@@ -35,6 +35,9 @@ enum class Work : std::uint8_t {
   rollbacks,
   lookups,
   reopen,
+  queue,
+  string_overwrites,
+  large_overwrites,
 };
 
 struct Workload {
@@ -42,6 +45,7 @@ struct Workload {
   Work work;
   std::uint32_t keys;
   std::uint32_t operations;
+  std::uint32_t per_transaction = k_per_transaction;
   bool starts_full() const { return work > Work::strings; }
 };
 
@@ -99,7 +103,7 @@ Figures in_child(Step step) {
 template <class Map, class Operation>
 Figures time_transactions(Map& map, const Workload& load, Operation operation) {
   const bool keep = load.work != Work::rollbacks;
-  const std::uint32_t step = keep ? k_per_transaction : 1;
+  const std::uint32_t step = keep ? load.per_transaction : 1;
   Figures out;
   const double began = wall_seconds();
   const double processor_began = processor_seconds();
@@ -153,6 +157,10 @@ Figures run_integers(const std::string& path, const Workload& load) {
   return time_transactions(map, load, [&](std::uint32_t i) {
     if (!load.starts_full()) {
       map.put(load.work == Work::random_inserts ? scrambled(i) : i, i);
+    } else if (load.work == Work::queue) {
+      map.find(i);
+      map.erase(i);
+      map.put(load.keys + i, i);
     } else if (load.work == Work::erases) {
       map.erase(scattered(i, load.keys));
     } else if (load.work == Work::lookups || (load.work == Work::mixed && i % 2 == 0)) {
@@ -163,27 +171,43 @@ Figures run_integers(const std::string& path, const Workload& load) {
   });
 }
 
+// Inserts each key if `fill`, and otherwise overwrites keys at random.
+template <class Map>
+Figures run_strings(const std::string& path, Workload load, bool fill) {
+  Map map(path);
+  std::string key;
+  std::string value;
+  load.operations = fill ? load.keys : load.operations;
+  return time_transactions(map, load, [&](std::uint32_t i) {
+    const std::uint32_t length =
+        load.work == Work::large_overwrites ? 1000 + scrambled(~i) % 99'000 : k_value_chars;
+    map.put(text_of(scrambled(fill ? i : scrambled(i) % load.keys), k_key_chars, key),
+            text_of(i, length, value));
+  });
+}
+
 template <template <class, class> class Map>
 Figures run(const std::string& directory, const Workload& load) {
   using Integers = Map<std::uint32_t, std::uint64_t>;
   std::filesystem::remove_all(directory);
   std::filesystem::create_directory(directory);
   const std::string path = directory + "/map";
+  if (load.work == Work::strings || load.work >= Work::string_overwrites) {
+    using Strings = Map<std::string, std::string>;
+    const Figures filled = in_child([&] { return run_strings<Strings>(path, load, true); });
+    return load.starts_full() ? in_child([&] { return run_strings<Strings>(path, load, false); })
+                              : filled;
+  }
   if (load.starts_full()) {
     const Workload fill{"", Work::ascending_inserts, load.keys, load.keys};
     in_child([&] { return run_integers<Integers>(path, fill); });
   }
-  return in_child([&] {
-    if (load.work != Work::strings) {
-      return run_integers<Integers>(path, load);
-    }
-    Map<std::string, std::string> map(path);
-    std::string key;
-    std::string value;
-    return time_transactions(map, load, [&](std::uint32_t i) {
-      map.put(text_of(scrambled(i), k_key_chars, key), text_of(i, k_value_chars, value));
-    });
-  });
+  return in_child([&] { return run_integers<Integers>(path, load); });
+}
+
+Figures run_varve(const std::string& directory, const Workload& load) {
+  return load.work == Work::queue ? run<bench::KladdeQueue>(directory, load)
+                                  : run<bench::KladdeMap>(directory, load);
 }
 
 template <class Key, class Value>
@@ -197,7 +221,7 @@ struct Entrant {
   Figures (*run)(const std::string&, const Workload&);
 };
 constexpr std::array<Entrant, 4> k_entrants{{
-    {"varve", bench::k_ours, run<bench::KladdeMap>},
+    {"varve", bench::k_ours, run_varve},
     {"LMDB WRITEMAP", bench::k_peer, run<MappedLmdb>},
     {"LMDB", bench::k_peer, run<PlainLmdb>},
     {"SQLite", bench::k_peer, run<bench::SqliteMap>},
@@ -329,6 +353,11 @@ int main(int argc, char** argv) {
            {"100,000 rollbacks of one put", Work::rollbacks, keys, keys / 10},
            {"random lookups", Work::lookups, keys, keys},
            {"reopen and first lookup", Work::reopen, keys, 1},
+           {"overwriting strings", Work::string_overwrites, keys / 10 * 3, keys},
+           {"overwriting values of 1 to 100 KB", Work::large_overwrites, keys / 500, keys / 100,
+            10},
+           {"one overwrite per transaction", Work::overwrites, keys, keys / 5, 1},
+           {"a vector as a queue", Work::queue, keys, keys},
        }) {
     if (runner.wants(load.name)) {
       compare(runner, directory, load, table);

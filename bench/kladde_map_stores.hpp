@@ -45,6 +45,32 @@ class KladdeMap {
   std::optional<kladde::Ref<std::unordered_map<Key, Value>>> map_;
 };
 
+// A vector that stands in for a map whose keys ascend and are erased oldest first.
+template <class Key, class Value>
+class KladdeQueue {
+  using File = kladde::Document<std::vector<Value>>;
+
+ public:
+  explicit KladdeQueue(const std::string& path)
+      : file_(File::open_or_create(io::posix_file_system(), path).value()), queue_(file_.root()) {}
+  template <class Body>
+  void transact(bool, Body body) {
+    const auto done = file_.transact([&] {
+      body();
+      return Result<void>();
+    });
+    must(done.has_value(), "transact");
+  }
+  void put(const Key&, const Value& value) { must(queue_.push_back(value).has_value(), "push"); }
+  void find(const Key&) { must(queue_.at(0).get().has_value(), "front"); }
+  void erase(const Key&) { must(queue_.erase(0).has_value(), "erase"); }
+  void sync() { must(file_.flush().has_value(), "flush"); }
+
+ private:
+  File file_;
+  kladde::Ref<std::vector<Value>> queue_;
+};
+
 template <class Key, class Value, unsigned Flags>
 class LmdbMap {
  public:

@@ -363,6 +363,20 @@ varve_code varve_log_open_with_key(const char* path, const char* key_file, varve
  * Since 0.2. */
 varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_error** error);
 
+/* Flags of varve_log_open_with_flags(). */
+enum {
+  VARVE_LOG_CREATE = 1, /* as varve_log_open_or_create() */
+  /* After a power failure, keep the valid prefix under its numbers and save the rest in lost+found.
+   * Damage in records that are known to have been durable is still refused. */
+  VARVE_LOG_KEEP_VALID_PREFIX = 2,
+  /* Make no sparse, short segments. Drops and truncations then copy all that they keep. */
+  VARVE_LOG_FILL_SEGMENTS = 4
+};
+
+/* As varve_log_open_with_key(), with a sum of these flags. Since 0.2. */
+varve_code varve_log_open_with_flags(const char* path, const char* key_file, uint32_t flags,
+                                     varve_log** log, varve_error** error);
+
 /* Appends `count` consecutive records of 1 to 52428800 bytes. If `sync` is not 0 they are durable
  * on return. A batch is not atomic: a crash may keep its first records only. `positions`, unless
  * NULL, receives `count` positions. Since 0.2. */
@@ -375,7 +389,7 @@ varve_code varve_log_sync(varve_log* log, varve_error** error);
 /* Returns the position after the last record. Since 0.2. */
 varve_code varve_log_end(varve_log* log, varve_position* end, varve_error** error);
 
-/* Drops the records before `position` atomically. The others are copied and get new positions;
+/* Drops the records before `position` atomically. The others get new positions;
  * `first`, unless NULL, receives that of the first. Since 0.2. */
 varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_position* first,
                                  varve_error** error);
@@ -392,9 +406,12 @@ varve_code varve_log_append_numbered(varve_log* log, const varve_bytes* records,
 /* As varve_log_drop_before(), by number. Since 0.2. */
 varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_error** error);
 
-/* Removes the records after `number` atomically, by copying the others. The next record gets
+/* Removes the records after `number` atomically. The next record gets
  * `number` + 1. Since 0.2. */
 varve_code varve_log_truncate_after(varve_log* log, uint64_t number, varve_error** error);
+
+/* Removes all records atomically. The next record gets `number`. Since 0.2. */
+varve_code varve_log_restart_at(varve_log* log, uint64_t number, varve_error** error);
 
 /* Syncs and releases the lock. The handle is gone afterwards, also if the call fails. Since 0.2. */
 varve_code varve_log_close(varve_log* log, varve_error** error);

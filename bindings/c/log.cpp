@@ -60,14 +60,28 @@ varve_code varve_log_open(const char* path, varve_log** log, varve_error** error
 
 varve_code varve_log_open_with_key(const char* path, const char* key_file, varve_log** log,
                                    varve_error** error) {
+  return varve_log_open_with_flags(path, key_file, 0, log, error);
+}
+
+varve_code varve_log_open_with_flags(const char* path, const char* key_file, uint32_t flags,
+                                     varve_log** log, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
     *log = nullptr;
     arena::JournalOptions options;
     options.key_file = key_file != nullptr ? key_file : "";
-    VARVE_ASSIGN(auto journal,
-                 arena::Journal::open(io::posix_file_system(),
-                                      store::store_path(io::posix_file_system(), path), options));
+    if (flags > (VARVE_LOG_CREATE | VARVE_LOG_KEEP_VALID_PREFIX | VARVE_LOG_FILL_SEGMENTS)) {
+      return fail(ErrorCode::invalid_argument, "flags",
+                  "this version does not know one of the flags");
+    }
+    options.keep_valid_prefix = (flags & VARVE_LOG_KEEP_VALID_PREFIX) != 0;
+    if ((flags & VARVE_LOG_FILL_SEGMENTS) != 0) {
+      options.segment_bytes = 0;
+    }
+    const auto open =
+        (flags & VARVE_LOG_CREATE) != 0 ? arena::Journal::open_or_create : arena::Journal::open;
+    VARVE_ASSIGN(auto journal, open(io::posix_file_system(),
+                                    store::store_path(io::posix_file_system(), path), options));
     *log = new varve_log{std::move(journal)};
     return {};
   });
@@ -117,15 +131,7 @@ varve_code varve_log_drop_before(varve_log* log, varve_position position, varve_
 }
 
 varve_code varve_log_open_or_create(const char* path, varve_log** log, varve_error** error) {
-  return c::guarded(error, [&]() -> Result<void> {
-    VARVE_TRY(c::require(path != nullptr && log != nullptr, "path and log"));
-    *log = nullptr;
-    VARVE_ASSIGN(auto journal,
-                 arena::Journal::open_or_create(io::posix_file_system(),
-                                                store::store_path(io::posix_file_system(), path)));
-    *log = new varve_log{std::move(journal)};
-    return {};
-  });
+  return varve_log_open_with_flags(path, nullptr, VARVE_LOG_CREATE, log, error);
 }
 
 varve_code varve_log_numbers(varve_log* log, uint64_t* first, uint64_t* end, varve_error** error) {
@@ -160,6 +166,13 @@ varve_code varve_log_truncate_after(varve_log* log, uint64_t number, varve_error
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(log != nullptr, "log"));
     return log->journal->truncate_after(number);
+  });
+}
+
+varve_code varve_log_restart_at(varve_log* log, uint64_t number, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    return log->journal->restart_at(number);
   });
 }
 

@@ -131,10 +131,13 @@ class SharedLogReader {
 void define_log(py::module_& module) {
   const py::call_guard<InHandle> without_gil;
   py::class_<arena::Journal>(module, "Log")
-      .def(py::init([](const std::string& path, const std::string& key_file, bool create) {
+      .def(py::init([](const std::string& path, const std::string& key_file, bool create,
+                       bool keep_valid_prefix, std::optional<std::uint64_t> segment_bytes) {
         const InHandle away;
         arena::JournalOptions options;
         options.key_file = key_file;
+        options.keep_valid_prefix = keep_valid_prefix;
+        options.segment_bytes = segment_bytes;
         const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
         io::FileSystem& files = io::posix_file_system();
         return unwrap(open(files, store::store_path(files, path), options));
@@ -182,6 +185,10 @@ void define_log(py::module_& module) {
           [](arena::Journal& journal, std::uint64_t number) {
             unwrap(journal.truncate_after(number));
           },
+          without_gil)
+      .def(
+          "restart_at",
+          [](arena::Journal& journal, std::uint64_t number) { unwrap(journal.restart_at(number)); },
           without_gil)
       .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
   py::class_<SharedLogReader>(module, "LogReader")

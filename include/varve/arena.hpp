@@ -58,9 +58,18 @@ struct JournalOptions {
   // key, transactions are encrypted as they are appended.
   std::string key_file = {};
   // Disk space that a bare arena sets aside, so that records can be dropped on a full disk: a drop
-  // needs space for the records that it keeps. Unset: a quarter of the log, from 256 KiB to 64 MiB.
-  // With a reserve, an append that finds the disk full normally fails without poisoning. 0: none.
+  // needs space for the records that it copies. Unset: a quarter of the log, from 256 KiB to 64
+  // MiB. With a reserve, an append that finds the disk full normally fails without poisoning. 0:
+  // none.
   std::optional<std::uint64_t> reserve_bytes = {};
+  // Restart after a power failure: opening keeps the valid prefix of the log under its numbers and
+  // saves the rest in lost+found. It still refuses to lose records that it knows were durable, and
+  // keeps the file committed_end to know that. docs/arena.md says what it cannot tell.
+  bool keep_valid_prefix = false;
+  // A bare arena begins a new segment once the last has so many bytes, which bounds what a drop or
+  // a truncation copies. Unset: a sixteenth of the log, from 4 to 12 MiB. 0: segments are filled,
+  // and those calls copy all records that they keep.
+  std::optional<std::uint64_t> segment_bytes = {};
 };
 
 // What opening found at the end of the log, and wrote back (section 7).
@@ -88,8 +97,8 @@ struct Position {
 
 // The records of a log have consecutive numbers, from 0 in a new one. A number survives reopening
 // and drops. A compaction, or a salvage that loses records, gives all records new and higher
-// numbers. A number is used again only after truncate_after(), or if a power failure took its
-// record before that was durable.
+// numbers. A number is used again only after truncate_after() or restart_at(), or if a power
+// failure took its record before that was durable.
 struct RecordNumbers {
   std::uint64_t first = 0;
   std::uint64_t end = 0;  // that the next record gets
@@ -212,18 +221,22 @@ class Journal {
   // without a master key. Both forms refuse a generation that contains files other than its log.
   VARVE_NODISCARD Result<CompactionReport> compact(const ChunkText& chunk_text = {});
 
-  // Drops all records before `position`, atomically, while other threads keep appending. The format
-  // has no gaps, so the remaining records are copied into a new generation: the cost is their size,
-  // and their positions change. Returns the new position of what was at `position`.
+  // Drops all records before `position`, atomically, while other threads keep appending. The others
+  // move to a new generation, so their positions change; see JournalOptions::segment_bytes for the
+  // cost. Returns the new position of what was at `position`. Drops, truncations and restarts wait
+  // for each other.
   VARVE_NODISCARD Result<Position> drop_before(Position position);
   // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
   // (number-ahead) if `number` is greater than numbers().end.
   [[nodiscard]] Result<void> drop_before_number(std::uint64_t number);
   // Removes all records after `number`, atomically and durably; the next record gets number + 1, as
-  // a consensus log needs. Copies the records that it keeps, as a drop does, and also removes what
+  // a consensus log needs. Costs as much as a drop, and also removes what
   // other threads append meanwhile. `number` must be that of a record, or just before the first
   // (else ErrorCode::invalid_argument: number-ahead, number-dropped).
   [[nodiscard]] Result<void> truncate_after(std::uint64_t number);
+  // Removes all records, atomically and durably; the next one gets `number`, which may be any up to
+  // 2^63 - 2^48 (else ErrorCode::invalid_argument: number-range).
+  [[nodiscard]] Result<void> restart_at(std::uint64_t number);
 
   class Impl;
 

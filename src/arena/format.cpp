@@ -91,6 +91,12 @@ constexpr OptionSpec k_options[] = {
      "clear valid frames past the end of the log, after saving a copy",
      "append recover compact",
      {}},
+    {"keep-valid-prefix",
+     "",
+     "after a power failure, end the log at its first bad frame and save the rest, unless that is "
+     "known to have been durable",
+     "append recover",
+     {}},
     {"exit-codes", "SET",
      "exit as the format's original verifier does: 0 ok, 10 recoverable, 20 corrupt, 30 "
      "unsupported",

@@ -14,6 +14,7 @@
 #include <cstring>
 
 #include "io/fallbacks.hpp"
+#include "io/hard_link.hpp"
 #include "io/join.hpp"
 #include "io/posix_calls.hpp"
 #include "io/system_file.hpp"
@@ -48,7 +49,7 @@ Result<void> check_path(const std::string& path) {
   return fail(ErrorCode::invalid_argument, "path", "the path contains a NUL byte", path);
 }
 
-class PosixDirectory final : public SystemDirectory {
+class PosixDirectory final : public SystemDirectory, public HardLinks {
  public:
   PosixDirectory(Descriptor descriptor, std::string path, std::string origin)
       : descriptor_(std::move(descriptor)), path_(std::move(path)), origin_(std::move(origin)) {}
@@ -131,11 +132,14 @@ class PosixDirectory final : public SystemDirectory {
     if (!is_unsupported(renamed)) {
       return renamed;
     }
-    return rename_without_flag(*this, from, to_directory, to, [&] {
-      const int target = descriptor_of(to_directory).value_or(-1);
-      return change(from, "link", [&](const char* n) {
-        return ::linkat(fd(), n, target, std::string(to).c_str(), 0);
-      });
+    return rename_without_flag(*this, from, to_directory, to,
+                               [&] { return link(from, to_directory, to); });
+  }
+  Result<void> link(std::string_view from, Directory& to_directory, std::string_view to) override {
+    VARVE_TRY(check_name(to, to_directory.path()));
+    const int target = descriptor_of(to_directory).value_or(-1);
+    return change(from, "link", [&](const char* n) {
+      return ::linkat(fd(), n, target, std::string(to).c_str(), 0);
     });
   }
   Result<void> rename_under_lock(std::string_view from, std::string_view to) override {

@@ -80,6 +80,13 @@ static void use_numbers(const char* directory) {
   check_ok(varve_log_reader_read_number(reader, 2, 1, &payload, &error), &error, "read the end");
   CHECK(payload.data == NULL);
   CHECK(varve_log_reader_read_number(reader, 0, 0, &payload, NULL) == VARVE_INVALID_ARGUMENT);
+  check_ok(varve_log_restart_at(log, 70, &error), &error, "restart");
+  check_ok(varve_log_close(log, &error), &error, "close");
+  CHECK(varve_log_open_with_flags(path, NULL, 8, &log, NULL) == VARVE_INVALID_ARGUMENT);
+  check_ok(varve_log_open_with_flags(path, NULL, VARVE_LOG_KEEP_VALID_PREFIX, &log, &error), &error,
+           "open with flags");
+  check_ok(varve_log_numbers(log, &first, &end, &error), &error, "numbers");
+  CHECK(first == 70 && end == 70);
   varve_log_reader_close(reader);
   check_ok(varve_log_close(log, &error), &error, "close");
 }

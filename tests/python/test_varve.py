@@ -388,6 +388,22 @@ class WriteAheadLog(unittest.TestCase):
         with varve.LogReader(f"{path}-backup") as reader:
             self.assertEqual(reader.read_number(1).payload, b"b")
 
+    def test_a_log_restarts_after_a_power_cut_and_at_a_number(self):
+        for by_recover in (False, True):
+            path = f"{self.path}-{by_recover}"
+            with varve.Log.open_or_create(path) as log:
+                log.append_numbered([b"a", os.urandom(9000), b"c"])
+            with open(f"{path}/seg_0.bin", "r+b") as segment:
+                os.pwrite(segment.fileno(), bytes(4096), 4096)
+            self.assertRaises(varve.Error, varve.Log, path)
+            if by_recover:
+                varve.recover(path, keep_valid_prefix=True)
+            with varve.Log(path, keep_valid_prefix=not by_recover, segment_bytes=1) as log:
+                self.assertEqual(log.append_numbered([b"b"]), range(1, 2))
+                self.assertIn("seg_1.bin", os.listdir(path))
+                log.restart_at(70)
+                self.assertEqual(log.append_numbered([b"d"]), range(70, 71))
+
     def test_a_key_file_is_passed_on(self):
         store = f"{self.path}-plain"
         varve.create(store, "arena")

@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "io/fallbacks.hpp"
+#include "io/hard_link.hpp"
 #include "io/join.hpp"
 #include "tests/sim/simulated_core.hpp"
 
@@ -10,7 +11,7 @@ namespace varve::io {
 
 namespace {
 
-class SimulatedDirectory final : public Directory {
+class SimulatedDirectory final : public Directory, public HardLinks {
  public:
   using Core = SimulatedFileSystem::Core;
 
@@ -167,7 +168,7 @@ class SimulatedDirectory final : public Directory {
     }
     return {};
   }
-  Result<void> link(std::string_view from, Directory& to_directory, std::string_view to) {
+  Result<void> link(std::string_view from, Directory& to_directory, std::string_view to) override {
     const auto* target = dynamic_cast<SimulatedDirectory*>(&to_directory);
     if (core_->mount() == Mount::fuse || target == nullptr || target->core_ != core_) {
       return fail_errno(EPERM, "link", join(path_, from));

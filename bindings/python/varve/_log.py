@@ -74,16 +74,23 @@ def _record(found: tuple[tuple[int, int], tuple[int, int], bytes]) -> Record:
 class Log:
     """The writer of an arena made by `varve.create(path, "arena", bare=True)`. It takes the lock
     and recovers the log. Threads may share it. `key_file` is the master key of an encrypted store,
-    if that is not the store's own master.key."""
+    if that is not the store's own master.key.
 
-    def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
-        self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False)
+    With `keep_valid_prefix`, a log restarts after a power failure: it keeps its valid records under
+    their numbers and saves the rest in lost+found, unless that is known to have been durable.
+    `segment_bytes` bounds what a drop or truncation copies (default: 4 to 12 MiB; 0: no bound)."""
+
+    def __init__(self, path: _Path, key_file: _Path | None = None, *,
+                 keep_valid_prefix: bool = False, segment_bytes: int | None = None) -> None:
+        self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False,
+                                  keep_valid_prefix, segment_bytes)
 
     @classmethod
-    def open_or_create(cls, path: _Path) -> Log:
+    def open_or_create(cls, path: _Path, *, keep_valid_prefix: bool = False,
+                       segment_bytes: int | None = None) -> Log:
         """Opens a log, and first creates it if `path` is missing or an empty directory."""
         log = cls.__new__(cls)
-        log._native = _varve.Log(os.fsencode(path), b"", True)
+        log._native = _varve.Log(os.fsencode(path), b"", True, keep_valid_prefix, segment_bytes)
         return log
 
     def append(self, payload: bytes, sync: bool = True) -> Position:
@@ -114,18 +121,21 @@ class Log:
         return Position(*self._native.end())
 
     def drop_before(self, position: Position) -> Position:
-        """Drops the earlier records atomically. The others are copied and get new positions;
+        """Drops the earlier records atomically. The others get new positions;
         returns that of the first."""
         return Position(*self._native.drop_before(position))
 
     def drop_before_number(self, number: int) -> None:
-        """Drops the earlier records atomically. The others are copied and keep their numbers."""
+        """Drops the earlier records atomically. The others keep their numbers."""
         self._native.drop_before_number(_number(number))
 
     def truncate_after(self, number: int) -> None:
-        """Removes the later records atomically, by copying the others. The next record gets
-        `number + 1`."""
+        """Removes the later records atomically. The next record gets `number + 1`."""
         self._native.truncate_after(_number(number))
+
+    def restart_at(self, number: int) -> None:
+        """Removes all records atomically. The next record gets `number`."""
+        self._native.restart_at(_number(number))
 
     def close(self) -> None:
         """Syncs and releases the lock."""

@@ -42,6 +42,8 @@ JournalOptions journal_options(const WriteRequest& request) {
   options.threads = request.threads;
   options.key_file = map_options(request).key_file;
   options.discard_frames_behind_end = consent_of(request) == Consent::yes;
+  options.keep_valid_prefix = request.options.contains("keep-valid-prefix");
+  options.segment_bytes = 0;
   return options;
 }
 
@@ -167,7 +169,7 @@ Result<Rehearsal> rehearse(io::FileSystem& files, const std::string& path,
   }
   WalkOptions walk;
   walk.threads = request.threads;
-  VARVE_ASSIGN(out.plan, plan_write_back(out.map, walk));
+  VARVE_ASSIGN(out.plan, plan_write_back(out.map, walk, broken_tail(journal_options(request))));
   return out;
 }
 

@@ -73,6 +73,8 @@ class ChunkReader {
         chunk_bytes_(start.behind_damage ? k_least_chunk_bytes : k_chunk_bytes),
         planned_(start.frames_before) {}
 
+  // For a caller that will probably stop soon. Each later chunk is twice as large.
+  void begin_with(std::uint64_t chunk_bytes) { chunk_bytes_ = chunk_bytes; }
   // Fills the next chunk (its memory is reused). False when the run is over.
   Result<bool> next(RawChunk& chunk);
   // Whether the next chunk is smaller than most: reading ahead of it is not worth it.

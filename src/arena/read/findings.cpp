@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "arena/payload/engine_rules.hpp"
+#include "arena/read/planned_end.hpp"
 #include "model/beyond_salvage.hpp"
 
 namespace varve::arena {
@@ -119,8 +120,12 @@ Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const S
       out.push_back(behind_finding(segment, *remains));
     }
   }
-  for (const auto check : {committed_end_finding, early_end_finding}) {
-    if (auto finding = check(segment, end.offset)) {
+  if (auto finding = committed_end_finding(segment, end.offset)) {
+    out.push_back(*std::move(finding));
+  }
+  if (auto finding = early_end_finding(segment, end.offset)) {
+    VARVE_ASSIGN(const bool planned, is_planned_end(segment, end));
+    if (!planned) {
       out.push_back(*std::move(finding));
     }
   }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // LogReader. A read first tries the position as given: one read of a cached file, the frame's
-// checks, and an fstat that shows whether a compaction has deleted the file. Only if that fails is
+// checks, and a stat that shows whether the generation still has the file. Only if that fails is
 // the store mapped again to find out why: a stale position, the end of a segment or of the log, an
 // append in progress, or damage.
 #include <algorithm>
@@ -60,7 +60,7 @@ class LogReader::Impl {
       ++directories_;
       truncations_ = truncations_of(map.live_name);
       open_ = {};
-      index_ = {};
+      index_.restart();
       checked_end_.reset();
       checked_boundary_.reset();
     }
@@ -122,7 +122,7 @@ class LogReader::Impl {
 
   Result<std::optional<NumberedRecord>> try_number(std::uint64_t number, bool search) {
     if (search || !cursor_ || cursor_->directories != directories_) {
-      VARVE_TRY(move_cursor(number));
+      VARVE_TRY(move_cursor(number, search));
     }
     auto found = find(cursor_->position, true);
     if (cursor_->directories != directories_) {
@@ -142,8 +142,21 @@ class LogReader::Impl {
     return NumberedRecord{number, record->position, record->payload};
   }
 
-  Result<void> move_cursor(std::uint64_t number) {
-    VARVE_TRY(remap());
+  // Whether the map still describes the live generation, apart from what was appended. Mapping
+  // again would cost a call for each segment.
+  bool maps_live_generation() const {
+    const auto pointer = read_small_file(*map_.arena, k_pointer_name);
+    const auto live = files_.identity_of(map_.live->path());
+    return pointer && pointer->value_or("") == map_.pointer && live && live->same_object(live_);
+  }
+
+  Result<void> move_cursor(std::uint64_t number, bool search) {
+    const bool counted =
+        number >= first_number() &&
+        number - first_number() < index_.nearest(RecordIndex::at_ordinal(UINT64_MAX)).ordinal;
+    if (search || !counted || !maps_live_generation()) {
+      VARVE_TRY(remap());
+    }
     const std::uint64_t directories = directories_;
     const auto crc_before = cursor_ ? cursor_->crc_before : std::nullopt;
     const auto truncated = [&] {
@@ -210,6 +223,7 @@ class LogReader::Impl {
   struct OpenSegment {
     std::uint64_t number = 0;
     std::unique_ptr<io::File> file;
+    io::FileIdentity identity;
   };
 
   Error in_store(Error error) const {
@@ -224,19 +238,21 @@ class LogReader::Impl {
 
   const io::File* segment_file(std::uint64_t number) {
     OpenSegment& slot = open_[number % open_.size()];
-    if (number < map_.segments.size() && (!slot.file || slot.number != number)) {
+    if (!slot.file || slot.number != number) {
       auto file = map_.live->open_file(map_.segments[number].name, io::OpenMode::read);
-      slot = {number, file ? *std::move(file) : nullptr};
+      const auto identity = file ? (*file)->identity() : io::FileIdentity();
+      slot = {number, file ? *std::move(file) : nullptr, identity.value_or(io::FileIdentity())};
     }
-    return slot.number == number ? slot.file.get() : nullptr;
+    return slot.file.get();
   }
 
   // Every failure, also of a system call, is left for investigate() to report.
   std::optional<Record> read_directly(Position position) {
     const std::uint64_t segment_bytes = map_.geometry.segment_bytes;
     const std::uint64_t offset = position.offset % segment_bytes;
-    const io::File* const file = position.generation == generation_
-                                     ? segment_file(position.offset / segment_bytes)
+    const std::uint64_t number = position.offset / segment_bytes;
+    const io::File* const file = position.generation == generation_ && number < map_.segments.size()
+                                     ? segment_file(number)
                                      : nullptr;
     if (file == nullptr) {
       return std::nullopt;
@@ -262,8 +278,8 @@ class LogReader::Impl {
                                   [&] { return room_.reserve(header.raw_len); }, payload)) {
       return std::nullopt;
     }
-    const auto identity = file->identity();
-    if (!identity || identity->links == 0) {
+    const auto identity = map_.live->identity_of(map_.segments[number].name);
+    if (!identity || !identity->same_object(open_[number % open_.size()].identity)) {
       open_ = {};
       return std::nullopt;
     }
@@ -336,6 +352,7 @@ class LogReader::Impl {
     return {};
   }
 
+  static constexpr std::uint64_t k_mark_distance_bytes = 4096;
   static constexpr std::size_t k_min_read_bytes = 512;
   static constexpr std::size_t k_max_read_bytes = std::size_t{16} << 10;
 
@@ -351,7 +368,7 @@ class LogReader::Impl {
   std::size_t read_bytes_ = k_min_read_bytes;  // a guess at the next frame's size
   std::optional<LogPlace> checked_end_;
   std::optional<LogPlace> checked_boundary_;
-  RecordIndex index_;
+  RecordIndex index_{k_mark_distance_bytes};
   std::optional<NumberCursor> cursor_;
   std::uint32_t last_crc_ = 0;  // of the record that find() returned last
   base::Buffer data_;

@@ -15,7 +15,7 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::uint64_t k_mark_distance_bytes = std::uint64_t{64} << 10;
+constexpr std::uint64_t k_first_count_bytes = 4096 + 512;
 
 bool reaches(const RecordMark& mark, const RecordMark& target) {
   return mark.ordinal >= target.ordinal || mark.place >= target.place;
@@ -30,6 +30,7 @@ class SegmentCount {
   // Moves the mark. Returns whether it reached the target; otherwise see end().
   Result<bool> run(const RecordMark& target, std::optional<std::uint32_t> seq_before) {
     ChunkReader reader(image_, {mark_.place.offset}, UINT64_MAX);
+    reader.begin_with(k_first_count_bytes);
     for (RawChunk chunk; !chunk.end; end_ = chunk.end.value_or(end_)) {
       VARVE_TRY(reader.next(chunk));
       for (const PlannedFrame& frame : chunk.frames) {
@@ -104,20 +105,45 @@ Result<void> require_complete(const SegmentImage& image, const RunEnd& end) {
 }  // namespace
 
 void RecordIndex::note(const RecordMark& mark) {
-  const auto after = mark.ordinal > marks_.back().ordinal
+  const auto segment_of = [](const auto& group) { return group.front().place.segment; };
+  const auto after = mark.place.segment >= segment_of(marks_.back())
                          ? marks_.end()
-                         : std::ranges::upper_bound(marks_, mark.ordinal, {}, &RecordMark::ordinal);
-  const LogPlace known = std::prev(after)->place;
-  if (known.segment != mark.place.segment ||
-      mark.place.offset >= known.offset + k_mark_distance_bytes) {
-    marks_.insert(after, mark);
+                         : std::ranges::upper_bound(marks_, mark.place.segment, {}, segment_of);
+  std::vector<RecordMark>& known = *std::prev(after);
+  if (segment_of(known) != mark.place.segment) {
+    marks_.emplace(after, 1, mark);
+  } else if (mark.place.offset >= known.back().place.offset + distance_bytes_) {
+    known.push_back(mark);
   }
 }
 
 RecordMark RecordIndex::nearest(const RecordMark& target) const {
-  return *std::prev(std::ranges::partition_point(marks_, [&](const RecordMark& mark) {
+  const auto not_past = [&](const RecordMark& mark) {
     return mark.ordinal <= target.ordinal && mark.place <= target.place;
-  }));
+  };
+  const auto after = std::ranges::partition_point(
+      marks_, [&](const auto& group) { return not_past(group.front()); });
+  return *std::prev(std::ranges::partition_point(*std::prev(after), not_past));
+}
+
+void RecordIndex::adopt(const RecordIndex& other, const RecordMark& from, std::uint32_t end_segment,
+                        const RecordMark& to) {
+  for (const auto& group : other.marks_) {
+    for (const auto& [ordinal, place] : group) {
+      if (place >= from.place && place.segment < end_segment) {
+        note({ordinal - from.ordinal + to.ordinal,
+              {place.segment - from.place.segment + to.place.segment, place.offset}});
+      }
+    }
+  }
+}
+
+void RecordIndex::restart() {
+  marks_ = RecordIndex().marks_;
+  std::erase_if(counted_, [](const auto& entry) { return !entry.second.in_use; });
+  for (auto& entry : counted_) {
+    entry.second.in_use = false;
+  }
 }
 
 Result<RecordMark> RecordIndex::count(const SegmentRun& run, RecordMark from,
@@ -131,12 +157,28 @@ Result<RecordMark> RecordIndex::count(const SegmentRun& run, RecordMark from,
     const SegmentImage image(std::move(file), from.place.segment, identity.size_bytes,
                              run.geometry.logical_bytes(identity.size_bytes, is_last));
     SegmentCount segment(*this, image, from);
+    const FileVersion version{identity.device, identity.inode, identity.modified_ns};
+    const auto known = is_last || from.place.offset != 0 ? counted_.end() : counted_.find(version);
+    if (known != counted_.end() && from.ordinal + known->second.records <= target.ordinal &&
+        from.place.segment < target.place.segment) {
+      VARVE_TRY(segment.run(RecordMark(from), seq_before));  // checks only the first seq
+      note(from);
+      from.ordinal += known->second.records;
+      seq_before = known->second.last_seq;
+      known->second.in_use = true;
+      continue;
+    }
     VARVE_ASSIGN(const bool reached, segment.run(target, seq_before));
     if (reached || is_last) {
       break;
     }
     VARVE_TRY(require_complete(image, segment.end()));
     seq_before = segment.last_seq();
+    const LogPlace start{from.place.segment, 0};
+    if (const RecordMark first = nearest(at_place(start));
+        first.place == start && identity.inode != 0) {
+      counted_[version] = {from.ordinal - first.ordinal, seq_before};
+    }
   }
   return from;
 }

@@ -4,6 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
+#include <tuple>
 #include <vector>
 
 #include "arena/codec/layout.hpp"
@@ -26,6 +29,16 @@ struct SegmentRun {
 
 class RecordIndex {
  public:
+  RecordIndex() = default;
+  explicit RecordIndex(std::uint64_t mark_distance_bytes) : distance_bytes_(mark_distance_bytes) {}
+
+  // Takes the marks of `other` from the start of a segment, `from`, up to `end_segment`. In this
+  // generation that start is `to`.
+  void adopt(const RecordIndex& other, const RecordMark& from, std::uint32_t end_segment,
+             const RecordMark& to);
+  // For another generation. Files that it shares with this one will not be counted again.
+  void restart();
+
   // Remembers the mark unless a known one is close before it.
   void note(const RecordMark& mark);
   // The last known mark that is not past the ordinal or the place of `target`.
@@ -43,7 +56,19 @@ class RecordIndex {
   static RecordMark at_place(LogPlace place) { return {UINT64_MAX, place}; }
 
  private:
-  std::vector<RecordMark> marks_{RecordMark{}};  // ascending
+  // A segment before the last that was counted to its end.
+  struct Counted {
+    std::uint64_t records = 0;
+    std::optional<std::uint32_t> last_seq;
+    bool in_use = true;  // by this generation
+  };
+  using FileVersion =
+      std::tuple<std::uint64_t, std::uint64_t, std::int64_t>;  // device, inode, time
+
+  std::uint64_t distance_bytes_ = std::uint64_t{64} << 10;
+  std::vector<std::vector<RecordMark>> marks_{
+      std::vector<RecordMark>(1)};  // ascending, grouped by segment
+  std::map<FileVersion, Counted> counted_;
 };
 
 // ErrorCode::invalid_argument for a number outside [first, end): number-dropped or number-ahead.

@@ -17,6 +17,8 @@
 #include "arena/write/superseded.hpp"
 #include "base/ensure.hpp"
 #include "engine/safe_change.hpp"
+#include "io/fallbacks.hpp"
+#include "io/hard_link.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 
@@ -90,7 +92,9 @@ class Compactor {
   std::string in_store(const std::string& name) const { return journal_.map.arena_prefix + name; }
 
   Result<std::vector<model::Removal>> check() {
-    VARVE_TRY(look_behind_ends());
+    VARVE_TRY(trim_ ? refuse_hidden_frames(journal_.map, journal_.opening.frames_behind_end, {},
+                                           journal_.consent())
+                    : look_behind_ends(0, SIZE_MAX));
     VARVE_TRY(freeze());
     VARVE_ASSIGN(Superseded old, superseded(journal_.map, report_.old_generation));
     report_.warning = std::move(old.warning);
@@ -100,33 +104,133 @@ class Compactor {
   Result<void> build() {
     VARVE_TRY(make_generation());
     if (!trim_) {
+      VARVE_TRY(begin_writer(0));
       return write_state();
     }
-    const LogPlace frozen = std::exchange(carried_, trim_->from);
-    VARVE_TRY(carry_to(trim_->to.value_or(frozen)));
+    const LogPlace to = trim_->to.value_or(carried_);
+    carried_ = trim_->from;
+    VARVE_ASSIGN(linking_, linking_ && carried_.segment < to.segment ? can_link() : false);
+    if (linking_) {
+      return trim_->to ? link_and_copy_tail(to) : copy_head(to);
+    }
+    VARVE_TRY(look_behind_ends(carried_.segment, SIZE_MAX));
+    VARVE_TRY(begin_writer(0));
+    VARVE_TRY(carry_to(to));
     return {};
+  }
+
+  Result<void> begin_writer(std::uint32_t segment) {
+    VARVE_ASSIGN(auto directory, arena().open_directory(name_));
+    VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry(), segment));
+    verified_ = writer_->end();
+    return writer_->limit_segments(journal_.segment_limit());
+  }
+
+  Result<bool> can_link() {
+    const auto linked = io::hard_link(*old_, segment_name(0), *new_, segment_name(0));
+    if (!linked && (io::is_unsupported(linked) || linked.error().system_errno == EPERM)) {
+      return false;
+    }
+    VARVE_TRY(linked);
+    VARVE_TRY(new_->remove_file(segment_name(0)));
+    return true;
+  }
+
+  // Gives the old segments [first, end) to the new generation, as its segments from `target` on.
+  Result<void> link_segments(std::uint32_t first, std::uint32_t end, std::uint32_t target) {
+    for (; first < end; ++first, ++target) {
+      VARVE_TRY(io::hard_link(*old_, segment_name(first), *new_, segment_name(target)));
+    }
+    return {};
+  }
+
+  // A truncation copies only the segment with the last record that it keeps.
+  Result<void> link_and_copy_tail(LogPlace to) {
+    VARVE_ENSURE(carried_ == LogPlace());
+    const std::uint32_t cut = to.offset == 0 ? to.segment - 1 : to.segment;
+    VARVE_TRY(look_behind_ends(cut, cut));
+    VARVE_TRY(link_segments(0, cut, 0));
+    carried_ = {cut, 0};
+    {
+      const std::lock_guard guard(journal_.tail_mutex);
+      VARVE_ASSIGN(const RecordMark mark, journal_.index.seek({*old_, geometry(), to.segment},
+                                                              RecordIndex::at_place(carried_)));
+      index_.adopt(journal_.index, {}, cut, {});
+      records_ = mark.ordinal;
+    }
+    VARVE_TRY(begin_writer(cut));
+    VARVE_TRY(carry_to(to));
+    if (trim_->first_number + records_ != trim_->end_number) {
+      return journal_.uncountable({records_, to});
+    }
+    return {};
+  }
+
+  // A drop copies only the segment with the first record that it keeps; link_rest() follows.
+  Result<void> copy_head(LogPlace end) {
+    VARVE_TRY(begin_writer(0));
+    while (records_ == 0 && carried_.segment < end.segment) {
+      VARVE_TRY(carry_to({carried_.segment + 1, 0}));
+    }
+    VARVE_TRY(look_behind_ends(trim_->from.segment, carried_.segment - 1));
+    linking_ = records_ != 0;  // else only the last segment is left, and is carried over
+    return linking_ ? writer_->finish_segment() : Result<void>();
+  }
+
+  bool links_rest() const { return linking_ && !trim_->to; }
+
+  // Takes over the remaining segments, and continues in the last. The caller holds tail_mutex.
+  Result<void> link_rest() {
+    VARVE_TRY(journal_.writer_guard.run([this] { return journal_.writer->sync(); }));
+    LogPlace end = journal_.writer->end();
+    const std::uint64_t dropped = trim_->first_number - journal_.first_number;
+    VARVE_ASSIGN(const RecordMark first, journal_.index.seek({*old_, geometry(), end.segment},
+                                                             RecordIndex::at_place(carried_)));
+    if (first.ordinal != dropped + records_) {
+      return journal_.uncountable(first);
+    }
+    const std::uint32_t target = writer_->end().segment + 1;
+    VARVE_TRY(link_segments(carried_.segment, end.segment + 1, target));
+    index_.adopt(journal_.index, first, end.segment + 1, {records_, {target, 0}});
+    records_ = *journal_.records - dropped;
+    end.segment = end.segment - carried_.segment + target;
+    VARVE_ASSIGN(const io::FileIdentity last, new_->identity_of(segment_name(end.segment)));
+    VARVE_ASSIGN(auto directory, arena().open_directory(name_));
+    VARVE_ASSIGN(writer_,
+                 LogWriter::resume(std::move(directory), geometry(),
+                                   {end, last.size_bytes, journal_.writer->next_seq()}, 0));
+    verified_ = end;
+    return writer_->limit_segments(journal_.segment_limit());
   }
 
   Result<void> verify() {
     VARVE_TRY(read_back([&](const StoredFrame& frame) { return source_.confirm(frame.payload); }));
     VARVE_TRY(source_.confirmed());
-    return catch_up();
+    return links_rest() ? Result<void>() : catch_up();
   }
 
-  // The old segments will be removed, with what stands behind their ends. Segments that the caller
-  // drops entirely are not read.
-  Result<void> look_behind_ends() {
-    if (journal_.generation == journal_.map.live_name) {  // else this journal wrote them all
-      VARVE_ASSIGN(remains_, find_earlier_remains(journal_.map, trim_ ? trim_->from.segment : 0));
+  const StoreMap& old_map() const { return remapped_ ? *remapped_ : journal_.map; }
+
+  // The old segments that are copied will be removed, with what stands behind their ends.
+  Result<void> look_behind_ends(std::size_t first, std::size_t last) {
+    const bool replaced = journal_.generation != journal_.map.live_name;
+    if (replaced &&
+        journal_.segment_limit() != 0) {  // it may have linked another writer's segments
+      const std::lock_guard guard(journal_.tail_mutex);
+      VARVE_ASSIGN(remapped_, map_store(journal_.files, journal_.path,
+                                        {journal_.generation, journal_.geometry}));
     }
-    return refuse_hidden_frames(journal_.map, journal_.opening.frames_behind_end, remains_,
+    if (!replaced || remapped_) {
+      VARVE_ASSIGN(remains_, find_earlier_remains(old_map(), first, last));
+    }
+    return refuse_hidden_frames(old_map(), journal_.opening.frames_behind_end, remains_,
                                 journal_.consent());
   }
 
   Result<void> save_remains() {
     for (const EarlierRemains& remains : remains_) {
-      VARVE_TRY(save_aside(journal_.map, remains.position, remains.range, journal_.environment));
-      report_.written.actions.push_back(saving(journal_.map, remains.position, remains.range));
+      VARVE_TRY(save_aside(old_map(), remains.position, remains.range, journal_.environment));
+      report_.written.actions.push_back(saving(old_map(), remains.position, remains.range));
     }
     return {};
   }
@@ -166,7 +270,8 @@ class Compactor {
     }
     carried_ = journal_.writer->end();
     VARVE_TRY(check_old_directory());
-    report_.bytes_before = global(carried_);
+    report_.bytes_before = journal_.writer->log_bytes();
+    linking_ = trim_ && journal_.writer->ends_segments_early();
     return source_.freeze(journal_.end_locked());
   }
 
@@ -199,10 +304,7 @@ class Compactor {
     report_.new_generation = name_;
     VARVE_ASSIGN(new_, arena().open_directory(name_));
     VARVE_TRY(io::take_after(*new_, *old_));
-    VARVE_TRY(write_manifest());
-    VARVE_ASSIGN(auto directory, arena().open_directory(name_));
-    VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry()));
-    return {};
+    return write_manifest();
   }
 
   // Makes a small file beside the new log that those may read who may read the old one.
@@ -253,7 +355,7 @@ class Compactor {
     return source_.write(sink);
   }
 
-  // Step 4: frames of the live log up to `to`, under new seqs.
+  // Step 4: frames of the live log up to `to`, under new seqs unless they adjoin linked segments.
   Result<std::uint64_t> carry_to(LogPlace to) {
     std::uint64_t frames = 0;
     base::Bytes bytes;
@@ -264,6 +366,9 @@ class Compactor {
         append_frame(base::as_bytes(*changed), 0, bytes);
       } else {
         append_stored_frame(frame.header, frame.data, bytes);
+      }
+      if (linking_) {
+        writer_->set_next_seq(frame.header.seq);
       }
       VARVE_TRY(add_frame(bytes));
       ++frames;
@@ -308,8 +413,15 @@ class Compactor {
   Result<void> take_over() {
     const std::lock_guard guard(journal_.tail_mutex);
     VARVE_TRY(journal_.write_waiting());
-    VARVE_ASSIGN(report_.frames_held_back, carry_to(end_to_carry()));
-    VARVE_TRY(verify_new());
+    if (links_rest()) {
+      VARVE_TRY(link_rest());
+    } else {
+      VARVE_ASSIGN(report_.frames_held_back, carry_to(end_to_carry()));
+      VARVE_TRY(verify_new());
+    }
+    if (journal_.options.keep_valid_prefix || (trim_ && journal_.map.has_committed_end)) {
+      VARVE_TRY(writer_->create_committed_end());
+    }
     VARVE_TRY(check_old_directory());
     VARVE_TRY(new_->sync());
     VARVE_TRY(arena().sync());
@@ -330,7 +442,7 @@ class Compactor {
       journal_.dead = published_;
       return published;
     }
-    report_.bytes_after = global(writer_->end());
+    report_.bytes_after = writer_->log_bytes();
     writer_->set_zero_ahead(journal_.zero_ahead_bytes());
     old_last_segment_ = journal_.writer->end().segment;
     journal_.writer = std::move(writer_);
@@ -378,6 +490,7 @@ class Compactor {
   std::optional<Trim> trim_;
   std::optional<std::uint64_t> end_number_;  // of the old log when it was frozen
   CompactionReport report_;
+  std::optional<StoreMap> remapped_;
   std::vector<EarlierRemains> remains_;
   std::uint32_t old_last_segment_ = 0;
   std::unique_ptr<io::Directory> old_;
@@ -387,8 +500,9 @@ class Compactor {
   std::unique_ptr<LogWriter> writer_;
   RecordIndex index_;  // of the new log, as is the count
   std::uint64_t records_ = 0;
-  LogPlace carried_;   // of the old log: all before it is in the new one
-  LogPlace verified_;  // of the new log
+  LogPlace carried_;      // of the old log: all before it is in the new one
+  LogPlace verified_;     // of the new log
+  bool linking_ = false;  // whole segments are taken over by hard links
   bool published_ = false;
 };
 

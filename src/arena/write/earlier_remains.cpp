@@ -27,9 +27,10 @@ std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t posi
 }
 
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map,
-                                                         std::size_t first_position) {
+                                                         std::size_t first_position,
+                                                         std::size_t last_position) {
   std::vector<EarlierRemains> out;
-  for (std::size_t i = first_position; i + 1 < map.segments.size(); ++i) {
+  for (std::size_t i = first_position; i <= last_position && i + 1 < map.segments.size(); ++i) {
     VARVE_ASSIGN(const auto image, map.open_segment(i));
     VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
     if (headers.end.kind == UnitKind::invalid) {

@@ -21,7 +21,8 @@ struct EarlierRemains {
 
 // Errors: a frame before such an end does not hold (ErrorCode::damaged).
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map,
-                                                         std::size_t first_position = 0);
+                                                         std::size_t first_position = 0,
+                                                         std::size_t last_position = SIZE_MAX);
 
 // ErrorCode::damaged, frames-behind-end, for the segment at `position`.
 std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position);

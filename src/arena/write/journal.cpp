@@ -55,8 +55,9 @@ bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent con
   if (plan.needs_consent) {
     return consent == Consent::yes;
   }
-  return plan.torn || indexed_log_end(map).value_or(0) >
-                          map.geometry.global_offset(map.segments.back().number, plan.tail.end);
+  return plan.torn || plan.cuts_frames ||
+         indexed_log_end(map).value_or(0) >
+             map.geometry.global_offset(map.segments.back().number, plan.tail.end);
 }
 
 Result<std::vector<WriteReport::Action>> remove_caches(const StoreMap& map, bool dry_run) {
@@ -124,7 +125,7 @@ Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
     return apply_write_back(map, plan, consent(), environment);
   });
   if (!applied) {
-    if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent ||
+    if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent || plan.cuts_frames ||
         !(plan.torn || plan.behind)) {
       return applied;
     }
@@ -153,7 +154,7 @@ Result<void> Journal::Impl::open() {
   WalkOptions walk;
   walk.threads = options.threads;
   walk.settle_ms = 0;  // nobody else writes
-  VARVE_ASSIGN(const WriteBackPlan plan, plan_write_back(map, walk));
+  VARVE_ASSIGN(const WriteBackPlan plan, plan_write_back(map, walk, broken_tail(options)));
   VARVE_TRY(write_back(plan));
   opening.tail = to_text(plan.tail.kind);
   if (plan.torn) {
@@ -170,12 +171,17 @@ Result<void> Journal::Impl::open() {
   VARVE_ASSIGN(writer, LogWriter::resume(std::move(directory), map.geometry,
                                          {end, extended.size_bytes, plan.tail.next_seq},
                                          zero_ahead_bytes()));
+  VARVE_TRY(writer->limit_segments(segment_limit()));
   if (map.has_committed_end && !opening.frames_behind_end) {
     const auto update = committed_end_update(map, end);
     VARVE_TRY(writer->maintain_committed_end(!update));
     if (update) {
       opening.written.actions.push_back(*update);
     }
+  }
+  if (options.keep_valid_prefix && !map.committed_end && !recover_only &&
+      !opening.frames_behind_end) {
+    VARVE_TRY(writer->create_committed_end());
   }
   set_generation(map.live_name);
   if (map.segments.size() == 1) {

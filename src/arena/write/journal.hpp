@@ -44,6 +44,10 @@ struct Trim {
   std::optional<std::uint64_t> end_number = {};  // the number of the record at `to`
 };
 
+inline BrokenTail broken_tail(const JournalOptions& options) {
+  return options.keep_valid_prefix ? BrokenTail::cut : BrokenTail::refuse;
+}
+
 // Whether the engine's caches may describe records that the log lacks after this recovery.
 bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent);
 // Removes the engine's caches. A bare arena has none, whatever lies in its directory.
@@ -102,6 +106,9 @@ class Journal::Impl {
   Result<void> refuse_if_dead() const;
   Result<void> write_waiting();
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
+  std::optional<std::uint64_t> segment_limit() const {
+    return map.store_is_arena ? options.segment_bytes : 0;
+  }
   std::uint64_t zero_ahead_bytes() const {
     return options.sync_each ? options.zero_ahead_bytes : 0;
   }
@@ -134,6 +141,7 @@ class Journal::Impl {
   bool dead = false;  // closed, or a failed publication left it open what is live
 
   io::GroupCommit<Item> queue;
+  std::mutex trim_mutex;  // drops and truncations take turns; taken before compaction_mutex
   std::mutex compaction_mutex;
   std::mutex reserve_mutex;                   // the reserve file; only tried under tail_mutex
   std::atomic<bool> counted = false;          // `records` is known to be set

@@ -2,6 +2,7 @@
 #include "arena/write/log_writer.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "arena/codec/manifest.hpp"
@@ -15,6 +16,8 @@ namespace {
 
 // Frames that wait are written when there are so many bytes of them.
 constexpr std::size_t k_max_pending_bytes = std::size_t{4} << 20;
+constexpr std::uint64_t k_min_limit_bytes = std::uint64_t{4} << 20;
+constexpr std::uint64_t k_max_limit_bytes = std::uint64_t{12} << 20;
 
 }  // namespace
 
@@ -47,9 +50,10 @@ Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directo
 }
 
 Result<std::unique_ptr<LogWriter>> LogWriter::begin(std::unique_ptr<io::Directory> directory,
-                                                    const Geometry& geometry) {
+                                                    const Geometry& geometry,
+                                                    std::uint32_t segment) {
   std::unique_ptr<LogWriter> writer(new LogWriter(std::move(directory), geometry, 0));
-  VARVE_TRY(writer->create_segment(0));
+  VARVE_TRY(writer->create_segment(segment));
   return writer;
 }
 
@@ -75,15 +79,51 @@ Result<void> LogWriter::create_segment(std::uint32_t number) {
   return {};
 }
 
-// Section 6 step 4. The old segment is whole and durable before the new name exists.
-Result<void> LogWriter::roll_over() {
+std::uint64_t LogWriter::limit_bytes() const {
+  return limit_ == 0 ? UINT64_MAX
+                     : limit_.value_or(
+                           std::clamp(earlier_bytes_ / 16, k_min_limit_bytes, k_max_limit_bytes));
+}
+
+Result<void> LogWriter::limit_segments(std::optional<std::uint64_t> bytes) {
+  limit_ = bytes;
+  earlier_bytes_ = 0;
+  for (std::uint32_t number = 0; number < segment_ && ends_segments_early(); ++number) {
+    VARVE_ASSIGN(const io::FileIdentity earlier, directory_->identity_of(segment_name(number)));
+    earlier_bytes_ += earlier.allocated_bytes;
+  }
+  return {};
+}
+
+Result<void> LogWriter::finish_segment() {
   VARVE_TRY(write_pending());
   if (file_bytes_ < geometry_.segment_bytes) {
     VARVE_TRY(file_->truncate(geometry_.segment_bytes));
   }
+  const std::uint64_t used = base_ + k_header_bytes;
+  if (ends_segments_early() && used <= geometry_.segment_bytes) {
+    base::Bytes marker;  // shows that the end is planned; a log that was resumed here may lack it
+    append_marker(marker);
+    VARVE_TRY(file_->write_at(marker, base_));
+    if (reserved_end_ > used) {
+      std::ignore = file_->punch_hole(used, reserved_end_ - used);  // at worst, space is wasted
+    }
+  }
   VARVE_TRY(file_->sync());
   dirty_ = false;
-  return create_segment(segment_ + 1);
+  return {};
+}
+
+// Section 6 step 4. The old segment is whole and durable before the new name exists.
+Result<void> LogWriter::roll_over() {
+  VARVE_TRY(finish_segment());
+  const std::uint64_t unused = std::max(std::exchange(reserved_end_, 0), base_) - base_;
+  earlier_bytes_ += base_;
+  VARVE_TRY(create_segment(segment_ + 1));
+  if (unused != 0) {
+    std::ignore = reserve(unused);  // the write reports a full disk
+  }
+  return {};
 }
 
 // Section 6 step 5.
@@ -104,11 +144,12 @@ Result<void> LogWriter::fill_ahead(std::uint64_t end) {
   if (zero_ahead_bytes_ == 0) {
     return {};
   }
+  const std::uint64_t most = std::min(file_bytes_, limit_bytes());
   if (!ahead_) {
     // What stands at base_ is a marker: zeros begin behind it.
-    ahead_.emplace(std::min(base_ + k_header_bytes, file_bytes_), zero_ahead_bytes_, file_bytes_);
+    ahead_.emplace(std::min(base_ + k_header_bytes, most), zero_ahead_bytes_, most);
   }
-  return ahead_->reserve(*file_, std::min(end + k_header_bytes, file_bytes_));
+  return ahead_->reserve(*file_, std::min(end + k_header_bytes, most));
 }
 
 Result<void> LogWriter::write_pending() {
@@ -133,6 +174,9 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
     return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
   return guarded([&]() -> Result<LogPlace> {
+    if (end().offset >= limit_bytes()) {
+      VARVE_TRY(roll_over());
+    }
     if (frame.size() > geometry_.segment_bytes - end().offset) {
       VARVE_TRY(roll_over());
     }
@@ -150,7 +194,11 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
 Result<void> LogWriter::reserve(std::uint64_t frame_bytes) {
   const std::uint64_t length =
       std::min(pending_.size() + frame_bytes + k_header_bytes, geometry_.segment_bytes - base_);
-  return poisoned_ || length == 0 ? Result<void>() : file_->reserve(base_, length);
+  if (!poisoned_ && length != 0) {
+    VARVE_TRY(file_->reserve(base_, length));
+    reserved_end_ = std::max(reserved_end_, base_ + length);
+  }
+  return {};
 }
 
 Result<void> LogWriter::write() {
@@ -176,6 +224,14 @@ Result<void> LogWriter::record_committed_end() {
   }
   committed_end_.reset();
   return directory_->remove_file(k_committed_end_name);
+}
+
+Result<void> LogWriter::create_committed_end() {
+  VARVE_ASSIGN(const auto note, directory_->open_file(k_committed_end_name, io::OpenMode::create));
+  VARVE_TRY(io::take_after(*note, *directory_, segment_name(segment_), io::MadeFor::writing));
+  VARVE_TRY(maintain_committed_end(false));
+  VARVE_TRY(note->sync());
+  return directory_->sync();
 }
 
 Result<void> LogWriter::maintain_committed_end(bool is_current) {

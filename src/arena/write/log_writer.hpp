@@ -27,9 +27,16 @@ class LogWriter {
   static Result<std::unique_ptr<LogWriter>> resume(std::unique_ptr<io::Directory> directory,
                                                    const Geometry& geometry, const End& end,
                                                    std::uint64_t zero_ahead_bytes);
-  // Begins a log with its first segment, which must not exist.
+  // Begins a log with this segment, which must not exist.
   static Result<std::unique_ptr<LogWriter>> begin(std::unique_ptr<io::Directory> directory,
-                                                  const Geometry& geometry);
+                                                  const Geometry& geometry,
+                                                  std::uint32_t segment = 0);
+
+  // From now on ends segments early, as JournalOptions::segment_bytes describes.
+  Result<void> limit_segments(std::optional<std::uint64_t> bytes);
+  bool ends_segments_early() const { return limit_bytes() < geometry_.segment_bytes; }
+  // Makes the last segment whole and durable, so that another can follow it.
+  Result<void> finish_segment();
 
   // Takes a frame, as append_frame() makes it, under the next seq. Gives where it will stand. It is
   // in the file after write(), at the latest.
@@ -46,6 +53,8 @@ class LogWriter {
   // now on. Removes it if it cannot be written: readers then go to the last complete frame.
   // `is_current`: it already names the end.
   Result<void> maintain_committed_end(bool is_current);
+  // The same, but creates the file if needed, and makes it durable.
+  Result<void> create_committed_end();
 
   // From the next write on; 0: none.
   void set_zero_ahead(std::uint64_t step_bytes) { zero_ahead_bytes_ = step_bytes; }
@@ -54,6 +63,12 @@ class LogWriter {
   // Where the next frame goes, if it fits.
   LogPlace end() const { return {segment_, base_ + pending_.size()}; }
   std::uint32_t next_seq() const { return next_seq_; }
+  void set_next_seq(std::uint32_t seq) { next_seq_ = seq; }
+  // About the size of the log, without the holes of segments that end early.
+  std::uint64_t log_bytes() const {
+    return (ends_segments_early() ? earlier_bytes_ : geometry_.global_offset(segment_, 0)) +
+           end().offset;
+  }
   // Whether a call has failed.
   bool poisoned() const { return poisoned_; }
   // Of frames that were taken and are not in the file yet.
@@ -67,6 +82,7 @@ class LogWriter {
         zero_ahead_bytes_(zero_ahead_bytes) {}
 
   Result<void> create_segment(std::uint32_t number);
+  std::uint64_t limit_bytes() const;
   Result<void> roll_over();
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
@@ -83,6 +99,9 @@ class LogWriter {
   std::uint32_t segment_ = 0;
   std::uint64_t file_bytes_ = 0;
   std::uint64_t base_ = 0;  // where pending_ begins
+  std::optional<std::uint64_t> limit_ = 0;
+  std::uint64_t earlier_bytes_ = 0;  // in the segments before the last
+  std::uint64_t reserved_end_ = 0;   // in the last segment
   base::Bytes pending_;
   std::uint32_t next_seq_ = 0;
   std::optional<io::ZeroAhead> ahead_;

@@ -75,7 +75,8 @@ Error refusal(const SegmentImage& image, const Damage& damage) {
 
 }  // namespace
 
-Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options) {
+Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options,
+                               BrokenTail broken) {
   WalkOptions strict = options;
   strict.policy = Policy::strict;
   TailHandler handler;
@@ -92,10 +93,14 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
                                            return true;
                                          },
                                          scanner));
-  if (damage && damage->kind != Damage::Kind::torn) {
-    return std::unexpected(refusal(image, *damage));
-  }
   TailState state;
+  if (damage && damage->kind != Damage::Kind::torn) {
+    state.waived = refusal(image, *damage);
+    if (broken == BrokenTail::refuse ||
+        (damage->kind != Damage::Kind::committed && damage->kind != Damage::Kind::undecided)) {
+      return std::unexpected(*state.waived);
+    }
+  }
   state.frames = handler.frames;
   state.end = end.offset;
   state.next_seq = handler.frames == 0 ? 0 : handler.largest_seq + 1;

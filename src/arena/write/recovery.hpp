@@ -13,6 +13,9 @@
 
 namespace varve::arena {
 
+// What becomes of a log with valid frames or a marker after a bad frame or after its end.
+enum class BrokenTail : std::uint8_t { refuse, cut };
+
 // What section 7 step 5 and 6 say about the final segment.
 struct TailState {
   enum class Kind : std::uint8_t { marker, zero_header, short_end, torn };
@@ -22,6 +25,7 @@ struct TailState {
   std::uint32_t next_seq = 0;    // section 5
   RunEnd bad;                    // the invalid frame, if torn
   std::uint64_t torn_bytes = 0;  // from the bad frame to the last non-zero byte
+  std::optional<Error> waived;   // the refusal that BrokenTail::cut turned into a torn tail
 };
 
 // "end marker", "zero header", "fewer than 16 bytes left", "torn tail".
@@ -30,6 +34,7 @@ std::string_view to_text(TailState::Kind kind);
 // Walks the final segment. Committed damage is the error corrupt-committed (ErrorCode::damaged),
 // whose message names the reason and the proof; a search given up is ErrorCode::limit; an append
 // seen halfway, without the lock, is ErrorCode::locked.
-Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options);
+Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options,
+                               BrokenTail broken = BrokenTail::refuse);
 
 }  // namespace varve::arena

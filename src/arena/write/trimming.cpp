@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The journal as a write-ahead log: record numbers, dropping and truncating, and the disk space
-// that these need. A drop and a truncation copy the records that they keep into a new generation,
+// that these need. A drop and a truncation move the records that they keep into a new generation,
 // whose name states the first number (codec/generation_name.hpp).
 #include <algorithm>
 #include <tuple>
@@ -83,8 +83,11 @@ class FrozenLog {
     return Trim{first_number() + mark.ordinal, place, std::nullopt};
   }
 
+  // About how much the trim copies.
   std::uint64_t bytes_of(const Trim& trim) const {
-    return offset_of(trim.to.value_or(end_.place)) - offset_of(trim.from);
+    const std::uint64_t kept = offset_of(trim.to.value_or(end_.place)) - offset_of(trim.from);
+    const auto cut = directory_->identity_of(segment_name(trim.to.value_or(trim.from).segment));
+    return cut && journal_.segment_limit() != 0 ? std::min(kept, cut->allocated_bytes) : kept;
   }
 
  private:
@@ -149,6 +152,7 @@ Result<void> remove_unpublished(io::Directory& arena, std::string_view live) {
 // the new generation.
 template <class Choose>
 Result<std::string> trim_log(Journal::Impl& journal, Choose choose) {
+  VARVE_ASSIGN(const auto turn, journal.writer_guard.lock(journal.trim_mutex));
   VARVE_ASSIGN(const auto one_at_a_time, journal.begin_compaction());
   VARVE_ASSIGN(FrozenLog log, FrozenLog::of(journal));
   VARVE_ASSIGN(const std::optional<Trim> trim, choose(log));
@@ -201,7 +205,8 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path) {
     }
   }
   VARVE_TRY(io::sync_ancestors(files, path));
-  const Geometry geometry = *geometry_of(CreateOptions().version);
+  // A segment that ends early keeps its full length, as a hole. Version 3 has the shortest.
+  const Geometry geometry = *geometry_of(3);
   const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
   VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
                               io::Replace::no_under_lock, io::system_environment()));
@@ -264,7 +269,7 @@ Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
   }
   VARVE_ASSIGN(const auto held, writer_guard.lock(tail_mutex));
   VARVE_TRY(refuse_if_dead());
-  const std::uint64_t after = end_locked().global_offset + frame_bytes;
+  const std::uint64_t after = writer->log_bytes() + frame_bytes;
   if (after < k_min_reserved_log_bytes && !options.reserve_bytes) {
     space_bytes = static_cast<std::int64_t>(k_min_reserved_log_bytes - after);
     return {};
@@ -343,6 +348,19 @@ Result<void> Journal::truncate_after(std::uint64_t number) {
     }
     VARVE_ASSIGN(const LogPlace to, log.place_of_number(number + 1));
     return Trim{log.first_number(), {}, to, number + 1};
+  }));
+  return {};
+}
+
+Result<void> Journal::restart_at(std::uint64_t number) {
+  if (number > k_max_first_number) {
+    return fail(ErrorCode::invalid_argument, "number-range",
+                "a log cannot start above record " + std::to_string(k_max_first_number),
+                impl_->path);
+  }
+  VARVE_TRY(trim_log(*impl_, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    VARVE_ASSIGN(const LogPlace end, log.place_of_number(log.end_number()));
+    return Trim{number, end, end, number};
   }));
   return {};
 }

@@ -67,6 +67,53 @@ Result<void> extend(const StoreMap& map, const WriteBackPlan::Extension& extensi
   return file->sync();
 }
 
+// Whether a sector of the unit at the log's end still has what it had before that unit was written:
+// zeros, and its part of the end marker.
+Result<bool> has_unwritten_sector(const SegmentImage& image, const TailState& tail) {
+  constexpr std::uint64_t k_sector_bytes = 512;
+  const bool has_length = is_frame_header(tail.bad.header, image.logical_bytes() - tail.end);
+  const std::uint64_t length = has_length ? tail.bad.header.frame_bytes() : k_header_bytes;
+  base::Bytes marker;
+  append_marker(marker);
+  base::Bytes part;
+  for (std::uint64_t at = 0; at < length; at += part.size()) {
+    part.resize(k_sector_bytes - (tail.end + at) % k_sector_bytes);
+    VARVE_TRY(image.read(part, tail.end + at));
+    for (std::size_t i = 0; i < part.size() && at + i < marker.size(); ++i) {
+      part[i] &= ~marker[at + i];
+    }
+    if (find_nonzero(part) == part.size()) {
+      return true;
+    }
+  }
+  return false;
+}
+
+// Lets the plan cut valid frames off, unless there is evidence that they were acknowledged.
+Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBackPlan& plan) {
+  const TailState& tail = plan.tail;
+  if (map.committed_end > LogPlace{final_segment(map).number, tail.end}) {
+    auto error = fail(ErrorCode::damaged, "corrupt-committed",
+                      "the valid records end here, but committed_end shows that later ones were "
+                      "durable; run `varve verify`, then restore or salvage the log",
+                      image.file().path());
+    error.error().offset = tail.end;
+    return error;
+  }
+  if (!tail.waived && !plan.needs_consent) {
+    return {};
+  }
+  if (!map.committed_end && tail.kind != TailState::Kind::marker) {
+    VARVE_ASSIGN(const bool unwritten, has_unwritten_sector(image, tail));
+    if (!unwritten) {
+      return tail.waived ? std::unexpected(*tail.waived) : Result<void>();
+    }
+  }
+  plan.cuts_frames = true;
+  plan.needs_consent = false;
+  return {};
+}
+
 }  // namespace
 
 Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& range,
@@ -125,10 +172,11 @@ Result<std::vector<WriteReport::Action>> write_back_in_place(const StoreMap& map
   return actions;
 }
 
-Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& options) {
+Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& options,
+                                      BrokenTail broken) {
   WriteBackPlan plan;
   VARVE_ASSIGN(const auto image, map.open_segment(map.segments.size() - 1));
-  VARVE_ASSIGN(plan.tail, examine_tail(*image, options));
+  VARVE_ASSIGN(plan.tail, examine_tail(*image, options, broken));
   const std::uint64_t needed =
       plan.tail.end + (plan.tail.kind == TailState::Kind::torn ? k_header_bytes : 0);
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
@@ -140,14 +188,17 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
   }
   if (plan.tail.kind == TailState::Kind::torn) {
     plan.torn = Range{plan.tail.end, plan.tail.end + plan.tail.torn_bytes};
-    return plan;
+  } else {
+    TailScanner scanner(*image);
+    VARVE_ASSIGN(const auto behind, look_behind(*image, end_of(plan.tail), scanner));
+    if (behind) {
+      plan.behind = Range{behind->first_nonzero, behind->last_nonzero + 1};
+      plan.needs_consent = behind->frame.has_value() || behind->undecided;
+      plan.frame_behind = behind->frame;
+    }
   }
-  TailScanner scanner(*image);
-  VARVE_ASSIGN(const auto behind, look_behind(*image, end_of(plan.tail), scanner));
-  if (behind) {
-    plan.behind = Range{behind->first_nonzero, behind->last_nonzero + 1};
-    plan.needs_consent = behind->frame.has_value() || behind->undecided;
-    plan.frame_behind = behind->frame;
+  if (broken == BrokenTail::cut) {
+    VARVE_TRY(allow_cut(map, *image, plan));
   }
   return plan;
 }

@@ -34,13 +34,15 @@ struct WriteBackPlan {
   // are not touched unless the caller says so.
   bool needs_consent = false;
   std::optional<Proof> frame_behind;
+  bool cuts_frames = false;  // by BrokenTail::cut, `torn` or `behind` may contain valid frames
 
   bool empty() const { return extensions.empty() && !torn && !behind; }
 };
 
 // Looks at the final segment of a map without refusal that has at least one segment. Errors are
-// those of examine_tail().
-Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& options);
+// those of examine_tail(). BrokenTail::cut refuses to lose records that are known to be durable.
+Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& options,
+                                      BrokenTail broken = BrokenTail::refuse);
 
 // Whether remains that hold valid frames are cleared too.
 enum class Consent : std::uint8_t { no, yes };

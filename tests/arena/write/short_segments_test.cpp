@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Logs whose segments end early: what trimming and reading cost, and restarts after a power cut.
+#include <random>
+#include <thread>
+
+#include "io/read_meter.hpp"
+#include "tests/arena/crash_checks.hpp"
+#include "tests/arena/transactions.hpp"
+#include "varve/arena_reader.hpp"
+
+namespace varve::arena::test {
+namespace {
+
+JournalOptions restarting(std::uint64_t segment_bytes) {
+  JournalOptions options = quiet_options();
+  options.segment_bytes = segment_bytes;
+  options.keep_valid_prefix = true;
+  return options;
+}
+
+Result<void> extend_log(Journal& journal, std::uint64_t count) {
+  VARVE_ASSIGN(const RecordNumbers numbers, journal.numbers());
+  std::vector<std::string> texts;
+  for (std::uint64_t i = 0; i < count; ++i) {
+    texts.push_back(crash_payload(numbers.end + i));
+  }
+  return journal.append_all(spans_of(texts), true);
+}
+
+bool reads_back(LogReader& reader, std::uint64_t number) {
+  const auto record = reader.read_number(number);
+  return record && *record && base::as_text((*record)->payload) == crash_payload(number);
+}
+
+TEST(ArenaShortSegments, MatchAModelWithAndWithoutHardLinks) {
+  for (const io::Mount mount : {io::Mount::local, io::Mount::fuse}) {
+    io::SimulatedFileSystem files({.environment = nullptr, .record = false, .mount = mount});
+    auto journal = Journal::open_or_create(files, "/log", restarting(0)).value();
+    ASSERT_TRUE(extend_log(*journal, 20));
+    const auto reader = LogReader::open(files, "/log").value();
+    RecordNumbers model{0, 20};
+    std::mt19937 random(3);
+    for (int step = 0; step < (varve::test::small_run() ? 24 : 80); ++step) {
+      if (step % 7 == 0) {
+        journal.reset();
+        journal = Journal::open(files, "/log", restarting(1200)).value();
+      }
+      ASSERT_TRUE(extend_log(*journal, 9));
+      model.end += 9;
+      const Position old = reader->read_number(model.end - 2).value()->position;
+      const std::uint64_t count = 1 + random() % 8;
+      if (step % 20 == 19) {
+        model.first = model.end = random() % 200;
+        ASSERT_TRUE(journal->restart_at(model.first));
+      } else if (step % 3 == 0) {
+        ASSERT_TRUE(journal->truncate_after((model.end -= count) - 1));
+      } else if (step % 3 == 1) {
+        ASSERT_TRUE(journal->drop_before_number(model.first += count));
+      } else {  // `next` may be the end of a segment
+        const Position last = reader->read_number((model.first += count) - 1).value()->position;
+        ASSERT_TRUE(journal->drop_before(reader->read(last).value().next));
+      }
+      ASSERT_EQ(journal->numbers().value(), model) << step;
+      ASSERT_FALSE(reader->read(old)) << step;
+      for (std::uint64_t number = model.end; number-- > model.first;) {
+        ASSERT_TRUE(reads_back(*reader, number)) << step << ' ' << number;
+      }
+      ASSERT_EQ(verify(files, "/log").words(Severity::warning), "") << step;
+    }
+    EXPECT_EQ(journal->restart_at(UINT64_MAX).error().reason, "number-range");
+  }
+}
+
+TEST(ArenaShortSegments, LostRecordsAreNoPlannedEnd) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 9));
+  const std::string first = frame(crash_payload(0), 0);
+  for (const std::string& left : {first, first + marker()}) {
+    put(files, "/log/seg_0.bin", left);
+    EXPECT_EQ(verify(files, "/log").words(Severity::warning),
+              fmt::format("early-end@{}", first.size()));
+    EXPECT_EQ(LogReader::open(files, "/log").value()->read_number(5).error().reason, "early-end");
+  }
+}
+
+TEST(ArenaShortSegments, DropsRunBesideAppendsAndTruncations) {
+  io::SimulatedFileSystem files({.environment = nullptr, .record = false});
+  const auto journal = Journal::open_or_create(files, "/log", restarting(2000)).value();
+  ASSERT_TRUE(extend_log(*journal, 30));
+  std::thread dropping([&] {
+    for (std::uint64_t number = 1; number <= 20; ++number) {
+      EXPECT_TRUE(journal->drop_before_number(number));
+    }
+  });
+  for (std::uint64_t number = 30; number < 50; ++number) {
+    EXPECT_TRUE(extend_log(*journal, 6) && journal->truncate_after(number));
+  }
+  dropping.join();
+  EXPECT_EQ(journal->numbers().value(), (RecordNumbers{20, 50}));
+  const auto reader = LogReader::open(files, "/log").value();
+  for (std::uint64_t number = 20; number < 50; ++number) {
+    EXPECT_TRUE(reads_back(*reader, number)) << number;
+  }
+}
+
+// A trim reads back all that it writes, so the bytes read bound both.
+TEST(ArenaShortSegments, CostsDoNotGrowWithTheLog) {
+  constexpr std::uint64_t k_segment = 128 << 10;
+  const auto cost = [](auto call) {
+    const std::uint64_t before = io::read_meter().bytes_read();
+    EXPECT_TRUE(call());
+    return io::read_meter().bytes_read() - before;
+  };
+  for (const std::uint64_t records : {3000U, 12'000U}) {
+    const varve::test::ScratchDirectory scratch;
+    const std::string path = (scratch.path() / "log").string();
+    io::FileSystem& files = io::posix_file_system();
+    const auto journal = Journal::open_or_create(files, path, restarting(k_segment)).value();
+    ASSERT_TRUE(extend_log(*journal, records));
+    const auto reader = LogReader::open(files, path).value();
+    EXPECT_GT(cost([&] { return reads_back(*reader, records - 1); }), 10 * k_segment);
+    std::uint64_t bytes = 0;
+    for (std::uint64_t i = 0; i < 100; ++i) {
+      bytes += cost([&] { return reads_back(*reader, i * 7919 % records); });
+    }
+    EXPECT_LT(bytes / 100, 3 * 4096U);
+    EXPECT_LT(cost([&] { return journal->truncate_after(records - 2); }), 8 * k_segment);
+    EXPECT_LT(cost([&] { return journal->drop_before_number(records / 10); }), 8 * k_segment);
+    EXPECT_LT(cost([&] { return reads_back(*reader, records - 2); }), 8 * k_segment);
+  }
+}
+
+TEST(ArenaShortSegments, AreAcceptedByTheEnginesVerifier) {
+  const char* const warm = std::getenv("WARM_BIN");
+  if (warm == nullptr) {
+    GTEST_SKIP() << "WARM_BIN is not set; run scripts/warm";
+  }
+  const varve::test::ScratchDirectory scratch;
+  const std::string path = (scratch.path() / k_arena_directory).string();
+  const std::string bare = (scratch.path() / "log").string();
+  const auto journal =
+      Journal::open_or_create(io::posix_file_system(), bare, restarting(100)).value();
+  const std::vector<std::string> records(12, txn(R"({"Delete":{"id":"a"}})"));
+  ASSERT_TRUE(journal->append_all(spans_of(records), true) && journal->drop_before_number(1) &&
+              journal->truncate_after(8));
+  ASSERT_GT(journal->end().segment, 1U);
+  ASSERT_TRUE(journal->close());
+  std::filesystem::rename(bare, path);
+  varve::test::write_file(scratch.path() / "store.json", k_schema_2);
+  const auto verified = varve::test::run_command(
+      {std::string(warm) + "/warm-format", "verify", "--deep", scratch.path().string()});
+  EXPECT_EQ(verified.exit_code, 0) << verified.out << verified.err;
+}
+
+// Each state must open without help, have one of `allowed`'s ranges, and take another record.
+void expect_restarts(const std::string& operation, auto change, auto allowed) {
+  static constexpr Geometry k_geometry{4, 8192, 4096};
+  const auto open = [](io::FileSystem& files) {
+    return open_journal(files, "/arena", restarting(1500), k_geometry);
+  };
+  io::SimulatedFileSystem before;
+  put_bare_arena(before, k_geometry);
+  ASSERT_TRUE(extend_log(*open(before).value(), 10));
+  before.settle();
+  const auto run = [&](io::SimulatedFileSystem& files, Promises& promises) {
+    if (const auto journal = open(files); journal && change(**journal)) {
+      promises.acknowledge(1);
+    }
+  };
+  const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    const auto journal = open(files);
+    if (!journal) {
+      return "refused: " + journal.error().text();
+    }
+    const RecordNumbers numbers = (*journal)->numbers().value();
+    if (!allowed(numbers, claim.owed() != 0) || !extend_log(**journal, 1)) {
+      return fmt::format("stuck or wrong with records {} to {}", numbers.first, numbers.end);
+    }
+    std::vector<std::string> expected;
+    for (std::uint64_t number = numbers.first; number <= numbers.end; ++number) {
+      expected.push_back(crash_payload(number));
+    }
+    return payloads_in(read_log(files, "/arena", k_geometry)) == expected
+               ? verify(*open_view(files, "/arena", {}, k_geometry)).words(Severity::warning)
+               : "other records";
+  };
+  expect_no_problem(operation, before.image(), run, check, 10);
+}
+
+// The old log, or the new one with the record that was appended to it.
+void expect_atomic(const std::string& operation, auto trim, RecordNumbers after) {
+  expect_restarts(
+      operation, [&](Journal& journal) { return trim(journal) && extend_log(journal, 1); },
+      [&](RecordNumbers now, bool done) {
+        return now == RecordNumbers{after.first, after.end + 1} ||
+               (!done && (now == after || now == RecordNumbers{0, 10}));
+      });
+}
+
+TEST(ArenaRestarts, AfterABatchAcrossSegments) {
+  expect_restarts(
+      "append a batch, keep the valid prefix",
+      [](Journal& journal) { return extend_log(journal, 6); },
+      [](RecordNumbers now, bool done) { return now.first == 0 && now.end >= (done ? 16U : 10U); });
+}
+
+TEST(ArenaRestarts, AfterALinkingDrop) {
+  expect_atomic("drop by links", [](Journal& log) { return log.drop_before_number(2); }, {2, 10});
+}
+
+TEST(ArenaRestarts, AfterALinkingTruncation) {
+  expect_atomic("truncate by links", [](Journal& log) { return log.truncate_after(5); }, {0, 6});
+}
+
+TEST(ArenaRestarts, AfterARestartAtANumber) {
+  expect_atomic("restart at a number", [](Journal& log) { return log.restart_at(70); }, {70, 70});
+}
+
+// A log of one durable record and three more, of which the first is overwritten in its middle.
+void put_broken_batch(io::SimulatedFileSystem& files, const std::string& bytes,
+                      std::optional<std::uint64_t> durable_end) {
+  std::string log =
+      frame("one", 0) + frame(noise(1100), 1) + frame("x", 2) + frame("y", 3) + marker();
+  put_bare_arena(files, k_small_growing);
+  put(files, "/arena/seg_0.bin", log.replace(512, bytes.size(), bytes));
+  if (durable_end) {
+    put(files, "/arena/committed_end", committed_end_bytes({0, *durable_end}));
+  }
+  files.settle();
+}
+
+TEST(ArenaRestarts, AfterAnInterruptedRestart) {
+  io::SimulatedFileSystem before;
+  put_broken_batch(before, std::string(512, '\0'), std::nullopt);
+  const auto run = [](io::SimulatedFileSystem& files, Promises& promises) {
+    if (open_journal(files, "/arena", restarting(0), k_small_growing)) {
+      promises.acknowledge(1);
+    }
+  };
+  const auto check = [](io::SimulatedFileSystem& files, const Claim&) -> std::string {
+    const auto journal = open_journal(files, "/arena", restarting(0), k_small_growing);
+    if (!journal) {
+      return journal.error().text();
+    }
+    const bool saved = std::ranges::any_of(files.paths("/arena/lost+found"), [&](const auto& path) {
+      return path.contains("seg_0.bin-19-") && text_of_file(files, path).contains(frame("y", 3));
+    });
+    return saved && (*journal)->numbers().value().end == 1 && append(**journal, "next")
+               ? ""
+               : "not saved or not cut";
+  };
+  expect_no_problem("keep the valid prefix", before.image(), run, check, 5);
+}
+
+TEST(ArenaRestarts, NotAtThePriceOfAcknowledgedRecords) {
+  const auto reason = [](const std::string& bytes, std::optional<std::uint64_t> durable_end,
+                         const JournalOptions& options) {
+    io::SimulatedFileSystem files;
+    put_broken_batch(files, bytes, durable_end);
+    const auto journal = open_journal(files, "/arena", options, k_small_growing);
+    return journal ? std::string() : journal.error().reason;
+  };
+  const std::string zeros(512, '\0');
+  EXPECT_EQ(reason(zeros, 19, restarting(0)), "");
+  EXPECT_EQ(reason(zeros, 19, quiet_options()), "corrupt-committed");
+  EXPECT_EQ(reason(zeros, 1135, restarting(0)), "corrupt-committed");
+  EXPECT_EQ(reason(zeros + zeros, 1135, restarting(0)), "corrupt-committed");
+  EXPECT_EQ(reason("rot", std::nullopt, restarting(0)), "corrupt-committed");
+}
+
+}  // namespace
+}  // namespace varve::arena::test

@@ -243,7 +243,8 @@ TEST(ArenaRestarts, AfterAnInterruptedRestart) {
       return journal.error().text();
     }
     const bool saved = std::ranges::any_of(files.paths("/arena/lost+found"), [&](const auto& path) {
-      return path.contains("seg_0.bin-19-") && text_of_file(files, path).contains(frame("y", 3));
+      return path.contains("seg_0.bin-19-") &&
+             text_of_file(files, "/arena/lost+found/" + path).contains(frame("y", 3));
     });
     return saved && (*journal)->numbers().value().end == 1 && append(**journal, "next")
                ? ""

@@ -103,7 +103,11 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
   if (!tail.waived && !plan.needs_consent) {
     return {};
   }
-  if (!map.committed_end && tail.kind != TailState::Kind::marker) {
+  // An interrupted cut leaves its marker, or the start or the end of it.
+  const FrameHeader& bad = tail.bad.header;
+  const bool marked = tail.kind == TailState::Kind::marker ||
+                      (tail.waived && (bad.crc32 == 0 || bad.seq == k_marker_seq));
+  if (!map.committed_end && !marked) {
     VARVE_ASSIGN(const bool unwritten, has_unwritten_sector(image, tail));
     if (!unwritten) {
       return tail.waived ? std::unexpected(*tail.waived) : Result<void>();

@@ -21,6 +21,9 @@ namespace {
 constexpr std::size_t k_max_aws_file_bytes = std::size_t{4} << 20;
 constexpr std::size_t k_max_process_output_bytes = std::size_t{64} << 10;
 
+// Where a profile keeps the S3 endpoint of its services section. No key of a file has a colon.
+constexpr const char* k_service_endpoint = "services:s3";
+
 using AwsProfile = std::map<std::string, std::string>;
 
 std::unexpected<Error> bad_aws_setting(std::string why) {
@@ -38,7 +41,8 @@ bool read_section(std::string_view text, std::string_view prefix, const std::str
                   AwsProfile& profile) {
   bool found = false;
   bool inside = false;
-  bool nested = false;  // indented lines after `key =` belong to that key
+  std::string parent;  // indented lines after `parent =` become "parent.key"
+  std::ptrdiff_t parent_indent = 0;
   while (!text.empty()) {
     const std::string_view raw = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(raw.size() + 1, text.size()));
@@ -48,14 +52,21 @@ bool read_section(std::string_view text, std::string_view prefix, const std::str
       const std::string_view heading = without_blanks(line.substr(1, line.find(']') - 1));
       inside =
           (heading.starts_with(prefix) && without_blanks(heading.substr(prefix.size())) == name) ||
-          (name == "default" && heading == name);
+          (prefix == "profile " && name == "default" && heading == name);
       found = found || inside;
-      nested = false;
-    } else if (inside && equals != line.npos && line[0] != '#' && line[0] != ';' &&
-               !(nested && raw[0] != line[0])) {
+      parent.clear();
+    } else if (inside && equals != line.npos && line[0] != '#' && line[0] != ';') {
       std::string key(without_blanks(line.substr(0, equals)));
       std::ranges::transform(key, key.begin(), ascii_lower);
-      nested = (profile[key] = without_blanks(line.substr(equals + 1))).empty();
+      const std::string_view value = without_blanks(line.substr(equals + 1));
+      const auto indent = line.data() - raw.data();
+      if (!parent.empty() && indent > parent_indent) {
+        profile[parent + '.' + key] = value;
+      } else {
+        profile[key] = value;
+        parent = value.empty() ? key : "";
+        parent_indent = indent;
+      }
     }
   }
   return found;
@@ -83,7 +94,64 @@ Result<AwsProfile> read_profile(const VariableLookup& variable, const std::strin
     return bad_aws_setting(
         fmt::format("AWS_PROFILE names '{}', which is in neither {} nor {}", name, config, keys));
   }
+  if (AwsProfile services;
+      !profile["services"].empty() &&
+      read_section(text_of(config), "services ", profile["services"], services)) {
+    profile[k_service_endpoint] = services["s3.endpoint_url"];
+  }
   return profile;
+}
+
+std::string first_of(std::initializer_list<std::string> values) {
+  const auto* const given = std::ranges::find_if_not(values, &std::string::empty);
+  return given == values.end() ? std::string() : *given;
+}
+
+// In the order of precedence that AWS documents.
+Result<void> read_endpoint(const VariableLookup& variable, AwsProfile& profile, AwsSettings& out) {
+  const auto is_on = [](std::initializer_list<std::string> values) {
+    return std::ranges::equal(first_of(values), std::string_view("true"), {}, ascii_lower);
+  };
+  if (!is_on({variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"),
+              profile["ignore_configured_endpoint_urls"]})) {
+    const std::string given =
+        first_of({variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL")});
+    if (given.empty() && !profile["services"].empty() && !profile.contains(k_service_endpoint)) {
+      return bad_aws_setting(
+          fmt::format("the AWS profile names the section [services {}], which does not exist",
+                      profile["services"]));
+    }
+    out.endpoint_url = first_of({given, profile[k_service_endpoint], profile["endpoint_url"]});
+    if (out.endpoint_url.empty() && !profile["s3.endpoint_url"].empty()) {
+      return bad_aws_setting(
+          "the AWS profile has endpoint_url under `s3 =`; move it to the profile "
+          "itself or to a services section");
+    }
+  }
+  out.fips = is_on({variable("AWS_USE_FIPS_ENDPOINT"), profile["use_fips_endpoint"]});
+  out.dualstack = is_on({variable("AWS_USE_DUALSTACK_ENDPOINT"),
+                         profile["s3.use_dualstack_endpoint"], profile["use_dualstack_endpoint"]});
+  out.accelerate = is_on({profile["s3.use_accelerate_endpoint"]});
+  out.addressing_style = first_of({profile["s3.addressing_style"], "auto"});
+  if (out.addressing_style != "auto" && out.addressing_style != "path" &&
+      out.addressing_style != "virtual") {
+    return bad_aws_setting("the addressing_style of the AWS profile must be auto, path or virtual");
+  }
+  return {};
+}
+
+std::string why_no_credentials(const VariableLookup& variable) {
+  const std::string remedy =
+      "run `eval \"$(aws configure export-credentials --format env)\"` first";
+  for (const char* name : {"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+                           "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"}) {
+    if (!variable(name).empty()) {
+      return fmt::format("Varve does not fetch credentials for {}; {}", name, remedy);
+    }
+  }
+  return "no credentials were found; set AWS_PROFILE, or AWS_ACCESS_KEY_ID and "
+         "AWS_SECRET_ACCESS_KEY; for the role of an instance, " +
+         remedy;
 }
 
 Result<void> check_credentials(const AwsCredentials& credentials) {
@@ -113,10 +181,6 @@ bool is_region_name(std::string_view text) {
 }
 
 Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
-  const auto first_of = [](std::initializer_list<std::string> values) {
-    const auto* const given = std::ranges::find_if_not(values, &std::string::empty);
-    return given == values.end() ? std::string() : *given;
-  };
   AwsSettings out;
   out.credentials = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
                      variable("AWS_SESSION_TOKEN"), std::nullopt};
@@ -133,8 +197,7 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   if (!is_region_name(out.region)) {
     return bad_aws_setting("AWS_REGION is not the name of a region");
   }
-  out.endpoint_url = first_of(
-      {variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL"), profile["endpoint_url"]});
+  VARVE_TRY(read_endpoint(variable, profile, out));
   out.ca_file = first_of({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]});
   if (has_key) {
     return out;
@@ -148,12 +211,15 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   Result<void> usable = check_credentials(out.credentials);
   if (profile.contains("role_arn") ||
       (!has_own_key && out.credential_process.empty() &&
-       (profile.contains("sso_session") || profile.contains("sso_start_url")))) {
+       (profile.contains("sso_session") || profile.contains("sso_start_url") ||
+        profile.contains("login_session")))) {
     usable = bad_aws_setting(
         fmt::format("the AWS profile '{0}' assumes a role or needs a sign-in; use a profile with "
-                    "`credential_process = aws configure export-credentials --profile {0}`",
-                    named));
+                    "`credential_process = aws configure export-credentials --profile {0}`, and "
+                    "name that second profile in AWS_PROFILE",
+                    first_of({named, "default"})));
   }
+  out.why_unsigned = usable ? why_no_credentials(variable) : usable.error().message;
   if (!usable && out.unasked) {
     out.credentials = {};
     out.credential_process.clear();

@@ -27,6 +27,11 @@ struct AwsSettings {
   std::string profile;             // empty for the default
   // The credentials are those of a default profile that no variable named.
   bool unasked = false;
+  std::string why_unsigned;      // with a remedy; applies if there are no credentials
+  std::string addressing_style;  // "path", "virtual", or "auto"
+  bool fips = false;             // these three choose among the hosts of AWS itself
+  bool dualstack = false;
+  bool accelerate = false;
 };
 
 // Returns the value of an environment variable; empty if it is unset.

@@ -67,11 +67,26 @@ Result<std::shared_ptr<BucketRoute>> BucketRoute::create(std::string bucket, Aws
 
 Result<RemoteAddress> BucketRoute::address_in(const std::string& region) const {
   std::string url = settings_.endpoint_url;
-  // The wildcard certificates of AWS cover one label of a host name.
-  const bool in_host = url.empty() && bucket_.find_first_of("._~") == bucket_.npos &&
+  const std::size_t host = url.contains("://") ? url.find("://") + 3 : 0;
+  const std::string name = url.substr(host, url.find_first_of(":/", host) - host);
+  const bool is_named =
+      !name.starts_with('[') && name.find_first_not_of("0123456789.") != name.npos;
+  // Wildcard certificates cover one label of a host name.
+  const bool in_host = (url.empty() ? settings_.addressing_style != "path"
+                                    : settings_.addressing_style == "virtual" && is_named) &&
+                       bucket_.find_first_of("._~") == bucket_.npos &&
                        std::ranges::all_of(bucket_, [](char c) { return c == ascii_lower(c); });
-  if (url.empty()) {
-    url = "https://" + (in_host ? bucket_ + "." : "") + "s3." + region + ".amazonaws.com" +
+  const std::string label = in_host ? bucket_ + "." : "";
+  if (!url.empty()) {
+    url.insert(host, label);
+  } else if (settings_.accelerate && (settings_.fips || !in_host)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "use_accelerate_endpoint cannot be combined with FIPS, path addressing or a dot in "
+                "the bucket name");
+  } else {
+    url = "https://" + label + (settings_.accelerate ? "s3-accelerate" : "s3") +
+          (settings_.fips ? "-fips" : "") + (settings_.dualstack ? ".dualstack" : "") +
+          (settings_.accelerate ? "" : "." + region) + ".amazonaws.com" +
           (region.starts_with("cn-") ? ".cn" : "");
   }
   auto address = RemoteAddress::parse(url);
@@ -88,6 +103,11 @@ RemoteAddress BucketRoute::endpoint() const {
   return endpoint_;
 }
 
+std::string BucketRoute::why_unsigned() const {
+  const std::scoped_lock lock(mutex_);
+  return settings_.credentials.key_id.empty() ? settings_.why_unsigned : std::string();
+}
+
 Result<void> BucketRoute::sign(RemoteOptions& options) {
   const std::scoped_lock lock(mutex_);
   AwsCredentials& credentials = settings_.credentials;
@@ -96,6 +116,9 @@ Result<void> BucketRoute::sign(RemoteOptions& options) {
     const ProcessRun run = shared_process_run(settings_);
     if (!run.outcome && !unasked_) {
       return std::unexpected(run.outcome.error());
+    }
+    if (!run.outcome) {
+      settings_.why_unsigned = run.outcome.error().message;
     }
     credentials = run.outcome.value_or(AwsCredentials());
     renew_at_us_ = run.renew_at_us;

@@ -29,6 +29,8 @@ class BucketRoute {
   // Whether a request that fails with these credentials may be repeated without: a public bucket
   // must stay readable beside a stale default profile.
   bool may_be_anonymous() const { return unasked_; }
+  // Why requests are not signed, and what to do about it; empty if they are.
+  std::string why_unsigned() const;
 
  private:
   BucketRoute(std::string bucket, AwsSettings settings);

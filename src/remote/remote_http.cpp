@@ -275,7 +275,11 @@ std::expected<RemoteAnswer, RemoteFailure> HttpClient::attempt(const RemoteReque
     answer->body.clear();
   }
   RemoteFailure failure = refusal_of(*answer, impl_->options);
-  if (!request.if_denied.empty() && xml_text(answer->body, "Code") == "AccessDenied") {
+  const auto& bucket = impl_->options.bucket;
+  if (const std::string why = bucket != nullptr ? bucket->why_unsigned() : "";
+      !why.empty() && failure.error.system_errno == EACCES) {
+    failure.error.message += "; the request was unsigned, because " + why;
+  } else if (!request.if_denied.empty() && xml_text(answer->body, "Code") == "AccessDenied") {
     failure.error.message.append("; ").append(request.if_denied);
   }
   return std::unexpected(std::move(failure));

@@ -189,6 +189,17 @@ class BucketAccess(unittest.TestCase):
         self.assertEqual(self.keys_used(), set())
         self.assertIn("export-credentials", self.verify(code=64, AWS_PROFILE="default"))
 
+    def test_a_refusal_says_why_the_request_was_unsigned(self):
+        for setting, cause in (
+            ("", "no credentials were found"),
+            ("sso_session = work", "export-credentials --profile default"),
+            ("credential_process = false", "credential_process of the AWS profile failed"),
+        ):
+            self.write("config", f"[default]\n{setting}\n")
+            message = self.verify(code=77)
+            self.assertIn(cause, message)
+            self.assertNotIn("ListBucket", message)
+
     def test_the_region_is_followed(self):
         self.default_key()
         self.bucket.region = "eu-north-1"

@@ -55,8 +55,14 @@ class ForwardingView : public StoreView, public SnapshotView {
     VARVE_TRY(prepare());
     return inner_->snapshot_plan(request, body);
   }
-  Result<Snapshot> hold() override { return hold_snapshot(*inner_); }
-  Result<void> share(Snapshot& snapshot) override { return share_snapshot(*inner_, snapshot); }
+  Result<Snapshot> hold() override {
+    VARVE_TRY(prepare());
+    return hold_snapshot(*inner_);
+  }
+  Result<void> share(Snapshot& snapshot) override {
+    VARVE_TRY(prepare());
+    return share_snapshot(*inner_, snapshot);
+  }
 
  protected:
   StoreView& inner() const { return *inner_; }

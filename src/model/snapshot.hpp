@@ -3,19 +3,35 @@
 // or removed. A single call needs none of this.
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-// Keeps the files of one version open, and with them their disk space. Immutable. It may outlive
+// Keeps the files of one version open, and with them their disk space. Thread-safe. It may outlive
 // its views.
 struct PinnedFiles {
   virtual ~PinnedFiles() = default;
-  bool complete = false;  // false if some files are not pinned, for lack of descriptors
+  bool complete = false;  // false if some files are not pinned, being remote or too many
+
+  // Called once per scan. Whether it must fail with outdated_snapshot() if files that are not
+  // pinned have lost rows to newer ones. A single forward pass has nothing to disagree with.
+  bool needs_same_rows(const ScanRequest& request) const {
+    return request.limit != 0 && (scanned_.exchange(true) || request.reverse);
+  }
+
+ private:
+  mutable std::atomic<bool> scanned_ = false;
 };
 using Snapshot = std::shared_ptr<const PinnedFiles>;
+
+inline std::unexpected<Error> outdated_snapshot(const std::string& path) {
+  return fail(ErrorCode::locked, "changed-while-reading",
+              "a compaction or retention removed records during the read; run the command again",
+              path);
+}
 
 // A second base of the views that can pin their files. Call the functions below instead.
 class SnapshotView {
@@ -26,7 +42,7 @@ class SnapshotView {
 };
 
 // While the result lives, all calls of the view read one version: the one that it holds already, or
-// else a new one. Null if the view cannot pin files.
+// else a new one. Null if the format has no snapshots.
 inline Result<Snapshot> hold_snapshot(StoreView& view) {
   auto* const pins = dynamic_cast<SnapshotView*>(&view);
   return pins != nullptr ? pins->hold() : Snapshot();

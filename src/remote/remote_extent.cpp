@@ -87,4 +87,16 @@ Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSe
   return {};
 }
 
+Result<bool> is_outdated(RemoteArchive& archive, std::span<const RemoteSegment> segments,
+                         const Predicate& predicate) {
+  VARVE_ASSIGN(const auto now, archive.list());
+  return std::ranges::any_of(segments, [&](const RemoteSegment& old) {
+    const auto found = std::ranges::lower_bound(now, old.index, {}, &RemoteSegment::index);
+    const model::Gap rows{.first = old.bounds.min_seq, .last = old.bounds.max_seq};
+    return rows.may_hold(predicate) &&
+           (found == now.end() || found->index != old.index || found->bounds != old.bounds ||
+            (found->checksum != old.checksum && now.back().index != segments.back().index));
+  });
+}
+
 }  // namespace varve::serve

@@ -23,4 +23,9 @@ std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
 Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSegment> segments,
                                 const Predicate& predicate);
 
+// Whether one of the segments with rows of the predicate's seqs is gone or another one now, or may
+// have been compacted in favour of rows that were sealed after the listing.
+Result<bool> is_outdated(RemoteArchive& archive, std::span<const RemoteSegment> segments,
+                         const Predicate& predicate);
+
 }  // namespace varve::serve

@@ -58,6 +58,9 @@ class RemoteSegments final : public jss::SegmentSource {
     jss::SegmentBlocks out;
     if (run_ == entry_.blocks.size()) {
       VARVE_ASSIGN(auto entry, entries_.next());
+      if (entry && source_.fixed_end && entry->segment > source_.segments.back().name) {
+        return out;
+      }
       if (!entry) {
         pass_holes(nullptr, out);
         return out.before.empty() ? std::nullopt : std::optional(std::move(out));
@@ -276,7 +279,7 @@ Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRe
   return summary;
 }
 
-Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,
+Result<ScanSummary> scan_remote_log_to_tip(RemoteScanSource source, ScanRequest request,
                                            BatchSink& sink, FindingSink& findings) {
   struct Forward final : BatchSink {
     explicit Forward(BatchSink& to) : next(to) {}
@@ -289,6 +292,24 @@ Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanR
   } forward(sink);
   auto holes = holes_to_report(source.segments, request, forward, findings);
   ScanSummary total;
+  if (source.fixed_end) {
+    const auto plan = plan_request_of(request.predicate);
+    ListedEntries listed(source.segments, false);
+    PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
+    VARVE_ASSIGN(total,
+                 scan_entries(source, plan ? static_cast<RemoteEntries&>(planned) : listed,
+                              std::exchange(holes, {}), std::nullopt, request, forward, findings));
+    VARVE_ASSIGN(const bool outdated,
+                 is_outdated(*source.archive, source.segments, request.predicate));
+    if (!outdated || !forward.wants_more || request.predicate.seq_last) {
+      return total;
+    }
+    source.fixed_end = false;
+    for (const RemoteSegment& segment : source.segments) {
+      request.predicate.seq_first =
+          std::max(request.predicate.seq_first.value_or(0), segment.bounds.max_seq + 1);
+    }
+  }
   for (unsigned pass = 0; pass < k_max_catch_up_passes; ++pass) {
     PlannedEntries planned(*source.archive,
                            plan_request_of(request.predicate).value_or(jss::SnapshotRequest()));

@@ -21,6 +21,8 @@ struct RemoteScanSource {
   std::vector<RemoteSegment> segments;
   // The store is one segment, named by the address: findings do not name it again.
   bool single = false;
+  // The log ends with `segments`, even if a plan names later ones.
+  bool fixed_end = false;
 };
 
 // What a segment or block that cannot be fetched costs is its rows: a finding `remote-read` stands
@@ -30,8 +32,9 @@ Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRe
 
 // The same for a fold, whose filter the planner understands. A compaction during the scan may drop
 // rows in favour of newer ones, so the scan continues until the server has sealed nothing more.
+// With a fixed end it does so only if is_outdated().
 // Errors: also locked, "changed-while-reading", if that does not happen within ten passes.
-Result<ScanSummary> scan_remote_log_to_tip(const RemoteScanSource& source, ScanRequest request,
+Result<ScanSummary> scan_remote_log_to_tip(RemoteScanSource source, ScanRequest request,
                                            BatchSink& sink, FindingSink& findings);
 
 // The request for a plan that names what a predicate may want: as much of it as the protocol can

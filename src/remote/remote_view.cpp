@@ -62,7 +62,7 @@ class NotedRows final : public ExplainSink {
 };
 
 // A view of a local format over remote files, opened when it is first needed.
-class GuardedView : public StoreView {
+class GuardedView : public StoreView, public model::SnapshotView {
  public:
   GuardedView(std::unique_ptr<RemoteFileSystem> files, std::string path, ViewOpener opener)
       : files_(std::move(files)), path_(std::move(path)), opener_(std::move(opener)) {}
@@ -133,6 +133,15 @@ class GuardedView : public StoreView {
     return guarded([&] { return inner_->snapshot_plan(request, body); }, [] { return false; });
   }
 
+  Result<model::Snapshot> hold() override {
+    VARVE_TRY(open());
+    return model::hold_snapshot(*inner_);
+  }
+  Result<void> share(model::Snapshot& snapshot) override {
+    VARVE_TRY(open());
+    return model::share_snapshot(*inner_, snapshot);
+  }
+
  protected:
   RemoteFileSystem& files() { return *files_; }
 
@@ -188,7 +197,7 @@ class ArchiveView final : public GuardedView {
         planned_(jss::Archive::of_log(
                      files(), path,
                      [this](const ScanRequest& log, BatchSink& sink, FindingSink& findings) {
-                       return scan_remote_log_to_tip(source_, log, sink, findings);
+                       return scan_remote_log_to_tip(scan_source(), log, sink, findings);
                      }),
                  options) {
     source_.files = &files();
@@ -204,17 +213,33 @@ class ArchiveView final : public GuardedView {
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
     if (request.face == Face::log) {
-      return scan_remote_log(source_, request, sink, findings);
+      return checked(request, scan_remote_log(scan_source(), request, sink, findings));
     }
     const auto wanted = plan_request_of(request.predicate);
-    if (plans_folds_ && wanted && !(wanted->dids.empty() && wanted->collections.empty())) {
+    if (is_held_and_contiguous() ||
+        (plans_folds_ && wanted && !(wanted->dids.empty() && wanted->collections.empty()))) {
       NotedFindings noted(findings);
       auto summary = planned_.scan(request, sink, noted);
       if (summary || noted.used || !lacks_planner(summary.error())) {
-        return summary;
+        return checked(request, std::move(summary));
       }
     }
-    return GuardedView::scan(request, sink, findings);
+    return checked(request, GuardedView::scan(request, sink, findings));
+  }
+
+  Result<model::Snapshot> hold() override {
+    model::Snapshot snapshot = held_.lock();
+    VARVE_TRY(share(snapshot));
+    return snapshot;
+  }
+  Result<void> share(model::Snapshot& snapshot) override {
+    if (!snapshot && !source_.single) {
+      const auto listing = std::make_shared<Listing>();
+      listing->segments = source_.segments;
+      snapshot = listing;
+    }
+    held_ = std::dynamic_pointer_cast<const Listing>(snapshot);
+    return {};
   }
 
   Result<GetResult> get(const std::string& key, const RenderOptions& options,
@@ -251,11 +276,37 @@ class ArchiveView final : public GuardedView {
   }
 
  private:
+  struct Listing final : model::PinnedFiles {
+    std::vector<RemoteSegment> segments;
+  };
+
+  RemoteScanSource scan_source() const {
+    const auto held = held_.lock();
+    return held ? RemoteScanSource{source_.files, source_.archive, held->segments, false, true}
+                : source_;
+  }
+  bool is_held_and_contiguous() const {
+    const auto held = held_.lock();
+    return held && is_contiguous(held->segments);
+  }
+  // A block does not show its generation, so only another listing can confirm a scan.
+  Result<ScanSummary> checked(const ScanRequest& request, Result<ScanSummary> summary) const {
+    if (const auto held = held_.lock(); summary && held && held->needs_same_rows(request)) {
+      VARVE_ASSIGN(const bool outdated,
+                   is_outdated(*source_.archive, held->segments, request.predicate));
+      if (outdated) {
+        return model::outdated_snapshot(source_.archive->url());
+      }
+    }
+    return summary;
+  }
+
   static bool lacks_planner(const Error& error) {
     return error.reason == "http-404" || error.reason == "http-405" || error.reason == "http-501";
   }
 
   RemoteScanSource source_;
+  std::weak_ptr<const Listing> held_;
   // Otherwise only the segments' own headers can say whether rows are missing.
   bool plans_folds_;
   jss::View planned_;  // folds the rows that the planner finds

@@ -388,6 +388,39 @@ TEST_F(RemoteScan, CompactionBehindTheListHidesNoRecord) {
   EXPECT_EQ(state, state_of(*open_view(archive_)));
 }
 
+TEST_F(RemoteScan, ViewsOfASnapshotKeepItsEndOrFail) {
+  // As files, the server's segments are read in the same way as a bucket's.
+  const auto open_as = [&](bool as_files) {
+    const std::string url = server_.url();
+    const auto source = RemoteArchive::connect(RemoteAddress::parse(url).value(), quick_options());
+    const auto opener = [url](io::FileSystem& files) { return jss::format().open(files, url, {}); };
+    return as_files ? open_guarded(std::make_unique<RemoteFileSystem>(source.value(), 1 << 20), url,
+                                   opener)
+                          .value()
+                    : open_url(url);
+  };
+  const ScanRequest commits = with_terms({{"kind", "commit"}});
+  for (const bool as_files : {false, true}) {
+    SCOPED_TRACE(as_files);
+    const std::string state = state_of(*open_view(archive_));
+    const auto lines = scan_lines(*open_view(archive_), commits).lines;
+    model::Snapshot snapshot = model::hold_snapshot(*open_as(as_files)).value();
+    const auto single_pass = open_as(as_files);
+    const model::Snapshot unread = model::hold_snapshot(*single_pass).value();
+    write_all_again(archive_);
+    const auto later = open_as(as_files);
+    ASSERT_TRUE(model::share_snapshot(*later, snapshot));
+    EXPECT_EQ(try_scan(*later, commits).lines, lines);
+    EXPECT_EQ(state_of(*later), state);
+
+    ASSERT_TRUE(jss::compact(io::posix_file_system(), archive_.string()));
+    const auto outdated = try_scan(*later, commits).summary;
+    ASSERT_FALSE(outdated);
+    EXPECT_EQ(exit_code(outdated.error()), 75);
+    EXPECT_EQ(state_of(*single_pass), state_of(*open_view(archive_)));
+  }
+}
+
 // Archives before and after a compaction, and what the server lists after it.
 class RemoteBehindACache : public RemoteScan {
  protected:

@@ -96,12 +96,17 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   const auto* const follower = sink.resumable_sink();
   const bool polls =
       follower != nullptr && (request.limit == 0 || follower->bookmark<BlockBookmark>() != nullptr);
-  model::Snapshot held;
+  model::Snapshot held = archive_->pins();
+  const bool needs_same_rows = held && held->needs_same_rows(request);
   if (!polls) {
     VARVE_ASSIGN(held, pin());
   }
-  return request.face == Face::log ? scan_log(request, sink, findings, true)
-                                   : scan_state(request, sink, findings);
+  auto summary = request.face == Face::log ? scan_log(request, sink, findings, true)
+                                           : scan_state(request, sink, findings);
+  if (summary && needs_same_rows && archive_->replaced()) {
+    return model::outdated_snapshot(archive_->path());
+  }
+  return summary;
 }
 
 Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,

@@ -30,7 +30,7 @@ Result<void> View::share(model::Snapshot& snapshot) {
     }
     VARVE_ASSIGN(snapshot, Archive::pin_current(archive_));
   } else if (snapshot != archive_->pins()) {
-    auto shared = Archive::pinned_by(snapshot);
+    auto shared = archive_->pinned_by(snapshot);
     if (!shared || shared->path() != archive_->path()) {
       return fail(ErrorCode::invalid_argument, "snapshot", "the snapshot is of another store",
                   archive_->path());

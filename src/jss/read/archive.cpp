@@ -158,8 +158,8 @@ Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
   return archive;
 }
 
-std::unique_ptr<Archive> Archive::copy() const {
-  std::unique_ptr<Archive> out(new Archive(files_, path_, memory_));
+std::unique_ptr<Archive> Archive::copy_over(io::FileSystem& files) const {
+  std::unique_ptr<Archive> out(new Archive(files, path_, memory_));
   out->directory_ = directory_;
   out->prefix_ = prefix_;
   out->has_folders_ = has_folders_;
@@ -178,14 +178,15 @@ std::unique_ptr<Archive> Archive::copy() const {
 model::Snapshot Archive::pins() const { return pins_.lock(); }
 
 Result<model::Snapshot> Archive::pin() {
-  if (model::Snapshot held = pins(); held || is_remote(files_)) {
+  if (model::Snapshot held = pins()) {
     return held;
   }
   const auto made = std::make_shared<Pins>();
   made->files.resize(members_.size());
   pins_ = made;
+  const std::size_t pinnable = is_remote(files_) ? 0 : members_.size();
   std::size_t count = 0;
-  for (std::size_t at = 0; at < members_.size(); ++at) {
+  for (std::size_t at = 0; at < pinnable; ++at) {
     auto file = open_by_name(members_[at].label);
     if (!file && file.error().system_errno == ENOENT) {
       removed_ = true;  // an error only for a read that needs this segment
@@ -218,16 +219,20 @@ Result<model::Snapshot> Archive::pin_current(std::unique_ptr<Archive>& archive) 
   }
   for (int attempt = 1;; ++attempt) {
     VARVE_ASSIGN(model::Snapshot held, archive->pin());
-    if (!held || !(archive->replaced_ || archive->removed_) || attempt == k_max_pin_attempts) {
+    if (!(archive->replaced_ || archive->removed_) || attempt == k_max_pin_attempts) {
       return held;
     }
     VARVE_ASSIGN(archive, archive->as_it_is_now());
   }
 }
 
-std::unique_ptr<Archive> Archive::pinned_by(const model::Snapshot& snapshot) {
+std::unique_ptr<Archive> Archive::pinned_by(const model::Snapshot& snapshot) const {
   const auto* const held = dynamic_cast<const Pins*>(snapshot.get());
-  return held != nullptr ? held->archive->copy() : nullptr;
+  auto shared = held != nullptr ? held->archive->copy_over(files_) : nullptr;
+  if (shared && is_remote(files_)) {
+    shared->directory_ = directory_;  // the other one needs the connection of its own view
+  }
+  return shared;
 }
 
 std::unique_ptr<Archive> Archive::of_log(io::FileSystem& files, std::string path,

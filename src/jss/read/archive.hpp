@@ -81,15 +81,16 @@ class Archive {
                                                const std::shared_ptr<const StorePlace>& place,
                                                const Archive* earlier, bool skips_links = false);
   // The same snapshot with the same pins, for another thread.
-  std::unique_ptr<Archive> copy() const;
+  std::unique_ptr<Archive> copy() const { return copy_over(files_); }
 
   // Keeps the segments open while the result lives: the oldest ones, as far as descriptors can be
-  // spared. Returns the existing pins if there are any, and null for remote files.
+  // spared. Returns the existing pins if there are any. Remote files are never kept open.
   Result<model::Snapshot> pin();
   // Likewise, but first replaces `archive` by a new snapshot if its rows are no longer all there.
   static Result<model::Snapshot> pin_current(std::unique_ptr<Archive>& archive);
-  // A copy of the archive that `snapshot` pins; null if that is another format's.
-  static std::unique_ptr<Archive> pinned_by(const model::Snapshot& snapshot);
+  // A copy of the archive that `snapshot` pins, over this one's file system; null if that is
+  // another format's.
+  std::unique_ptr<Archive> pinned_by(const model::Snapshot& snapshot) const;
   model::Snapshot pins() const;  // null if there are none
 
   using LogReader =
@@ -150,6 +151,7 @@ class Archive {
 
   Archive(io::FileSystem& files, std::string path, std::shared_ptr<ArchiveMemory> memory)
       : files_(files), path_(std::move(path)), memory_(std::move(memory)) {}
+  std::unique_ptr<Archive> copy_over(io::FileSystem& files) const;
   Result<void> add_directory();
   Result<void> add_members(const std::vector<io::DirectoryEntry>& entries,
                            const Archive* earlier = nullptr, bool skips_links = false);

@@ -112,7 +112,7 @@ CEILINGS = [
     ("commands", "cat, one thread", 2.5, "times libzstd"),
     ("commands", "verify, one thread", 1.25, "times libzstd"),
     ("week", "100m, service, longest lag", 2, "s"),
-    ("week", "100m, service, peak memory", 512, "MiB"),
+    ("week", "100m, compaction, peak memory", 512, "MiB"),
     ("week", "100m, restart", 2, "s"),
     ("week", "100m, compaction, of libzstd's time", 2, "times"),
     ("week", "100m, compaction, old files read", 1.3, "archives"),

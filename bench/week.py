@@ -5,20 +5,23 @@
 1. week_feed.cpp generates the archive that the service has at the end of that day.
 2. The clock advances in steps of six hours. The events lie in the past, and --keep is longer by the
    distance to the real time. Each step records its events, expires old segments and compacts.
-3. The last pass runs inside the recorder, which takes 2,000 events per second in real time, while a
-   backup, an export and a query read the archive.
+3. The last step's pass is measured. It runs inside the recorder, which takes 2,000 events per
+   second in real time, while a backup, an export and a query read the archive.
+4. The other tasks run one at a time.
 
---only takes some of these, separated by commas: compact, backup, dataset, follow, query, verify,
-state, service. Bytes are those of read and write calls, whether or not they reach the disk.
+--only takes some of these, separated by commas: service, backup, dataset, follow, query, verify,
+state. Bytes are those of read and write calls, whether or not they reach the disk.
 """
 import concurrent.futures
 import contextlib
 import dataclasses
 import json
+import operator
 import os
 import pathlib
 import shutil
 import socket
+import struct
 import subprocess
 import tempfile
 import time
@@ -32,7 +35,7 @@ DAY = 86_400
 WEEK = 7 * DAY
 STEP = DAY // 4
 RATE = 2000
-PARTS = ["compact", "backup", "dataset", "follow", "query", "verify", "state", "service"]
+PARTS = ["service", "backup", "dataset", "follow", "query", "verify", "state"]
 LOOPBACK = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -90,6 +93,31 @@ def link_archive(files: list[pathlib.Path], target: pathlib.Path) -> None:
             shutil.copy(file, target)
 
 
+def block_rows(archive: pathlib.Path) -> dict[pathlib.Path, list[int]]:
+    """The rows of each block of the sealed segments (sections 2 and 6 of docs/spec/jss.md)."""
+    entry, found = struct.Struct("<16xI32x"), {}
+    for segment in archive.glob("*.jss"):
+        with contextlib.suppress(FileNotFoundError), segment.open("rb") as file:
+            header = file.read(256)
+            file.seek(struct.unpack_from("<Q", header, 90)[0])
+            index = file.read(struct.unpack_from("<I", header, 14)[0] * entry.size)
+            found[segment] = [rows for (rows,) in entry.iter_unpack(index)]
+    return found
+
+
+def maintenance_cost(pid: int, elapsed: float) -> Cost:
+    """Of the recorder's thread that has read most. The memory is that of the whole process."""
+    costs = []
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            counts, status = ((thread / name).read_text().split() for name in ("io", "status"))
+            ticks = (thread / "stat").read_text().rpartition(")")[2].split()[11:13]
+            costs.append(Cost(elapsed, sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
+                              int(status[status.index("VmHWM:") + 1]) << 10,
+                              int(counts[1]), int(counts[3]), ""))
+    return max(costs, key=lambda cost: cost.read)
+
+
 class Week:
     def __init__(self, events: int, steps: int, work: pathlib.Path, report: Report) -> None:
         self.events, self.steps, self.work, self.report = events, steps, work, report
@@ -102,14 +130,16 @@ class Week:
     def note(self, name: str, value: float, unit: str) -> None:
         self.report.note(f"{self.events / 1e6:g}m, {name}", value, unit)
 
-    def task(self, name: str, *words: object, quiet: bool = False) -> Cost:
-        cost = self.costs[name] = run(VARVE, *words, quiet=quiet)
+    def task(self, name: str, *words: object, quiet: bool = False) -> None:
+        self.note_cost(name, run(VARVE, *words, quiet=quiet))
+
+    def note_cost(self, name: str, cost: Cost) -> None:
+        self.costs[name] = cost
         self.note(name, cost.elapsed, "s")
         self.note(f"{name}, processor time", cost.processor, "s")
         self.note(f"{name}, peak memory", cost.memory / 2**20, "MiB")
         self.note(f"{name}, read", cost.read / 1e6, "MB")
         self.note(f"{name}, written", cost.written / 1e6, "MB")
-        return cost
 
     def size(self) -> int:
         return sum(file.stat().st_size for file in self.feed.glob("*.jss"))
@@ -145,21 +175,18 @@ class Week:
         if oldest.exists():
             raise SystemExit("no segment has expired")
 
-    def compact(self) -> None:
-        run(VARVE, "seal", self.feed)
-        size = self.size()
+    def note_compaction(self, cost: Cost, before: dict[pathlib.Path, list[int]]) -> None:
+        size, after = self.size(), block_rows(self.feed)
+        changed = {name: sum(map(operator.ne, rows, before.get(name, [])))
+                   for name, rows in after.items()}
+        read_back = sum(name.stat().st_size for name, count in changed.items() if count)
         blocks, decompress, compress = map(float, run(FEED, "zstd", self.feed).output.split())
-        words = ["compact", self.feed, "--threads", 1, "--json"]
-        cost = self.task("compaction", *words)
-        done = json.loads(cost.output)["detail"]
-        changed = done["blocks_changed"] / blocks
-        self.note("compaction, changed blocks", 100 * changed, "%")
+        share = sum(changed.values()) / blocks
+        self.note("compaction, changed blocks", 100 * share, "%")
         self.note("compaction, of libzstd's time",
-                  cost.processor / (decompress + changed * compress), "times")
-        self.note("compaction, old files read", (cost.read - done["bytes_after"]) / size,
-                  "archives")
-        self.note("compaction, new files read back", done["bytes_after"] / size, "archives")
-        self.task("compaction with nothing new", *words)
+                  cost.processor / (decompress + share * compress), "times")
+        self.note("compaction, old files read", (cost.read - read_back) / size, "archives")
+        self.note("compaction, new files read back", read_back / size, "archives")
 
     def dataset(self, name: str) -> None:
         self.task(name, "export", self.feed, "--table", "posts", "--partition-by", "day",
@@ -195,57 +222,63 @@ class Week:
             raise SystemExit("the recorder has ended")
 
     def service(self) -> None:
-        self.step()
+        run(VARVE, "seal", self.feed)
+        before = block_rows(self.feed)
         os.utime(self.feed / "varve-compaction.json", (time.time() - STEP,) * 2)  # a pass is due
         day = f"seq > {self.next_seq - self.events // 7}"
-        readers: list[list[object]] = [
-            ["backup", self.feed, "-o", self.work / "during"],
-            ["export", self.feed, "--table", "posts", "--to", "jsonl", "--since",
-             f"@{int(self.clock - DAY)}"],
-            ["sql", self.feed, f"select count(*) from posts where {day}"],
-        ]
+        readers: dict[str, list[object]] = {
+            "backup": ["backup", self.feed, "-o", self.work / "first"],
+            "export of a day's posts": ["export", self.feed, "--table", "posts", "--to", "jsonl",
+                                        "--since", f"@{int(self.clock - DAY)}"],
+            "count of a day's posts": ["sql", self.feed, f"select count(*) from posts where {day}"],
+        }
         end = self.next_seq + RATE * DAY
         with running(FEED, "live", self.source, self.next_seq, end, self.events, RATE):
             with self.recording() as pid, concurrent.futures.ThreadPoolExecutor() as pool:
-                began, lag = time.monotonic(), 0.0
-                reads = [pool.submit(run, VARVE, *words, quiet=True) for words in readers]
-                while not (self.metric("compactions_total") and all(r.done() for r in reads)):
+                began, lag, cost = time.monotonic(), 0.0, None
+                reads = {name: pool.submit(run, VARVE, *words, quiet=True)
+                         for name, words in readers.items()}
+                while cost is None or not all(read.done() for read in reads.values()):
                     if self.metric("maintenance_failures_total"):
                         raise SystemExit("the recorder's maintenance failed")
+                    if cost is None and self.metric("compactions_total"):
+                        cost = maintenance_cost(pid, time.monotonic() - began)
                     lag = max(lag, self.metric("lag_seconds"))
                     time.sleep(0.1)
-                self.note("service, a pass and its readers", time.monotonic() - began, "s")
                 self.note("service, longest lag", lag, "s")
-                status = pathlib.Path(f"/proc/{pid}/status").read_text().split()
-                self.note("service, peak memory", int(status[status.index("VmHWM:") + 1]) / 1024,
-                          "MiB")
-                for read in reads:
-                    read.result()
+                self.note_cost("compaction", cost)
                 began = time.monotonic()
             with self.recording():
                 self.note("restart", time.monotonic() - began, "s")
+        self.note_compaction(cost, before)
+        for name, read in reads.items():
+            self.note_cost(f"{name} during the pass", read.result())
+
+    def backups(self) -> None:
+        first, second = self.work / "first", self.work / "second"
+        if not first.exists():
+            self.task("backup", "backup", self.feed, "-o", first)
+        else:
+            self.task("backup --since, after a pass", "backup", self.feed, "--since", first,
+                      "-o", second)
+            shutil.rmtree(first)
+            second.rename(first)
+        self.task("backup --since with nothing new", "backup", self.feed, "--since", first,
+                  "-o", second)
+        shutil.rmtree(first)
+        shutil.rmtree(second)
 
     def measure(self, parts: list[str]) -> None:
-        first, second = self.work / "first", self.work / "second"
+        for _ in range(self.steps):
+            self.step()
+            run(VARVE, "compact", self.feed)
         if "dataset" in parts:
             self.dataset("first dataset of posts")
+        self.step()
+        if "service" in parts:
+            self.service()
         if "backup" in parts:
-            self.task("first backup", "backup", self.feed, "-o", first)
-        for step in range(self.steps):
-            self.step()
-            if "backup" in parts and step == 0:
-                self.task("backup --since, before a compaction", "backup", self.feed,
-                          "--since", first, "-o", second)
-                shutil.rmtree(second)
-            if "compact" in parts:
-                self.compact()
-        if "backup" in parts:
-            self.task("backup --since", "backup", self.feed, "--since", first, "-o", second)
-            shutil.rmtree(first)
-            self.task("backup --since with nothing new", "backup", self.feed, "--since", second,
-                      "-o", first)
-            shutil.rmtree(first)
-            shutil.rmtree(second)
+            self.backups()
         if "dataset" in parts:
             self.dataset("dataset increment")
             self.dataset("dataset increment with nothing new")
@@ -257,15 +290,13 @@ class Week:
             self.task("verify", "verify", self.feed)
         if "state" in parts:
             self.task("state", "state", self.feed, "--payload", "none", quiet=True)
-        if "service" in parts:
-            self.service()
 
 
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[10],
                         help="events per week; later sizes are compared with the first")
-    parser.add_argument("--steps", type=int, default=1, help="steps before the service runs")
+    parser.add_argument("--steps", type=int, default=0, help="steps before the measured one")
     parser.add_argument("--keep", type=pathlib.Path,
                         help="keep the generated archives in this directory, and use them again")
     arguments = parser.parse_args()

@@ -23,12 +23,12 @@ namespace varve::jss {
 namespace {
 
 constexpr FilterSpec k_filters[] = {
-    {"did", "DID", "only rows of this account", true, "cat state export plan follow sql", {}},
+    {"did", "DID", "only rows of this account", true, "cat state export plan follow sql diff", {}},
     {"collection",
      "NSID",
      "only commits of this collection; NSID.* matches a prefix; marker rows always match",
      true,
-     "cat state export plan follow sql",
+     "cat state export plan follow sql diff",
      {}},
     {"kind", "KIND",
      "only rows of this kind; commit stands for create, update, delete and "

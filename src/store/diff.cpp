@@ -2,6 +2,7 @@
 #include "store/diff.hpp"
 
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <map>
 #include <set>
@@ -245,6 +246,27 @@ std::pair<std::size_t, std::size_t> nearest_common(const DiffSide& a, DiffSide& 
   return best;
 }
 
+// Counts a row that only `input` has, and passes it to the handler.
+Result<void> report_row(bool in_a, const DiffInput& input, const DiffRow& row, Face face,
+                        const RenderOptions& render, const DiffHandler& handler,
+                        DiffSummary& summary) {
+  ++(in_a ? summary.only_a : summary.only_b);
+  if (handler) {
+    std::string line;
+    input.view->render(face, model::slice_batch(*row.batch, row.row, 1), render, line);
+    VARVE_ASSIGN(const bool more, handler(in_a, std::string_view(line).substr(0, line.find('\n'))));
+    summary.stopped = summary.stopped || !more;
+  }
+  return {};
+}
+
+Result<DiffSummary> with_verdict(DiffSummary summary, const DiffSide& a, const DiffSide& b) {
+  VARVE_ASSIGN(const Verdict verdict_a, a.outcome());
+  VARVE_ASSIGN(const Verdict verdict_b, b.outcome());
+  summary.verdict = worse(verdict_a, verdict_b);
+  return summary;
+}
+
 class ValueDiff {
  public:
   ValueDiff(const RenderOptions& render, const DiffHandler& handler)
@@ -328,6 +350,52 @@ Result<void> diff_values(const Json& a, const Json& b, const RenderOptions& rend
   return ValueDiff(render, handler).compare(a, b, "");
 }
 
+Result<DiffSummary> diff_content(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
+                                 const RenderOptions& render, const DiffHandler& handler) {
+  // The state is sorted by the first three.
+  constexpr std::array k_names{"did", "collection", "rkey", "payload"};
+  const auto& fields = a.view->schema(Face::state).fields;
+  std::vector<std::size_t> columns;
+  for (const std::string_view name : k_names) {
+    const auto found = std::ranges::find(fields, name, &Field::name);
+    if (found == fields.end()) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "--content needs the records of accounts; for this format, use --only state");
+    }
+    columns.push_back(static_cast<std::size_t>(found - fields.begin()));
+  }
+  const auto compare = [&](const DiffRow& x, const DiffRow& y) {
+    int order = 0;
+    for (auto at = columns.begin(); at != columns.end() && order == 0; ++at) {
+      order = x.batch->columns[*at].bytes(x.row).compare(y.batch->columns[*at].bytes(y.row));
+    }
+    return order;
+  };
+  model::UnitCache units;
+  DiffSide side_a(a, request, units, nullptr);
+  DiffSide side_b(b, request, units, nullptr);
+  DiffSummary summary;
+  while (std::max(side_a.fill_one(), side_b.fill_one()) && !side_a.failed() && !side_b.failed()) {
+    const int order = side_a.rows().empty() ? 1
+                      : side_b.rows().empty()
+                          ? -1
+                          : compare(side_a.rows().front(), side_b.rows().front());
+    DiffSide& side = order < 0 ? side_a : side_b;
+    if (order == 0) {
+      side_a.pop();
+      ++summary.same;
+    } else {
+      VARVE_TRY(report_row(order < 0, order < 0 ? a : b, side.rows().front(), Face::state, render,
+                           handler, summary));
+    }
+    if (summary.stopped) {
+      return summary;
+    }
+    side.pop();
+  }
+  return with_verdict(summary, side_a, side_b);
+}
+
 Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
                          const RenderOptions& render, const DiffHandler& handler,
                          DiffCensus census) {
@@ -362,29 +430,18 @@ Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanReque
       DiffSide& side = in_a ? side_a : side_b;
       const DiffRow& row = side.rows().front();
       --(in_a ? skip_a : skip_b);
-      ++(in_a ? summary.only_a : summary.only_b);
       if (counting != nullptr) {
         counting->exclude(*row.batch, row.row);
         summary.stopped = census.stop_if_abandoned && counting->abandoned();
       }
-      if (handler) {
-        std::string line;
-        (in_a ? a : b)
-            .view->render(request.face, model::slice_batch(*row.batch, row.row, 1), render, line);
-        VARVE_ASSIGN(const bool more,
-                     handler(in_a, std::string_view(line).substr(0, line.find('\n'))));
-        summary.stopped = summary.stopped || !more;
-      }
+      VARVE_TRY(report_row(in_a, in_a ? a : b, row, request.face, render, handler, summary));
       if (summary.stopped) {
         return summary;
       }
       side.pop();
     }
   }
-  VARVE_ASSIGN(const Verdict verdict_a, side_a.outcome());
-  VARVE_ASSIGN(const Verdict verdict_b, side_b.outcome());
-  summary.verdict = worse(verdict_a, verdict_b);
-  return summary;
+  return with_verdict(summary, side_a, side_b);
 }
 
 }  // namespace varve::store

@@ -46,6 +46,11 @@ Result<DiffSummary> diff(const DiffInput& a, const DiffInput& b, const ScanReque
                          const RenderOptions& render, const DiffHandler& handler,
                          DiffCensus census = {});
 
+// Compares two states that have records by account, collection and key, by those and their payloads
+// alone. It is exact however many rows differ. ErrorCode::invalid_argument for other states.
+Result<DiffSummary> diff_content(const DiffInput& a, const DiffInput& b, const ScanRequest& request,
+                                 const RenderOptions& render, const DiffHandler& handler);
+
 // Reports the parts in which two values differ, as lines {"path": JSON Pointer, "value": ...}.
 // Objects are compared by key; arrays by position, after their common start and end.
 Result<void> diff_values(const Json& a, const Json& b, const RenderOptions& render,

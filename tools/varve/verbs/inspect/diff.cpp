@@ -61,8 +61,17 @@ class FaceComparison {
     if (request.threads == 0) {
       request.threads = std::min(base::available_cores(), k_max_default_threads);
     }
+    if (session_.has("content")) {
+      request.options[model::k_concurrent_folds_option] = "2";
+      VARVE_ASSIGN(auto view_a, open_view(session_, a_));
+      VARVE_ASSIGN(auto view_b, open_view(session_, b_));
+      return store::diff_content({std::move(view_a), findings_a_}, {std::move(view_b), findings_b_},
+                                 request, render_options(session_, a_), handler(face));
+    }
     if (session_.arguments().value("only") != "log" && !std::exchange(census_made_, true)) {
-      if (const auto make_census = a_.format->descriptor().make_census) {
+      // A census chooses the accounts itself.
+      const auto make_census = a_.format->descriptor().make_census;
+      if (make_census != nullptr && request.predicate.terms.empty()) {
         VARVE_ASSIGN(census_, make_census(request));
       } else if (face == Face::log) {
         io::read_meter().expect_passes(1);  // the states are folded in full afterwards
@@ -214,6 +223,10 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
                 fmt::format("the stores have different formats: {} and {}", a.format->name(),
                             b.format->name()));
   }
+  if (session.has("content") && session.arguments().value("only") == "log") {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--content compares only the states; omit --only log");
+  }
   // Kept until both scans are over: they run side by side.
   FindingList findings_a(limit);
   FindingList findings_b(limit);
@@ -228,7 +241,8 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
   Verdict verdict = Verdict::clean;
   for (const Face face : {Face::log, Face::state}) {
     const char* name = face == Face::log ? "log" : "state";
-    if (session.has("only") && session.arguments().value("only") != name) {
+    if (session.has("content") ? face == Face::log
+                               : session.has("only") && session.arguments().value("only") != name) {
       continue;
     }
     VARVE_ASSIGN(const store::DiffSummary outcome, faces.compare(face));
@@ -286,8 +300,11 @@ const Registration k_diff({
         "code of that fault.",
     .operands = {{"A", "file or directory of any format"}, {"B", "another of the same format"}},
     .examples = {{"diff broken.jss salvaged.jss", "show what a salvage could not keep"},
-                 {"diff --only state --brief before after", "check that the states are equal"}},
+                 {"diff --only state --brief before after", "check that the states are equal"},
+                 {"diff --content feed other-feed", "compare the recordings of two servers"}},
     .options = {{"only", "FACE", "compare only the log or only the state", 0, false, "log state"},
+                {"content", "",
+                 "compare only the live records of two archives, ignoring seqs and revisions"},
                 {"brief", "", "print only the counts"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
               k_progress_option,

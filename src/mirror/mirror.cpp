@@ -135,8 +135,7 @@ Result<void> Mirror::Impl::find_directory() {
 // Asks the server what it has now. Gives what is to be fetched.
 Result<std::vector<Fetch>> Mirror::Impl::list() {
   VARVE_ASSIGN(listed, archive->list());
-  VARVE_TRY(check_same_archive(directory->place(), listed));
-  VARVE_ASSIGN(stop, first_break(*directory, listed, options, report.gaps));
+  VARVE_ASSIGN(stop, first_break(files, *directory, listed, options, report.gaps));
   list_is_old = false;
   server_has_any = !listed.empty();
   std::erase_if(listed, [&](const RemoteSegment& segment) {

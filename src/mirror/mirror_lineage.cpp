@@ -11,77 +11,73 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
+#include "jss/read/archive.hpp"
 #include "jss/read/gap_notes.hpp"
-#include "jss/read/segment_directory.hpp"
+#include "model/continuity.hpp"
 #include "remote/remote_extent.hpp"
 
 namespace varve::serve {
 
 namespace {
 
-struct LocalSegment {
-  std::uint64_t number = 0;
-  bool active = false;   // with rows
-  SegmentBounds bounds;  // of a sealed one
-};
+using model::History;
+using model::Witness;
 
-// Nothing for a file that has no rows or is no segment. `proven`: only where the metadata is whole,
-// since a hurt header must not pass for another archive's.
-Result<std::optional<LocalSegment>> look_at(const io::Directory& directory,
-                                            const jss::NumberedSegment& found, bool proven) {
-  const std::string& name = found.name;
-  auto opened = directory.open_file(name, io::OpenMode::read);
-  if (!opened && opened.error().system_errno == ENOENT) {
-    return std::nullopt;  // removed since the directory was listed
+constexpr const char* k_expired_cause = "the server removed them before they were copied";
+
+bool has_sealed_rows(const jss::Member& member) {
+  return member.head.state == jss::SegmentState::sealed && member.head.header.max_seq != 0;
+}
+
+// What the server shows in the place of a segment of the copy. A damaged header shows nothing.
+Result<Witness> compare_segment(jss::Archive& copy, std::size_t at,
+                                const model::LogExtent& server) {
+  const jss::Member& member = copy.members()[at];
+  if (!has_sealed_rows(member)) {
+    return Witness::gone;
   }
-  if (!opened) {
-    return std::unexpected(std::move(opened).error());
+  const jss::Header& header = member.head.header;
+  const Witness shown =
+      model::witness_of_segment({*member.number, header.min_seq, header.max_seq,
+                                 header.min_witnessed_at, header.max_witnessed_at},
+                                server);
+  if (shown != Witness::differs) {
+    return shown;
   }
-  VARVE_ASSIGN(const auto file, jss::SegmentFile::adopt(*std::move(opened), name));
-  VARVE_ASSIGN(const jss::SegmentHead head, jss::read_head(*file));
-  const bool has_bounds = head.header.max_seq != 0;
-  if (head.state == jss::SegmentState::active && !has_bounds &&
-      file->size() > jss::k_first_frame_offset) {
-    return LocalSegment{found.number, true, {}};
-  }
-  if (head.state != jss::SegmentState::sealed || !has_bounds) {
-    return std::nullopt;
-  }
-  if (proven) {
-    VARVE_ASSIGN(const std::uint64_t checksum, jss::metadata_checksum(*file, head));
-    if (checksum != head.header.checksum) {
-      return std::nullopt;
+  VARVE_ASSIGN(const bool is_intact, copy.hash_holds(at));
+  return is_intact ? shown : Witness::gone;
+}
+
+// Adds a break if the server's log went back behind the copy's end. `both`: the extent of the two
+// sides together.
+void check_copy_end(std::span<const jss::Member> found, const std::vector<RemoteSegment>& segments,
+                    const model::LogExtent& both, std::vector<MirrorBreak>& breaks) {
+  using Kind = model::Continuity::Kind;
+  const RemoteSegment& oldest = segments.front();
+  model::Witnesses shown;
+  MirrorBreak back{{Kind::went_back}};
+  if (!both.segments.empty() && both.segments.back().id > segments.back().index) {
+    shown.last = Witness::differs;
+    back.how.gap.cause =
+        "the server's last segment is " + segments.back().name + ", and the copy has later ones";
+    back.next_segment = segments.back().index + 1;
+  } else if (!found.empty() && has_sealed_rows(found.back()) && oldest.kept_from_seq != 0 &&
+             *found.back().number + 1 == oldest.index) {
+    // The server has removed the copy's last segment, but remembers where that ended.
+    const std::uint64_t next_seq = found.back().head.header.max_seq + 1;
+    shown.last = next_seq == oldest.kept_from_seq ? Witness::same : Witness::differs;
+    back.how.gap.cause = fmt::format("{} ended at seq {} on the server, and ends at {} in the copy",
+                                     found.back().label, oldest.kept_from_seq - 1, next_seq - 1);
+    back.next_segment = oldest.index;
+    if (next_seq < oldest.kept_from_seq) {
+      const model::Gap gap{
+          .first = next_seq, .last = oldest.kept_from_seq - 1, .cause = k_expired_cause};
+      breaks.push_back({{Kind::missing, gap}, oldest.index});
     }
   }
-  return LocalSegment{found.number, false, bounds_of(head.header)};
-}
-
-// Whether a local segment can be in one archive with those of the server. Without bounds in the
-// server's list nothing speaks against it.
-bool fits(const LocalSegment& local, const std::vector<RemoteSegment>& segments) {
-  const auto same = std::ranges::lower_bound(segments, local.number, {}, &RemoteSegment::index);
-  if (local.active) {
-    return same == segments.end();  // else it would be left behind, unsealed
+  if (model::judge_history(shown) == History::went_back) {
+    breaks.push_back(std::move(back));
   }
-  const auto has_rows = [](const RemoteSegment& one) { return one.bounds.max_seq != 0; };
-  if (same != segments.end() && same->index == local.number) {
-    return !has_rows(*same) || same->bounds == local.bounds;
-  }
-  const auto above = std::find_if(same, segments.end(), has_rows);
-  const auto below = std::find_if(std::reverse_iterator(same), segments.rend(), has_rows);
-  return (above == segments.end() || above->bounds.min_seq > local.bounds.max_seq) &&
-         (below == segments.rend() || below->bounds.max_seq < local.bounds.min_seq);
-}
-
-std::string why(const LocalSegment& local) {
-  if (local.active) {
-    return "this segment is not sealed, but the server has sealed segments from its number on; "
-           "the directory is a writer's archive or a copy of one; nothing was changed";
-  }
-  return fmt::format(
-      "this segment (seq {} to {}) belongs to a different archive than the one on the server; "
-      "nothing was changed",
-      local.bounds.min_seq, local.bounds.max_seq);
 }
 
 // Whether the copy has the segments that the server lacks in a gap before `segment`. `both`: the
@@ -106,6 +102,7 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
 }
 
 Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
+                                             std::span<const jss::Member> found,
                                              const std::vector<RemoteSegment>& segments) {
   using Kind = model::Continuity::Kind;
   std::vector<MirrorBreak> breaks;
@@ -113,12 +110,12 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
     return breaks;
   }
   std::vector<RemoteSegment> both = segments;
-  VARVE_ASSIGN(const auto found, jss::list_segments(directory));
-  for (const jss::NumberedSegment& one : found) {
-    if (!std::ranges::binary_search(segments, one.number, {}, &RemoteSegment::index)) {
-      VARVE_ASSIGN(const auto local, look_at(directory, one, false));
+  for (const jss::Member& one : found) {
+    if (!std::ranges::binary_search(segments, *one.number, {}, &RemoteSegment::index)) {
       both.push_back(
-          {.name = one.name, .index = one.number, .bounds = local.value_or(LocalSegment()).bounds});
+          {.name = one.label,
+           .index = *one.number,
+           .bounds = has_sealed_rows(one) ? bounds_of(one.head.header) : SegmentBounds()});
     }
   }
   std::ranges::sort(both, {}, &RemoteSegment::index);
@@ -126,7 +123,7 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
   VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
   for (const RemoteSegment& segment : segments) {
     if (segment.gaps.empty() ||
-        std::ranges::count(found, segment.index, &jss::NumberedSegment::number) != 0) {
+        std::ranges::count(found, std::optional(segment.index), &jss::Member::number) != 0) {
       continue;
     }
     for (const model::Gap& gap : segment.gaps) {
@@ -145,47 +142,62 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
     const model::LogExtent server = listed_extent(segments);
     const bool expired = server.first != 0 && after->id <= server.segments.front().id;
     if (expired) {
-      gap.cause = "the server removed them before they were copied";
+      gap.cause = k_expired_cause;
     }
     breaks.push_back({{expired ? Kind::missing : Kind::hole, gap}, after->id});
   }
-  if (!extent.segments.empty() && extent.segments.back().id > segments.back().index) {
-    const model::Gap gap{.cause = "the server's last segment is " + segments.back().name +
-                                  ", and the copy has later ones"};
-    breaks.push_back({{Kind::went_back, gap}, segments.back().index + 1});
-  }
+  check_copy_end(found, segments, extent, breaks);
   std::ranges::sort(breaks, {}, [](const MirrorBreak& one) {
     return std::pair(one.next_segment, one.how.gap.first);
   });
   return breaks;
 }
 
-}  // namespace
-
-Result<void> check_same_archive(const io::Directory& directory,
-                                const std::vector<RemoteSegment>& segments) {
-  VARVE_ASSIGN(const auto found, jss::list_segments(directory));
-  for (const jss::NumberedSegment& one : found) {
-    VARVE_ASSIGN(auto local, look_at(directory, one, false));
-    if (!local || fits(*local, segments)) {
+// A compaction keeps the bounds of a segment's seqs and times (section 14.3), and seqs ascend from
+// segment to segment (section 15). No crash changes a sealed segment, so each is a distant witness.
+Result<void> check_same_archive(jss::Archive& copy, const std::vector<RemoteSegment>& segments) {
+  const model::LogExtent server = listed_extent(segments);
+  for (std::size_t at = 0; at < copy.members().size(); ++at) {
+    VARVE_ASSIGN(const Witness shown, compare_segment(copy, at, server));
+    const jss::Member& one = copy.members()[at];
+    const bool is_left_unsealed = one.head.state == jss::SegmentState::active &&
+                                  one.head.header.max_seq == 0 &&
+                                  one.identity.size_bytes > jss::k_first_frame_offset &&
+                                  !segments.empty() && one.number <= segments.back().index;
+    if (!is_left_unsealed && model::judge_history({.distant = shown}) != History::another_store) {
       continue;
     }
-    // Only now is the footer worth reading.
-    VARVE_ASSIGN(local, look_at(directory, one, true));
-    if (local) {
-      Error error = fail_errno(EEXIST, "mirror", directory.path() + "/" + one.name).error();
-      error.message = why(*local);
-      return std::unexpected(std::move(error));
-    }
+    Error error = fail_errno(EEXIST, "mirror", copy.path() + "/" + one.label).error();
+    error.message =
+        is_left_unsealed
+            ? "this segment is not sealed, but the server has sealed segments from its number on; "
+              "the directory is a writer's archive or a copy of one; nothing was changed"
+            : fmt::format(
+                  "this segment (seq {} to {}) belongs to a different archive than the one on the "
+                  "server; "
+                  "nothing was changed",
+                  one.head.header.min_seq, one.head.header.max_seq);
+    return std::unexpected(std::move(error));
   }
   return {};
 }
 
-Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
+}  // namespace
+
+Result<std::optional<MirrorBreak>> first_break(io::FileSystem& files, MirrorDirectory& directory,
                                                const std::vector<RemoteSegment>& segments,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded) {
-  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), segments));
+  const auto copy = jss::Archive::open(files, directory.place().path());
+  if (!copy && copy.error().code != ErrorCode::not_a_store) {
+    return std::unexpected(copy.error());
+  }
+  std::span<const jss::Member> found;
+  if (copy) {
+    VARVE_TRY(check_same_archive(**copy, segments));
+    found = (*copy)->members();
+  }
+  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), found, segments));
   const bool is_new = directory.own_names().empty();
   for (MirrorBreak& one : breaks) {
     if (one.next_segment + (one.is_listed ? 1 : 0) <= options.first_segment ||

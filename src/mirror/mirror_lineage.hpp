@@ -14,15 +14,6 @@
 
 namespace varve::serve {
 
-// A compaction leaves the bounds of a segment's seqs and times as they were (section 14.3), and
-// seqs ascend from segment to segment (section 15): where two generations of a segment differ in
-// their bounds, or a segment of the directory overlaps one of the server's, the two archives are
-// not the same. Nor is a directory a copy that has rows in an active segment before sealed ones of
-// the server. Error io with EEXIST, which names the first such segment of the directory. Files
-// whose header does not hold say nothing.
-Result<void> check_same_archive(const io::Directory& directory,
-                                const std::vector<RemoteSegment>& segments);
-
 struct MirrorBreak {
   model::Continuity how;
   std::uint64_t next_segment = 0;  // the first one after it, or the one that it lies in
@@ -32,7 +23,9 @@ struct MirrorBreak {
 // has and that the copy does not record as a gap, or the end of a log that went back. With
 // `allow_gap` there is none; such rows are recorded instead, and added to `recorded`. A new copy
 // always does that with the gaps that the server records.
-Result<std::optional<MirrorBreak>> first_break(MirrorDirectory& directory,
+//
+// Error io with EEXIST if a segment of the directory cannot belong to the server's archive.
+Result<std::optional<MirrorBreak>> first_break(io::FileSystem& files, MirrorDirectory& directory,
                                                const std::vector<RemoteSegment>& segments,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded);

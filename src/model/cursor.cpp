@@ -13,6 +13,7 @@
 
 #include "base/checksum.hpp"
 #include "model/column_types.hpp"
+#include "model/continuity.hpp"
 #include "model/descriptor.hpp"
 #include "model/resumable_sink.hpp"
 
@@ -91,17 +92,6 @@ Continuity after_rewrite(const Cursor& cursor, std::uint64_t from, const LogExte
                  .last = before->end - 1,
                  .cause = "the log was compacted before they were read (the state includes their "
                           "effect)"});
-}
-
-// Whether a sparse log can lack the cursor's record and still be the log that was read.
-bool explains_absence(const Cursor& cursor, const LogExtent& extent) {
-  const std::uint64_t number = cursor.last.value_or(0);
-  const SegmentBounds* const segment = segment_from(number, extent);
-  if (segment == nullptr || number > segment->last) {
-    return false;
-  }
-  const std::int64_t time_us = cursor.time_us.value_or(segment->earliest_us);
-  return time_us >= segment->earliest_us && time_us <= segment->latest_us;
 }
 
 // A cursor that is not at a record, as after a gap, names the last closed segment that had begun.
@@ -318,7 +308,8 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   }
   // The reader's own scan reports damage that hides the record.
   if (findings.verdict() > Verdict::torn ||
-      (format.descriptor().log.sparse && explains_absence(cursor, extent))) {
+      (format.descriptor().log.sparse &&
+       witness_of_absent(last, cursor.time_us, extent) == Witness::gone)) {
     return by_extent;
   }
   VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));

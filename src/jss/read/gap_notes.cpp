@@ -24,6 +24,22 @@ std::optional<T> gap_note_member(simdjson::dom::element object, std::string_view
   return object[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
 }
 
+// A gap without times lies between the segments before and after it.
+model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> sealed) {
+  if (gap.since_us || gap.until_us || !is_own_loss(gap)) {
+    return gap;
+  }
+  for (const model::SegmentBounds& segment : sealed) {
+    if (segment.first < gap.first) {
+      gap.since_us = segment.earliest_us;
+    }
+    if (segment.last > gap.last && !gap.until_us) {
+      gap.until_us = segment.latest_us;
+    }
+  }
+  return gap;
+}
+
 }  // namespace
 
 model::Gap parse_gap(std::string_view line) {
@@ -110,7 +126,7 @@ void warn_of_gaps(std::span<const model::Gap> recorded,
     const std::int64_t time_us = gap.until_us.value_or(gap.since_us.value_or(INT64_MAX));
     const bool is_behind = !gap.last && start != sealed.rend() &&
                            (gap.first ? gap.first < start->first : time_us < start->earliest_us);
-    if (!is_behind && gap.may_hold(predicate)) {
+    if (!is_behind && with_times(gap, sealed).may_hold(predicate)) {
       findings.add(recorded_gap_finding(gap, file));
     }
   }

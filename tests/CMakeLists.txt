@@ -175,7 +175,7 @@ if(TARGET varve_tool)
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_deploy.py")
   set_tests_properties(queue.server queue.deploy PROPERTIES
                        ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
-  foreach(name record endurance unattended)
+  foreach(name record endurance unattended failover)
     add_test(NAME record.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/record/${name}_test.py")
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/feed_position.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cassert>
 #include <utility>
+
+#include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
 
@@ -11,6 +15,7 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_ASSIGN(stored_note_, archive_.note());
   note_ = stored_note_;
   note_.fit_to(counters_.last_seq);
+  counters_.incomplete_accounts = note_.incomplete.size();
   next_row_ = counters_.last_seq + 1;
   if (!has_rows()) {
     if (!options_.from.empty()) {
@@ -53,6 +58,13 @@ void FeedPosition::reset_start() {
 
 void FeedPosition::begin_attempt(const std::string& host) {
   assert(queue_.empty());
+  if (overlap_ && !is_given_up_ && !overlap_->is_past() && overlap_->reached()) {
+    // Past the last row, a stream without seqs needs a new rewind to fill its small jumps.
+    const RowMark& reached = *overlap_->reached();
+    if (reached.seq != 0 || (overlap_->is_catching_up() && reached.time_us < complete_us())) {
+      suspended_[host_] = std::move(overlap_);
+    }
+  }
   overlap_.reset();
   trusts_replay_ = std::exchange(trusts_next_replay_, false);
   if (!has_rows() && host != host_) {
@@ -77,6 +89,7 @@ Result<void> FeedPosition::save_note() {
   if (note_ != stored_note_) {
     VARVE_TRY(archive_.set_note(note_));
     stored_note_ = note_;
+    counters_.incomplete_accounts = note_.incomplete.size();
   }
   return {};
 }
@@ -87,7 +100,11 @@ bool FeedPosition::at_limit() const {
 
 std::optional<std::int64_t> FeedPosition::time() const {
   if (overlap_) {
-    return overlap_->plan().cursor_us;
+    // A host's times step back a little now and then.
+    constexpr std::int64_t k_resume_margin_us = 100'000;
+    return overlap_->is_resuming()
+               ? overlap_->reached().value_or(RowMark()).time_us - k_resume_margin_us
+               : overlap_->plan().cursor_us;
   }
   if (!note_.from_time_us) {
     return std::nullopt;
@@ -125,12 +142,29 @@ std::int64_t FeedPosition::complete_us() const {
                    archive_.latest_plausible_us()});
 }
 
-Result<void> FeedPosition::begin_overlap(RewindPlan plan) {
+void FeedPosition::begin_overlap(RewindPlan plan) {
   assert(queue_.empty());
   overlap_seq_.reset();
   replayed_us_ = INT64_MIN;
-  overlap_ = std::make_unique<Overlap>(archive_, options_, plan, complete_us());
-  return overlap_->load();
+  is_given_up_ = false;
+  const Overlap::End end{next_row_ - 1, complete_us(), note_.exact_from_seq.has_value(),
+                         host_ == note_.source};
+  Overlap::Target& target = *this;
+  overlap_ = std::make_unique<Overlap>(archive_, ledger_, target, options_, plan, end);
+}
+
+bool FeedPosition::resume_overlap() {
+  auto found = suspended_.extract(host_);
+  if (!found) {
+    return false;
+  }
+  overlap_ = std::move(found.mapped());
+  overlap_->resume();
+  is_given_up_ = false;
+  replayed_us_ = INT64_MIN;
+  const std::uint64_t reached = overlap_->reached()->seq;
+  overlap_seq_ = reached == 0 ? std::nullopt : std::optional(reached - 1);
+  return true;
 }
 
 Result<void> FeedPosition::start_live(std::int64_t time_us) {
@@ -153,17 +187,16 @@ Flow<> FeedPosition::offer(const jss::Event& event) {
     if (has_rows()) {
       return turn(Cause::seqs_unusable);
     }
-    VARVE_TRY(begin_overlap({INT64_MIN / 2, false}));
+    begin_overlap({INT64_MIN / 2, false});
   }
   // While the exact cursor is valid again, the overlap lives only for the views in the queue.
   if (overlap_ && !(overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_)) {
     overlap_seq_ = event.seq == 0 ? overlap_seq_ : std::max(overlap_seq_.value_or(0), event.seq);
     if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
-      take_judged(event, true);
+      VARVE_TRY(take_judged(event, true));
       return {};
     }
-    return overlap_->offer(
-        event, [this](const jss::Event& one, bool is_new) { take_judged(one, is_new); });
+    return overlap_->offer(event);
   }
   if (seq_ && event.seq <= *seq_) {
     const std::int64_t latest_us =
@@ -178,24 +211,25 @@ Flow<> FeedPosition::offer(const jss::Event& event) {
   newest_ = event;
   overlap_seq_ = seq_ = event.seq;
   if (filter_.rows().wants(event.kind, event.did, event.collection)) {
+    ledger_.clear();
     enqueue(event);
   }
   return {};
 }
 
-void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
+Result<void> FeedPosition::take_judged(const jss::Event& event, bool is_new) {
   if (at_limit()) {
-    return;
+    return {};
   }
   if (event.seq == 0) {
     watch_for_jump(clamped_time(event.witnessed_at), is_new);
   }
   if (!is_new) {
     ++counters_.repeated;
-    return;
+    return {};
   }
   if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
-    return;
+    return {};
   }
   // The archive's seqs keep rising, and keep their distance to the host's where they can.
   const auto needed = static_cast<std::int64_t>(next_row_ - event.seq);
@@ -212,6 +246,73 @@ void FeedPosition::take_judged(const jss::Event& event, bool is_new) {
   }
   newest_ = event;
   enqueue(event);
+  return ledger_.add(queue_.back());
+}
+
+bool FeedPosition::was_cut(std::uint64_t sync_seq) const {
+  return std::ranges::count(note_.incomplete, sync_seq, &jss::IncompleteAccount::sync_seq) != 0;
+}
+
+// Appends the records that the sync has ended once more. The new rows
+// continue the resync, so after a crash it is found open and the rest follows.
+Result<void> FeedPosition::restate(const Resync& resync, std::optional<Revision> newer_than) {
+  VARVE_TRY(flush());
+  const auto append = [&](std::span<const jss::Event> records) -> Result<bool> {
+    Result<void> added;
+    for (const jss::Event& record : records) {
+      if (added && !at_limit() && (!newer_than || revision_of(record.rev) > *newer_than)) {
+        jss::Event& row = queue_.emplace_back(record);
+        row.seq = next_row_++;
+        row.kind = static_cast<std::uint8_t>(jss::Kind::create_resync);
+        row.indexed_at = record.display_time();
+        row.witnessed_at = counters_.last_time_us;
+        note_.exact_from_seq.reset();
+        seq_.reset();
+        added = ledger_.add(row);
+      }
+    }
+    VARVE_TRY(flush());
+    VARVE_TRY(Result<void>(added));
+    if (stop_()) {
+      return fail(ErrorCode::io, "interrupted", "interrupted");
+    }
+    return true;
+  };
+  return visit_ended_records(archive_, resync, append);
+}
+
+Result<void> FeedPosition::keep_newer_records(const jss::Event& sync_row) {
+  return restate({std::string(sync_row.did), next_row_ - 1}, revision_of(sync_row.rev));
+}
+
+Result<void> FeedPosition::abandon(const Resync& resync) {
+  // Other rows have followed it, so it is in doubt only if it has ended most of the records.
+  std::uint64_t ended = 0;
+  if (!resync.is_open && resync.rows != 0) {
+    VARVE_TRY(visit_ended_records(archive_, resync,
+                                  [&](std::span<const jss::Event> records) -> Result<bool> {
+                                    ended += records.size();
+                                    return ended <= resync.rows;
+                                  }));
+  }
+  if (!resync.is_open && ended <= resync.rows) {
+    return {};
+  }
+  if (!was_cut(resync.seq)) {
+    note_.incomplete.push_back({resync.did, resync.seq});
+    // A host that resumed by seq would finish the resync without ending the doubt.
+    note_.exact_from_seq.reset();
+    seq_.reset();
+    VARVE_TRY(save_note());
+    options_.notify(fmt::format(
+        "warning: the resync of {} may be unfinished; `varve info` lists the account as incomplete "
+        "until its next resync",
+        resync.did));
+  }
+  if (resync.is_open) {
+    VARVE_TRY(restate(resync, std::nullopt));
+  }
+  return {};
 }
 
 // A legacy server lets live events overtake its replay, and often drops the connection then. An
@@ -253,7 +354,7 @@ void FeedPosition::enqueue(const jss::Event& event) {
   next_row_ = row.seq + 1;
 }
 
-Result<void> FeedPosition::commit() {
+Result<void> FeedPosition::flush() {
   if (newest_) {
     set_anchor(*newest_);
     newest_.reset();
@@ -263,8 +364,21 @@ Result<void> FeedPosition::commit() {
     note_.filters = filter_.hash();
     done = save_note();  // before the rows that it explains
     done = done ? archive_.append(queue_) : done;
+    for (const jss::Event& row : queue_) {
+      if (!note_.incomplete.empty() && jss::ends_account(row.kind, row.payload)) {
+        std::erase_if(note_.incomplete,
+                      [&](const jss::IncompleteAccount& one) { return one.did == row.did; });
+      }
+    }
+    done = done ? save_note() : done;  // after the rows that end the doubt
     queue_.clear();
+    suspended_.clear();
   }
+  return done;
+}
+
+Result<void> FeedPosition::commit() {
+  VARVE_TRY(flush());
   if (overlap_ && overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_) {
     overlap_.reset();
   }
@@ -273,7 +387,7 @@ Result<void> FeedPosition::commit() {
       contiguous_us_.value_or(INT64_MAX) > *note_.jumped_at_us + options_.rewind.count()) {
     note_.jumped_at_us.reset();
   }
-  return done;
+  return overlap_ && overlap_->is_past() ? ledger_.shrink() : Result<void>();
 }
 
 }  // namespace varve::serve

@@ -6,6 +6,7 @@
 // cursor. After a rewind, and always for a host without seqs, an Overlap judges by content instead.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,19 +18,24 @@
 namespace varve::serve {
 
 // Unless a comment says otherwise, a seq is the host's. Not thread-safe.
-class FeedPosition {
+class FeedPosition final : private Overlap::Target {
  public:
-  // The references outlive the object.
+  // The references outlive the object. Long reads end with an error once `stop` returns true.
   FeedPosition(RecordedArchive& archive, const FeedFilter& filter, const RecordOptions& options,
-               RecordCounters& counters)
-      : archive_(archive), filter_(filter), options_(options), counters_(counters) {}
+               RecordCounters& counters, std::function<bool()> stop)
+      : archive_(archive),
+        filter_(filter),
+        options_(options),
+        counters_(counters),
+        ledger_(archive, options, stop),
+        stop_(std::move(stop)) {}
   // Reads the archive's last rows and its note. It must be called first.
   Result<void> load(const std::string& first_host);
 
   const jss::RecordNote& note() const { return note_; }
   bool has_rows() const { return next_row_ > 1; }
   bool at_limit() const;
-  // Ends an overlap. Later events come from this host.
+  // Suspends an overlap. Later events come from this host.
   void begin_attempt(const std::string& host);
 
   // The last event that was recorded or filtered out. A host shows its identity by repeating it.
@@ -55,7 +61,11 @@ class FeedPosition {
   // After a connection that lasted, the next one is believed: a jump that it repeats was a quiet
   // time, and another host or filter may have no event at the contiguous time.
   void trust_next_replay() { trusts_next_replay_ = true; }
-  Result<void> begin_overlap(RewindPlan plan);
+  void begin_overlap(RewindPlan plan);
+  // Continues the overlap that this host's last connection left unfinished, if there is one.
+  bool resume_overlap();
+  // The current overlap has failed, and will not be resumed.
+  void give_up_overlap() { is_given_up_ = true; }
   const Overlap* overlap() const { return overlap_.get(); }
 
   // Remembers when an empty archive joined the live stream, so that a reconnection misses nothing.
@@ -69,7 +79,12 @@ class FeedPosition {
   Result<void> commit();
 
  private:
-  void take_judged(const jss::Event& event, bool is_new);
+  Result<void> take_judged(const jss::Event& event, bool is_new) override;
+  Result<void> keep_newer_records(const jss::Event& sync_row) override;
+  Result<void> abandon(const Resync& resync) override;
+  bool was_cut(std::uint64_t sync_seq) const override;
+  Result<void> restate(const Resync& resync, std::optional<Revision> newer_than);
+  Result<void> flush();
   void watch_for_jump(std::int64_t time_us, bool is_new);
   void enqueue(const jss::Event& event);
   void set_anchor(const jss::Event& event);
@@ -80,6 +95,8 @@ class FeedPosition {
   const FeedFilter& filter_;
   const RecordOptions& options_;
   RecordCounters& counters_;
+  AccountLedger ledger_;
+  std::function<bool()> stop_;
   jss::RecordNote note_;
   jss::RecordNote stored_note_;
   std::string host_;
@@ -92,6 +109,9 @@ class FeedPosition {
   std::optional<std::uint64_t> seq_;
   std::unique_ptr<Overlap> overlap_;
   std::optional<std::uint64_t> overlap_seq_;
+  bool is_given_up_ = false;
+  // By host. A row from elsewhere ends them, because it changes what they have compared.
+  std::map<std::string, std::unique_ptr<Overlap>> suspended_;
 
   // Of a stream without seqs: the time up to which it was contiguous, and the one before that.
   std::optional<std::int64_t> contiguous_us_;

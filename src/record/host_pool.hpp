@@ -27,6 +27,8 @@ struct RecordHost {
     unsigned reports = 0;
   };
   std::optional<Lack> lack = {};
+  // The time and seq of the furthest event of its rewinds since the last row.
+  std::pair<std::int64_t, std::uint64_t> replayed = {};
 };
 
 // Not thread-safe.

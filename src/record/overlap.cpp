@@ -2,115 +2,220 @@
 #include "record/overlap.hpp"
 
 #include <algorithm>
+#include <utility>
+
+#include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
 
 namespace {
 
 constexpr std::uint64_t k_max_held_bytes = std::uint64_t{16} << 20;
-// Each costs a scan of one account's rows.
-constexpr unsigned k_max_searches = 16;
 // One timestamp may lie, so a conclusion from times needs this many events in a row.
 constexpr unsigned k_time_witnesses = 2;
 
 }  // namespace
 
-Overlap::Overlap(RecordedArchive& archive, const RecordOptions& options, RewindPlan plan,
-                 std::int64_t last_us)
+Overlap::Overlap(RecordedArchive& archive, AccountLedger& ledger, Target& target,
+                 const RecordOptions& options, RewindPlan plan, End end)
     : archive_(archive),
+      ledger_(ledger),
+      target_(target),
       options_(options),
       plan_(plan),
-      last_us_(last_us),
-      rows_(archive, options),
-      phase_(plan.needs_proof ? Phase::seeking : Phase::merging) {}
+      end_(end),
+      phase_(plan.needs_proof ? Phase::seeking : Phase::merging),
+      last_us_(end.time_us) {}
 
-Result<void> Overlap::load() {
+// At the first event, so that a host that is down, or has little to replay, costs few reads.
+Result<void> Overlap::load(std::int64_t time_us) {
+  VARVE_TRY(ledger_.cover_since(time_us));
+  latest_us_ = ledger_.latest().time_us;
+  awaited_ = ledger_.latest().content;
   VARVE_ASSIGN(const auto first, archive_.marks({}, 1, false));
   if (first.empty()) {
+    awaited_.reset();
     return {};
   }
   first_row_us_ = first.front().time_us;
-  Predicate earlier;
-  earlier.until_us = plan_.cursor_us;
-  VARVE_ASSIGN(const auto before, archive_.marks(earlier, 1, true));
-  return rows_.load_around((before.empty() ? first : before).front().seq);
+  if (!end_.is_exact && !end_.is_of_this_host) {
+    // Small jumps may have left holes among the last rows, which this host's times misplace.
+    Predicate earlier;
+    earlier.until_us = end_.time_us - options_.rewind.count() / 2;
+    VARVE_ASSIGN(const auto before, archive_.marks(earlier, 1, true));
+    proof_seq_ = (before.empty() ? first : before).front().seq;
+  }
+  VARVE_ASSIGN(resyncs_, find_last_resyncs(archive_, options_));
+  return {};
 }
 
-Flow<> Overlap::offer(const jss::Event& event, const Take& take) {
+Flow<> Overlap::offer(const jss::Event& event) {
   const RowMark mark = RowMark::of(event);
+  const std::optional<RowMark> before = std::exchange(reached_, std::nullopt);
+  if (is_resuming_ &&
+      (mark.seq != before->seq ||
+       (mark.seq != 0 ? !before->is_repeated_by(mark) : mark.time_us > before->time_us))) {
+    return turn(Cause::no_overlap);
+  }
+  if (!std::exchange(is_resuming_, false) || mark.seq == 0) {
+    VARVE_TRY(route(event, mark));
+  }
+  const bool jumps =
+      mark.seq == 0 && before && mark.time_us > before->time_us + options_.rewind.count() / 2;
+  reached_ = jumps ? *before : mark;
+  return {};
+}
+
+Flow<> Overlap::route(const jss::Event& event, const RowMark& mark) {
   // A server may start a time cursor at the beginning of its active segment (section 19.2).
   if (since_cursor_ < k_time_witnesses) {
     since_cursor_ = mark.time_us < plan_.cursor_us ? 0 : since_cursor_ + 1;
     if (since_cursor_ == 0) {
-      take(event, false);
+      VARVE_TRY(target_.take_judged(event, false));
       return {};
     }
   }
-  if (phase_ == Phase::seeking) {
-    return seek(event, mark, take);
+  if (!std::exchange(is_loaded_, true)) {
+    VARVE_TRY(load(mark.time_us));
   }
-  VARVE_TRY(merge(event, mark, take));
+  if (phase_ == Phase::seeking) {
+    return seek(event, mark);
+  }
+  VARVE_TRY(merge(event, mark));
   return {};
 }
 
-Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark, const Take& take) {
-  VARVE_ASSIGN(const RecentRows::Match match, rows_.judge(event, mark, true));
-  bool is_repeat = match == RecentRows::Match::repeat;
-  // A host that lagged gives its events times that say nothing about their place in the archive.
-  if (match == RecentRows::Match::unknown && searches_++ < k_max_searches) {
-    VARVE_ASSIGN(is_repeat, rows_.move_to(event, mark));
+Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& mark) {
+  using Search = AccountLedger::Search;
+  const Search search = is_past() ? Search::never : is_seeking() ? Search::always : Search::if_old;
+  VARVE_ASSIGN(AccountFacts facts, ledger_.facts_of(event, mark, search));
+  facts.sync_was_cut = facts.sync_seq != 0 && target_.was_cut(facts.sync_seq);
+  facts.precedes_replacement =
+      !is_past() && facts.replaced_seq > last_repeat_seq_ && facts.replaced_seq <= end_.seq;
+  facts.follows_sync = facts.sync_seq != 0 && has_replayed_sync(event, facts.sync_rev);
+  facts.follows_all_rows = !is_catching_up() && mark.time_us >= ledger_.latest().time_us;
+  if (facts.deletion_seq == 0) {
+    return facts;
   }
-  // A host that read its relay again may follow a repeat with rows that the archive has before it.
-  if (match == RecentRows::Match::repeat && rows_.is_near_start(mark)) {
-    VARVE_TRY(rows_.move_to(event, mark));
+  // Every host keeps the order of one account's events, except that a live one may overtake.
+  if (const auto met = deletions_.find(account_hash(event)); met != deletions_.end()) {
+    facts.precedes_deletion = mark.time_us < met->second;
+  } else if (facts.copy_seq != 0) {
+    facts.precedes_deletion = facts.copy_seq < facts.deletion_seq;
+  } else if (is_past()) {
+    facts.precedes_deletion = mark.time_us < facts.deletion_us;
+  } else {
+    const bool began_after = first_repeat_seq_ != 0 ? first_repeat_seq_ > facts.deletion_seq
+                                                    : plan_.cursor_us > facts.deletion_us;
+    facts.precedes_deletion = !facts.has_returned || (!began_after && awaited_.has_value());
   }
-  if (is_repeat) {
+  return facts;
+}
+
+bool Overlap::has_replayed_sync(const jss::Event& event, Revision rev) const {
+  const auto found = syncs_.empty() ? syncs_.end() : syncs_.find(account_hash(event));
+  return found != syncs_.end() && found->second == rev;
+}
+
+// On either side. Streams show such a row as a create, so only its revision marks it.
+bool Overlap::is_resync_row(const jss::Event& event, const AccountFacts& facts) {
+  if (is_sync(event.kind)) {
+    syncs_[account_hash(event)] = facts.rev;
+  }
+  return has_replayed_sync(event, facts.rev) ||
+         (facts.sync_seq != 0 && facts.sync_rev == facts.rev);
+}
+
+Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
+  VARVE_ASSIGN(const AccountFacts facts, facts_of(event, mark));
+  const bool is_repeat = !is_resync_row(event, facts) && facts.copy_seq != 0;
+  if (is_repeat && facts.copy_seq <= proof_seq_) {
     phase_ = Phase::merging;
+    first_repeat_seq_ = facts.copy_seq;
+    syncs_.clear();  // the held events are judged from their start
     const jss::BlockColumns held = held_.columns();
     for (std::uint32_t row = 0; row < held.rows; ++row) {
       const jss::Event earlier = jss::event_at(held, row);
-      VARVE_TRY(merge(earlier, RowMark::of(earlier), take));
+      VARVE_TRY(merge(earlier, RowMark::of(earlier)));
     }
-    VARVE_TRY(merge(event, mark, take));
+    VARVE_TRY(merge(event, mark));
     return {};
   }
-  if (match == RecentRows::Match::superseded || mark.time_us < first_row_us_) {
-    take(event, false);
+  const bool is_known = facts.copy_seq != 0 || apply_account_rule(facts) != Ruling::store;
+  met_known_ = met_known_ || (is_known && (is_repeat || mark.time_us <= last_us_));
+  // The recording began after such an event, or --keep has removed it.
+  if (facts.rev < facts.record_rev || (mark.time_us < first_row_us_ && held_.empty())) {
+    VARVE_TRY(target_.take_judged(event, false));
     return {};
   }
   first_unknown_ = first_unknown_.value_or(mark);
-  late_events_ = mark.time_us > last_us_ + options_.rewind.count() ? late_events_ + 1 : 0;
-  if (late_events_ >= k_time_witnesses || held_.body_bytes() > k_max_held_bytes ||
+  const bool is_late = !is_known && mark.time_us > last_us_ + options_.rewind.count();
+  late_events_ = is_late ? late_events_ + 1 : 0;
+  if (is_repeat || late_events_ >= k_time_witnesses || held_.body_bytes() > k_max_held_bytes ||
       held_.append(event)) {
     return turn(Cause::no_overlap);
   }
   return {};
 }
 
-Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark, const Take& take) {
-  VARVE_ASSIGN(const RecentRows::Match match, rows_.judge(event, mark, phase_ != Phase::past));
-  const bool is_new = match == RecentRows::Match::unknown;
+Result<void> Overlap::abandon_resyncs() {
+  for (const Resync& resync : std::exchange(resyncs_, {})) {
+    VARVE_TRY(target_.abandon(resync));
+  }
+  return {};
+}
+
+Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
+  if (!end_.is_of_this_host) {
+    VARVE_TRY(abandon_resyncs());
+  }
+  VARVE_ASSIGN(const AccountFacts facts, facts_of(event, mark));
+  const bool is_new = apply_account_rule(facts) == Ruling::store;
+  // The same host finishes its resyncs, unless a crash has made it forget them.
+  if (facts.rev == facts.sync_rev) {
+    std::erase_if(resyncs_, [&](const Resync& one) { return one.seq == facts.sync_seq; });
+  }
+  if (is_new && !resyncs_.empty()) {
+    VARVE_TRY(abandon_resyncs());
+    return merge(event, mark);
+  }
+  if (awaited_ == mark.content) {
+    awaited_.reset();
+  }
+  if (!is_resync_row(event, facts)) {
+    last_repeat_seq_ = facts.copy_seq != 0 ? facts.copy_seq : last_repeat_seq_;
+    watch_for_end(mark, is_new);
+  }
+  if (!is_past() && !is_sync(event.kind) && jss::ends_account(event.kind, event.payload) &&
+      (is_new || facts.copy_seq == facts.deletion_seq)) {
+    deletions_[account_hash(event)] = mark.time_us;
+  }
+  VARVE_TRY(target_.take_judged(event, is_new));
+  if (is_new && is_sync(event.kind)) {
+    VARVE_ASSIGN(const Revision newest, ledger_.newest_of(event));
+    if (newest > facts.rev) {
+      return target_.keep_newer_records(event);
+    }
+  }
+  return {};
+}
+
+void Overlap::watch_for_end(const RowMark& mark, bool is_new) {
   // The new events must last for a rewind, because a host that reads its relay again mixes them
   // with repeats. A time in the future must not prolong the merge until then.
   if ((!is_new || after_repeat_) && mark.time_us <= archive_.latest_plausible_us()) {
     last_us_ = std::max(last_us_, mark.time_us);
   }
   after_repeat_ = !is_new;
-  if (is_new) {
-    rows_.add(event, mark);
-  }
   // An event that overtook others is recorded, but still lies ahead of this replay.
-  const std::int64_t end_us = std::max(last_us_, rows_.latest_us()) + options_.rewind.count();
+  const std::int64_t end_us = std::max(last_us_, latest_us_) + options_.rewind.count();
   late_events_ = is_new && mark.time_us > end_us ? late_events_ + 1 : 0;
   late_since_us_ = late_events_ > 1 ? std::min(late_since_us_, mark.time_us) : mark.time_us;
   // After an outage, a host gives late times to events that precede a recorded one.
-  const bool may_repeat =
-      rows_.awaits_latest() && mark.time_us <= late_since_us_ + options_.rewind.count();
-  if (late_events_ >= k_time_witnesses && rows_.reaches_end() && !may_repeat) {
+  const bool may_repeat = awaited_ && mark.time_us <= late_since_us_ + options_.rewind.count();
+  if (late_events_ >= k_time_witnesses && !may_repeat) {
     phase_ = Phase::past;
   }
-  take(event, is_new);
-  return {};
 }
 
 }  // namespace varve::serve

@@ -115,11 +115,15 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
     }
   };
   VARVE_ASSIGN(const auto maintainer, world.repeat(maintain));
+  std::atomic<bool> is_stopping = false;
   std::shared_ptr<void> compactor;
   if (options.compact_every) {
-    VARVE_ASSIGN(compactor, world.repeat([&] { archive->compact_if_due(); }));
+    VARVE_ASSIGN(compactor, world.repeat([&] { archive->compact_if_due(is_stopping); }));
   }
-  return record_through_full_disks({world, *archive, hosts, filter, options, counters}, stop);
+  Result<void> outcome =
+      record_through_full_disks({world, *archive, hosts, filter, options, counters}, stop);
+  is_stopping = stop();
+  return outcome;
 }
 
 }  // namespace varve::serve

@@ -60,7 +60,8 @@ struct RecordOptions {
   std::chrono::milliseconds silence{30'000};  // after which a connection counts as dead
   // How far before the last row a stream is resumed by time, at first.
   std::chrono::microseconds rewind = std::chrono::minutes(1);
-  // Repeats are recognized among three times this many rows, at about 120 bytes per row.
+  // A rewind indexes this many rows at a time. Four times as many fit into its memory, at about
+  // 100 bytes per row; more go to a scratch file.
   std::uint64_t window_rows = 65'536;
   std::optional<std::uint64_t> limit;  // stop after this many rows
   // Stop once the live stream has delivered no event for this long.
@@ -99,9 +100,14 @@ struct RecordCounters {
   Count maintenance_failures = 0;              // of retention and compaction
   Count last_seq = 0;                          // of the archive; 0 if it has no rows
   std::atomic<std::int64_t> last_time_us = 0;  // witnessed_at of the last row; 0 if unknown
+  Count incomplete_accounts = 0;
+  Count last_gap_s = 0;  // when the archive last recorded a gap; 0 if never
+  Count replayed_s = 0;  // the time of the event that the last rewind has reached
 
   // 1 while the condition lasts.
   Count stalled = 0;
+  Count catching_up = 0;  // a rewind is still before the last row
+  Count rewind_stuck = 0;
   Count key_refused = 0;
   Count disk_full = 0;
   Count heartbeat = 0;  // rises unless the recorder hangs

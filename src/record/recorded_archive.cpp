@@ -118,6 +118,9 @@ Result<void> RecordedArchive::read_times() {
     written_us = std::max(written_us, segment.identity.modified_ns / 1000);
   }
   clock_ = RetentionClock(written_us, steady_us);
+  if (const auto list = place_.directory->identity_of(jss::k_gaps_note_name)) {
+    counters_.last_gap_s = whole_seconds(list->modified_ns / 1000);
+  }
   const auto compacted = place_.directory->identity_of(jss::k_compaction_note_name);
   const std::int64_t age_us =
       compacted ? world_.environment.now_us() - compacted->modified_ns / 1000 : -1;
@@ -273,8 +276,19 @@ Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
   return guarded([&]() -> Result<void> {
     VARVE_TRY(sync());
     VARVE_ASSIGN(const std::string segment, last_segment());
+    counters_.last_gap_s = whole_seconds(world_.environment.now_us());
     return jss::record_gap(*place_.directory, gap, segment);
   });
+}
+
+Result<std::vector<model::Gap>> RecordedArchive::gaps() {
+  const std::lock_guard lock(mutex_);
+  return jss::read_gaps(*place_.directory);
+}
+
+MaxTable RecordedArchive::make_table() const {
+  constexpr std::size_t k_slots_per_window_row = 16;  // four windows, and three keys per row
+  return {*place_.directory, k_slots_per_window_row * options_.window_rows};
 }
 
 Result<void> RecordedArchive::maintain() {

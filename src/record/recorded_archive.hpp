@@ -14,6 +14,7 @@
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/log_extent.hpp"
+#include "record/max_table.hpp"
 #include "record/record_world.hpp"
 #include "record/retention.hpp"
 #include "record/row_mark.hpp"
@@ -43,11 +44,13 @@ class RecordedArchive {
   // Returns the indexes of the new ones.
   Result<std::vector<std::size_t>> set_aside(std::span<const std::string_view> messages);
   Result<void> record_gap(const model::Gap& gap);
+  Result<std::vector<model::Gap>> gaps();
   // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
   // several times per second.
   Result<void> maintain();
   // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
-  void compact_if_due();
+  // It ends early once `stop` is set.
+  void compact_if_due(const std::atomic<bool>& stop);
   // Removes the events that were set aside although the archive has their deletion.
   Result<void> compact_set_aside();
   Result<void> close();
@@ -60,6 +63,9 @@ class RecordedArchive {
   Result<void> scan(const Predicate& predicate, std::uint64_t limit, bool reverse,
                     const std::function<void(const jss::Event&)>& visit);
   Result<std::vector<RowMark>> marks(const Predicate& predicate, std::uint64_t limit, bool reverse);
+
+  // Its scratch files lie in the archive, which may be all that a service can write to.
+  MaxTable make_table() const;
 
   void saw_server_time(std::int64_t time_us);
   // A later time of an event is false.
@@ -80,6 +86,7 @@ class RecordedArchive {
   std::uint64_t remove_expired(const Retention& keep);
   void remove_all_saved_tails();
   std::uint64_t seal_bytes() const;
+  bool postpones_compaction(std::int64_t steady_us);
   Result<void> compact();
   void report_problem(std::string& last, const char* work, const Error* error);
 
@@ -94,6 +101,7 @@ class RecordedArchive {
 
   // Only compact_if_due() uses these. Times of this class are steady ones.
   std::int64_t compaction_due_us_ = 0;
+  std::optional<std::int64_t> postponed_since_us_;
   std::string compaction_problem_;  // the one that was reported last
 
   std::mutex mutex_;  // guards all that follows

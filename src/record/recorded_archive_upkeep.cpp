@@ -6,9 +6,11 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "jss/write/recovery.hpp"
 #include "record/recorded_archive.hpp"
+#include "record/resyncs.hpp"
 #include "varve/jss_compact.hpp"
 
 namespace varve::serve {
@@ -16,8 +18,10 @@ namespace varve::serve {
 namespace {
 
 constexpr std::int64_t k_retention_interval_us = 10'000'000;
-// About 25 MiB. A pass with more tombstones takes several rounds.
-constexpr std::uint64_t k_max_recorder_tombstones = 131'072;
+// About 200 MiB, or a day of the whole network. A pass with more tombstones takes several rounds.
+constexpr std::uint64_t k_max_recorder_tombstones = 2'097'152;
+// Longer than any known resync.
+constexpr std::int64_t k_max_postponement_us = in_us(std::chrono::hours(1));
 
 // Recovery would save a copy first, which needs space. The events are fetched again.
 // Returns the number of bytes that were cut.
@@ -102,12 +106,33 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
   return removed.value_or(0);
 }
 
-void RecordedArchive::compact_if_due() {
+// If a failover cuts off a resync, the rows that its sync has ended are needed again.
+bool RecordedArchive::postpones_compaction(std::int64_t steady_us) {
+  postponed_since_us_ = postponed_since_us_.value_or(steady_us);
+  const auto resyncs = find_last_resyncs(*this, options_);
+  if (resyncs && std::ranges::any_of(*resyncs, &Resync::is_open) &&
+      steady_us - *postponed_since_us_ < k_max_postponement_us) {
+    compaction_due_us_ =
+        steady_us + std::min(k_retention_interval_us, in_us(*options_.compact_every));
+    return true;
+  }
+  postponed_since_us_.reset();
+  return false;
+}
+
+void RecordedArchive::compact_if_due(const std::atomic<bool>& stop) {
   const std::int64_t steady_us = world_.steady_us();
-  if (!options_.compact_every || steady_us < compaction_due_us_ || !may_maintain() || failed_) {
+  if (!options_.compact_every || steady_us < compaction_due_us_ || !may_maintain() || failed_ ||
+      postpones_compaction(steady_us)) {
     return;
   }
-  const Result<void> done = compact();
+  Result<void> done;
+  try {
+    const base::InterruptScope scope([&stop] { return stop.load(); });
+    done = compact();
+  } catch (const base::Interrupted&) {
+    return;  // the next run repeats the pass
+  }
   // After a failure the deletions of this period get further chances.
   constexpr int k_retries_per_period = 8;
   compaction_due_us_ =

@@ -12,11 +12,15 @@ namespace varve::serve {
 
 namespace {
 
-// Each rewind is this many times the one before: 1 min, 16 min, 4 h and 68 h by default.
-constexpr std::int64_t k_rewind_growth = 16;
-constexpr int k_max_rewinds = 4;
+// Each rewind is this many times the one before: from 1 min to 68 h by default.
+constexpr std::int64_t k_rewind_growth = 4;
+constexpr int k_max_rewinds = 7;
+// A rewind that gets no second try is this many times the first.
+constexpr std::int64_t k_single_rewind_factor = 16;
+// The first of them may have made progress before it ended.
+constexpr unsigned k_max_vain_replays = 3;
 // No attempt needs this many steps at one position, whatever a host answers.
-constexpr unsigned k_max_idle_steps = 32;
+constexpr unsigned k_max_idle_steps = 48;
 // One may be an accident. A second one without a row in between would block the feed.
 constexpr unsigned k_max_broken_messages = 2;
 
@@ -33,7 +37,7 @@ Recorder::Recorder(const Parts& parts)
       filter_(parts.filter),
       options_(parts.options),
       counters_(parts.counters),
-      position_(archive_, filter_, options_, counters_) {}
+      position_(archive_, filter_, options_, counters_, [this] { return finished(); }) {}
 
 Result<void> Recorder::run() {
   VARVE_TRY(position_.load(hosts_.first_name()));
@@ -141,17 +145,12 @@ Flow<> Recorder::rewind() {
   const bool quiet = was_quiet() && !attempt_.foreign;
   const bool can_prove = position_.expects_anchor(false) || attempt_.foreign;
   attempt_.plans.clear();
-  if (quiet && quiet_us - last_us > k_rewind_growth * margin_us) {
-    attempt_.plans.push_back({quiet_us - k_rewind_growth * margin_us, false});
+  if (quiet && quiet_us - last_us > k_single_rewind_factor * margin_us) {
+    attempt_.plans.push_back({quiet_us - k_single_rewind_factor * margin_us, false});
   } else if (can_prove) {
-    // Rows without exact seqs may have holes near their end, which another host's times misplace.
-    const jss::RecordNote& note = position_.note();
-    const int first_plan = !note.exact_from_seq && note.source != host().name ? 1 : 0;
     std::int64_t length_us = margin_us;
     for (int plan = 0; plan < k_max_rewinds; ++plan, length_us *= k_rewind_growth) {
-      if (plan >= first_plan) {
-        attempt_.plans.push_back({last_us - length_us, true});
-      }
+      attempt_.plans.push_back({last_us - length_us, true});
     }
   }
   if (quiet || !can_prove) {
@@ -160,46 +159,102 @@ Flow<> Recorder::rewind() {
   attempt_.too_old_at.reset();
   // A readable archive that was tried by seq has yet to be tried by time.
   attempt_.tried_archive = attempt_.tried_archive && !attempt_.listed_archive;
-  return begin_next_plan();
-}
-
-Flow<> Recorder::begin_next_plan() {
-  const RewindPlan plan = attempt_.plans.front();
-  attempt_.plans.pop_front();
-  attempt_.outdated = false;
-  VARVE_TRY(position_.begin_overlap(plan));
+  if (!position_.resume_overlap()) {
+    begin_next_plan();
+    return {};
+  }
+  std::erase_if(attempt_.plans, [this](const RewindPlan& plan) {
+    return plan.needs_proof && plan.cursor_us >= position_.overlap()->plan().cursor_us;
+  });
   return {};
 }
 
+void Recorder::begin_next_plan() {
+  attempt_.outdated = false;
+  position_.begin_overlap(attempt_.plans.front());
+  attempt_.plans.pop_front();
+}
+
+// Whether the stream reaches back further than the last rewind, which began with `first`.
+Flow<bool> Recorder::has_older_events(const std::optional<RowMark>& first) {
+  if (attempt_.outdated) {
+    return false;
+  }
+  auto probed = host().subscriber.first_event(k_min_time_cursor, k_anchor_wait_us);
+  if (!probed && probed.error().reason == model::k_gap_reason) {
+    return true;
+  }
+  VARVE_ASSIGN(const auto oldest, std::move(probed));
+  return !oldest || !first || oldest->content != first->content;
+}
+
 Flow<> Recorder::widen() {
-  const std::optional<RowMark> first = position_.overlap()->first_unknown();
+  position_.give_up_overlap();
+  const Overlap& failed = *position_.overlap();
+  if (failed.is_resuming()) {
+    attempt_.tried_archive = false;
+    return rewind();
+  }
+  if (failed.met_known() && !attempt_.known_from_us) {
+    attempt_.known_from_us = failed.plan().cursor_us;
+  }
+  const std::optional<RowMark> first = failed.first_unknown();
   const std::optional<RowMark> before = std::exchange(attempt_.first_unknown, first);
-  if (attempt_.outdated ||
-      (filter_.empty() && first && before && first->content == before->content)) {
-    // The host has nothing older.
-    std::erase_if(attempt_.plans, [](const RewindPlan& plan) { return plan.needs_proof; });
+  // The same first event twice may also mean a pause in the host's log, as after a restore.
+  if (attempt_.outdated || (first && before && first->content == before->content)) {
+    VARVE_ASSIGN(const bool has_older, has_older_events(first));
+    std::erase_if(attempt_.plans,
+                  [&](const RewindPlan& plan) { return plan.needs_proof && !has_older; });
   }
   if (!attempt_.plans.empty()) {
-    return begin_next_plan();
+    begin_next_plan();
+    return {};
   }
   const std::int64_t margin_us = options_.rewind.count();
   const bool quiet = was_quiet() && !attempt_.foreign;
   const std::int64_t last_us = quiet ? position_.note().quiet_until_us : position_.complete_us();
   if (!attempt_.tried_archive) {
-    VARVE_TRY(
-        position_.begin_overlap({last_us - k_rewind_growth * margin_us,
-                                 !quiet && (position_.expects_anchor(false) || attempt_.foreign)}));
+    position_.begin_overlap({last_us - k_single_rewind_factor * margin_us,
+                             !quiet && (position_.expects_anchor(false) || attempt_.foreign)});
     return turn(Cause::history_needed);
   }
   if (attempt_.foreign) {
     return refuse("it does not repeat the last events");
   }
+  // No event shows the overlap, but the host's log may still cover the time of the last row.
+  if (attempt_.known_from_us && failed.plan().needs_proof) {
+    const std::int64_t from_us =
+        std::min(*attempt_.known_from_us, last_us - k_single_rewind_factor * margin_us);
+    attempt_.skips_gap = true;
+    position_.begin_overlap({from_us, false});
+    return turn(Cause::history_needed);
+  }
   const std::optional<RowMark> next = first ? first : before;
   VARVE_TRY(cross({.cause = "the source does not reach back to the last recorded event",
                    .next_us = next ? std::optional(next->time_us) : std::nullopt,
                    .doubtful = !attempt_.listed_archive}));
-  VARVE_TRY(position_.begin_overlap({last_us - margin_us, false}));
+  position_.begin_overlap({last_us - margin_us, false});
   return turn(Cause::history_needed);
+}
+
+// After each batch of events.
+void Recorder::watch_rewind(bool has_new_rows) {
+  const Overlap* const overlap = position_.overlap();
+  attempt_.replayed = overlap != nullptr && overlap->is_catching_up();
+  counters_.catching_up = attempt_.replayed ? 1 : 0;
+  bool advances = has_new_rows;
+  if (overlap != nullptr && overlap->reached()) {
+    const std::pair reached(overlap->reached()->time_us, overlap->reached()->seq);
+    counters_.replayed_s = whole_seconds(reached.first);
+    if (reached > host().replayed) {
+      host().replayed = reached;
+      host().pause_us = 0;
+      advances = true;
+    }
+  }
+  if (advances) {
+    counters_.rewind_stuck = vain_replays_ = 0;
+  }
 }
 
 Flow<> Recorder::reload() {
@@ -240,6 +295,9 @@ Flow<> Recorder::wait(const Turn& last) {
   failed.refusal = is_refusal(last) ? std::optional(last.error) : std::nullopt;
   if (hosts_.all_refuse()) {
     return turn(Cause::fatal, last.error);
+  }
+  if (attempt_.replayed && ++vain_replays_ >= k_max_vain_replays) {
+    counters_.rewind_stuck = 1;
   }
   const bool key_refused = last.cause == Cause::key_refused;
   counters_.key_refused |= key_refused ? 1U : 0U;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "model/continuity.hpp"
 #include "record/feed_position.hpp"
 #include "record/host_pool.hpp"
 #include "record/source_archive.hpp"
@@ -47,8 +48,10 @@ class Recorder {
     std::optional<std::uint64_t> too_old_at;  // the position when the stream was too short; 0: none
     std::deque<RewindPlan> plans;             // the rewinds that are left
     std::optional<RowMark> first_unknown;     // of the last rewind
-    bool outdated = false;                    // the last rewind reached past the stream's start
-    unsigned steps = 0;                       // since the position last moved
+    std::optional<std::int64_t> known_from_us;  // the first rewind that met a known event
+    bool replayed = false;                      // a rewind has had events
+    bool outdated = false;                      // the last rewind reached past the stream's start
+    unsigned steps = 0;                         // since the position last moved
     std::uint64_t rows_before = 0;
     std::int64_t began_us = 0;
   };
@@ -66,22 +69,22 @@ class Recorder {
     std::optional<std::int64_t> lag_us;  // at that check
   };
 
-  // What a comparison with the recorded rows says about a host.
-  enum class Identity : std::uint8_t { same, unknown };
-
   // Events that the current host cannot supply. The seqs are the host's.
   struct Hole {
     std::string cause;
     std::optional<std::uint64_t> next_seq = {};  // the first event after it
     std::optional<std::int64_t> next_us = {};
     bool doubtful = false;
+    bool is_listed = false;  // the host records it as a loss
   };
 
   Flow<> take_step(RecordStep step, const Turn& last);
   Flow<> choose_host();
   Flow<> rewind();
   Flow<> widen();
-  Flow<> begin_next_plan();
+  void begin_next_plan();
+  Flow<bool> has_older_events(const std::optional<RowMark>& first);
+  void watch_rewind(bool has_new_rows);
   Flow<> reload();
   Flow<> wait(const Turn& last);
   bool is_refusal(const Turn& last);
@@ -99,14 +102,17 @@ class Recorder {
 
   Flow<> backfill();
   Flow<> find_start(SourceArchive& source);
-  Flow<> copy_run(SourceArchive& source, const SourceArchive::Run& run);
+  Flow<> copy_run(SourceArchive& source, std::uint64_t last_seq);
   Flow<> bridge(const Error& archive_error);
   Flow<> check_stream(const std::optional<RowMark>& first);
   Flow<> check_reach(const std::optional<RowMark>& first);
-  Flow<Identity> identify(SourceArchive* source, const std::optional<RowMark>& first);
+  Flow<model::History> identify(SourceArchive* source, const std::optional<RowMark>& first);
+  Flow<model::Witness> compare_last(SourceArchive* source, const std::optional<RowMark>& last);
+  Flow<model::Witness> compare_nearest(SourceArchive& source);
   Flow<std::optional<RowMark>> row_of_host(SourceArchive* source, std::uint64_t seq);
-  Flow<> accept(Identity identity);
+  Flow<> accept(model::History history);
   Flow<> cross(const Hole& hole);
+  model::Gap gap_of(const Hole& hole) const;
   Result<void> record_gap(const Hole& hole);
   Result<SourceArchive> list_source();
   std::unexpected<Turn> refuse(const std::string& why);
@@ -130,6 +136,7 @@ class Recorder {
   std::int64_t quiet_connections_ = 0;  // in a row; each makes the next one wait longer
   std::int64_t tolerated_lag_us_ = 0;   // no host was found to do better
   std::int64_t quiet_before_us_ = 0;    // the note's quiet time before this connection
+  unsigned vain_replays_ = 0;           // attempts that ended since a rewind last got further
   std::optional<model::Gap> last_gap_;
   bool reported_unknown_key_ = false;
   bool reported_late_start_ = false;

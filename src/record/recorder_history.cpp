@@ -14,6 +14,9 @@ namespace varve::serve {
 
 namespace {
 
+using model::History;
+using model::Witness;
+
 // How far before the last row a host is compared. The first is more than a server loses in a crash;
 // the others serve where that row is too old or compacted.
 constexpr std::array<std::uint64_t, 4> k_compared_distances{16'384, 8'192, 512, 0};
@@ -58,32 +61,28 @@ Flow<> Recorder::backfill() {
     return turn(Cause::no_archive, std::move(source).error());
   }
   attempt_.listed_archive = true;
-  Identity identity = Identity::same;
+  History history = History::same;
   if (position_.anchor() && position_.overlap() == nullptr && !attempt_.verified) {
-    VARVE_ASSIGN(identity, identify(&*source, std::nullopt));
+    VARVE_ASSIGN(history, identify(&*source, std::nullopt));
   }
-  if (identity == Identity::unknown) {
+  if (history == History::unchecked) {
     VARVE_ASSIGN(source, list_source());  // the compared rows may have expired meanwhile
   }
   VARVE_TRY(find_start(*source));
-  VARVE_TRY(accept(identity));
-  while (auto run = position_.seq() ? source->run_after(*position_.seq()) : std::nullopt) {
-    if (run->after_hole && run->first_seq > *position_.seq() + 1) {
-      VARVE_TRY(cross({"the source lacks their segments", run->first_seq}));
-      attempt_.skips_gap = false;
-    }
-    const std::uint64_t from = std::max(*position_.seq() + 1, run->first_seq);
-    // The bounds of a segment exclude the first rows that it has lost.
-    const std::optional<model::Gap> loss = source->loss_from(*position_.seq() + 1);
-    if (loss && loss->first <= from) {
-      VARVE_TRY(cross({"the source has lost them", loss->last.value_or(from) + 1}));
-      attempt_.skips_gap = false;
+  VARVE_TRY(accept(history));
+  while (position_.seq() && *position_.seq() < source->last_seq()) {
+    const model::Stretch next = model::next_stretch(
+        model::cursor_before(*position_.seq() + 1, source->extent()), source->extent());
+    if (next.how.kind != model::Continuity::Kind::hole) {
+      VARVE_TRY(copy_run(*source, std::min(next.last, source->last_seq())));
       continue;
     }
-    if (loss) {
-      run->last_seq = std::min(run->last_seq, loss->first.value_or(0) - 1);
-    }
-    VARVE_TRY(copy_run(*source, *run));
+    const model::Gap& gap = next.how.gap;
+    VARVE_TRY(cross(
+        {.cause = gap.recorded ? "the source has lost them" : "the source lacks their segments",
+         .next_seq = *gap.last + 1,
+         .is_listed = gap.recorded}));
+    attempt_.skips_gap = false;
   }
   if (position_.overlap() != nullptr && !position_.seq() && !attempt_.skips_gap) {
     return turn(Cause::no_overlap);  // nothing that recent is sealed, and the stream was tried
@@ -99,10 +98,15 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   const std::optional<std::int64_t> time = position_.seq() ? std::nullopt : position_.time();
   const Overlap* const overlap = position_.overlap();
   const bool starts_later = time ? is_much_later(source.first_time_us(), *time)
-                                 : source.kept_from_seq() > position_.seq().value_or(0) + 1;
+                                 : source.extent().first > position_.seq().value_or(0) + 1;
   if (starts_later && !attempt_.skips_gap && (overlap == nullptr || !overlap->is_seeking())) {
     VARVE_TRY(cross({"they were removed from the source", source.first_seq(),
                      clamped_time(source.first_time_us())}));
+  }
+  // By its own clock, the source has kept everything since the last row.
+  if (time && overlap != nullptr && host().name == position_.note().source &&
+      source.first_time_us() <= position_.complete_us()) {
+    attempt_.known_from_us = attempt_.known_from_us.value_or(*time);
   }
   if (time) {
     VARVE_ASSIGN(const auto first, source.seq_at(*time));
@@ -114,18 +118,22 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   return {};
 }
 
-Flow<> Recorder::copy_run(SourceArchive& source, const SourceArchive::Run& run) {
+Flow<> Recorder::copy_run(SourceArchive& source, std::uint64_t last_seq) {
+  if (last_seq < source.first_seq()) {
+    position_.advance_to(last_seq);
+    return {};
+  }
   Predicate predicate;
   predicate.terms = filter_.terms();
-  predicate.seq_first = std::max(*position_.seq() + 1, run.first_seq);
-  predicate.seq_last = run.last_seq;
+  predicate.seq_first = std::max(*position_.seq() + 1, source.first_seq());
+  predicate.seq_last = last_seq;
   options_.notify(fmt::format("backfilling seq {} to {} from the server's archive",
-                              *predicate.seq_first, run.last_seq));
+                              *predicate.seq_first, last_seq));
   // A scan leaves out the segments that the source removes meanwhile.
   std::optional<std::int64_t> listed_us;
   const auto check_skip = [&](std::uint64_t next) -> Flow<> {
-    const std::uint64_t from = std::max(*position_.seq() + 1, run.first_seq);
-    const bool is_due = filter_.empty() || !listed_us || next > run.last_seq ||
+    const std::uint64_t from = std::max(*position_.seq() + 1, source.first_seq());
+    const bool is_due = filter_.empty() || !listed_us || next > last_seq ||
                         world_.steady_us() - *listed_us > k_relisting_interval_us;
     if (next <= from || source.segment_of(from) == source.segment_of(next) || !is_due) {
       return {};
@@ -158,6 +166,7 @@ Flow<> Recorder::copy_run(SourceArchive& source, const SourceArchive::Run& run) 
       hosts_.progressed();
       counters_.stalled = counters_.key_refused = 0;
     }
+    watch_rewind(counters_.recorded != rows_before);
     return finished()              ? turn(Cause::finished)
            : filter_.is_outdated() ? turn(Cause::accounts_changed)
                                    : offered;
@@ -184,11 +193,11 @@ Flow<> Recorder::copy_run(SourceArchive& source, const SourceArchive::Run& run) 
   }
   VARVE_TRY(Result<void>(read));
   if (damage) {
-    damage->next_seq = run.last_seq + 1;
+    damage->next_seq = last_seq + 1;
     VARVE_TRY(record_gap(*damage));
   }
-  VARVE_TRY(check_skip(run.last_seq + 1));
-  position_.advance_to(run.last_seq);
+  VARVE_TRY(check_skip(last_seq + 1));
+  position_.advance_to(last_seq);
   return {};
 }
 
@@ -235,21 +244,21 @@ Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
     return is_late && !is_proven_otherwise ? check_reach(first) : Flow<>();
   }
   auto source = list_source();
-  Identity identity = Identity::same;
+  History history = History::same;
   if (position_.anchor() && overlap == nullptr && !attempt_.verified) {
-    VARVE_ASSIGN(identity, identify(source ? &*source : nullptr, first));
+    VARVE_ASSIGN(history, identify(source ? &*source : nullptr, first));
   }
   if (!first || first->seq > *seq + 1) {
-    if (source && source->run_after(*seq)) {
+    if (source && *seq < source->last_seq()) {
       return turn(Cause::history_needed);
     }
     VARVE_TRY(check_reach(first));
   }
-  if (identity == Identity::unknown && !source && is_transient(source.error()) &&
+  if (history == History::unchecked && !source && is_transient(source.error()) &&
       source.error().reason != "remote-answer") {
     return std::unexpected(source.error());
   }
-  return accept(identity);
+  return accept(history);
 }
 
 // Whether the stream could have replayed the events after the position.
@@ -297,81 +306,111 @@ Flow<std::optional<RowMark>> Recorder::row_of_host(SourceArchive* source, std::u
   return row;
 }
 
-// Only a contradiction refuses a host. A row that one side lacks shows nothing, because either side
-// may have been compacted. Cause::seqs_unusable if only the last rows differ: a server streams rows
-// before they are durable, and numbers them again after a crash.
-Flow<Recorder::Identity> Recorder::identify(SourceArchive* source,
-                                            const std::optional<RowMark>& first) {
+// `last`: the host's row at the anchor's seq, or one close to it.
+Flow<Witness> Recorder::compare_last(SourceArchive* source, const std::optional<RowMark>& last) {
+  const RowMark& anchor = *position_.anchor();
+  if (last && last->seq <= anchor.seq) {
+    return last->seq == anchor.seq && anchor.is_repeated_by(*last) ? Witness::same
+                                                                   : Witness::differs;
+  }
+  if (source != nullptr && anchor.seq <= source->last_seq()) {
+    return model::witness_of_absent(anchor.seq, anchor.time_us, source->extent());
+  }
+  const bool was_asked_for = position_.seq() == anchor.seq && !attempt_.skips_anchor &&
+                             position_.expects_anchor(is_legacy());
+  if (!was_asked_for) {
+    return Witness::gone;
+  }
+  // The anchor was accepted, so an event that is rejected in its place is another one.
+  if (attempt_.began_with_rejection) {
+    return Witness::differs;
+  }
+  // Only sealed rows are compacted, so a host that has an older row must have the anchor.
+  VARVE_ASSIGN(const auto row, row_of_host(source, anchor.seq));
+  if (row && row->seq == anchor.seq) {
+    return anchor.is_repeated_by(*row) ? Witness::same : Witness::differs;
+  }
+  if (source != nullptr && !source->empty()) {
+    return Witness::differs;
+  }
+  VARVE_ASSIGN(const auto oldest, row_of_host(nullptr, k_min_time_cursor));
+  return oldest && oldest->seq < anchor.seq ? Witness::differs : Witness::gone;
+}
+
+Flow<Witness> Recorder::compare_nearest(SourceArchive& source) {
+  const RowMark& anchor = *position_.anchor();
+  VARVE_ASSIGN(const auto row, source.row_before(anchor.seq));
+  if (!row) {
+    return Witness::gone;
+  }
+  VARVE_ASSIGN(const auto recorded, position_.recorded_near(row->seq));
+  if (recorded && recorded->seq == row->seq) {
+    return recorded->content == row->content ? Witness::same : Witness::differs;
+  }
+  // A filter or a compaction explains that the archive lacks the row, but not that it is newer.
+  return row->time_us > anchor.time_us ? Witness::differs : Witness::gone;
+}
+
+// Collects the witnesses for model::judge_history(). Cause::seqs_unusable if the log went back: a
+// server streams rows before they are durable, and numbers them again after a crash.
+Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowMark>& first) {
   const RowMark anchor = *position_.anchor();
   const bool is_sealed = source != nullptr && anchor.seq <= source->last_seq();
   std::optional<RowMark> last = first;
   if (is_sealed && (!first || first->seq > anchor.seq)) {
     VARVE_ASSIGN(last, source->row_near(anchor.seq));
   }
-  if (last && last->seq == anchor.seq && anchor.is_repeated_by(*last)) {
-    return Identity::same;
+  model::Witnesses found;
+  VARVE_ASSIGN(found.last, compare_last(source, last));
+  if (found.last == Witness::gone && is_sealed) {
+    VARVE_ASSIGN(found.nearest, compare_nearest(*source));
   }
-  // Only sealed rows are compacted, so a host that has the older rows must have the anchor.
-  const bool was_asked_for = !is_sealed && position_.seq() == anchor.seq &&
-                             !attempt_.skips_anchor && position_.expects_anchor(is_legacy());
-  const bool needs_anchor = was_asked_for || (is_sealed && source->never_had(anchor.seq));
-  // The anchor was accepted, so an event that is rejected in its place is another one.
-  const bool differs =
-      (last && last->seq <= anchor.seq) || (was_asked_for && attempt_.began_with_rejection);
-  const std::uint64_t exact_from = position_.note().exact_from_seq.value_or(0);
-  // The rows before a recent rewind have other seqs, so there may be no older row to compare.
-  const bool may_rewind =
-      options_.switch_source ||
-      (exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front());
   std::string contradiction;
-  if (last && last->seq > anchor.seq && attempt_.foreign) {
-    VARVE_ASSIGN(const auto recent, archive_.marks({}, options_.window_rows, true));
-    if (is_much_later(anchor.time_us, last->time_us) ||
-        std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
-      contradiction =
-          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
-    }
-  }
-  bool has_older_rows = source != nullptr && !source->empty();
   std::optional<std::uint64_t> compared;
   for (const std::uint64_t distance : k_compared_distances) {
+    if (found.last == Witness::same || found.distant != Witness::gone) {
+      break;
+    }
     VARVE_ASSIGN(const auto recorded,
                  position_.recorded_near(anchor.seq - std::min(distance, anchor.seq)));
     if (!recorded || std::exchange(compared, recorded->seq) == recorded->seq) {
       continue;
     }
     VARVE_ASSIGN(const auto row, row_of_host(source, recorded->seq));
-    has_older_rows = has_older_rows || (row && row->seq < anchor.seq);
-    if (!row || row->seq != recorded->seq) {
-      continue;
-    }
-    if (row->content != recorded->content) {
+    if (row && row->seq == recorded->seq) {
+      found.distant = row->content == recorded->content ? Witness::same : Witness::differs;
       contradiction = fmt::format("its event with seq {} differs from the recorded one", row->seq);
-      break;
     }
-    const bool has_anchor = row->seq == anchor.seq && anchor.is_repeated_by(*row);
-    if (!has_anchor && (differs || needs_anchor)) {
-      attempt_.foreign = false;
-      return turn(Cause::seqs_unusable);
-    }
-    return Identity::same;
   }
-  if (!contradiction.empty() && !may_rewind) {
+  if (found.distant == Witness::gone && last && last->seq > anchor.seq && attempt_.foreign) {
+    VARVE_ASSIGN(const auto recent, archive_.marks({}, options_.window_rows, true));
+    if (is_much_later(anchor.time_us, last->time_us) ||
+        std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
+      found.distant = Witness::differs;
+      contradiction =
+          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
+    }
+  }
+  const History history = model::judge_history(found);
+  // The rows before a recent rewind have other seqs, so the distant row may be a close one.
+  const std::uint64_t exact_from = position_.note().exact_from_seq.value_or(0);
+  const bool has_rewound =
+      exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front();
+  if (history == History::same || (history == History::unchecked && !options_.switch_source)) {
+    return history;
+  }
+  if (history == History::another_store && !options_.switch_source && !has_rewound) {
     return refuse(contradiction);
   }
-  // A restored host of a filtered feed may have none of the recorded seqs.
-  const bool lost_anchor = needs_anchor && last && has_older_rows && !attempt_.foreign;
-  if (!contradiction.empty() || differs || lost_anchor || options_.switch_source) {
-    return turn(Cause::seqs_unusable);
-  }
-  return Identity::unknown;
+  attempt_.foreign = attempt_.foreign && found.distant != Witness::same;
+  return turn(Cause::seqs_unusable);
 }
 
 // A host whose rows all lie after an accepted gap cannot be compared, and is accepted with it.
-Flow<> Recorder::accept(Identity identity) {
+Flow<> Recorder::accept(History history) {
   const bool after_gap = position_.anchor() && position_.seq() > position_.anchor()->seq &&
                          last_gap_ && last_gap_->source == host().name;
-  if (identity == Identity::unknown && !after_gap) {
+  if (history == History::unchecked && !after_gap) {
     if (attempt_.foreign) {
       return refuse("it has none of the recorded events under their seqs");
     }
@@ -386,7 +425,16 @@ Flow<> Recorder::accept(Identity identity) {
 Flow<> Recorder::cross(const Hole& hole) {
   const jss::RecordNote& note = position_.note();
   const bool was_requested = !options_.from.empty() || note.from_seq;
-  if (!position_.has_rows() && was_requested && !hole.doubtful) {
+  VARVE_ASSIGN(const auto accepted, archive_.gaps());
+  const model::Gap gap = gap_of(hole);
+  const auto covers_it = [&](const model::Gap& one) {
+    return one.source == gap.source && one.since_us == gap.since_us && one.last && one.covers(gap);
+  };
+  if (std::ranges::any_of(accepted, covers_it)) {
+    last_gap_ = gap;  // an earlier run accepted it, and no row has followed
+  } else if (!position_.has_rows() && hole.is_listed) {
+    VARVE_TRY(record_gap(hole));  // a new copy takes the source as it is
+  } else if (!position_.has_rows() && was_requested && !hole.doubtful) {
     const bool wants_all = note.from_seq && *note.from_seq <= 1;
     if (!(wants_all && hole.next_seq <= 1U) && !std::exchange(reported_late_start_, true)) {
       options_.notify(fmt::format(
@@ -421,13 +469,18 @@ Flow<> Recorder::cross(const Hole& hole) {
   return {};
 }
 
-Result<void> Recorder::record_gap(const Hole& hole) {
+model::Gap Recorder::gap_of(const Hole& hole) const {
   model::Gap gap{.until_us = hole.next_us, .cause = hole.cause, .source = host().name};
   gap.since_us = position_.has_rows() ? std::optional(position_.complete_us()) : position_.time();
   if (position_.seq() && position_.overlap() == nullptr) {
     gap.first = position_.row_seq(*position_.seq() + 1);
     gap.last = hole.next_seq ? std::optional(position_.row_seq(*hole.next_seq - 1)) : std::nullopt;
   }
+  return gap;
+}
+
+Result<void> Recorder::record_gap(const Hole& hole) {
+  const model::Gap gap = gap_of(hole);
   if (std::exchange(last_gap_, gap) == gap) {
     return {};
   }

@@ -105,6 +105,7 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
     attempt_.foreign = false;
   }
   VARVE_TRY(Flow<>(taken));
+  watch_rewind(counters_.recorded != rows_before);
   if (!chunk.rows.empty()) {
     connection_.active_us = world_.steady_us();
     counters_.state = RecordState::live;
@@ -148,7 +149,8 @@ Flow<> Recorder::take_first(const jss::Event& event) {
       event.seq > *seq + 1) {
     VARVE_TRY(record_gap({last_gap_->cause, event.seq, first.time_us}));  // it has grown meanwhile
   }
-  if (!connection_.cursor || (event.seq == 0 && seq) || attempt_.skips_gap) {
+  const bool resumes = position_.overlap() != nullptr && position_.overlap()->is_resuming();
+  if (!connection_.cursor || (event.seq == 0 && seq) || attempt_.skips_gap || resumes) {
     return {};
   }
   if (!seq || !position_.anchor() || position_.overlap() != nullptr) {
@@ -238,7 +240,8 @@ Flow<> Recorder::take_silence() {
   }
   const Overlap* const overlap = position_.overlap();
   if (overlap != nullptr && overlap->is_seeking()) {
-    const bool has_answered = overlap->first_unknown() || attempt_.outdated;
+    const bool has_answered =
+        overlap->first_unknown() || attempt_.outdated || overlap->is_resuming();
     if (has_answered && (is_idle || is_long || overlap->began_late())) {
       return turn(Cause::no_overlap);
     }
@@ -261,6 +264,9 @@ Flow<> Recorder::take_silence() {
     // The replay has had its time, so nothing matched up to the moment of connecting.
     VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
     hosts_.progressed();
+  }
+  if (is_long && (overlap == nullptr || !overlap->is_seeking())) {
+    counters_.catching_up = counters_.rewind_stuck = 0;  // the host has nothing more to replay
   }
   counters_.state = RecordState::live;
   if (is_idle) {

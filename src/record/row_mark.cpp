@@ -28,6 +28,10 @@ std::int64_t clamped_time(std::int64_t time_us) {
   return std::clamp(time_us, -k_max_event_time_us, k_max_event_time_us);
 }
 
+std::uint64_t whole_seconds(std::int64_t time_us) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)) / 1'000'000;
+}
+
 std::uint64_t account_hash(const jss::Event& event) { return mixed(0, {event.did}); }
 
 std::uint64_t path_hash(const jss::Event& event) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "jss/codec/layout.hpp"
 #include "jss/read/scan_events.hpp"
 
 namespace varve::serve {
@@ -25,7 +26,17 @@ struct RowMark {
   }
 };
 
+inline bool is_kind(std::uint8_t kind, jss::Kind wanted) {
+  return kind == static_cast<std::uint8_t>(wanted);
+}
+inline bool is_replacement(std::uint8_t kind) {
+  return is_kind(kind, jss::Kind::update) || is_kind(kind, jss::Kind::remove);
+}
+inline bool is_sync(std::uint8_t kind) { return is_kind(kind, jss::Kind::sync); }
+
 std::int64_t clamped_time(std::int64_t time_us);
+// For a metric; 0 for a time before 1970.
+std::uint64_t whole_seconds(std::int64_t time_us);
 std::uint64_t account_hash(const jss::Event& event);
 std::uint64_t path_hash(const jss::Event& event);
 

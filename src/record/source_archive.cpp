@@ -2,10 +2,8 @@
 #include "record/source_archive.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
-#include "jss/read/gap_notes.hpp"
 #include "remote/remote_extent.hpp"
 
 namespace varve::serve {
@@ -50,31 +48,14 @@ Result<SourceArchive> SourceArchive::open(RecordWorld& world, const RemoteAddres
   out.world_ = &world;
   out.server_ = &server;
   out.options_ = &options;
-  bool hole = false;
-  for (std::size_t at = 0; at < listed.size(); ++at) {
-    const RemoteSegment& segment = listed[at];
-    hole = hole || (at != 0 && segment.index != listed[at - 1].index + 1);
-    if (segment.bounds.max_seq == 0) {
-      continue;
-    }
-    if (out.runs_.empty() || hole) {
-      out.runs_.push_back({segment.bounds.min_seq, 0, !out.runs_.empty()});
-    }
-    hole = false;
-    out.runs_.back().last_seq = std::max(out.runs_.back().last_seq, segment.bounds.max_seq);
-    out.segments_.push_back(segment);
+  out.extent_ = listed_extent(listed);
+  if (out.extent_.first == 0) {
+    // The bounds of a segment exclude the first rows that it has lost.
+    const auto& holes = out.extent_.holes;
+    out.extent_.first =
+        std::min(out.first_seq(), holes.empty() ? UINT64_MAX : holes.front().first.value_or(0));
   }
-  const model::LogExtent extent = listed_extent(listed);
-  out.kept_from_seq_ = extent.first != 0 ? extent.first : out.first_seq();
-  std::ranges::copy_if(extent.holes, std::back_inserter(out.losses_),
-                       [](const model::Gap& gap) { return gap.recorded && jss::is_own_loss(gap); });
   return out;
-}
-
-std::optional<model::Gap> SourceArchive::loss_from(std::uint64_t seq) const {
-  const auto loss =
-      std::ranges::find_if(losses_, [&](const model::Gap& gap) { return gap.last >= seq; });
-  return loss == losses_.end() ? std::nullopt : std::optional(*loss);
 }
 
 Result<StoreView*> SourceArchive::view() {
@@ -84,23 +65,10 @@ Result<StoreView*> SourceArchive::view() {
   return view_.get();
 }
 
-std::optional<SourceArchive::Run> SourceArchive::run_after(std::uint64_t seq) const {
-  const auto run = std::ranges::find_if(runs_, [&](const Run& one) { return one.last_seq > seq; });
-  return run == runs_.end() ? std::nullopt : std::optional(*run);
-}
-
-bool SourceArchive::never_had(std::uint64_t seq) const {
-  const auto surround = [&](const RemoteSegment& one, const RemoteSegment& next) {
-    return one.index + 1 == next.index && one.bounds.max_seq < seq && seq < next.bounds.min_seq;
-  };
-  return std::ranges::adjacent_find(segments_, surround) != segments_.end() &&
-         std::ranges::none_of(losses_, [&](const auto& gap) { return gap.overlaps(seq, seq); });
-}
-
 std::optional<std::uint64_t> SourceArchive::segment_of(std::uint64_t seq) const {
   const auto segment = std::ranges::partition_point(
-      segments_, [&](const RemoteSegment& one) { return one.bounds.max_seq < seq; });
-  return segment == segments_.end() ? std::nullopt : std::optional(segment->index);
+      extent_.segments, [&](const model::SegmentBounds& one) { return one.last < seq; });
+  return segment == extent_.segments.end() ? std::nullopt : std::optional(segment->id);
 }
 
 Result<std::optional<model::Gap>> SourceArchive::removed_after(std::uint64_t seq) const {
@@ -111,18 +79,18 @@ Result<std::optional<model::Gap>> SourceArchive::removed_after(std::uint64_t seq
 
 Result<std::optional<std::uint64_t>> SourceArchive::seq_at(std::int64_t time_us) {
   const auto segment = std::ranges::find_if(
-      segments_, [&](const RemoteSegment& one) { return one.bounds.max_witnessed_at >= time_us; });
-  if (segment == segments_.end()) {
+      extent_.segments, [&](const model::SegmentBounds& one) { return one.latest_us >= time_us; });
+  if (segment == extent_.segments.end()) {
     return std::nullopt;
   }
-  if (segment->bounds.min_witnessed_at >= time_us) {
-    return segment->bounds.min_seq;
+  if (segment->earliest_us >= time_us) {
+    return segment->first;
   }
   Predicate predicate;
-  predicate.seq_first = segment->bounds.min_seq;
-  predicate.seq_last = segment->bounds.max_seq;
+  predicate.seq_first = segment->first;
+  predicate.seq_last = segment->last;
   predicate.since_us = time_us;
-  std::uint64_t seq = segment->bounds.max_seq + 1;  // if compaction has dropped those rows
+  std::uint64_t seq = segment->last + 1;  // if compaction has dropped those rows
   VARVE_TRY(read(predicate, [&](std::span<const jss::Event> events) -> Result<bool> {
     seq = events.front().seq;
     return false;
@@ -133,11 +101,21 @@ Result<std::optional<std::uint64_t>> SourceArchive::seq_at(std::int64_t time_us)
 Result<std::optional<RowMark>> SourceArchive::row_near(std::uint64_t seq) {
   constexpr std::uint64_t k_window = 255;  // narrow, so that the plan names one or two blocks
   Predicate predicate;
-  predicate.seq_first = std::max(std::min(seq, runs_.back().last_seq), first_seq());
+  predicate.seq_first = std::max(std::min(seq, last_seq()), first_seq());
   predicate.seq_last = *predicate.seq_first + k_window;
   VARVE_ASSIGN(StoreView* const source, view());
   VARVE_ASSIGN(const auto marks, scan_marks(*source, predicate, 1));
   return marks.empty() ? std::nullopt : std::optional(marks.front());
+}
+
+Result<std::optional<RowMark>> SourceArchive::row_before(std::uint64_t seq) {
+  constexpr std::uint64_t k_window = 16'384;  // a few blocks
+  Predicate predicate;
+  predicate.seq_first = seq - std::min(seq, k_window);
+  predicate.seq_last = std::max<std::uint64_t>(seq, 1) - 1;
+  VARVE_ASSIGN(StoreView* const source, view());
+  VARVE_ASSIGN(const auto marks, scan_marks(*source, predicate, k_window));
+  return marks.empty() ? std::nullopt : std::optional(marks.back());
 }
 
 Result<void> SourceArchive::read(const Predicate& predicate, const jss::EventVisitor& visit,

@@ -15,39 +15,28 @@ namespace varve::serve {
 
 class SourceArchive {
  public:
-  // Segments with consecutive numbers.
-  struct Run {
-    std::uint64_t first_seq = 0;
-    std::uint64_t last_seq = 0;
-    bool after_hole = false;  // segments are missing between the previous run and this one
-  };
-
   // The arguments outlive the object.
   static Result<SourceArchive> open(RecordWorld& world, const RemoteAddress& server,
                                     const RemoteOptions& options);
 
   // Whether no sealed segment has ever had rows. first_seq() is 0 then.
-  bool empty() const { return segments_.empty(); }
-  std::uint64_t first_seq() const { return empty() ? 0 : segments_.front().bounds.min_seq; }
-  std::uint64_t last_seq() const { return empty() ? 0 : runs_.back().last_seq; }
-  std::int64_t first_time_us() const { return segments_.front().bounds.min_witnessed_at; }
-  // Whether `seq` lies between two adjacent segments, and in no loss. A compaction keeps bounds.
-  bool never_had(std::uint64_t seq) const;
+  bool empty() const { return extent_.segments.empty(); }
+  std::uint64_t first_seq() const { return empty() ? 0 : extent_.segments.front().first; }
+  std::uint64_t last_seq() const { return empty() ? 0 : extent_.segments.back().last; }
+  std::int64_t first_time_us() const { return extent_.segments.front().earliest_us; }
+  // Its `first` is the lowest seq that the archive answers for; at most first_seq().
+  const model::LogExtent& extent() const { return extent_; }
   // The number of the first segment that ends at or after `seq`.
   std::optional<std::uint64_t> segment_of(std::uint64_t seq) const;
   // The records after `seq` that have been removed from the archive's start by now, if any.
   Result<std::optional<model::Gap>> removed_after(std::uint64_t seq) const;
-  // The lowest seq that the archive answers for; at most first_seq().
-  std::uint64_t kept_from_seq() const { return kept_from_seq_; }
-  // The first loss that the archive records with rows from `seq` on. It has both bounds.
-  std::optional<model::Gap> loss_from(std::uint64_t seq) const;
-  // The first run that ends after `seq`.
-  std::optional<Run> run_after(std::uint64_t seq) const;
 
   // The seq of the first row that was witnessed at or after the time; nullopt if none is sealed.
   Result<std::optional<std::uint64_t>> seq_at(std::int64_t time_us);
   // The row with this seq or, if there is none, a row close to it.
   Result<std::optional<RowMark>> row_near(std::uint64_t seq);
+  // The last row before this seq, if one is close to it.
+  Result<std::optional<RowMark>> row_before(std::uint64_t seq);
 
   // Visits the matching rows in order. A block that cannot be fetched ends the scan with its error.
   // So does a damaged one, unless `skipped` is set; it is then told of the damage.
@@ -60,10 +49,7 @@ class SourceArchive {
   RecordWorld* world_ = nullptr;
   const RemoteAddress* server_ = nullptr;
   const RemoteOptions* options_ = nullptr;
-  std::vector<RemoteSegment> segments_;  // those with bounds
-  std::vector<Run> runs_;
-  std::uint64_t kept_from_seq_ = 0;
-  std::vector<model::Gap> losses_;
+  model::LogExtent extent_;
   std::unique_ptr<StoreView> view_;  // opened on first use
 };
 

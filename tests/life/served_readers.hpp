@@ -244,7 +244,8 @@ class PausedRecorder final : public CopyingReader {
     const std::vector<std::string> lines = store_.read(path_);
     got.lines.assign(lines.begin() + static_cast<std::ptrdiff_t>(rows_), lines.end());
     got.breaks = new_gaps();
-    EXPECT_EQ(first.has_value(), got.breaks.empty());
+    // A new copy records the losses that its source lists.
+    EXPECT_TRUE(first.has_value() == got.breaks.empty() || (first && rows_ == 0));
     if (!oracle.continues()) {
       return expect_merged(got, std::span(lines).first(rows_));
     }

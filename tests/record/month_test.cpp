@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A month of recording on a stepped clock, from three hosts that keep failing. The events that the
-// network produced are the oracle. VARVE_RECORD_SEEDS sets the number of months, VARVE_RECORD_SEED
+// A month of recording on a stepped clock, from three hosts that keep failing. The oracle is the
+// accounts' true repositories; an account that no host resyncs must also have each event once.
+// VARVE_RECORD_SEEDS sets the number of months, VARVE_RECORD_SEED
 // the first seed, and VARVE_RECORD_LOG prints the recorder's messages.
 #include <gtest/gtest.h>
 
@@ -15,6 +16,8 @@
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/scan_events.hpp"
+#include "jss/state/tombstones.hpp"
+#include "jss/write/record_note.hpp"
 #include "tests/record/simulated_hosts.hpp"
 #include "tests/sim/fixed_environment.hpp"
 
@@ -41,11 +44,16 @@ struct MonthMachine {
 
 class Month final : private MonthMachine, public RecordWorld {
  public:
-  explicit Month(std::uint64_t seed) : RecordWorld(disk, clock), dice_(seed) {
+  // `drifts`: hosts miss commits, resync accounts and limit their replays.
+  Month(std::uint64_t seed, bool drifts) : RecordWorld(disk, clock), dice_(seed), drifts_(drifts) {
     using Version = SimulatedHost::Version;
     hosts_.emplace_back(truth_, Version::v2_with_archive, 1, 0);
     hosts_.emplace_back(truth_, Version::v2, 7'000'000, 9 * k_minute);
     hosts_.emplace_back(truth_, Version::legacy, 1, -7 * k_minute);
+    for (SimulatedHost& host : hosts_) {
+      host.limits_replays = drifts;
+      host.dice.seed(3 * seed + static_cast<std::uint64_t>(host.version));
+    }
   }
 
   // As a service manager: starts the recorder again after each kill.
@@ -72,6 +80,9 @@ class Month final : private MonthMachine, public RecordWorld {
       disk.set_fault(std::nullopt);
     }
     seen["jumps"] = jumps_;
+    for (const SimulatedHost& host : hosts_) {
+      seen["dropped replays"] += host.dropped_replays;
+    }
   }
 
   void nap(std::chrono::microseconds /*time*/) override {
@@ -176,7 +187,8 @@ class Month final : private MonthMachine, public RecordWorld {
       if (month_setting("VARVE_RECORD_LOG", 0) != 0) {
         fmt::print("{:.3f}: {}\n", static_cast<double>(now() - k_month_start_us) / k_day, message);
       }
-      for (const char* part : {"has sent no event", "segment expires", "server answered"}) {
+      for (const char* part :
+           {"has sent no event", "segment expires", "server answered", "may be unfinished"}) {
         seen[part] += message.contains(part) ? 1 : 0;
       }
       if (message.contains("continuing without them")) {
@@ -227,8 +239,30 @@ class Month final : private MonthMachine, public RecordWorld {
     truth_.push_back(event);
   }
 
+  // Keeps the repository small, and changes its records often.
+  void add_drifting_commit() {
+    const std::size_t index = truth_.size();
+    TrueEvent event{now(), Kind::create, k_first_drifting + below(k_drifting_accounts), index};
+    std::vector<TrueEvent*> live;
+    for (TrueEvent& other : truth_) {
+      if (other.account == event.account && other.has_record() && !other.superseded_by) {
+        live.push_back(&other);
+      }
+    }
+    if (const std::size_t roll = below(10); roll < live.size()) {
+      TrueEvent& changed = *live[below(2) == 0 ? roll : live.size() - 1];
+      changed.superseded_by = index;
+      event.kind = below(3) == 0 ? Kind::update : Kind::remove;
+      event.path = changed.path;
+    }
+    truth_.push_back(event);
+  }
+
   void produce() {
     using Oddity = TrueEvent::Oddity;
+    if (drifts_ && once_per(40 * k_minute)) {
+      add_drifting_commit();
+    }
     if (now() >= next_event_us_) {
       next_event_us_ = now() + static_cast<std::int64_t>(2 + below(3)) * k_month_step_us;
       const std::size_t roll = below(30);
@@ -251,7 +285,7 @@ class Month final : private MonthMachine, public RecordWorld {
     }
     for (SimulatedHost& host : hosts_) {
       const bool legacy = host.version == SimulatedHost::Version::legacy;
-      if (host.trouble == Trouble::none && once_per(14 * k_hour)) {
+      if (host.trouble == Trouble::none && once_per(host.is_resyncing() ? k_hour : 14 * k_hour)) {
         host.trouble = static_cast<Trouble>(1 + below(3));
         host.trouble_until_us = now() + some_hours(10);
       } else if (host.trouble == Trouble::none && legacy && once_per(k_hour)) {
@@ -289,8 +323,58 @@ class Month final : private MonthMachine, public RecordWorld {
     unsigned set_aside = 0;
   };
 
+  // Applies a row to the recorded repositories, and returns its account.
+  std::size_t fold(const jss::Event& row) {
+    const std::size_t account = std::stoull(std::string(row.did.substr(row.did.find('u') + 1)));
+    auto& records = repositories_[account];
+    if (jss::ends_account(row.kind, row.payload)) {
+      records.clear();
+    } else if (jss::is_materialization(row.kind)) {
+      records[std::string(row.rkey)] = std::stoull(std::string(row.rev));
+    } else {
+      records.erase(std::string(row.rkey));
+    }
+    last_account_ = account;
+    return account;
+  }
+
+  // Compares the recorded state with each change that the recorder could have had.
+  void check_repositories(const io::Directory& directory, std::int64_t settled_us) {
+    const auto is_due = [&](std::size_t index) {
+      const TrueEvent& event = truth_[index];
+      return event.time_us < settled_us && (event.was_sent || !event.was_missed) &&
+             (index >= lost_before_ || event.time_us < k_off_from_us - k_hour);
+    };
+    const auto incomplete = jss::read_record_note(directory).value().incomplete;
+    for (std::size_t index = 0; index < truth_.size(); ++index) {
+      const TrueEvent& event = truth_[index];
+      if (!event.has_record() || event.oddity == TrueEvent::Oddity::wrong_cid) {
+        continue;
+      }
+      const auto& records = repositories_[event.account];
+      const auto found = records.find(fmt::format("k{}", event.path));
+      if (const auto next = event.superseded_by) {
+        EXPECT_FALSE(found != records.end() && !truth_[*next].has_record() && is_due(*next))
+            << "record " << event.path << " is live, although event " << *next << " deleted it";
+        continue;
+      }
+      // The archive may end in the middle of a resync.
+      const bool is_excused =
+          (is_drifting(event.account) && event.account == last_account_) ||
+          std::ranges::count(incomplete, fmt::format("did:plc:u{}", event.account),
+                             &jss::IncompleteAccount::did) != 0;
+      if (is_due(index) && event.time_us > now() - k_month_keep_us + k_hour && !is_excused) {
+        EXPECT_TRUE(found != records.end() && found->second >= index)
+            << "record " << event.path << " of account " << event.account << " lacks event "
+            << index;
+        seen["resynced records checked"] += is_drifting(event.account) ? 1 : 0;
+      }
+    }
+  }
+
   std::map<std::size_t, Copies> read_archive(const io::Directory& directory) {
     std::map<std::size_t, Copies> copies;
+    repositories_.clear();
     std::map<std::size_t, std::size_t> last_of_path;
     const auto view = jss::format().open(disk, "/feed", {}).value();
     ScanRequest request;
@@ -299,10 +383,13 @@ class Month final : private MonthMachine, public RecordWorld {
     std::uint64_t last_seq = 0;
     const auto take = [&](std::span<const jss::Event> rows) -> Result<bool> {
       for (const jss::Event& row : rows) {
+        EXPECT_GT(row.seq, std::exchange(last_seq, row.seq));
+        if (is_drifting(fold(row))) {
+          continue;
+        }
         const std::size_t index = std::stoull(
             std::string(row.rev.empty() ? jss::MarkerBody::read(row.payload).time : row.rev));
         copies[index].seqs.push_back(row.seq);
-        EXPECT_GT(row.seq, std::exchange(last_seq, row.seq));
         EXPECT_GE(index, std::exchange(last_of_path[truth_.at(index).path], index))
             << "an older change of a record follows a newer one";
       }
@@ -329,9 +416,13 @@ class Month final : private MonthMachine, public RecordWorld {
     std::map<std::size_t, Copies> copies = read_archive(*directory);
     const std::vector<model::Gap> gaps = jss::read_gaps(*directory).value();
     const std::int64_t settled_us = now() - (now() == k_month_end_us ? k_hour : 3 * k_day / 2);
+    check_repositories(*directory, settled_us);
     std::set<std::size_t> today;
     for (std::size_t index = 0; index < truth_.size(); ++index) {
       const TrueEvent& event = truth_[index];
+      if (is_drifting(event.account)) {
+        continue;
+      }
       const Copies found = copies[index];
       const bool is_there = found.seqs.size() + found.set_aside != 0;
       EXPECT_TRUE(found.seqs.size() <= 1 && found.set_aside <= 1)
@@ -373,6 +464,10 @@ class Month final : private MonthMachine, public RecordWorld {
   }
 
   std::mt19937_64 dice_;
+  bool drifts_;
+  // As recorded: the revision of each live record, by account and key.
+  std::map<std::size_t, std::map<std::string, std::size_t>> repositories_;
+  std::size_t last_account_ = 0;
   Truth truth_;
   std::array<std::size_t, 8> accounts_{0, 1, 2, 3, 4, 5, 6, 7};
   std::int64_t next_event_us_ = 0;
@@ -392,15 +487,16 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
   for (std::uint64_t seed = first;
        seed < first + month_setting("VARVE_RECORD_SEEDS", 1) && !HasFailure(); ++seed) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
-    Month month(seed);
+    Month month(seed, true);
     month.run();
     for (const auto& [what, count] : month.seen) {
       seen[what] += count;
     }
   }
-  for (const char* what : {"kills", "switches", "backfilled rows", "removed segments", "jumps",
-                           "rejected events", "crashes", "gaps", "deletions checked",
-                           "segment expires", "has sent no event", "server answered"}) {
+  for (const char* what :
+       {"kills", "switches", "backfilled rows", "removed segments", "jumps", "rejected events",
+        "crashes", "gaps", "deletions checked", "segment expires", "has sent no event",
+        "server answered", "may be unfinished", "dropped replays", "resynced records checked"}) {
     EXPECT_GT(seen[what], 0U) << what;
     fmt::print("{}: {}\n", what, seen[what]);
   }
@@ -411,7 +507,7 @@ TEST(RecordMonth, NeedsNoPersonAndLosesOnlyWhatNoHostHad) {
 TEST(RecordMonth, RareReorderingsRepeatNothing) {
   for (const std::uint64_t seed : {74U, 77U, 104U}) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
-    Month(seed).run();
+    Month(seed, false).run();
   }
 }
 

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
+#include <map>
 #include <random>
 #include <string>
 #include <vector>
@@ -34,14 +36,24 @@ struct TrueEvent {
   std::size_t path = 0;  // the index of the create
   Oddity oddity = Oddity::none;
   std::optional<std::size_t> superseded_by = {};
+  bool was_missed = false;  // by a host
+  bool was_sent = false;    // to the recorder
 
   bool is_commit() const { return kind <= Kind::remove; }
   bool has_record() const { return kind <= Kind::update; }
 };
 using Truth = std::vector<TrueEvent>;
 
+// Hosts miss commits of these accounts, and resync them.
+inline constexpr std::size_t k_first_drifting = 50;
+inline constexpr std::size_t k_drifting_accounts = 3;
+inline bool is_drifting(std::size_t account) {
+  return account >= k_first_drifting && account < k_first_drifting + k_drifting_accounts;
+}
+
 // The members that both streams put into the object of the event's kind.
-inline std::string members_of(const TrueEvent& event, std::size_t index, bool with_cid) {
+inline std::string members_of(const TrueEvent& event, std::size_t index, std::size_t rev,
+                              bool with_cid) {
   if (!event.is_commit()) {
     return fmt::format(R"("time":"{}",{})", index,
                        event.kind == TrueEvent::Kind::identity
@@ -51,7 +63,7 @@ inline std::string members_of(const TrueEvent& event, std::size_t index, bool wi
   constexpr std::array k_operations{"create", "update", "delete"};
   std::string text =
       fmt::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{:013}")",
-                  k_operations.at(static_cast<std::size_t>(event.kind)), event.path, index);
+                  k_operations.at(static_cast<std::size_t>(event.kind)), event.path, rev);
   if (event.has_record()) {
     text += fmt::format(R"(,"record":{{"n":{}{}}})", index,
                         event.oddity == TrueEvent::Oddity::fraction ? ".5" : "");
@@ -66,11 +78,16 @@ class SimulatedHost {
   struct Row {
     std::size_t index = 0;
     std::int64_t time_us = 0;
+    std::optional<std::size_t> resync_rev = {};  // of a sync, or of a row that restates the event
+    bool is_sync = false;
+    unsigned pause_steps = 0;  // the host does nothing else for so long after this row
+
+    bool restates() const { return resync_rev && !is_sync; }
   };
   static constexpr std::int64_t k_look_back_us = 36 * k_hour;
   static constexpr std::size_t k_archived_days = 3;
 
-  SimulatedHost(const Truth& events, Version kind, std::uint64_t first, std::int64_t skew)
+  SimulatedHost(Truth& events, Version kind, std::uint64_t first, std::int64_t skew)
       : version(kind), first_seq(first), skew_us(skew), truth_(events) {}
 
   // Reads from the relay. After an outage it catches up slowly, and the events get late times.
@@ -79,22 +96,37 @@ class SimulatedHost {
     now_us_ = now_us + skew_us;
     trouble = now_us < trouble_until_us ? trouble : Trouble::none;
     for (; next_ < truth_.size(); ++next_) {
-      unread_.push_back(next_);
+      read_event(next_);
     }
-    for (std::size_t n = 0; n < k_events_per_step && !unread_.empty() && is_up(); ++n) {
-      log.push_back({unread_.front(), now_us_ + static_cast<std::int64_t>(n)});
-      unread_.erase(unread_.begin());
+    if (!diverged_.empty() && dice() % 2 == 0) {
+      for (const auto& [account, rev] : std::exchange(diverged_, {})) {
+        resync(account, rev);
+      }
+    }
+    pause_steps_ -= pause_steps_ != 0 ? 1 : 0;
+    for (std::size_t n = 0; !unread_.empty() && (n < k_events_per_step || is_resyncing()) &&
+                            is_up() && pause_steps_ == 0;
+         unread_.pop_front()) {
+      Row row = unread_.front();
+      row.time_us = row.restates() ? log.back().time_us : now_us_ + static_cast<std::int64_t>(n++);
+      pause_steps_ = row.pause_steps;
+      log.push_back(row);
     }
   }
+  bool is_resyncing() const { return !unread_.empty() && unread_.front().restates(); }
+  void note_sent(std::size_t at) { truth_[log[at].index].was_sent |= !log[at].resync_rev; }
 
-  // Loses the rows that were not durable, and reads them again in another order.
+  // Loses the rows that were not durable, and reads them again in another order. A resync that it
+  // has lost in part begins again.
   void crash(std::size_t rows) {
-    std::vector<std::size_t> lost;
-    for (; rows > 0 && log.size() > sealed_; --rows, log.pop_back()) {
-      lost.insert(lost.begin(), log.back().index);
+    std::ptrdiff_t lost = std::ranges::find_if_not(unread_, &Row::restates) - unread_.begin();
+    for (std::size_t n = 0; (n < rows || is_resyncing()) && log.size() > sealed_; ++n, ++lost) {
+      unread_.push_front(log.back());
+      log.pop_back();
     }
-    std::ranges::stable_sort(lost, {}, [&](std::size_t index) { return truth_[index].account; });
-    unread_.insert(unread_.begin(), lost.begin(), lost.end());
+    std::ranges::stable_sort(std::ranges::find_if_not(unread_, &Row::restates),
+                             unread_.begin() + lost, {},
+                             [&](const Row& row) { return truth_[row.index].account; });
     ++boots;
   }
 
@@ -141,9 +173,14 @@ class SimulatedHost {
   }
 
   std::string line(std::size_t at, bool with_cid = true) const {
-    const TrueEvent& event = truth_[log[at].index];
-    const std::string members = members_of(event, log[at].index, with_cid);
-    const char* const kind = event.is_commit()                         ? "commit"
+    const Row& row = log[at];
+    TrueEvent event = truth_[row.index];
+    event.kind = row.resync_rev ? TrueEvent::Kind::create : event.kind;
+    const std::string members =
+        row.is_sync ? fmt::format(R"("rev":"{:013}")", row.index)
+                    : members_of(event, row.index, row.resync_rev.value_or(row.index), with_cid);
+    const char* const kind = row.is_sync                               ? "sync"
+                             : event.is_commit()                       ? "commit"
                              : event.kind == TrueEvent::Kind::identity ? "identity"
                                                                        : "account";
     const std::string did = fmt::format(R"("did":"did:plc:u{}")", event.account);
@@ -156,7 +193,8 @@ class SimulatedHost {
     std::erase(time, '"');
     return fmt::format(R"({{"$type":"message","payload":{{"$type":"network.bsky.jetstream.)"
                        R"(subscribeEvents#{}",{},"seq":{},"time":"{}",{}}}}})",
-                       kind, did, first_seq + at, time, event.is_commit() ? members : body);
+                       kind, did, first_seq + at, time,
+                       event.is_commit() && !row.is_sync ? members : body);
   }
 
   const Version version;
@@ -167,12 +205,43 @@ class SimulatedHost {
   Trouble trouble = Trouble::none;
   std::int64_t trouble_until_us = 0;
   unsigned boots = 0;
+  bool limits_replays = false;
+  unsigned dropped_replays = 0;
+  std::mt19937_64 dice;
 
  private:
-  const Truth& truth_;
+  // A host that has missed a commit ignores the account until it has resynced it.
+  void read_event(std::size_t index) {
+    TrueEvent& event = truth_[index];
+    if (version == Version::legacy || !is_drifting(event.account) ||
+        (!diverged_.contains(event.account) && dice() % 6 != 0)) {
+      unread_.push_back({index});
+      return;
+    }
+    event.was_missed = true;
+    diverged_[event.account] = index;
+  }
+
+  void resync(std::size_t account, std::size_t rev) {
+    const std::size_t first = unread_.size();
+    unread_.push_back({rev, 0, rev, true});
+    for (std::size_t index = 0; index <= rev; ++index) {
+      const TrueEvent& event = truth_[index];
+      if (event.account == account && event.has_record() && !event.superseded_by) {
+        unread_.push_back({index, 0, rev});
+      }
+    }
+    if (dice() % 5 == 0) {
+      unread_[first + dice() % (unread_.size() - first)].pause_steps = 8;  // 40 minutes
+    }
+  }
+
+  Truth& truth_;
+  std::map<std::size_t, std::size_t> diverged_;  // the revision of each such account
+  unsigned pause_steps_ = 0;
   std::int64_t now_us_ = 0;
   std::size_t next_ = 0;
-  std::vector<std::size_t> unread_;
+  std::deque<Row> unread_;
   std::size_t sealed_ = 0;
   io::SimulatedFileSystem disk_{{.record = false}};
 };
@@ -203,9 +272,19 @@ class SimulatedStream final : public MessageStream {
       send(R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#info",)"
            R"("name":"OutdatedCursor"}})");
     }
+    if (host_.limits_replays && std::exchange(was_full_, false)) {
+      world_.nap(wait);
+      if (host_.dice() % 4 == 0) {
+        ++host_.dropped_replays;
+        return fail(ErrorCode::io, "network", "the server closed the connection");
+      }
+      return receive(out, wait);
+    }
     while (host_.trouble != Trouble::stall && at_ < host_.log.size() && out.entries.size() < most) {
+      host_.note_sent(at_);
       send(host_.line(at_++));
     }
+    was_full_ = out.entries.size() == most;
     if (host_.trouble == Trouble::jumps && at_ + 1 < host_.log.size()) {
       send(host_.line(host_.log.size() - 1));  // a live event overtakes the replay
       has_jumped_ = true;
@@ -223,6 +302,7 @@ class SimulatedStream final : public MessageStream {
   unsigned boot_;
   std::size_t at_;
   bool outdated_;
+  bool was_full_ = false;
   bool has_jumped_ = false;
   unsigned& jumps_;
 };

@@ -376,6 +376,7 @@ class InfoGatherer {
     }
     RecordNote note = read_record_note(*archive_.directory()).value_or(RecordNote());
     note.fit_to(*info_.last_seq);
+    add_incomplete_accounts(note, info_.detail);
     Json sources = Json::array();
     for (std::size_t at = 0; at < note.ranges.size(); ++at) {
       const std::uint64_t first = std::max(note.ranges[at].first_seq, *info_.first_seq);

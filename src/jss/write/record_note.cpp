@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view k_record_note_name = "varve-record.json";
 constexpr std::string_view k_record_note_schema = "varve.record-note/1";
-constexpr std::uint64_t k_max_record_note_bytes = std::uint64_t{4} << 20;
+constexpr std::uint64_t k_max_record_note_bytes = std::uint64_t{64} << 20;
 // Far beyond any real time or offset, and small enough that sums cannot overflow.
 constexpr std::int64_t k_max_note_number = std::int64_t{1} << 60;
 
@@ -47,6 +47,7 @@ void RecordNote::fit_to(std::uint64_t last_seq) {
     source = ranges.empty() ? source : ranges.back().source;
     exact_from_seq.reset();
   }
+  std::erase_if(incomplete, [&](const IncompleteAccount& one) { return one.sync_seq > last_seq; });
   if (quiet_after_seq > last_seq) {
     quiet_until_us = 0;
   }
@@ -76,6 +77,13 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   note.quiet_until_us = bounded_member(json, "quiet_until_us").value_or(0);
   note.quiet_after_seq = note_member<std::uint64_t>(json, "quiet_after_seq").value_or(0);
   note.jumped_at_us = bounded_member(json, "jumped_at_us");
+  if (const auto accounts = note_member<simdjson::dom::array>(json, "incomplete_accounts")) {
+    for (const simdjson::dom::element one : *accounts) {
+      note.incomplete.push_back(
+          {std::string(note_member<std::string_view>(one, "did").value_or("")),
+           note_member<std::uint64_t>(one, "sync_seq").value_or(0)});
+    }
+  }
   if (const auto ranges = note_member<simdjson::dom::array>(json, "ranges")) {
     for (const simdjson::dom::element range : *ranges) {
       note.ranges.push_back(
@@ -86,6 +94,16 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
     note.ranges.push_back({1, note.source});  // the note of a recorder that had only one source
   }
   return note;
+}
+
+void add_incomplete_accounts(const RecordNote& note, Json& object) {
+  Json accounts = Json::array();
+  for (const IncompleteAccount& one : note.incomplete) {
+    accounts.push(Json::object().set("did", one.did).set("sync_seq", one.sync_seq));
+  }
+  if (!note.incomplete.empty()) {
+    object.set("incomplete_accounts", std::move(accounts));
+  }
 }
 
 Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
@@ -107,6 +125,7 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("quiet_after_seq", note.quiet_after_seq)
       .set("jumped_at_us", note_value(note.jumped_at_us))
       .set("ranges", std::move(ranges));
+  add_incomplete_accounts(note, json);
   return write_note_file(directory, k_record_note_name, json.text() + "\n", segment);
 }
 

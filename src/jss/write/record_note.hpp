@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "varve/file_system.hpp"
+#include "varve/json.hpp"
 
 namespace varve::jss {
 
@@ -19,6 +20,13 @@ struct SourceRange {
   std::uint64_t first_seq = 0;
   std::string source;
   friend bool operator==(const SourceRange&, const SourceRange&) = default;
+};
+
+// An account whose last resync may have been cut off by a change of the server.
+struct IncompleteAccount {
+  std::string did;
+  std::uint64_t sync_seq = 0;
+  friend bool operator==(const IncompleteAccount&, const IncompleteAccount&) = default;
 };
 
 struct RecordNote {
@@ -41,6 +49,8 @@ struct RecordNote {
   // The stream jumped ahead after this time, so later rows do not show that it is complete.
   std::optional<std::int64_t> jumped_at_us;
 
+  std::vector<IncompleteAccount> incomplete;  // each until its next sync or deletion
+
   // Drops what the note says about rows after `last_seq`. It is written before its rows, so a
   // crash or a restore can leave it ahead of them.
   void fit_to(std::uint64_t last_seq);
@@ -49,6 +59,9 @@ struct RecordNote {
 
 // The oldest ranges beyond this number are forgotten.
 inline constexpr std::size_t k_max_source_ranges = 4096;
+
+// Sets the member "incomplete_accounts", if there are any.
+void add_incomplete_accounts(const RecordNote& note, Json& object);
 
 Result<RecordNote> read_record_note(const io::Directory& directory);
 // Atomic and durable. The note gets the permissions of the file `segment`.

@@ -77,6 +77,13 @@ std::string info_text(const StoreInfo& info, const Session& session) {
       add("gap", scalar_text(*gap.find("text")));
     }
   }
+  if (const Json* const accounts = info.detail.find("incomplete_accounts")) {
+    for (const Json& one : *accounts->as_array()) {
+      add("incomplete",
+          fmt::format("{}: its resync at seq {} may be unfinished", scalar_text(*one.find("did")),
+                      scalar_text(*one.find("sync_seq"))));
+    }
+  }
   if (const Json* const sources = info.detail.find("sources")) {
     for (const Json& range : *sources->as_array()) {
       add("source",

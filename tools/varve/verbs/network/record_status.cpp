@@ -30,6 +30,16 @@ constexpr std::array k_record_metrics{
     RecordMetric{"rejected_total", "Invalid events that were set aside.",
                  &RecordCounters::rejected},
     RecordMetric{"gaps_total", "Places where events may be missing.", &RecordCounters::gaps},
+    RecordMetric{"last_gap_timestamp_seconds", "When the archive last recorded a gap; 0 if never.",
+                 &RecordCounters::last_gap_s},
+    RecordMetric{"incomplete_accounts", "Accounts whose resync may be unfinished.",
+                 &RecordCounters::incomplete_accounts},
+    RecordMetric{"catching_up", "1 while a rewind replays recorded events.",
+                 &RecordCounters::catching_up},
+    RecordMetric{"rewind_timestamp_seconds", "The event time that the last rewind has reached.",
+                 &RecordCounters::replayed_s},
+    RecordMetric{"rewind_stuck", "1 while the connections of a rewind get no further.",
+                 &RecordCounters::rewind_stuck},
     RecordMetric{"retries_total", "Failed or lost connections.", &RecordCounters::retries},
     RecordMetric{"switches_total", "Changes of the server.", &RecordCounters::switches},
     RecordMetric{"compactions_total", "Completed compactions.", &RecordCounters::compactions},
@@ -70,11 +80,12 @@ std::string_view RecordStatus::problem() const {
   constexpr std::chrono::seconds k_reconnection_grace{2};
   const bool is_working = counters_.state != serve::RecordState::connecting ||
                           Clock::now() - working_at_.load() < k_reconnection_grace;
-  return counters_.disk_full != 0     ? "the disk is full"
-         : counters_.stalled != 0     ? "the stream has stalled"
-         : is_working                 ? ""
-         : counters_.key_refused != 0 ? "the API key is refused"
-                                      : "not connected";
+  return counters_.disk_full != 0      ? "the disk is full"
+         : counters_.stalled != 0      ? "the stream has stalled"
+         : counters_.rewind_stuck != 0 ? "the rewind makes no progress"
+         : is_working                  ? ""
+         : counters_.key_refused != 0  ? "the API key is refused"
+                                       : "not connected";
 }
 
 std::optional<double> RecordStatus::lag_s() const {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The one rule by which a rewind stores or drops an event.
+//
+// Servers differ in their seqs, their times and even their events, because each resyncs accounts on
+// its own. They agree on a repository's revisions, which only rise. The rule keeps, for each
+// record, the statement with the highest revision; a sync states that no older record exists. So
+// it never loses a record that is live on both servers, and never revives a recorded deletion.
+//
+// It needs no row that a compaction removes, since the row that caused the removal stays and
+// decides in its place.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "record/max_table.hpp"
+
+namespace varve::serve {
+
+// Ordered like the text, shorter ones first. A TID has 13 characters, and 15 count.
+using Revision = MaxTable::Value;
+Revision revision_of(std::string_view text);
+
+// What the archive says about an event and its account. A seq is the archive's; 0 means none.
+struct AccountFacts {
+  std::uint8_t kind = 0;  // of the event
+  Revision rev = {};
+  std::uint64_t copy_seq = 0;  // the last row with the event's content
+
+  Revision record_rev = {};        // the highest of its record
+  std::uint64_t replaced_seq = 0;  // the last update or delete of its record
+
+  std::uint64_t sync_seq = 0;  // the account's last sync
+  Revision sync_rev = {};
+  bool sync_was_cut = false;
+  std::uint64_t deletion_seq = 0;  // the account's last deletion
+  std::int64_t deletion_us = 0;
+  bool has_returned = false;  // since then
+
+  // Where revisions give no order, the place in the replay does.
+  bool precedes_deletion = false;
+  bool precedes_replacement = false;
+  // It also decides for a faulty repository whose revisions fall.
+  bool follows_sync = false;
+  bool follows_all_rows = false;
+};
+
+enum class Ruling : std::uint8_t { store, repeat, superseded };
+
+Ruling apply_account_rule(const AccountFacts& facts);
+
+}  // namespace varve::serve

@@ -1,0 +1,281 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Failovers between hosts that resync accounts on their own, restored hosts, and the alerts."""
+
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import unittest
+import urllib.error
+import urllib.request
+from typing import Any
+
+from recording import Mock, Peer, Process, RecordTest, segments, varve, wait_until
+from unattended_test import NOW_US, POST
+
+ROOT = pathlib.Path(__file__).parents[2]
+PROMTOOL = shutil.which("promtool") or shutil.which("promtool", path=ROOT / "build/promtool")
+ADA = "did:plc:ada"
+Row = dict[str, Any]
+
+
+def at(second: float) -> Row:
+    return {"witnessed_at": NOW_US + int((second - 20_000) * 1e6)}
+
+
+def post(key: int, rev: int | None = None, kind: str = "create", did: str = ADA) -> Row:
+    """A commit whose revision is its time in seconds."""
+    row = {"kind": kind, "did": did, "collection": POST, "rkey": f"k{key}"}
+    body = {} if kind == "delete" else {"record": {"text": f"{kind} {key}"}}
+    return row | body | {"rev": f"{rev or key:013}"} | at(rev or key)
+
+
+def others(end: int, first: int = 10) -> list[Row]:
+    return [post(n, did=f"did:plc:u{n % 7}") for n in range(first, end, 5)]
+
+
+def resync(rev: int, second: float, *keys: int) -> list[Row]:
+    stamp = {"rev": f"{rev:013}"}
+    return [{"kind": "sync", "did": ADA, "record": {"did": ADA} | stamp} | stamp | at(second)] + [
+        post(key) | {"kind": "create_resync"} | stamp | at(second) for key in keys]
+
+
+def status(second: int, active: bool) -> Row:
+    body = {"active": active, "time": str(second)} | ({} if active else {"status": "deleted"})
+    return {"kind": "account", "did": ADA, "record": body} | at(second)
+
+
+def write(archive: pathlib.Path, rows: list[Row]) -> None:
+    if not archive.exists():
+        varve("init", "--format", "jss", archive)
+    ordered = sorted(rows, key=lambda row: row["witnessed_at"])
+    varve("append", archive, text="".join(json.dumps(row) + "\n" for row in ordered))
+
+
+def ask(recorder: Process, path: str) -> str:
+    url = recorder.wait_for(r"metrics at (\S+)metrics")[1] + path
+    try:
+        answer = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url)
+    except urllib.error.HTTPError as error:
+        answer = error
+    with answer:
+        return f"{answer.status} {answer.read().decode()}"
+
+
+class Recording(RecordTest):
+    def follow(self, url: str, last: Row, *options: str) -> Process:
+        """Starts a recorder, and waits until it has the row."""
+        recorder: Process = self.start("record", url, self.copy, "--metrics", "127.0.0.1:0", *options)
+        follower = self.start("follow", self.copy)
+        text = f'"witnessed_at":{last["witnessed_at"]}'
+        wait_until(lambda: text in follower.output() or recorder.check_running(), "the last row")
+        return recorder
+
+    def detail(self, name: str) -> Any:
+        return json.loads(varve("info", "--json", self.copy).stdout)["detail"].get(name, [])
+
+
+class Accounts(Recording):
+    def begin(self, rows: list[Row]) -> str:
+        """Records these rows, and those of other accounts up to second 1000."""
+        rows = others(1000) + rows
+        write(self.directory / "first", rows)
+        url: str = self.serve(self.directory / "first").url
+        self.record(url, "--from", 1, "--limit", len(rows))
+        return url
+
+    def fail_over(self, rows: list[Row]) -> Process:
+        write(self.source, others(1300) + rows)
+        self.url = self.serve(self.source).url
+        return self.follow(self.url, others(1300)[-1], "--switch-source")
+
+    def check(self, incomplete: bool = False) -> None:
+        varve("diff", "--content", self.copy, self.source)
+        self.assertEqual([one["did"] for one in self.detail("incomplete_accounts")],
+                         [ADA] * incomplete)
+
+    def test_an_older_resync_keeps_the_newer_changes(self) -> None:
+        # The first host has missed the deletion of 100, and the creation of 300.
+        later = [post(970), post(200, 971, "delete"), post(950, 972, "update")]
+        self.begin([post(100), post(200), post(950), *later])
+        varve("compact", self.copy)
+        self.fail_over([post(100), post(200), *resync(950, 960, 200, 300, 950)])
+        state = map(json.loads, varve("state", self.copy, "--did", ADA).stdout.splitlines())
+        self.assertEqual([row["record"]["text"] for row in state],
+                         ["create 300", "update 950", "create 970"])
+
+    def test_a_newer_resync_supersedes_older_commits_and_resyncs(self) -> None:
+        self.begin([post(100), *resync(970, 980, 100)])
+        self.fail_over([post(950), *resync(955, 960, 100, 950), post(950, 969, "delete")])
+        self.check()
+        self.assertEqual(len(varve("cat", self.copy, "--did", ADA).stdout.splitlines()), 3)
+
+    def test_a_resync_at_the_revision_of_a_recorded_commit_is_taken_whole(self) -> None:
+        self.begin([post(100), post(200)])
+        self.fail_over([post(100), *resync(200, 990, 100, 200)])
+        self.check()
+
+    def test_an_account_that_returned_keeps_only_its_new_records(self) -> None:
+        rows = [post(950), status(960, False), status(970, True), post(980)]
+        self.begin(rows)
+        varve("compact", self.copy)
+        self.fail_over([*rows, *resync(950, 955, 950), post(990)])
+        self.check()
+
+    def test_a_cut_resync_keeps_the_records_and_is_named_until_the_next_one(self) -> None:
+        rows = [post(100), post(200), post(300), post(300, 400, "delete"), post(500)]
+        url = self.begin(rows + resync(990, 1000, 100))
+        self.assertEqual(self.record(url, "--compact-every", "1s", "--idle-exit", "1s")["compactions"], 0)
+        recorder = self.fail_over([*rows, post(500, 980, "delete"), post(990)])
+        self.check(incomplete=True)
+        self.assertIn(ADA, recorder.output())
+        self.assertRegex(varve("info", self.copy).stdout, f"incomplete +{ADA}")
+        self.assertIn("\nvarve_record_incomplete_accounts 1\n", ask(recorder, "metrics"))
+        write(self.source, resync(1400, 1400, 100, 200, 990))
+        wait_until(lambda: "\nvarve_record_incomplete_accounts 0\n" in ask(recorder, "metrics"))
+        self.assertEqual(recorder.stop(), 0)
+        self.check()
+
+    def test_a_cut_resync_is_replaced_by_that_of_the_next_host(self) -> None:
+        self.begin([post(100), post(200), post(300), *resync(990, 1000, 100)])
+        self.fail_over(resync(990, 1001, 100, 200))
+        self.check()
+
+    def test_a_resync_among_live_events_can_be_cut_too(self) -> None:
+        rows = [post(100), post(200), post(300)]
+        self.begin(rows + resync(300, 988, 100) + resync(300, 992, 200)[1:])
+        self.fail_over(rows)
+        self.check(incomplete=True)
+
+    def test_a_cut_resync_is_named_after_a_compaction(self) -> None:
+        self.begin([post(100), post(200), *resync(200, 1000, 100)])
+        varve("compact", self.copy)
+        self.fail_over([post(100), post(200)])
+        self.assertEqual(self.detail("incomplete_accounts")[0]["did"], ADA)
+        self.assertIn("1 row the same, 0 only in A, 1 only in B",
+                      varve("diff", "--content", "--did", ADA, self.copy, self.source, code=4).stdout)
+
+    def test_a_rewind_continues_after_dropped_connections_or_says_that_it_is_stuck(self) -> None:
+        self.begin([])
+        write(self.source, others(1020))
+        lines = varve("cat", "--as", "v2", self.source).stdout.splitlines()
+        times = [row["witnessed_at"] for row in others(1020)]
+        most = 1
+
+        def script(peer: Peer, _: int) -> None:
+            by_time = sum(time < peer.cursor for time in times)
+            peer.accept(lines[by_time if peer.cursor >= 10**15 else peer.cursor - 1:][:most])
+
+        mock = self.listen(Mock(script))
+        recorder = self.start("record", mock.url, self.copy, "--switch-source", "--metrics", "127.0.0.1:0")
+        wait_until(lambda: ask(recorder, "healthz") == "503 the rewind makes no progress\n")
+        self.assertIn("\nvarve_record_catching_up 1\n", ask(recorder, "metrics"))
+        most = 8
+        recorder.wait_for_seq(self.copy, len(lines))
+        self.assertEqual(sum(peer.cursor >= 10**15 for peer in mock.peers), 1)
+        self.assertIn("\nvarve_record_rewind_stuck 0\n", ask(recorder, "metrics"))
+        self.check()
+
+
+class Restores(Recording):
+    def build(self, *parts: list[Row]) -> None:
+        shutil.rmtree(self.source, ignore_errors=True)
+        for rows in parts:
+            write(self.source, rows)
+            varve("seal", self.source)
+
+    def begin(self, *parts: list[Row]) -> None:
+        self.build(*parts)
+        self.server = self.serve(self.source)
+        self.record(self.server.url, "--from", 1, "--limit", sum(map(len, parts)))
+        varve("mirror", self.server.url, self.directory / "mirror")
+        self.server.stop()
+
+    def restart(self) -> str:
+        port = self.server.port
+        self.start("serve", "--listen", f"127.0.0.1:{port}", self.source).wait_for("http://")
+        return f"http://127.0.0.1:{port}"
+
+    def expire_first_segment(self, max_seq: int) -> None:
+        segments(self.source)[0].unlink()
+        (self.source / "varve-retention.json").write_text(
+            json.dumps({"schema": "varve.retention/1", "segment": 0, "max_seq": max_seq}))
+
+    def check_has_all(self, last: Row) -> None:
+        self.follow(self.restart(), last)
+        self.assertIn(" 0 only in B", varve("diff", "--content", self.copy, self.source, code=4).stdout)
+
+    def test_a_restore_that_undoes_an_hour_is_no_gap(self) -> None:
+        self.begin(others(100), [post(n) for n in range(200, 4000, 100)])
+        self.build(others(100), others(5500, 5000))
+        self.check_has_all(others(5500)[-1])
+
+    def test_notices_a_restore_although_the_reused_seq_was_compacted(self) -> None:
+        self.begin([post(10), post(20), post(30)])
+        self.build([post(10), post(40), post(50), post(50, 60, "delete"), post(70)])
+        varve("compact", self.source)
+        self.check_has_all(post(70))
+
+    def test_notices_a_restore_that_sealed_a_segment_around_its_seq(self) -> None:
+        self.begin([post(n) | {"seq": n} for n in (10, 30)])
+        self.build([post(10) | {"seq": 10}, post(40) | {"seq": 20}, post(50) | {"seq": 50}])
+        self.check_has_all(post(50))
+
+    def test_a_mirror_notices_that_its_last_segment_grew_before_it_expired(self) -> None:
+        self.begin([post(10), post(20)])
+        self.build([post(10), post(20), post(30)], [post(40)])
+        self.expire_first_segment(3)
+        words = ("mirror", self.restart(), self.directory / "mirror")
+        self.assertIn("went back", varve(*words, code=66).stderr)
+        varve(*words, "--allow-gap")
+        self.assertIn("record 3 is missing", varve("info", words[2]).stdout)
+
+    def test_a_loss_at_the_start_is_named_once_and_only_for_its_time(self) -> None:
+        self.build([post(10) | {"seq": 5}], [post(20)])
+        (self.source / "varve-gaps.jsonl").write_text('{"first":1,"last":4}\n')
+        self.assertIn("1 to 4", varve("cat", self.source).stderr)
+        self.assertEqual(varve("cat", self.source, "--since", f"{at(15)['witnessed_at']}us").stderr, "")
+        url = self.serve(self.source).url
+        for gaps in (1, 0):
+            report = self.record(url, "--from", 1, "--did", "did:plc:bob", "--idle-exit", "100ms")
+            self.assertEqual(report["gaps"], gaps)
+        self.assertEqual([(gap["first"], gap["last"]) for gap in self.detail("gaps")], [(1, 4)])
+        metrics = ask(self.follow(url, post(20)), "metrics")
+        found = re.findall(r"\nvarve_record_last_gap_timestamp_seconds (\S+)", metrics)
+        self.assertGreaterEqual(float(found[0]), NOW_US // 10**6 - 1)
+
+
+@unittest.skipUnless(PROMTOOL, "promtool is absent; run scripts/packages promtool")
+class Alerts(RecordTest):
+    def test_each_rule_of_the_manual_fires_when_it_should(self) -> None:
+        page = (ROOT / "docs/record.md").read_text(encoding="utf-8")
+        for number, rules in enumerate(re.findall(r"```yaml\n(.*?)```", page, re.S)):
+            (self.directory / f"{number}.yaml").write_text(rules)
+        # One sample per minute, and whether the alert fires at some minutes.
+        cases = [
+            ("Down", "healthy", "1x99 0x9 1x9 0x60", {109: False, 140: True}),
+            ("Down", "healthy", "1x99", {99: False, 130: True}),
+            ("LostEvents", "last_gap_timestamp_seconds", "0x99 6000x99",
+             {99: False, 101: True, 170: False}),
+            ("LostEvents", "last_gap_timestamp_seconds", "_x100 5990x99", {100: True}),  # at the start
+            ("LostEvents", "last_gap_timestamp_seconds", "_x100 60x99", {100: False}),  # an old one
+            ("KeepsOldData", "maintenance_failures_total", "0+1x300", {100: False, 200: True}),
+            ("KeepsOldData", "maintenance_failures_total", "0 1x300", {200: False}),
+            ("IncompleteAccounts", "incomplete_accounts", "1x9 0x9 1x99", {9: False, 90: True}),
+        ]
+        self.assertEqual({case[0] for case in cases}, set(re.findall(r"alert: Recorder(\w+)", page)))
+        tests = [{"interval": "1m",
+                  "input_series": [{"series": f"varve_record_{metric}", "values": values}],
+                  "alert_rule_test": [{"eval_time": f"{minute}m", "alertname": f"Recorder{name}",
+                                       "exp_alerts": [{}] * fires} for minute, fires in when.items()]}
+                 for name, metric, values, when in cases]
+        file = self.directory / "tests.json"
+        file.write_text(json.dumps({"rule_files": ["*.yaml"], "tests": tests}))
+        run = subprocess.run([str(PROMTOOL), "test", "rules", file], capture_output=True, text=True,
+                             check=False)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -161,6 +161,7 @@ Result<AccountFacts> AccountLedger::read_facts(const jss::Event& event, const Ro
   AccountFacts facts{.kind = event.kind, .rev = revision_of(event.rev)};
   VARVE_ASSIGN(const auto copy, table.get(mark.content));
   facts.copy_seq = copy.high;
+  facts.copy_us = static_cast<std::int64_t>(copy.low);
   if (jss::is_commit(event.kind)) {
     const std::uint64_t path = path_hash(event);
     VARVE_ASSIGN(facts.record_rev, table.get(path));

@@ -26,6 +26,7 @@ struct AccountFacts {
   std::uint8_t kind = 0;  // of the event
   Revision rev = {};
   std::uint64_t copy_seq = 0;  // the last row with the event's content
+  std::int64_t copy_us = 0;
 
   Revision record_rev = {};        // the highest of its record
   std::uint64_t replaced_seq = 0;  // the last update or delete of its record

@@ -100,11 +100,8 @@ bool FeedPosition::at_limit() const {
 
 std::optional<std::int64_t> FeedPosition::time() const {
   if (overlap_) {
-    // A host's times step back a little now and then.
-    constexpr std::int64_t k_resume_margin_us = 100'000;
-    return overlap_->is_resuming()
-               ? overlap_->reached().value_or(RowMark()).time_us - k_resume_margin_us
-               : overlap_->plan().cursor_us;
+    return overlap_->is_resuming() ? overlap_->reached().value_or(RowMark()).time_us
+                                   : overlap_->plan().cursor_us;
   }
   if (!note_.from_time_us) {
     return std::nullopt;
@@ -235,8 +232,9 @@ Result<void> FeedPosition::take_judged(const jss::Event& event, bool is_new) {
   const auto needed = static_cast<std::int64_t>(next_row_ - event.seq);
   if (event.seq != 0) {
     note_.seq_offset = host_ == note_.source ? std::max(note_.seq_offset, needed) : needed;
-    has_jumped_ = false;
-    contiguous_us_.reset();
+    // Until the stream is past the row that jumped ahead, that row shows no overlap.
+    has_jumped_ = has_jumped_ && !overlap_->is_past();
+    contiguous_us_ = has_jumped_ ? contiguous_us_ : std::nullopt;
   }
   note_.exact_from_seq.reset();
   seq_.reset();

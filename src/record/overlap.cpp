@@ -40,10 +40,7 @@ Result<void> Overlap::load(std::int64_t time_us) {
   first_row_us_ = first.front().time_us;
   if (!end_.is_exact && !end_.is_of_this_host) {
     // Small jumps may have left holes among the last rows, which this host's times misplace.
-    Predicate earlier;
-    earlier.until_us = end_.time_us - options_.rewind.count() / 2;
-    VARVE_ASSIGN(const auto before, archive_.marks(earlier, 1, true));
-    proof_seq_ = (before.empty() ? first : before).front().seq;
+    proof_us_ = std::max(first_row_us_, end_.time_us - options_.rewind.count() / 2);
   }
   VARVE_ASSIGN(resyncs_, find_last_resyncs(archive_, options_));
   return {};
@@ -129,7 +126,7 @@ bool Overlap::is_resync_row(const jss::Event& event, const AccountFacts& facts) 
 Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   VARVE_ASSIGN(const AccountFacts facts, facts_of(event, mark));
   const bool is_repeat = !is_resync_row(event, facts) && facts.copy_seq != 0;
-  if (is_repeat && facts.copy_seq <= proof_seq_) {
+  if (is_repeat && facts.copy_us <= proof_us_) {
     phase_ = Phase::merging;
     first_repeat_seq_ = facts.copy_seq;
     syncs_.clear();  // the held events are judged from their start

@@ -103,7 +103,7 @@ class Overlap {
   unsigned since_cursor_ = 0;  // consecutive events at or after the cursor
 
   std::int64_t first_row_us_ = 0;
-  std::uint64_t proof_seq_ = UINT64_MAX;  // a later row does not end the search
+  std::int64_t proof_us_ = INT64_MAX;  // a later row does not end the search
   jss::BlockBuilder held_;
   std::optional<RowMark> first_unknown_;
   bool met_known_ = false;

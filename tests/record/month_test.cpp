@@ -2,7 +2,8 @@
 // A month of recording on a stepped clock, from three hosts that keep failing. The oracle is the
 // accounts' true repositories; an account that no host resyncs must also have each event once.
 // VARVE_RECORD_SEEDS sets the number of months, VARVE_RECORD_SEED
-// the first seed, and VARVE_RECORD_LOG prints the recorder's messages.
+// the first seed, and VARVE_RECORD_LOG prints the recorder's messages. VARVE_RECORD_EVENTS prints
+// the streams.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -310,7 +311,9 @@ class Month final : private MonthMachine, public RecordWorld {
   void note_gap() {
     std::size_t oldest = truth_.size();
     for (const SimulatedHost& host : hosts_) {
-      oldest = std::min(oldest, host.log.at(host.oldest()).index);
+      const auto kept = std::span(host.log).subspan(host.oldest());
+      const auto is_event = [](const SimulatedHost::Row& row) { return !row.resync_rev; };
+      oldest = std::min(oldest, std::ranges::find_if(kept, is_event)->index);
     }
     lost_before_ = oldest;
     ++seen["gaps"];

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <deque>
 #include <map>
 #include <random>
@@ -264,6 +265,9 @@ class SimulatedStream final : public MessageStream {
     const auto send = [&](const std::string& text) {
       out.entries.push_back({out.bytes.size(), text.size()});
       out.bytes += text;
+      if (std::getenv("VARVE_RECORD_EVENTS") != nullptr) {
+        fmt::print("{}\n", text);
+      }
     };
     if (!host_.is_up() || host_.boots != boot_ || host_.trouble == Trouble::proxy || has_jumped_) {
       return fail(ErrorCode::io, "network", "the server closed the connection");

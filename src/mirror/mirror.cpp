@@ -14,6 +14,7 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "mirror/mirror_directory.hpp"
 #include "mirror/mirror_download.hpp"
 #include "mirror/mirror_lineage.hpp"
@@ -53,6 +54,7 @@ struct Mirror::Impl {
   std::string path;
   std::shared_ptr<RemoteArchive> archive;
   std::unique_ptr<MirrorDirectory> directory;
+  std::unique_ptr<jss::Archive> snapshot;  // of the copy, when the server was last asked
 
   // Of the round under way.
   MirrorReport report;
@@ -135,7 +137,10 @@ Result<void> Mirror::Impl::find_directory() {
 // Asks the server what it has now. Gives what is to be fetched.
 Result<std::vector<Fetch>> Mirror::Impl::list() {
   VARVE_ASSIGN(listed, archive->list());
-  VARVE_ASSIGN(stop, first_break(files, *directory, listed, options, report.gaps));
+  const auto place = std::make_shared<jss::StorePlace>();
+  VARVE_ASSIGN(place->directory, files.open_directory(path));
+  VARVE_ASSIGN(snapshot, jss::Archive::list(files, place, snapshot.get(), /*skips_links=*/true));
+  VARVE_ASSIGN(stop, first_break(*snapshot, *directory, listed, options, report.gaps));
   list_is_old = false;
   server_has_any = !listed.empty();
   std::erase_if(listed, [&](const RemoteSegment& segment) {

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "jss/codec/footer.hpp"
-#include "jss/read/archive.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/continuity.hpp"
 #include "remote/remote_extent.hpp"
@@ -184,20 +183,12 @@ Result<void> check_same_archive(jss::Archive& copy, const std::vector<RemoteSegm
 
 }  // namespace
 
-Result<std::optional<MirrorBreak>> first_break(io::FileSystem& files, MirrorDirectory& directory,
+Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirectory& directory,
                                                const std::vector<RemoteSegment>& segments,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded) {
-  const auto copy = jss::Archive::open(files, directory.place().path());
-  if (!copy && copy.error().code != ErrorCode::not_a_store) {
-    return std::unexpected(copy.error());
-  }
-  std::span<const jss::Member> found;
-  if (copy) {
-    VARVE_TRY(check_same_archive(**copy, segments));
-    found = (*copy)->members();
-  }
-  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), found, segments));
+  VARVE_TRY(check_same_archive(copy, segments));
+  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), copy.members(), segments));
   const bool is_new = directory.own_names().empty();
   for (MirrorBreak& one : breaks) {
     if (one.next_segment + (one.is_listed ? 1 : 0) <= options.first_segment ||

@@ -5,6 +5,7 @@
 #include <span>
 #include <vector>
 
+#include "jss/read/archive.hpp"
 #include "mirror/mirror.hpp"
 #include "mirror/mirror_directory.hpp"
 #include "model/cursor.hpp"
@@ -25,7 +26,7 @@ struct MirrorBreak {
 // always does that with the gaps that the server records.
 //
 // Error io with EEXIST if a segment of the directory cannot belong to the server's archive.
-Result<std::optional<MirrorBreak>> first_break(io::FileSystem& files, MirrorDirectory& directory,
+Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirectory& directory,
                                                const std::vector<RemoteSegment>& segments,
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded);

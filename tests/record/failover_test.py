@@ -66,7 +66,8 @@ def ask(recorder: Process, path: str) -> str:
 class Recording(RecordTest):
     def follow(self, url: str, last: Row, *options: str) -> Process:
         """Starts a recorder, and waits until it has the row."""
-        recorder: Process = self.start("record", url, self.copy, "--metrics", "127.0.0.1:0", *options)
+        recorder: Process = self.start("record", url, self.copy, "--metrics", "127.0.0.1:0",
+                                       *options)
         follower = self.start("follow", self.copy)
         text = f'"witnessed_at":{last["witnessed_at"]}'
         wait_until(lambda: text in follower.output() or recorder.check_running(), "the last row")
@@ -126,7 +127,8 @@ class Accounts(Recording):
     def test_a_cut_resync_keeps_the_records_and_is_named_until_the_next_one(self) -> None:
         rows = [post(100), post(200), post(300), post(300, 400, "delete"), post(500)]
         url = self.begin(rows + resync(990, 1000, 100))
-        self.assertEqual(self.record(url, "--compact-every", "1s", "--idle-exit", "1s")["compactions"], 0)
+        report = self.record(url, "--compact-every", "1s", "--idle-exit", "1s")
+        self.assertEqual(report["compactions"], 0)
         recorder = self.fail_over([*rows, post(500, 980, "delete"), post(990)])
         self.check(incomplete=True)
         self.assertIn(ADA, recorder.output())
@@ -153,8 +155,8 @@ class Accounts(Recording):
         varve("compact", self.copy)
         self.fail_over([post(100), post(200)])
         self.assertEqual(self.detail("incomplete_accounts")[0]["did"], ADA)
-        self.assertIn("1 row the same, 0 only in A, 1 only in B",
-                      varve("diff", "--content", "--did", ADA, self.copy, self.source, code=4).stdout)
+        run = varve("diff", "--content", "--did", ADA, self.copy, self.source, code=4)
+        self.assertIn("1 row the same, 0 only in A, 1 only in B", run.stdout)
 
     def test_a_rewind_continues_after_dropped_connections_or_says_that_it_is_stuck(self) -> None:
         self.begin([])
@@ -168,7 +170,8 @@ class Accounts(Recording):
             peer.accept(lines[by_time if peer.cursor >= 10**15 else peer.cursor - 1:][:most])
 
         mock = self.listen(Mock(script))
-        recorder = self.start("record", mock.url, self.copy, "--switch-source", "--metrics", "127.0.0.1:0")
+        recorder = self.start("record", mock.url, self.copy, "--switch-source",
+                              "--metrics", "127.0.0.1:0")
         wait_until(lambda: ask(recorder, "healthz") == "503 the rewind makes no progress\n")
         self.assertIn("\nvarve_record_catching_up 1\n", ask(recorder, "metrics"))
         most = 8
@@ -204,7 +207,8 @@ class Restores(Recording):
 
     def check_has_all(self, last: Row) -> None:
         self.follow(self.restart(), last)
-        self.assertIn(" 0 only in B", varve("diff", "--content", self.copy, self.source, code=4).stdout)
+        self.assertIn(" 0 only in B",
+                      varve("diff", "--content", self.copy, self.source, code=4).stdout)
 
     def test_a_restore_that_undoes_an_hour_is_no_gap(self) -> None:
         self.begin(others(100), [post(n) for n in range(200, 4000, 100)])
@@ -235,7 +239,8 @@ class Restores(Recording):
         self.build([post(10) | {"seq": 5}], [post(20)])
         (self.source / "varve-gaps.jsonl").write_text('{"first":1,"last":4}\n')
         self.assertIn("1 to 4", varve("cat", self.source).stderr)
-        self.assertEqual(varve("cat", self.source, "--since", f"{at(15)['witnessed_at']}us").stderr, "")
+        since = f"{at(15)['witnessed_at']}us"
+        self.assertEqual(varve("cat", self.source, "--since", since).stderr, "")
         url = self.serve(self.source).url
         for gaps in (1, 0):
             report = self.record(url, "--from", 1, "--did", "did:plc:bob", "--idle-exit", "100ms")
@@ -258,17 +263,20 @@ class Alerts(RecordTest):
             ("Down", "healthy", "1x99", {99: False, 130: True}),
             ("LostEvents", "last_gap_timestamp_seconds", "0x99 6000x99",
              {99: False, 101: True, 170: False}),
-            ("LostEvents", "last_gap_timestamp_seconds", "_x100 5990x99", {100: True}),  # at the start
-            ("LostEvents", "last_gap_timestamp_seconds", "_x100 60x99", {100: False}),  # an old one
+            # The first scrape shows a gap at the start, or an old one.
+            ("LostEvents", "last_gap_timestamp_seconds", "_x100 5990x99", {100: True}),
+            ("LostEvents", "last_gap_timestamp_seconds", "_x100 60x99", {100: False}),
             ("KeepsOldData", "maintenance_failures_total", "0+1x300", {100: False, 200: True}),
             ("KeepsOldData", "maintenance_failures_total", "0 1x300", {200: False}),
             ("IncompleteAccounts", "incomplete_accounts", "1x9 0x9 1x99", {9: False, 90: True}),
         ]
-        self.assertEqual({case[0] for case in cases}, set(re.findall(r"alert: Recorder(\w+)", page)))
+        self.assertEqual({case[0] for case in cases},
+                         set(re.findall(r"alert: Recorder(\w+)", page)))
         tests = [{"interval": "1m",
                   "input_series": [{"series": f"varve_record_{metric}", "values": values}],
                   "alert_rule_test": [{"eval_time": f"{minute}m", "alertname": f"Recorder{name}",
-                                       "exp_alerts": [{}] * fires} for minute, fires in when.items()]}
+                                       "exp_alerts": [{}] * fires}
+                                      for minute, fires in when.items()]}
                  for name, metric, values, when in cases]
         file = self.directory / "tests.json"
         file.write_text(json.dumps({"rule_files": ["*.yaml"], "tests": tests}))

@@ -59,9 +59,10 @@ void FeedPosition::reset_start() {
 void FeedPosition::begin_attempt(const std::string& host) {
   assert(queue_.empty());
   if (overlap_ && !is_given_up_ && !overlap_->is_past() && overlap_->reached()) {
-    // Past the last row, a stream without seqs needs a new rewind to fill its small jumps.
+    // Once it has new rows, a stream without seqs needs a new rewind to fill its small jumps.
     const RowMark& reached = *overlap_->reached();
-    if (reached.seq != 0 || (overlap_->is_catching_up() && reached.time_us < complete_us())) {
+    if (reached.seq != 0 || overlap_->end().seq + 1 == next_row_ ||
+        (overlap_->is_catching_up() && reached.time_us < complete_us())) {
       suspended_[host_] = std::move(overlap_);
     }
   }

@@ -45,7 +45,7 @@ void HostPool::progressed() {
   current().broken_messages = 0;
   for (RecordHost& host : hosts_) {
     host.lack.reset();
-    host.replayed = {};
+    host.replayed.reset();
   }
 }
 

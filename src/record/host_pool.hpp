@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "record/subscriber.hpp"
 
@@ -27,8 +28,9 @@ struct RecordHost {
     unsigned reports = 0;
   };
   std::optional<Lack> lack = {};
-  // The time and seq of the furthest event of its rewinds since the last row.
-  std::pair<std::int64_t, std::uint64_t> replayed = {};
+  // How far its rewinds have come since the last row: the negated cursor, so that a longer rewind
+  // counts more, and the time and seq of the furthest event.
+  std::optional<std::tuple<std::int64_t, std::int64_t, std::uint64_t>> replayed = {};
 };
 
 // Not thread-safe.

@@ -64,6 +64,7 @@ class Overlap {
   bool is_resuming() const { return is_resuming_; }
 
   const RewindPlan& plan() const { return plan_; }
+  const End& end() const { return end_; }
   bool is_seeking() const { return phase_ == Phase::seeking || is_resuming_; }
   bool is_past() const { return phase_ == Phase::past; }
   // Whether the replay is still before the archive's end.

@@ -159,7 +159,7 @@ Flow<> Recorder::rewind() {
   attempt_.too_old_at.reset();
   // A readable archive that was tried by seq has yet to be tried by time.
   attempt_.tried_archive = attempt_.tried_archive && !attempt_.listed_archive;
-  if (!position_.resume_overlap()) {
+  if (quiet || !position_.resume_overlap()) {
     begin_next_plan();
     return {};
   }
@@ -244,9 +244,10 @@ void Recorder::watch_rewind(bool has_new_rows) {
   counters_.catching_up = attempt_.replayed ? 1 : 0;
   bool advances = has_new_rows;
   if (overlap != nullptr && overlap->reached()) {
-    const std::pair reached(overlap->reached()->time_us, overlap->reached()->seq);
-    counters_.replayed_s = whole_seconds(reached.first);
-    if (reached > host().replayed) {
+    const std::tuple reached(-overlap->plan().cursor_us, overlap->reached()->time_us,
+                             overlap->reached()->seq);
+    counters_.replayed_s = whole_seconds(overlap->reached()->time_us);
+    if (!host().replayed || reached > *host().replayed) {
       host().replayed = reached;
       host().pause_us = 0;
       advances = true;

@@ -180,6 +180,20 @@ class Accounts(Recording):
         self.assertIn("\nvarve_record_rewind_stuck 0\n", ask(recorder, "metrics"))
         self.check()
 
+    def test_a_legacy_rewind_advances_although_a_connection_ends_at_the_last_row(self) -> None:
+        self.begin([])
+        write(self.source, others(1010))
+        lines = re.sub(r'"cursor":\d+,', "", varve("cat", "--as", "v1", self.source).stdout)
+
+        def script(peer: Peer, _: int) -> None:
+            due = [one for one in lines.splitlines() if json.loads(one)["time_us"] >= peer.cursor]
+            peer.accept(due[:7])
+
+        mock = self.listen(Mock(script, paths=["/subscribe"]))
+        self.follow(mock.url, others(1010)[-1], "--switch-source")
+        self.assertEqual([peer.cursor for peer in mock.peers[:3]],
+                         [at(second)["witnessed_at"] for second in (935, 965, 995)])
+
 
 class Restores(Recording):
     def build(self, *parts: list[Row]) -> None:

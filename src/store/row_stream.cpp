@@ -91,6 +91,7 @@ bool RowQueue::push(Item item, std::size_t room) {
     return false;
   }
   items_.push_back(std::move(item));
+  demanded_ = false;
   const bool enough = items_.size() == wanted_;
   lock.unlock();
   if (enough) {
@@ -102,7 +103,13 @@ bool RowQueue::push(Item item, std::size_t room) {
 Result<bool> RowQueue::consume(Batch batch) {
   const bool small = value_bytes(batch) <= k_small_bytes;
   const std::size_t room = small ? k_small_batches_ahead : k_batches_ahead;
-  return push(std::move(batch), room);
+  const bool taken = push(std::move(batch), room);
+  if (!on_demand_) {
+    return taken;
+  }
+  std::unique_lock lock(mutex_);
+  wait_interruptibly(changed_, lock, [&] { return stopped_ || demanded_; });
+  return !stopped_;
 }
 
 void RowQueue::add(Finding finding) { push(std::move(finding), k_items_ahead); }
@@ -131,7 +138,11 @@ RowQueue::Item RowQueue::take() {
   std::unique_lock lock(mutex_);
   if (items_.empty()) {
     const auto enough = [&] { return last_.has_value() || items_.size() >= wanted_; };
-    wanted_ = next_wanted_;
+    wanted_ = on_demand_ ? 1 : next_wanted_;
+    if (on_demand_) {
+      demanded_ = true;
+      changed_.notify_all();
+    }
     next_wanted_ = std::min(2 * next_wanted_, k_small_batches_ahead);
     changed_.wait_for(lock, k_patience, enough);
     wanted_ = 1;
@@ -174,8 +185,11 @@ Result<std::optional<Batch>> RowQueue::next(FindingSink& findings) {
   return std::nullopt;
 }
 
-RowStream::RowStream(Work work) {
+RowStream::RowStream(Work work, bool on_demand) {
   RowQueue& queue = running_->queue;
+  if (on_demand) {
+    queue.deliver_on_demand();
+  }
   auto started = base::start_thread([&queue, work = std::move(work)] {
     try {
       queue.end(run_until_stopped(work, queue));

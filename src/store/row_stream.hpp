@@ -43,6 +43,8 @@ class RowQueue final : public BatchSink, public FindingSink {
   // Nobody wants more; the scan hears of it with its next batch. From any thread.
   void stop();
   bool stopped() const { return stopped_; }
+  // Before the scan begins: after each batch it waits until the next one is asked for.
+  void deliver_on_demand() { on_demand_ = true; }
 
  private:
   using Item = std::variant<Batch, Finding, ScanSummary, Error, std::exception_ptr>;
@@ -56,6 +58,8 @@ class RowQueue final : public BatchSink, public FindingSink {
   std::size_t next_wanted_ = 1;
   std::size_t wanted_ = 1;     // the number of items at which the consumer wakes up
   std::size_t resume_at_ = 0;  // and the one at which the scan's side does
+  bool on_demand_ = false;
+  bool demanded_ = false;  // the consumer waits for an item
   std::atomic<bool> stopped_ = false;
   std::optional<Item> last_;  // set once the scan's side has ended
   bool ended_ = false;        // of the consumer's side alone
@@ -68,8 +72,9 @@ class RowStream {
   // Pushes rows and findings; both sinks belong to the stream.
   using Work = std::function<Result<ScanSummary>(BatchSink&, FindingSink&)>;
 
-  // Begins at once. What `work` refers to outlives the stream.
-  explicit RowStream(Work work);
+  // Begins at once. What `work` refers to outlives the stream. With `on_demand` the scan does not
+  // run ahead, which suits a consumer that may stop early.
+  explicit RowStream(Work work, bool on_demand = false);
   RowStream(std::shared_ptr<StoreView> view, ScanRequest request);
   RowStream(const RowStream&) = delete;
   RowStream& operator=(const RowStream&) = delete;

@@ -84,7 +84,8 @@ Result<output::DatasetLayout> dataset_layout(const ExportJob& job) {
   VARVE_ASSIGN(layout.keys, partition_keys(job.options.partition_by.value_or(""), schema));
   VARVE_ASSIGN(auto names, typed_columns(job, "parquet"));
   for (const Field& field : schema.fields) {
-    if (field.computed && output::is_json_column(field) && !job.options.columns.has_value()) {
+    if (field.computed && !field.on_request && output::is_json_column(field) &&
+        !job.options.columns.has_value()) {
       names.push_back(field.name);
     }
   }

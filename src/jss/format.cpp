@@ -88,7 +88,11 @@ constexpr OptionSpec k_options[] = {
      "maximum tombstones that a pass keeps in memory (default 4194304)",
      "compact",
      {}},
-    {"lexicon", "FILE", "a lexicon, which adds a table for its record type", "export sql", {}},
+    {"lexicon",
+     "PATH...",
+     "a lexicon or a directory of them; adds a table for each record type",
+     "export sql",
+     {}},
     // For the bindings; `export` has a --table of its own.
     {model::k_table_option,
      "NAME",

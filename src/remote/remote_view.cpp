@@ -8,6 +8,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "remote/reconnecting_view.hpp"
 #include "remote/remote_extent.hpp"
 #include "remote/remote_files.hpp"
@@ -212,6 +213,9 @@ class ArchiveView final : public GuardedView {
 
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
+    if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
+      return jss::scan_active_log(*this, request, sink, findings);
+    }
     if (request.face == Face::log) {
       return checked(request, scan_remote_log(scan_source(), request, sink, findings));
     }

@@ -9,6 +9,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/segment_gap.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "model/cursor.hpp"
 #include "model/resumable_sink.hpp"
 
@@ -100,6 +101,9 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   const bool needs_same_rows = held && held->needs_same_rows(request);
   if (!polls) {
     VARVE_ASSIGN(held, pin());
+  }
+  if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
+    return scan_active_log(*this, request, sink, findings);
   }
   auto summary = request.face == Face::log ? scan_log(request, sink, findings, true)
                                            : scan_state(request, sink, findings);

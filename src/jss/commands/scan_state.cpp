@@ -5,20 +5,18 @@
 
 #include <array>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
-#include "jss/payload/marker_body.hpp"
-#include "jss/read/scan_events.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
+#include "jss/state/active_accounts.hpp"
 #include "jss/state/fold.hpp"
+#include "jss/state/fold_scan.hpp"
 #include "jss/state/live_marks.hpp"
 #include "jss/state/live_records.hpp"
-#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -28,8 +26,6 @@ namespace {
 constexpr int k_most_passes = 10;
 // Up to this limit the sorted fold is the cheaper one, also where no order is asked for.
 constexpr std::uint64_t k_max_sorted_limit = 50'000;
-
-using AccountSet = std::set<std::string, std::less<>>;
 
 // What is kept of a record in addition to its key.
 struct FoldedValue {
@@ -41,8 +37,8 @@ struct FoldedValue {
 // finding if the request is partial.
 class Folder final : public Fold {
  public:
-  Folder(const Archive& archive, const RowQuery& query, const AccountSet& hidden, FoldedValue value,
-         LiveRecords& records, FindingSink* overlaps_to)
+  Folder(const Archive& archive, const RowQuery& query, const HiddenAccounts& hidden,
+         FoldedValue value, LiveRecords& records, FindingSink* overlaps_to)
       : Fold(archive),
         query_(query),
         hidden_(hidden),
@@ -77,7 +73,7 @@ class Folder final : public Fold {
   void add_value(const std::vector<Column>& c, std::size_t row, std::uint64_t number,
                  FoldFields& fields) {
     // A record that the filters reject still replaces the older ones of its path.
-    if ((!hidden_.empty() && hidden_.contains(fields.did)) ||
+    if (hidden_.contains(fields.did) ||
         (!query_.takes_all() &&
          !query_.wants(fields.seq, c[k_log_witnessed_at].value<std::int64_t>(row),
                        c[k_log_kind].value<std::uint8_t>(row), fields.did, fields.collection))) {
@@ -92,7 +88,7 @@ class Folder final : public Fold {
   }
 
   const RowQuery& query_;
-  const AccountSet& hidden_;
+  const HiddenAccounts& hidden_;
   FoldedValue value_;
   LiveRecords& records_;
   FindingSink* overlaps_to_;
@@ -120,39 +116,6 @@ std::unexpected<Error> changed_between_scans(const Archive& archive) {
               archive.path());
 }
 
-// Passes findings on and keeps the first that the state cannot be told for.
-class Watch final : public FindingSink {
- public:
-  explicit Watch(FindingSink& next) : next_(next) {}
-  void add(Finding finding) override {
-    if (finding.code == model::k_hole_reason) {
-      // The scan and check_complete() both find a hole, and the latter decides about it.
-      if (holes_.insert(finding.file).second) {
-        next_.add(std::move(finding));
-      }
-      return;
-    }
-    if (!refusal_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
-      Error error;
-      error.code = error_code(finding.verdict);
-      error.path = finding.file;
-      error.offset = finding.offset;
-      error.length = finding.length;
-      error.unit = finding.unit;
-      error.reason = finding.code;
-      error.message = "rows are missing, so the state is not known: " + finding.message;
-      refusal_ = std::move(error);
-    }
-    next_.add(std::move(finding));
-  }
-  const std::optional<Error>& refusal() const { return refusal_; }
-
- private:
-  FindingSink& next_;
-  std::optional<Error> refusal_;
-  std::set<std::string> holes_;
-};
-
 // A missing segment may hold the delete or update of any record. Fails unless the fold is partial,
 // in which case the gaps become findings.
 Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& findings) {
@@ -167,44 +130,6 @@ Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& find
     findings.add(std::move(gap));
   }
   return gaps.empty() ? Verdict::clean : Verdict::damaged;
-}
-
-// The log that must be folded for a request: filters on accounts and collections leave whole paths
-// out and every marker in; all others are asked of what is left.
-ScanRequest log_request(const ScanRequest& request, unsigned threads) {
-  ScanRequest log;
-  for (const FilterTerm& term : request.predicate.terms) {
-    if (term.name == "did" || term.name == "collection" || term.name == "partition") {
-      log.predicate.terms.push_back(term);
-    }
-  }
-  log.columns = {"seq",  "witnessed_at", "kind",    "did",        "collection",
-                 "rkey", "rev",          "payload", "at.segment", "at.block"};
-  log.partial = request.partial;
-  log.threads = threads;
-  log.max_memory_bytes = request.max_memory_bytes;
-  return log;
-}
-
-// The accounts whose last account row says that they are inactive.
-Result<AccountSet> hidden_accounts(StoreView& view, ScanRequest log) {
-  std::erase_if(log.predicate.terms,
-                [](const FilterTerm& term) { return term.name == "collection"; });
-  log.predicate.terms.push_back({"kind", "account"});
-  AccountSet hidden;
-  const auto take = [&](std::span<const Event> rows) -> Result<bool> {
-    for (const Event& row : rows) {
-      if (const MarkerBody body = MarkerBody::read(row.payload); body.is_hidden()) {
-        hidden.emplace(row.did);
-      } else if (body.active) {
-        hidden.erase(std::string(row.did));
-      }
-    }
-    return true;
-  };
-  FindingList ignored(0);  // the fold meets the same findings
-  VARVE_TRY(scan_events(view, std::move(log), ignored, take));
-  return hidden;
 }
 
 }  // namespace
@@ -261,16 +186,22 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   ScanSummary summary;
   model::ScanDelivery delivery(request, sink, findings, summary);
   const StateBatchMaker maker(request);
-  ScanRequest log = log_request(request, settings.threads);
-  AccountSet hidden;
-  if (request.options.contains("active-only")) {
-    VARVE_ASSIGN(hidden, hidden_accounts(*this, log));
+  if (query.seq_first && query.seq_last && *query.seq_first > *query.seq_last) {
+    VARVE_ASSIGN(summary.verdict, check_complete(*archive_, request.partial, findings));
+    return summary;
   }
+  ScanRequest log = fold_request(request);
+  log.threads = settings.threads;
+  if (!archive_->overlap()) {
+    VARVE_TRY(skip_to_time(*this, query.since_us, log));
+  }
+  VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(*this, request));
   const auto fold = [&](LiveRecords& records, FoldedValue value, FindingSink& to) -> Result<void> {
     Folder folder(*archive_, query, hidden, value, records, request.partial ? &to : nullptr);
-    Watch watch(to);
+    FoldWatch watch(to);
     VARVE_ASSIGN(ScanSummary folded, scan_log(log, folder, watch, false));
     VARVE_TRY(fold_what_came(log, folder, watch, folded));
+    hidden.report_damage(watch, folded);
     if (watch.refusal() && !request.partial) {
       return std::unexpected(*watch.refusal());
     }

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "io/text_file.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/table_spec.hpp"
 
@@ -15,6 +16,8 @@ namespace {
 
 constexpr std::size_t k_max_lexicon_columns = 1000;  // SQLite allows 2,000
 constexpr std::size_t k_max_lexicon_tables = 1000;
+constexpr std::size_t k_max_lexicon_bytes = std::size_t{16} << 20;
+constexpr unsigned k_max_lexicon_depth = 16;
 // The columns of every table, and names to which SQL or the exports give a meaning.
 constexpr std::array<std::string_view, 10> k_reserved_columns{
     "uri",  "did",        "seq",       "witnessed_at", "kind",
@@ -116,17 +119,13 @@ Result<void> add_lexicon_table(LexiconNode document, std::vector<TableSpec>& tab
   return {};
 }
 
-}  // namespace
-
-Result<std::vector<TableSpec>> lexicon_tables(std::string_view json,
-                                              const std::vector<TableSpec>& taken) {
+Result<void> add_lexicon_text(std::string_view json, std::vector<TableSpec>& tables) {
   simdjson::dom::parser parser;
   const simdjson::padded_string padded(json);
   simdjson::dom::element root;
   if (const auto error = parser.parse(padded).get(root); error != simdjson::SUCCESS) {
     return bad_lexicon(std::string("not JSON: ") + simdjson::error_message(error));
   }
-  std::vector<TableSpec> tables = taken;
   if (simdjson::dom::array documents; root.get(documents) == simdjson::SUCCESS) {
     for (const simdjson::dom::element document : documents) {
       VARVE_TRY(add_lexicon_table(simdjson::dom::element(document), tables));
@@ -134,11 +133,50 @@ Result<std::vector<TableSpec>> lexicon_tables(std::string_view json,
   } else {
     VARVE_TRY(add_lexicon_table(simdjson::dom::element(root), tables));
   }
-  tables.erase(tables.begin(), tables.begin() + std::ssize(taken));
-  if (tables.empty()) {
-    return bad_lexicon("the lexicon defines no record: defs.main.type must be \"record\"");
+  return {};
+}
+
+// `depth` counts directories, so that a loop of links ends.
+Result<void> add_lexicon_path(io::FileSystem& files, const std::string& path, unsigned depth,
+                              std::vector<TableSpec>& tables) {
+  const auto identity = files.identity_of(path);
+  if (identity && identity->type == io::FileType::directory) {
+    if (depth == k_max_lexicon_depth) {
+      return fail(ErrorCode::invalid_argument, "lexicon", "directories are nested too deeply",
+                  path);
+    }
+    VARVE_ASSIGN(const auto directory, files.open_directory(path));
+    VARVE_ASSIGN(auto entries, directory->list());
+    std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+    for (const io::DirectoryEntry& entry : entries) {
+      if (!entry.name.starts_with('.')) {
+        VARVE_TRY(add_lexicon_path(files, path + "/" + entry.name, depth + 1, tables));
+      }
+    }
+    return {};
   }
-  return tables;
+  if (depth != 0 && !path.ends_with(".json")) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::string text, io::read_text_file(files, path, k_max_lexicon_bytes));
+  auto added = add_lexicon_text(text, tables);
+  if (!added) {
+    added.error().path = path;
+  }
+  return added;
+}
+
+}  // namespace
+
+Result<void> add_lexicon_tables(io::FileSystem& files, const std::string& path,
+                                std::vector<TableSpec>& tables) {
+  const std::size_t before = tables.size();
+  VARVE_TRY(add_lexicon_path(files, path, 0, tables));
+  if (tables.size() == before) {
+    return fail(ErrorCode::invalid_argument, "lexicon",
+                "the lexicon defines no record: defs.main.type must be \"record\"", path);
+  }
+  return {};
 }
 
 }  // namespace varve::jss

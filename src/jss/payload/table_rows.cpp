@@ -58,6 +58,18 @@ std::optional<std::int64_t> record_time(CborItem item) {
              : std::nullopt;
 }
 
+// Empty for an item that is neither text nor a link.
+std::string text_or_cid(CborItem item) {
+  if (const auto text = item.text()) {
+    return std::string(*text);
+  }
+  constexpr std::string_view k_link = R"({"$link":")";
+  std::string json;
+  return !append_dag_cbor_json(json, item.encoded()) && json.starts_with(k_link)
+             ? json.substr(k_link.size(), json.find('"', k_link.size()) - k_link.size())
+             : "";
+}
+
 // Writes one column's values.
 class FieldWriter {
  public:
@@ -70,7 +82,7 @@ class FieldWriter {
     for (const FieldColumn::Path& path : field_.paths) {
       follow_path(record, path, [&](CborItem item) { added = added || take(item); });
     }
-    if (!seen_.empty()) {
+    if (!seen_.empty() || (field_.type == FieldColumn::Type::text_per_item && !text_.empty())) {
       seen_ = std::unordered_set<std::string_view>();  // clear() would keep a large table
       add_text(text_ += ']');
     } else if (!added) {
@@ -97,6 +109,15 @@ class FieldWriter {
           append_element(*text);
         }
         return false;
+      case FieldColumn::Type::text_per_item: {
+        std::string text;
+        for (const FieldColumn::Path& path : field_.item_paths) {
+          follow_path(item, path,
+                      [&](CborItem leaf) { text = text.empty() ? text_or_cid(leaf) : text; });
+        }
+        append_element(text);
+        return false;
+      }
       case FieldColumn::Type::json:
         return !item.is_null() && !append_dag_cbor_json(text_, item.encoded()) && add_text(text_);
     }
@@ -159,22 +180,38 @@ Schema table_schema(const TableSpec& table, Face face) {
       {.name = "seq", .type = ColumnType::uint64, .role = ColumnRole::sequence},
       {.name = "witnessed_at", .type = ColumnType::timestamp_us},
   }};
-  for (const FieldColumn& column : table.columns) {
-    schema.fields.push_back({.name = column.name,
-                             .type = column_type_of(column.type),
-                             .nullable = true,
-                             .text_list = column.type == FieldColumn::Type::text_list ||
-                                          column.type == FieldColumn::Type::text_set});
-  }
+  const auto add = [&](const std::vector<FieldColumn>& columns, bool on_request) {
+    using enum FieldColumn::Type;
+    for (const FieldColumn& column : columns) {
+      schema.fields.push_back({.name = column.name,
+                               .type = column_type_of(column.type),
+                               .nullable = true,
+                               .computed = on_request,
+                               .on_request = on_request,
+                               .text_list = column.type == text_list || column.type == text_set ||
+                                            column.type == text_per_item});
+    }
+  };
+  add(table.columns, false);
   if (face == Face::log) {
     schema.fields.push_back({.name = "kind", .repeated_text = true});
   }
+  add(table.on_request, true);
   return schema;
 }
 
 TableRowMaker::TableRowMaker(const TableSpec& table, const Schema& schema,
                              const std::vector<std::string>& columns)
     : table_(table), schema_(schema), wanted_(model::project(schema, columns)) {}
+
+const FieldColumn* TableRowMaker::field_at(std::size_t column) const {
+  if (schema_.fields[column].on_request) {
+    return &table_.on_request[column + table_.on_request.size() - schema_.fields.size()];
+  }
+  return column >= k_table_first_field && column - k_table_first_field < table_.columns.size()
+             ? &table_.columns[column - k_table_first_field]
+             : nullptr;
+}
 
 std::vector<std::string> TableRowMaker::log_columns() const {
   std::vector<std::string> names{"seq", "witnessed_at", "kind", "collection"};
@@ -184,9 +221,11 @@ std::vector<std::string> TableRowMaker::log_columns() const {
   if (wanted_[k_table_uri]) {
     names.emplace_back("rkey");
   }
-  const auto fields = wanted_.begin() + k_table_first_field;
-  if (std::count(fields, fields + std::ssize(table_.columns), true) != 0) {
-    names.emplace_back("payload");
+  for (std::size_t column = 0; column < wanted_.size(); ++column) {
+    if (wanted_[column] && field_at(column) != nullptr) {
+      names.emplace_back("payload");
+      break;
+    }
   }
   return names;
 }
@@ -220,12 +259,14 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
   }
   BatchBuilder builder(memory->schema);
   std::vector<FieldWriter> fields;
+  std::optional<std::size_t> kind_at;
   for (std::size_t i = 0; i < built.size(); ++i) {
-    if (built[i] >= k_table_first_field && built[i] - k_table_first_field < table_.columns.size()) {
-      fields.emplace_back(table_.columns[built[i] - k_table_first_field], i, builder);
+    if (const FieldColumn* const field = field_at(built[i])) {
+      fields.emplace_back(*field, i, builder);
+    } else if (built[i] >= k_table_first_field) {
+      kind_at = i;
     }
   }
-  const bool has_kind = schema_.fields.size() > k_table_first_field + table_.columns.size();
   const std::vector<Column>& from = log.columns;
   std::string uri;
   for (const std::uint32_t row : rows) {
@@ -247,8 +288,8 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
     for (FieldWriter& field : fields) {
       field.add(CborItem(base::as_bytes(from[k_log_payload].bytes(row))));
     }
-    if (has_kind && wanted_.back()) {
-      builder.add_bytes(built.size() - 1, from[k_log_kind].bytes(row));
+    if (kind_at) {
+      builder.add_bytes(*kind_at, from[k_log_kind].bytes(row));
     }
     builder.end_row();
   }

@@ -12,7 +12,8 @@
 
 namespace varve::jss {
 
-// uri, did, seq, witnessed_at and the table's own columns; for the log also kind.
+// uri, did, seq, witnessed_at and the table's own columns; for the log also kind; then the
+// columns on request.
 Schema table_schema(const TableSpec& table, Face face);
 
 // Thread-safe. All arguments of the constructor outlive the object.
@@ -31,6 +32,9 @@ class TableRowMaker {
   Batch make(const Batch& log, std::span<const std::uint32_t> rows) const;
 
  private:
+  // Null for a column that is not a field of the record.
+  const FieldColumn* field_at(std::size_t column) const;
+
   const TableSpec& table_;
   const Schema& schema_;
   model::Projection wanted_;

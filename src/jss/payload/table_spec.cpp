@@ -8,7 +8,8 @@ namespace varve::jss {
 TableSpec plain_table(std::string name, std::string collection) {
   return {std::move(name),
           std::move(collection),
-          {{"created_at", FieldColumn::Type::time, {{"createdAt"}}}}};
+          {{"created_at", FieldColumn::Type::time, {{"createdAt"}}}},
+          {{"record", FieldColumn::Type::json, {FieldColumn::Path()}}}};
 }
 
 const std::vector<TableSpec>& builtin_tables() {
@@ -24,7 +25,7 @@ const std::vector<TableSpec>& builtin_tables() {
     const std::string each(k_each_element);
     const FieldColumn subject_uri{"subject_uri", text, {Path{"subject", "uri"}}};
     const FieldColumn subject_did{"subject_did", text, {Path{"subject"}}};
-    return std::vector{
+    std::vector specs{
         table("posts", "app.bsky.feed.post",
               {{"text", text, {Path{"text"}}},
                {"langs", text_list, {Path{"langs"}}},
@@ -48,6 +49,14 @@ const std::vector<TableSpec>& builtin_tables() {
               {{"display_name", text, {Path{"displayName"}}},
                {"description", text, {Path{"description"}}}}),
     };
+    const std::vector images{Path{"embed", "images", each}, Path{"embed", "media", "images", each}};
+    std::vector<FieldColumn>& of_posts = specs.front().on_request;
+    of_posts.push_back({"mentions", text_set, {Path{"facets", each, "features", each, "did"}}});
+    // The oldest records name a blob by `cid`.
+    of_posts.push_back(
+        {"images", text_per_item, images, {Path{"image", "ref"}, Path{"image", "cid"}}});
+    of_posts.push_back({"image_alts", text_per_item, images, {Path{"alt"}}});
+    return specs;
   }();
   return tables;
 }

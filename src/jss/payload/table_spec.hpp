@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "varve/result.hpp"
+#include "varve/file_system.hpp"
 
 namespace varve::jss {
 
@@ -19,16 +19,18 @@ struct FieldColumn {
     text,
     integer,
     boolean,
-    time,       // RFC 3339 text
-    text_list,  // an array of texts
-    text_set,   // the distinct texts that all paths lead to; null if there are none
-    json,       // anything
+    time,           // RFC 3339 text
+    text_list,      // an array of texts
+    text_set,       // the distinct texts that all paths lead to; null if there are none
+    json,           // anything
+    text_per_item,  // one text or CID for each item that the paths lead to; null if there are none
   };
   using Path = std::vector<std::string>;  // keys from the record down
 
   std::string name;
   Type type = Type::text;
-  std::vector<Path> paths;  // the first that has a value of the type counts
+  std::vector<Path> paths;            // the first that has a value of the type counts
+  std::vector<Path> item_paths = {};  // of text_per_item: from an item to its text, else ""
 };
 
 struct TableSpec {
@@ -36,6 +38,7 @@ struct TableSpec {
   std::string collection;
   // Those that follow uri, did, seq and witnessed_at. The first is created_at.
   std::vector<FieldColumn> columns;
+  std::vector<FieldColumn> on_request = {};  // the last columns; see Field::on_request
 };
 
 // A table with only the columns that all have.
@@ -44,10 +47,10 @@ TableSpec plain_table(std::string name, std::string collection);
 // posts, likes, reposts, follows, blocks and profiles.
 const std::vector<TableSpec>& builtin_tables();
 
-// The tables of a lexicon document, or of a JSON array of them. A table is named after the last
-// part of its NSID, or after all of it if a table of `taken` has that name. Errors:
-// invalid_argument if the text is malformed or defines no record.
-Result<std::vector<TableSpec>> lexicon_tables(std::string_view json,
-                                              const std::vector<TableSpec>& taken);
+// Adds the tables of a file with a lexicon or a JSON array of them, or of all `.json` files below a
+// directory. A table is named after the last part of its NSID, or after all of it if that name is
+// taken. Errors: invalid_argument if a file is malformed, or if the path defines no record.
+Result<void> add_lexicon_tables(io::FileSystem& files, const std::string& path,
+                                std::vector<TableSpec>& tables);
 
 }  // namespace varve::jss

@@ -165,7 +165,7 @@ std::vector<Option> options_of(const Command& command, std::span<const Format* c
       if (lists_word(option.verbs, command.name)) {
         merge(offered, format->name(),
               {std::string(option.name), std::string(option.value_name), std::string(option.help),
-               0, false, std::string(option.choices)});
+               0, option.value_name.ends_with("..."), std::string(option.choices)});
       }
     }
   }

@@ -11,6 +11,7 @@
 #include "base/text_decoder.hpp"
 #include "cli/output_place.hpp"
 #include "cli/remote_session.hpp"
+#include "model/table_options.hpp"
 #include "remote/remote_view.hpp"
 #include "store/backup_directory.hpp"
 #include "store/open.hpp"
@@ -67,7 +68,10 @@ Result<void> take_format_option(const Session& session, const std::string& name,
   }
   for (const OptionSpec& option : format.options()) {
     if (option.name == name && lists_word(option.verbs, verb)) {
-      const std::string value = session.arguments().value(name);
+      const std::string value = option.value_name.ends_with("...")
+                                    ? fmt::to_string(fmt::join(session.arguments().values(name),
+                                                               {&model::k_value_separator, 1}))
+                                    : session.arguments().value(name);
       VARVE_TRY(check_choice(format.name(), name, option.choices, value));
       target.options[name] = value;
       return {};

@@ -6,6 +6,7 @@
 #include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/cursor.hpp"
+#include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/verify_text.hpp"
 
@@ -49,7 +50,7 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
     VARVE_ASSIGN(request.limit, parse_count("limit", session.arguments().value("limit")));
   }
   request.reverse = session.has("reverse");
-  if (request.reverse && face == Face::state) {
+  if (request.reverse && face == Face::state && !target.options.contains(model::k_table_option)) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "--reverse applies only to the log; state rows are not in time order");
   }

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The option `active-only`: which accounts it hides, and a log without their records.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+
+#include "model/table_options.hpp"
+#include "varve/store.hpp"
+
+namespace varve::jss {
+
+// The accounts whose last account row says that they are inactive.
+class HiddenAccounts {
+ public:
+  // Reads the account rows of the whole log, whatever the request's ranges. Reads nothing and
+  // hides nobody unless the request has the option.
+  static Result<HiddenAccounts> find(StoreView& view, const ScanRequest& request);
+
+  bool contains(std::string_view did) const { return !dids_.empty() && dids_.contains(did); }
+  // Reports damage that may have held an account row, unless the caller's scan met damage itself.
+  void report_damage(FindingSink& findings, ScanSummary& summary) const;
+
+ private:
+  std::set<std::string, std::less<>> dids_;
+  std::optional<Finding> damage_;
+};
+
+// A scan of the log without the creates and updates of hidden accounts. Their deletes and markers
+// remain, because a consumer needs them to remove what it has.
+Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request, BatchSink& sink,
+                                    FindingSink& findings);
+
+}  // namespace varve::jss

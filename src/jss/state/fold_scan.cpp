@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/state/fold_scan.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "jss/payload/log_schema.hpp"
+#include "model/cursor.hpp"
+
+namespace varve::jss {
+
+void FoldWatch::add(Finding finding) {
+  if (finding.code == model::k_hole_reason) {
+    // The scan and check_complete() both find a hole, and the latter decides about it.
+    if (holes_.insert(finding.file).second) {
+      next_.add(std::move(finding));
+    }
+    return;
+  }
+  if (!refusal_ && finding.severity == Severity::error && finding.verdict != Verdict::torn) {
+    Error error;
+    error.code = error_code(finding.verdict);
+    error.path = finding.file;
+    error.offset = finding.offset;
+    error.length = finding.length;
+    error.unit = finding.unit;
+    error.reason = finding.code;
+    error.message = "rows are missing, so the state is not known: " + finding.message;
+    refusal_ = std::move(error);
+  }
+  next_.add(std::move(finding));
+}
+
+Result<ScanSummary> scan_batches(StoreView& view, const ScanRequest& request, FindingSink& findings,
+                                 const std::function<Result<bool>(const Batch&)>& visit) {
+  struct Sink final : BatchSink {
+    Result<bool> consume(Batch batch) override { return batch.rows == 0 ? true : function(batch); }
+    std::function<Result<bool>(const Batch&)> function;
+  } sink;
+  sink.function = std::cref(visit);
+  return view.scan(request, sink, findings);
+}
+
+ScanRequest fold_request(const ScanRequest& request) {
+  ScanRequest log;
+  for (const FilterTerm& term : request.predicate.terms) {
+    if (term.name == "did" || term.name == "collection" || term.name == "partition") {
+      log.predicate.terms.push_back(term);
+    }
+  }
+  log.predicate.seq_first = request.predicate.seq_first;
+  log.columns = {"seq",  "witnessed_at", "kind",    "did",        "collection",
+                 "rkey", "rev",          "payload", "at.segment", "at.block"};
+  log.partial = request.partial;
+  log.threads = request.threads;
+  log.max_memory_bytes = request.max_memory_bytes;
+  return log;
+}
+
+Result<void> skip_to_time(StoreView& view, std::optional<std::int64_t> since_us, ScanRequest& log) {
+  if (!since_us) {
+    return {};
+  }
+  ScanRequest probe = log;
+  probe.predicate.since_us = since_us;
+  probe.columns = {"seq"};
+  probe.threads = 1;                // more would read ahead
+  std::uint64_t first = INT64_MAX;  // the highest seq that a server takes
+  FindingList met(0);
+  VARVE_TRY(scan_batches(view, probe, met, [&](const Batch& batch) {
+    const auto* const seqs = static_cast<const std::uint64_t*>(batch.columns[k_log_seq].values);
+    first = *std::min_element(seqs, seqs + batch.rows);
+    return false;
+  }));
+  if (met.verdict() <= Verdict::torn) {  // a damaged block may have had an earlier row
+    log.predicate.seq_first = first;
+  }
+  return {};
+}
+
+Result<ScanSummary> check_foldable(StoreView& view, ScanRequest request, FindingSink& findings) {
+  request.face = Face::state;
+  request.reverse = false;
+  request.columns = {"seq"};
+  request.predicate.seq_first = 2;
+  request.predicate.seq_last = 1;
+  return scan_batches(view, request, findings, [](const Batch&) { return false; });
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The scan of the log that a fold needs, and the findings that make its result unknown.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "varve/store.hpp"
+
+namespace varve::jss {
+
+// Passes findings on, and keeps the first one that means that rows are missing.
+class FoldWatch final : public FindingSink {
+ public:
+  explicit FoldWatch(FindingSink& next) : next_(next) {}
+  void add(Finding finding) override;
+  const std::optional<Error>& refusal() const { return refusal_; }
+
+ private:
+  FindingSink& next_;
+  std::optional<Error> refusal_;
+  std::set<std::string> holes_;
+};
+
+// A scan that passes its batches to a function, which returns false to stop it.
+Result<ScanSummary> scan_batches(StoreView& view, const ScanRequest& request, FindingSink& findings,
+                                 const std::function<Result<bool>(const Batch&)>& visit);
+
+// The request for the rows that decide which records of `request` are live. Filters on accounts and
+// collections leave out whole paths and keep every marker. Only a later row can end a record, so
+// the rows begin with the range of seqs. The caller applies all other conditions.
+ScanRequest fold_request(const ScanRequest& request);
+
+// Advances the start of `log` to its first row at or after `since_us`. Times need not ascend, so
+// every later row remains. The archive's segments must not overlap.
+Result<void> skip_to_time(StoreView& view, std::optional<std::int64_t> since_us, ScanRequest& log);
+
+// A scan of the state for no rows: it checks the filters and that no segment is missing or
+// overlaps, and reads no block.
+Result<ScanSummary> check_foldable(StoreView& view, ScanRequest request, FindingSink& findings);
+
+}  // namespace varve::jss

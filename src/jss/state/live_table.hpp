@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The live rows of a typed table, in log order or against it. Only a later row of the same account
+// can end a record, which allows three ways to read:
+//
+//   backwards     one pass from the newest row, which remembers the paths that it has seen
+//   by accounts   for the first few rows: finds their accounts, and reads only those backwards
+//   two passes    folds the keys by an external sort, then reads the rows whose seqs survived
+//
+// The first two give up at a limit, and the third delivers the rest.
+#pragma once
+
+#include "jss/payload/table_rows.hpp"
+#include "varve/store.hpp"
+
+namespace varve::jss {
+
+// `versions` asks the archive's log for the versions that `request` selects.
+Result<ScanSummary> scan_live_table(StoreView& archive, const TableRowMaker& maker,
+                                    const ScanRequest& request, const ScanRequest& versions,
+                                    BatchSink& sink, FindingSink& findings);
+
+}  // namespace varve::jss

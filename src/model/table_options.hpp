@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Options that the query layer and a format with typed tables both know.
+#pragma once
+
+namespace varve::model {
+
+// Of a scan: leaves out the records of accounts that must not be shown.
+inline constexpr const char* k_active_only_option = "active-only";
+
+// Of a scan: the caller will probably stop after this many rows. It never changes the rows.
+inline constexpr const char* k_expected_rows_option = "expected-rows";
+
+// Of a typed table's view: it has only those on-request columns whose names occur in this text.
+// Without the option it has all of them.
+inline constexpr const char* k_extra_columns_option = "extra-columns";
+
+// Separates the values of an option that may be repeated, whose value name ends in "...".
+inline constexpr char k_value_separator = '\0';
+
+}  // namespace varve::model

@@ -7,6 +7,7 @@
 
 #include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/export_file.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::exports {
 
@@ -48,6 +49,32 @@ std::string requested_form(const ExportOptions& options) {
   return {};
 }
 
+// Ignoring one of these leaves the rows right, so it is not an error.
+void warn_of_unused_options(const ExportJob& job, const ScanRequest& request) {
+  const ExportOptions& given = job.options;
+  const bool loads = job.report.form == "clickhouse";
+  const bool in_batches = loads || given.partition_by;
+  const bool typed = job.format.descriptor().typed_tables.open != nullptr &&
+                     job.view.schema(job.face).find("payload") < 0;
+  const bool of_log = request.face == Face::log;
+  const std::pair<const char*, bool> options[] = {
+      {"row-group", given.row_group && job.report.form != "parquet"},
+      {"batch", given.batch && !in_batches},
+      {"allow-gap", given.allow_gap && !in_batches && !given.resume},
+      {"url", !given.url.empty() && !loads},
+      {"create", given.create && !loads},
+      {"key", given.key && !loads},
+      {"payload", given.payload && typed && job.report.form == "jsonl"},
+      {"partial", request.partial && of_log},
+      {"unordered", request.options.contains("unordered") && (of_log || typed)},
+      {"lexicon", request.options.contains("lexicon") && !typed}};
+  for (const auto& [name, unused] : options) {
+    if (unused) {
+      job.observer.warn(std::string("--") + name + " has no effect on this export");
+    }
+  }
+}
+
 }  // namespace
 
 Result<std::string> export_form(const ExportOptions& options) {
@@ -84,6 +111,7 @@ std::expected<ExportReport, output::OutputError> run_export(
   VARVE_ASSIGN(report.form, export_form(options));
   const ExportJob job{source.format, source.view,      source.path, request.face, options,
                       observer,      files.anchored(), environment, report,       stream};
+  warn_of_unused_options(job, request);
   const NamedForm& form = *std::ranges::find(k_forms, report.form, &NamedForm::name);
   if (options.partition_by) {
     VARVE_TRY(export_dataset(job, request));

@@ -34,6 +34,7 @@ set_source_files_properties(base/compression.cpp encoders/arrow/arrow_codes.cpp
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
                             query/time_comparison.cpp query/time_function.cpp
+                            query/table_copy.cpp query/time_units.cpp
                             PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp
                             PROPERTIES UNITY_GROUP query_program)

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/time_text.hpp"
+#include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
 #include "query/named_tables.hpp"
 #include "store/open.hpp"
@@ -21,14 +22,16 @@ using output::DuckdbIndex;
 using query::StoreTables;
 using query::TableKind;
 
-constexpr const char* k_seq_first = "seq_first";      // inclusive
-constexpr const char* k_seq_last = "seq_last";        // inclusive
-constexpr const char* k_since = "since_us";           // inclusive, microseconds since 1970
-constexpr const char* k_until = "until_us";           // exclusive
-constexpr const char* k_filters = "filters";          // ['did=...', 'collection=...']
-constexpr const char* k_skip_damage = "skip_damage";  // else damage ends the query
-constexpr const char* k_lexicon = "lexicon";          // a file that defines further tables
-constexpr const char* k_json = "json";                // false: JSON columns are VARCHAR
+constexpr const char* k_seq_first = "seq_first";          // inclusive
+constexpr const char* k_seq_last = "seq_last";            // inclusive
+constexpr const char* k_since = "since_us";               // inclusive, microseconds since 1970
+constexpr const char* k_until = "until_us";               // exclusive
+constexpr const char* k_filters = "filters";              // ['did=...', 'collection=...']
+constexpr const char* k_skip_damage = "skip_damage";      // else damage ends the query
+constexpr const char* k_lexicon = "lexicon";              // a file that defines further tables
+constexpr const char* k_json = "json";                    // false: JSON columns are VARCHAR
+constexpr const char* k_extra_columns = "extra_columns";  // 'mentions, record'
+constexpr const char* k_active_only = "active_only";
 
 // A value of a parameter, given back when it goes.
 class Value {
@@ -158,7 +161,18 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   if (const Value lexicon(duckdb().bind_get_named_parameter(info, k_lexicon)); lexicon.given()) {
     source.open.options[k_lexicon] = lexicon.text();
   }
-  VARVE_ASSIGN(const query::NamedTable named, query::find_table(source, name));
+  const std::string extra = Value(duckdb().bind_get_named_parameter(info, k_extra_columns)).text();
+  const bool active_only = integer(info, k_active_only).value_or(0) != 0;
+  if (active_only) {
+    source.request.options[model::k_active_only_option] = "1";
+  }
+  VARVE_ASSIGN(const query::NamedTable named,
+               query::find_table(query::with_extra_columns(source, extra), name));
+  if (active_only && ((named.kind != TableKind::log && named.kind != TableKind::state) ||
+                      std::ranges::count(source.format->options(), model::k_active_only_option,
+                                         &OptionSpec::name) == 0)) {
+    return refuse("active_only does not apply to this table");
+  }
   query::DuckdbTable table;
   table.open = [from = named.source] { return StoreTables::open(from); };
   table.kind = named.kind;
@@ -167,6 +181,10 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
     return skip_damage ? Result<void>() : refuse_damage(finding);
   };
   VARVE_ASSIGN(table.opened, table.open());
+  if (!extra.empty() &&
+      std::ranges::none_of(table.opened->shape(table.kind).schema->fields, &Field::on_request)) {
+    return refuse("extra_columns: the table has none of these columns: " + extra);
+  }
   VARVE_TRY(read_parameters(info, *source.format, table));
   return table;
 }
@@ -189,10 +207,10 @@ bool register_table(DuckdbHandle connection, const std::string& table) {
     for (const char* parameter : {k_seq_first, k_seq_last, k_since, k_until}) {
       add_parameter(function, parameter, output::k_duckdb_int64);
     }
-    for (const char* parameter : {"since", "until", k_lexicon}) {
+    for (const char* parameter : {"since", "until", k_lexicon, k_extra_columns}) {
       add_parameter(function, parameter, output::k_duckdb_text);
     }
-    for (const char* parameter : {k_skip_damage, k_json}) {
+    for (const char* parameter : {k_skip_damage, k_json, k_active_only}) {
       add_parameter(function, parameter, output::k_duckdb_boolean);
     }
     duckdb().table_function_add_named_parameter(function, k_filters, texts);

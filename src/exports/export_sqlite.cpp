@@ -81,7 +81,8 @@ class SqliteExport final : public Exporter {
     // What a scan can be narrowed by is what people ask for.
     const query::TableShape shape = query::face_shape(job_.format, job_.face, *request.schema);
     for (const std::size_t at : columns_) {
-      if (shape.columns[at].pushdown != query::Pushdown::nothing) {
+      const query::Pushdown pushdown = shape.columns[at].pushdown;
+      if (pushdown != query::Pushdown::nothing && pushdown != query::Pushdown::uri) {
         request.indexed.push_back(shape.columns[at].name);
       }
     }

@@ -2,6 +2,7 @@
 #include "query/constraint.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <cstdint>
@@ -184,7 +185,7 @@ class Compiler {
   // False: nothing can match.
   bool take(const Constraint& constraint, sqlite3_value* value) {
     const TableColumn& column = shape_.columns[constraint.column];
-    if (column.pushdown == Pushdown::filter && !is_integer(column.type)) {
+    if (column.filter != nullptr && !is_integer(column.type)) {
       return take_text(column, constraint.op, value);
     }
     if (constraint.op == Operator::one_of) {
@@ -252,7 +253,8 @@ class Compiler {
       }
     }
     for (std::string& value : values) {
-      predicate_.terms.push_back({std::string(column.filter->name), std::move(value)});
+      predicate_.terms.push_back(
+          {std::string(column.filter->name), filter_value(column, std::move(value))});
     }
   }
 
@@ -283,6 +285,7 @@ class Compiler {
       case Pushdown::filter:
         add_ids(column, range);
         return true;
+      case Pushdown::uri:
       case Pushdown::nothing:
         return true;
     }
@@ -319,9 +322,11 @@ std::string text_of(sqlite3_value* value) {
 }
 
 std::string ScanPlan::text() const {
-  std::string out = std::to_string(columns_used);
+  std::string out = std::to_string(columns_used) + ',' + std::to_string(direction) + ',' +
+                    std::to_string(expected_rows);
   for (const Constraint& constraint : constraints) {
-    out += ';' + std::to_string(constraint.column) + static_cast<char>(constraint.op);
+    out += ';' + std::to_string(constraint.column) + static_cast<char>(constraint.op) +
+           (constraint.literal ? '!' : '?');
   }
   for (const std::size_t column : ordered_by) {
     out += '#' + std::to_string(column);
@@ -334,10 +339,13 @@ ScanPlan ScanPlan::parse(std::string_view text) {
   const char* at = text.data();
   const char* end = at + text.size();
   at = std::from_chars(at, end, plan.columns_used).ptr;
+  at = std::from_chars(at + 1, end, plan.direction).ptr;
+  at = std::from_chars(at + 1, end, plan.expected_rows).ptr;
   while (at != end && *at == ';') {
     Constraint constraint;
     at = std::from_chars(at + 1, end, constraint.column).ptr;
     constraint.op = static_cast<Operator>(*at++);
+    constraint.literal = *at++ == '!';
     plan.constraints.push_back(constraint);
   }
   while (at != end && *at == '#') {
@@ -346,8 +354,25 @@ ScanPlan ScanPlan::parse(std::string_view text) {
   return plan;
 }
 
-Result<std::optional<TableRequest>> table_request(sqlite3* connection, const TableShape& shape,
-                                                  const ScanPlan& plan, sqlite3_value** values) {
+std::optional<std::string> operand_signature(Operator op, sqlite3_value* value) {
+  constexpr std::size_t k_max_list_bytes = 4096;
+  std::string out;
+  const bool complete = all_values(op, value, [&](sqlite3_value* one) {
+    const int type = sqlite3_value_type(one);
+    const std::string text =
+        type == SQLITE_INTEGER ? std::to_string(sqlite3_value_int64(one))
+        : type == SQLITE_FLOAT
+            ? std::to_string(std::bit_cast<std::int64_t>(sqlite3_value_double(one)))
+        : type == SQLITE_TEXT ? text_of(one)
+                              : "";  // a blob is never pushed down
+    out += std::to_string(type) + std::to_string(text.size()) + ':' + text;
+    return out.size() <= k_max_list_bytes;
+  });
+  return complete ? std::optional(out) : std::nullopt;
+}
+
+Result<void> check_time_operands(const TableShape& shape, const ScanPlan& plan,
+                                 sqlite3_value** values) {
   for (std::size_t i = 0; i < plan.constraints.size(); ++i) {
     const TableColumn& column = shape.columns[plan.constraints[i].column];
     Result<void> checked;
@@ -359,7 +384,14 @@ Result<std::optional<TableRequest>> table_request(sqlite3* connection, const Tab
     }
     VARVE_TRY(checked);
   }
+  return {};
+}
+
+std::optional<TableRequest> table_request(sqlite3* connection, const TableShape& shape,
+                                          const ScanPlan& plan, sqlite3_value** values) {
   TableRequest request;
+  request.reverse = plan.direction < 0;
+  request.expected_rows = plan.expected_rows;
   for (std::size_t i = 0; i < shape.columns.size(); ++i) {
     const unsigned bit = i < 63 ? static_cast<unsigned>(i) : 63;
     request.columns.push_back(((plan.columns_used >> bit) & 1) != 0);
@@ -372,7 +404,8 @@ Result<std::optional<TableRequest>> table_request(sqlite3* connection, const Tab
     const Operator op = plan.constraints[i].op;
     if (column.is_argument) {
       request.terms_checked = false;
-    } else if (op == Operator::checked || op == Operator::checked_list ||
+    } else if (column.pushdown == Pushdown::nothing || op == Operator::checked ||
+               op == Operator::checked_list ||
                (op == Operator::one_of && column.type == ColumnType::text &&
                 may_use_collation(connection))) {
       continue;

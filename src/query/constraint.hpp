@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,11 @@
 #include "query/store_tables.hpp"
 
 namespace varve::query {
+
+struct CloseStatement {
+  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
+};
+using Statement = std::unique_ptr<sqlite3_stmt, CloseStatement>;
 
 enum class Operator : char {
   equal = '=',
@@ -29,6 +35,7 @@ enum class Operator : char {
 struct Constraint {
   std::size_t column = 0;
   Operator op = Operator::equal;
+  bool literal = false;  // otherwise the value may differ between the scans of one loop
 };
 
 // What xBestIndex tells xFilter: which columns are used, and what each argument is.
@@ -37,6 +44,8 @@ struct ScanPlan {
   std::vector<Constraint> constraints;
   // What the rows are ordered by.
   std::vector<std::size_t> ordered_by;
+  int direction = 0;  // 1 or -1 if the rows must ascend or descend by TableShape::order
+  std::uint64_t expected_rows = 0;  // as in TableRequest
   std::string text() const;
   static ScanPlan parse(std::string_view text);
 };
@@ -44,10 +53,16 @@ struct ScanPlan {
 // The bytes of a value as SQLite gives it as text; empty for NULL.
 std::string text_of(sqlite3_value* value);
 
+// Equal for equal operands of a condition; nullopt for a list that is too long to compare often.
+std::optional<std::string> operand_signature(Operator op, sqlite3_value* value);
+
+// ErrorCode::invalid_argument if the plan compares a time with a date in quotes.
+Result<void> check_time_operands(const TableShape& shape, const ScanPlan& plan,
+                                 sqlite3_value** values);
+
 // The request of a plan with its values; nullopt if no row can fulfil the conditions (NULL, or a
-// range that is empty). ErrorCode::invalid_argument if a time is compared with a date in quotes.
-// `connection` is running the statement.
-Result<std::optional<TableRequest>> table_request(sqlite3* connection, const TableShape& shape,
-                                                  const ScanPlan& plan, sqlite3_value** values);
+// range that is empty). `connection` is running the statement.
+std::optional<TableRequest> table_request(sqlite3* connection, const TableShape& shape,
+                                          const ScanPlan& plan, sqlite3_value** values);
 
 }  // namespace varve::query

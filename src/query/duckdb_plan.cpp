@@ -169,26 +169,117 @@ std::vector<Accepted> read_scan(PlanNode scan, const TableShape& shape, std::vec
   return accepted;
 }
 
-void find_scans(PlanNode node, std::string_view table, std::vector<PlanNode>& scans) {
-  if (plan_text(node["type"]) == "LOGICAL_GET" &&
-      plan_text(node["function_data"]["table"]) == table) {
-    scans.push_back(node);
-  }
+// A scan, followed by the operators above it.
+using PlanPath = std::vector<PlanNode>;
+
+std::vector<PlanPath> find_scans(PlanNode node, std::string_view table) {
+  std::vector<PlanNode> below = plan_list(PlanNode(node));
   if (simdjson::dom::object members; node.get(members) == simdjson::SUCCESS) {
     for (const auto member : members) {
-      find_scans(member.value, table, scans);
+      below.push_back(member.value);
     }
   }
-  for (const PlanNode element : plan_list(PlanNode(node))) {
-    find_scans(element, table, scans);
+  std::vector<PlanPath> scans;
+  if (plan_text(node["type"]) == "LOGICAL_GET" &&
+      plan_text(node["function_data"]["table"]) == table) {
+    scans.emplace_back();
   }
+  for (const PlanNode child : below) {
+    std::ranges::move(find_scans(child, table), std::back_inserter(scans));
+  }
+  for (PlanPath& path : scans) {
+    if (node.is_object()) {
+      path.push_back(node);
+    }
+  }
+  return scans;
+}
+
+// The table's column that an expression of path[at] is, unchanged. Only filters and projections lie
+// between.
+std::optional<std::uint64_t> column_of(PlanMember expression, const PlanPath& path,
+                                       std::size_t at) {
+  auto index = plan_value<std::uint64_t>(expression["index"]);
+  if (!index || plan_text(expression["type"]) != "BOUND_REF") {
+    return std::nullopt;
+  }
+  while (index && at-- > 0) {
+    if (plan_text(path[at]["type"]) == "LOGICAL_PROJECTION") {
+      return column_of(path[at]["expressions"].at(*index), path, at);
+    }
+    const char* const map = at == 0 ? "projection_ids" : "projection_map";
+    if (!plan_list(path[at][map]).empty()) {
+      index = plan_value<std::uint64_t>(path[at][map].at(*index));
+    }
+  }
+  return index ? plan_value<std::uint64_t>(path[0]["column_indexes"].at(*index)["index"]) : index;
+}
+
+std::optional<std::uint32_t> limit_constant(PlanMember bound) {
+  const auto value = plan_value<std::uint64_t>(bound["constant_integer"]);
+  return plan_text(bound["type"]) == "CONSTANT_VALUE" && value && *value <= UINT32_MAX
+             ? std::optional(static_cast<std::uint32_t>(*value))
+             : std::nullopt;
+}
+
+// Recognizes a limit, also after an order by the table's order, and the min() or max() of that.
+std::optional<LeadingRows> leading_rows(const PlanPath& path, const TableShape& shape) {
+  std::size_t at = 1;
+  const auto is = [&](std::string_view type) {
+    return at < path.size() && plan_text(path[at]["type"]) == type;
+  };
+  const auto is_order = [&](PlanMember expression) {
+    return shape.order && column_of(expression, path, at) == shape.order;
+  };
+  bool filtered = !plan_list(path[0]["table_filters"]["filters"]).empty();
+  for (; is("LOGICAL_PROJECTION") || is("LOGICAL_FILTER"); ++at) {
+    filtered = filtered || is("LOGICAL_FILTER");
+  }
+  LeadingRows leading;
+  if (is("LOGICAL_AGGREGATE_AND_GROUP_BY")) {
+    const std::vector<PlanNode> calls = plan_list(path[at]["expressions"]);
+    if (calls.size() != 1 || !plan_list(path[at]["groups"]).empty() ||
+        calls[0]["filter"].is_object() || plan_list(calls[0]["children"]).size() != 1 ||
+        !is_order(calls[0]["children"].at(0))) {
+      return std::nullopt;
+    }
+    const std::string_view name = plan_text(calls[0]["qname"]["path"].at(2));
+    const bool is_result =
+        at + 2 == path.size() && plan_text(path.back()["expressions"].at(0)["type"]) == "BOUND_REF";
+    if ((name != "min" && name != "max") || (filtered && !is_result)) {
+      return std::nullopt;
+    }
+    leading = {1, name == "max" ? -1 : 1, "count(#1) = 1"};
+  } else {
+    if (is("LOGICAL_ORDER_BY") && is_order(path[at]["orders"].at(0)["expression"])) {
+      leading.direction = plan_text(path[at++]["orders"].at(0)["type"]) == "DESCENDING" ? -1 : 1;
+    }
+    if (!is("LOGICAL_LIMIT")) {
+      return std::nullopt;
+    }
+    const auto limit = limit_constant(path[at]["limit_val"]);
+    const auto offset = limit_constant(path[at]["offset_val"]);
+    if (!limit || (!offset && plan_text(path[at]["offset_val"]["type"]) != "UNSET")) {
+      return std::nullopt;
+    }
+    leading.rows = std::uint64_t{*limit} + offset.value_or(0);
+    leading.are_enough = "count(*) = " + std::to_string(*limit);
+  }
+  if (!filtered) {
+    leading.are_enough.clear();
+    return leading;
+  }
+  do {
+    ++at;
+  } while (is("LOGICAL_PROJECTION"));
+  return at == path.size() && leading.direction < 0 ? std::optional(leading) : std::nullopt;
 }
 
 void push_down(const TableColumn& column, const Accepted& accepted, Predicate& predicate) {
   const bool has_last = accepted.last != PlanLimits::max();
-  if (column.pushdown == Pushdown::filter && accepted.terms) {
+  if (column.filter != nullptr && accepted.terms) {
     for (const std::string& term : *accepted.terms) {
-      predicate.terms.push_back({std::string(column.filter->name), term});
+      predicate.terms.push_back({std::string(column.filter->name), filter_value(column, term)});
     }
   } else if (accepted.first > accepted.last) {
     return;  // a scan takes no empty range
@@ -219,23 +310,32 @@ bool is_duckdb_plan(std::string_view plan) {
 std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view table,
                                     const TableShape& shape) {
   simdjson::dom::parser parser;
-  std::vector<PlanNode> scans;
+  std::vector<PlanPath> scans;
   for (const PlanNode root : plan_list(parser.parse(plan.data(), plan.size())["plans"])) {
-    find_scans(root, table, scans);
+    scans = find_scans(root, table);
   }
   if (scans.empty()) {
     return std::nullopt;
   }
   TableUse use{std::vector<bool>(shape.columns.size()), {}};
-  std::vector<Accepted> accepted = read_scan(scans.front(), shape, use.columns);
+  std::vector<Accepted> accepted = read_scan(scans[0][0], shape, use.columns);
   for (std::size_t i = 1; i < scans.size(); ++i) {
-    const std::vector<Accepted> more = read_scan(scans[i], shape, use.columns);
+    const std::vector<Accepted> more = read_scan(scans[i][0], shape, use.columns);
     for (std::size_t column = 0; column < accepted.size(); ++column) {
       accepted[column].unite(more[column]);
     }
   }
   for (std::size_t column = 0; column < accepted.size(); ++column) {
     push_down(shape.columns[column], accepted[column], use.predicate);
+  }
+  use.scans = scans.size();
+  for (const PlanPath& path : scans) {
+    use.in_recursion = use.in_recursion || std::ranges::any_of(path, [](PlanNode node) {
+                         return plan_text(node["type"]) == "LOGICAL_RECURSIVE_CTE";
+                       });
+  }
+  if (use.scans == 1) {
+    use.leading = leading_rows(scans[0], shape);
   }
   return use;
 }

@@ -15,9 +15,21 @@
 
 namespace varve::query {
 
+// The statement needs only the first rows of its one scan of a table that pass its conditions.
+struct LeadingRows {
+  std::uint64_t rows = 0;
+  int direction = 0;  // 1 or -1: by TableShape::order; 0: in any order
+  // Empty if there are no conditions. Otherwise an aggregate over the statement's result that is
+  // true if the scan gave it enough rows.
+  std::string are_enough = {};
+};
+
 struct TableUse {
   std::vector<bool> columns;  // as TableShape::columns
   Predicate predicate;        // accepts at least the rows that any scan accepts
+  std::size_t scans = 0;
+  bool in_recursion = false;  // a scan runs once per step of a recursive query
+  std::optional<LeadingRows> leading = {};
 };
 
 // `plan` is the output of json_serialize_plan. False if it reports an error or several statements.

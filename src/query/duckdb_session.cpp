@@ -5,11 +5,14 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "base/pipeline.hpp"
+#include "io/publish.hpp"
 #include "model/descriptor.hpp"
+#include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
 #include "query/named_tables.hpp"
 
@@ -44,7 +47,8 @@ std::string call_of_table(const std::string& name) {
 // The number of rows in a whole log, as its headers and indexes state it. nullopt if they cannot
 // tell, or show a fault or a gap, which only a scan reports.
 std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& request) {
-  if (request.strict || !request.predicate.empty()) {
+  if (request.strict || !request.predicate.empty() ||
+      request.options.contains(model::k_active_only_option)) {
     return std::nullopt;
   }
   const auto plan = view.plan(request);  // only a format with indexes has one
@@ -63,12 +67,66 @@ Result<void> DuckdbSession::prepare(std::string_view statement) {
   if (statement.contains('\0')) {
     return fail(ErrorCode::invalid_argument, "sql", "sql: the statement contains a NUL byte");
   }
+  // A readable path is writable too, and only these forms can carry more than a query.
+  const std::string_view body = statement.substr(0, statement.find_last_not_of("; \t\r\n"));
+  if (!source_.readable_paths.empty() && ((may_name(body, "explain") && may_name(body, "analy")) ||
+                                          (may_name(body, "pivot") && body.contains(';')))) {
+    return fail(
+        ErrorCode::invalid_argument, "sql",
+        "sql: with --allow-read, the statement must be a single query without EXPLAIN ANALYZE");
+  }
+  VARVE_TRY(open(statement, ""));
+  if (planned_) {
+    return {};
+  }
+  const auto bound =
+      database_->run("DESCRIBE FROM query(" + base::in_quotes(statement, '\'') + ")");
+  return bound ? bound : open(statement, statement);
+}
+
+Result<void> DuckdbSession::configure() {
+  const auto set = [&](const char* name, const std::string& value) {
+    return database_->run(fmt::format("SET {} = {}", name, value));
+  };
+  const ScanRequest& request = source_.request;
+  const auto named = request.options.find("scratch-dir");
+  const char* const usual = std::getenv("TMPDIR");
+  std::string scratch = usual != nullptr && *usual != '\0' ? usual : "/var/tmp";
+  if (named != request.options.end()) {
+    scratch = named->second;
+    VARVE_TRY(io::posix_file_system().open_directory(scratch));
+  }
+  // DuckDB creates the directory when it first spills, and removes it at the end.
+  scratch += io::staging_name(io::system_environment(), "/varve-scratch-");
+  VARVE_TRY(set("temp_directory", base::in_quotes(scratch, '\'')));
+  if (request.max_memory_bytes != ScanRequest().max_memory_bytes) {
+    constexpr std::uint64_t k_min_bytes_per_thread = std::uint64_t{64} << 20;
+    VARVE_TRY(set("memory_limit",
+                  fmt::format("'{}B'", std::max(request.max_memory_bytes,
+                                                k_min_bytes_per_thread *
+                                                    base::thread_count(request.threads)))));
+  }
+  std::string files;
+  std::string directories;
+  for (const std::string& path : source_.readable_paths) {
+    VARVE_ASSIGN(const auto identity, io::posix_file_system().identity_of(path));
+    (identity.type == io::FileType::directory ? directories : files) +=
+        base::in_quotes(path, '\'') + ",";
+  }
+  VARVE_TRY(set("allowed_paths", "[" + files + "]"));
+  VARVE_TRY(set("allowed_directories", "[" + directories + "]"));
+  return set("enable_external_access", "false");
+}
+
+Result<void> DuckdbSession::open(std::string_view statement, std::string_view extra_columns) {
+  database_.reset();
+  offered_.clear();
   VARVE_ASSIGN(database_,
                output::DuckdbDatabase::open(base::thread_count(source_.request.threads)));
-  VARVE_TRY(add_tables(statement));
+  VARVE_TRY(add_tables(statement, extra_columns));
   // A DuckDB without its ICU extension has no such setting and uses UTC.
   static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
-  VARVE_TRY(database_->run("SET enable_external_access = false"));
+  VARVE_TRY(configure());
   VARVE_TRY(push_down(statement));
   return database_->run("SET lock_configuration = true");
 }
@@ -82,12 +140,15 @@ Result<void> DuckdbSession::add_table(Offered offered) {
     table.kind = added.kind;
     table.predicate = added.use ? added.use->predicate : Predicate();
     table.terms_checked = true;
+    table.reverse = added.reverse;
+    table.enough_rows = added.enough_rows;
     table.found = [this, &added](Finding finding) {
       const std::scoped_lock lock(mutex_);
       return observer_.found(added.kind, std::move(finding));
     };
     table.ended = [this](const Result<Verdict>& verdict) {
       const std::scoped_lock lock(mutex_);
+      scan_ended_ = true;
       verdict ? observer_.ended(*verdict) : observer_.failed(verdict.error());
     };
     return table;
@@ -99,7 +160,7 @@ Result<void> DuckdbSession::add_table(Offered offered) {
                                     call_of_table(added.name)));
 }
 
-Result<void> DuckdbSession::add_tables(std::string_view statement) {
+Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_view extra_columns) {
   const bool lists_tables =
       std::ranges::any_of(std::array{"tables", "views", "columns"},
                           [&](const char* word) { return may_name(statement, word); });
@@ -116,8 +177,9 @@ Result<void> DuckdbSession::add_tables(std::string_view statement) {
   VARVE_ASSIGN(const auto named, named_tables(source_));
   table_names_ = table_names(source_, named);
   for (const NamedTable& table : named) {
-    if (is_needed(table.name)) {
-      VARVE_ASSIGN(auto tables, StoreTables::open(table.source));
+    // Programs compare the list of tables, so `accounts` is in it only if the statement names it.
+    if (table.name == "accounts" ? may_name(statement, table.name) : is_needed(table.name)) {
+      VARVE_ASSIGN(auto tables, StoreTables::open(with_extra_columns(table.source, extra_columns)));
       VARVE_TRY(add_table({table.name, std::move(tables), table.kind}));
     }
   }
@@ -136,15 +198,25 @@ Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view state
                                          base::in_quotes(table.name), call_of_table(table.name))));
   }
   VARVE_ASSIGN(const std::string others, single_text(*database_, k_optimizers_to_disable));
-  VARVE_TRY(database_->run("SET disabled_optimizers = " + base::in_quotes(others, '\'')));
-  return single_text(*database_, fmt::format("SELECT json_serialize_plan({}, optimize := true)",
-                                             base::in_quotes(statement, '\'')));
+  std::string plan;
+  // DuckDB 2.0 fails to serialize some recursive queries once it has removed unused columns.
+  for (const std::string& disabled : {others, others + ",unused_columns"}) {
+    VARVE_TRY(database_->run("SET disabled_optimizers = " + base::in_quotes(disabled, '\'')));
+    VARVE_ASSIGN(plan, single_text(*database_,
+                                   fmt::format("SELECT json_serialize_plan({}, optimize := true)",
+                                               base::in_quotes(statement, '\''))));
+    if (is_duckdb_plan(plan)) {
+      break;
+    }
+  }
+  return plan;
 }
 
 Result<void> DuckdbSession::push_down(std::string_view statement) {
   VARVE_TRY(database_->run("BEGIN"));
   const std::string plan = plan_over_empty_tables(statement).value_or("");
-  if (!is_duckdb_plan(plan)) {  // the statement reads everything, or fails with its own error
+  planned_ = is_duckdb_plan(plan);
+  if (!planned_) {  // the statement reads everything, or fails with its own error
     VARVE_TRY(database_->run("ROLLBACK"));
     return database_->run("RESET disabled_optimizers");
   }
@@ -169,6 +241,63 @@ Result<void> DuckdbSession::count_from_indexes(Offered& log) {
                     "RIGHT JOIN range({}) ON false",
                     call_of_table(log.name), *rows))
               : Result<void>();
+}
+
+Result<void> DuckdbSession::reduce_scans(std::string_view statement) {
+  for (Offered& table : offered_) {
+    if (!table.use || table.counted) {
+      continue;
+    }
+    if (table.use->in_recursion || table.use->scans > 1) {
+      VARVE_TRY(copy_table(table));
+    } else if (table.use->leading) {
+      VARVE_TRY(end_early(table, statement));
+    }
+  }
+  return {};
+}
+
+// A temporary table hides the view. Columns that the statement does not use are null.
+Result<void> DuckdbSession::copy_table(const Offered& table) {
+  std::string columns;
+  const std::vector<Field>& fields = table.tables->shape(table.kind).schema->fields;
+  for (std::size_t i = 0; i < fields.size(); ++i) {
+    columns += fmt::format("CASE WHEN {0} THEN {1} END AS {1}, ", bool{table.use->columns[i]},
+                           base::in_quotes(fields[i].name));
+  }
+  return database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {}",
+                                    base::in_quotes(table.name), columns,
+                                    call_of_table(table.name)));
+}
+
+// DuckDB cannot stop a scan below a sort. If conditions reject an unknown share of the rows, the
+// statement is tried on growing numbers of them.
+Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement) {
+  constexpr std::uint64_t k_max_tried_rows = 100'000;
+  constexpr std::uint64_t k_growth = 32;
+  const LeadingRows& leading = *table.use->leading;
+  const bool is_random = may_name(statement, "random") || may_name(statement, "uuid");
+  if (leading.rows == 0 || is_random ||
+      (leading.direction != 0 && !table.tables->size().in_order)) {
+    return {};
+  }
+  table.reverse = leading.direction < 0;
+  table.enough_rows = leading.rows;
+  if (leading.are_enough.empty()) {
+    return {};
+  }
+  for (; table.enough_rows <= k_max_tried_rows; table.enough_rows *= k_growth) {
+    VARVE_ASSIGN(
+        const std::string enough,
+        single_text(*database_, fmt::format("SELECT ({})::VARCHAR FROM query({})",
+                                            leading.are_enough, base::in_quotes(statement, '\''))));
+    if (enough == "true" || scan_ended_) {
+      return {};
+    }
+  }
+  table.reverse = false;
+  table.enough_rows = 0;
+  return {};
 }
 
 Result<std::vector<PlannedScan>> DuckdbSession::scans() {

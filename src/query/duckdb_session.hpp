@@ -2,12 +2,14 @@
 // A DuckDB database that is set up for one statement over the tables that SQLite has.
 //
 // 1. Each table that the statement may name becomes a view over a table function.
-// 2. The database is cut off from files.
+// 2. The database is cut off from files, except its scratch directory and those the user names.
 // 3. The statement is planned over empty tables that hide those views (duckdb_plan.hpp), and the
 //    functions get its conditions. The transaction stays open, so that now() keeps its value.
 // 4. The settings are locked.
+// 5. A table that would be read repeatedly is copied, and a scan that can end early gets its end.
 #pragma once
 
+#include <atomic>
 #include <list>
 #include <memory>
 #include <mutex>
@@ -29,6 +31,8 @@ class DuckdbSession {
       : source_(source), findings_(findings), observer_(held_, nullptr) {}
 
   Result<void> prepare(std::string_view statement);
+  // Step 5, which reads the store.
+  Result<void> reduce_scans(std::string_view statement);
   output::DuckdbDatabase& database() { return *database_; }
   // What the statement will read of each table.
   Result<std::vector<PlannedScan>> scans();
@@ -45,10 +49,17 @@ class DuckdbSession {
     TableKind kind = TableKind::log;
     std::optional<TableUse> use = {};
     bool counted = false;  // from the indexes
+    bool reverse = false;
+    std::uint64_t enough_rows = 0;  // as in DuckdbTable
   };
 
   Result<void> add_table(Offered offered);
-  Result<void> add_tables(std::string_view statement);
+  // `extra_columns`: see with_extra_columns().
+  Result<void> open(std::string_view statement, std::string_view extra_columns);
+  Result<void> configure();
+  Result<void> add_tables(std::string_view statement, std::string_view extra_columns);
+  Result<void> copy_table(const Offered& table);
+  Result<void> end_early(Offered& table, std::string_view statement);
   Result<std::string> plan_over_empty_tables(std::string_view statement);
   Result<void> push_down(std::string_view statement);
   Result<void> count_from_indexes(Offered& log);
@@ -59,6 +70,8 @@ class DuckdbSession {
   FindingSink& findings_;
   std::string table_names_;
   std::list<Offered> offered_;  // the table functions refer to its elements
+  bool planned_ = false;
+  std::atomic<bool> scan_ended_ = false;  // a scan has reached the end of its table
   std::mutex mutex_;
   // The caller's sink is not thread-safe, so DuckDB's threads only hold findings.
   FindingList held_{k_max_held_findings};  // guarded by mutex_

@@ -132,6 +132,7 @@ Result<ResultColumns> result_columns(output::DuckdbDatabase& database, std::stri
 }
 
 Result<void> push_result(DuckdbSession& session, std::string_view statement, SqlSink& sink) {
+  VARVE_TRY(session.reduce_scans(statement));
   output::DuckdbDatabase& database = session.database();
   auto columns = result_columns(database, "FROM query(" + base::in_quotes(statement, '\'') + ")");
   if (!columns && columns.error().message.contains("PIVOT statements")) {

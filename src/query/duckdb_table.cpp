@@ -31,6 +31,7 @@ struct DuckdbScan {
   std::vector<std::size_t> outputs;  // of the schema; its size and more: a column nobody reads
   std::optional<Batch> batch;
   std::size_t next_row = 0;
+  std::uint64_t rows = 0;  // of all batches so far
 };
 
 template <class T>
@@ -58,6 +59,9 @@ void bind_duckdb_table(DuckdbHandle info) {
     for (const Field& field : bound->table.opened->shape(bound->table.kind).schema->fields) {
       output::add_duckdb_column(info, field, bound->table.json_type);
     }
+    const double rows =
+        bound->table.opened->estimated_rows(bound->table.kind, bound->table.predicate);
+    duckdb().bind_set_cardinality(info, static_cast<DuckdbIndex>(rows), false);
     duckdb().bind_set_bind_data(info, bound.release(), destroy_for_duckdb<BoundTable>);
     return {};
   });
@@ -81,6 +85,8 @@ void start_duckdb_scan(DuckdbHandle info) {
     request.columns.resize(shape.columns.size());
     request.predicate = bound.table.predicate;
     request.terms_checked = bound.table.terms_checked;
+    request.reverse = bound.table.reverse;
+    request.expected_rows = bound.table.enough_rows;
     for (DuckdbIndex i = 0; i < duckdb().init_get_column_count(info); ++i) {
       const auto at = static_cast<std::size_t>(duckdb().init_get_column_index(info, i));
       scan->outputs.push_back(at);
@@ -120,6 +126,7 @@ Result<bool> advance_duckdb_scan(DuckdbScan& scan) {
     if (!scan.batch) {
       return false;
     }
+    scan.rows += scan.batch->rows;
   }
   return true;
 }
@@ -128,6 +135,10 @@ void fill_duckdb_chunk(DuckdbHandle info, DuckdbHandle chunk) {
   duckdb().data_chunk_set_size(chunk, 0);
   report_failure(info, duckdb().function_set_error, [&]() -> Result<void> {
     auto& scan = *static_cast<DuckdbScan*>(duckdb().function_get_init_data(info));
+    if (scan.table->enough_rows != 0 && scan.rows >= scan.table->enough_rows &&
+        scan.next_row == scan.batch->rows) {
+      return {};
+    }
     const Result<bool> more = advance_duckdb_scan(scan);
     if (!more.value_or(false)) {
       if (scan.table->ended) {

@@ -21,6 +21,8 @@ struct DuckdbTable {
   Predicate predicate;
   bool terms_checked = false;  // as in TableRequest
   bool json_type = true;       // whether JSON columns have the type JSON instead of VARCHAR
+  bool reverse = false;
+  std::uint64_t enough_rows = 0;  // not 0: a scan ends with the batch that reaches this number
   // Takes each finding of a scan. An error fails the statement.
   std::function<Result<void>(Finding)> found;
   // Takes the verdict of a scan that reached its end, or the error that ended it. May be null.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "model/descriptor.hpp"
+#include "model/table_options.hpp"
 
 namespace varve::query {
 
@@ -28,6 +29,13 @@ Result<std::vector<NamedTable>> named_tables(const StoreSource& source) {
     table.source.open.options[model::k_table_option] = one.name;
   }
   return tables;
+}
+
+StoreSource with_extra_columns(StoreSource source, std::string_view text) {
+  std::string& named = source.open.options[model::k_extra_columns_option] = text;
+  std::ranges::transform(named, named.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  return source;
 }
 
 Result<NamedTable> find_table(const StoreSource& source, const std::string& name) {

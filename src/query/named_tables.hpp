@@ -19,6 +19,11 @@ struct NamedTable {
 
 Result<std::vector<NamedTable>> named_tables(const StoreSource& source);
 
+// The source with only those on-request columns of typed tables that `text` names. A statement gets
+// none if it compiles without them, so that a new column never captures a name or makes it
+// ambiguous.
+StoreSource with_extra_columns(StoreSource source, std::string_view text);
+
 // The table of that name, of TableKind or not. Errors: invalid_argument, with a list of the tables.
 Result<NamedTable> find_table(const StoreSource& source, const std::string& name);
 

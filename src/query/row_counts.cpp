@@ -155,10 +155,6 @@ void count_keys(const Batch& batch, const std::vector<std::size_t>& columns, std
   }
 }
 
-struct Finalize {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-
 // The opcodes that a loop which only counts is made of.
 bool belongs_to_counting(std::string_view opcode) {
   constexpr std::array k_opcodes{"VFilter", "VColumn", "VNext",   "AggStep",   "Compare", "Jump",
@@ -259,7 +255,7 @@ bool only_counts(sqlite3* connection, std::string_view statement) {
       SQLITE_OK) {
     return false;
   }
-  const std::unique_ptr<sqlite3_stmt, Finalize> explained(raw);
+  const Statement explained(raw);
   const auto column = [&](int at) {
     const auto* value = reinterpret_cast<const char*>(sqlite3_column_text(raw, at));
     return std::string(value == nullptr ? "" : value);

@@ -39,6 +39,11 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
     names.emplace_back(sqlite3_column_name(statement, i));
   }
   std::vector<SqlValue> values(static_cast<std::size_t>(columns));
+  VARVE_ASSIGN(const TimeUnits units, connection.time_units(sqlite3_sql(statement)));
+  if (!units.warning.empty()) {
+    sink.warning(units.warning);
+  }
+  sink.time_units(units.result_unit_us);
   bool warned = false;
   for (bool first = true;; first = false) {
     VARVE_ASSIGN(const bool there, connection.step(statement));

@@ -26,8 +26,10 @@ class SqlSink {
   virtual Result<void> columns(std::span<const std::string> names) = 0;
   // False to stop.
   virtual Result<bool> row(std::span<const SqlValue> values) = 0;
-  // Called at most once, for a time in the statement that probably means a different one.
+  // Called for a time in the statement that probably means a different one.
   virtual void warning(const std::string& /*text*/) {}
+  // Called before columns() if times are integers: the microseconds per unit of each column, or 0.
+  virtual void time_units(std::span<const std::int64_t> /*unit_us*/) {}
 };
 
 // Runs the statement; gives the worst verdict of what its scans read. Findings on the way go to the

@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <utility>
 
+#include "base/in_quotes.hpp"
 #include "model/descriptor.hpp"
 #include "query/row_counts.hpp"
 #include "query/time_comparison.hpp"
@@ -84,13 +86,22 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   if (rc != SQLITE_OK) {
     return out->error(rc);
   }
+  const auto& options = tables.source().request.options;
+  if (const auto scratch = options.find("scratch-dir"); scratch != options.end()) {
+    if (!out->execute("pragma temp_store_directory = " + base::in_quotes(scratch->second, '\''))) {
+      return fail(ErrorCode::io, "scratch",
+                  "cannot use this directory for scratch data; choose another with --scratch-dir",
+                  scratch->second);
+    }
+    out->has_scratch_directory_ = true;
+  }
   for (const model::NamedQuery& view : tables.source().format->descriptor().sql.queries) {
     if (!view.sql.empty()) {
       VARVE_TRY(out->execute(fmt::format("create temp view \"{}\" as {}", view.name, view.sql)));
     }
   }
-  VARVE_ASSIGN(out->unopened_, named_tables(tables.source()));
-  out->table_names_ = table_names(tables.source(), out->unopened_);
+  VARVE_ASSIGN(out->named_, named_tables(tables.source()));
+  out->table_names_ = table_names(tables.source(), out->named_);
   // A text in double quotes that names nothing is a mistake, not a text.
   sqlite3_db_config(out->connection_, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
   sqlite3_db_config(out->connection_, SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);
@@ -100,21 +111,27 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   return out;
 }
 
-SqlConnection::~SqlConnection() { sqlite3_close_v2(connection_); }
+SqlConnection::~SqlConnection() {
+  if (has_scratch_directory_) {  // the setting is the process's
+    sqlite3_set_authorizer(connection_, nullptr, nullptr);
+    sqlite3_exec(connection_, "pragma temp_store_directory = ''", nullptr, nullptr, nullptr);
+  }
+  sqlite3_close_v2(connection_);
+}
 
-Result<void> SqlConnection::add_named_tables(std::string_view statement) {
-  for (auto table = unopened_.begin(); table != unopened_.end();) {
-    if (!may_name(statement, table->name)) {
-      ++table;
+Result<void> SqlConnection::add_named_tables(std::string_view statement, bool extra_columns) {
+  for (const NamedTable& table : named_) {
+    if (!may_name(statement, table.name)) {
       continue;
     }
-    VARVE_ASSIGN(auto tables, StoreTables::open(table->source));
+    VARVE_ASSIGN(
+        auto tables,
+        StoreTables::open(extra_columns ? table.source : with_extra_columns(table.source, "")));
     StoreTables& kept = *opened_.emplace_back(std::move(tables));
-    if (const int rc = add_table(connection_, table->name, kept, table->kind, observer_);
+    if (const int rc = add_table(connection_, table.name, kept, table.kind, observer_);
         rc != SQLITE_OK) {
       return error(rc);
     }
-    table = unopened_.erase(table);
   }
   return {};
 }
@@ -156,10 +173,21 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   if (text.find('\0') != std::string_view::npos) {
     return refuse("the statement contains a NUL byte");
   }
-  VARVE_TRY(add_named_tables(text));
-  observer_.set_names_collation(sqlite3_strlike("%collate%", std::string(text).c_str(), 0) == 0);
-  const int rc =
-      sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
+  // Only an IN can lose a collation.
+  std::string words(text);
+  std::ranges::replace_if(words, [](unsigned char c) { return std::isalpha(c) == 0; }, ' ');
+  observer_.set_names_collation(may_name(words, "collate") && may_name(words, " in "));
+  const auto compile = [&] {
+    return sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
+  };
+  if (opened_.empty()) {
+    VARVE_TRY(add_named_tables(text, may_name(text, "table_xinfo")));
+  }
+  int rc = compile();
+  if (rc == SQLITE_ERROR && !opened_.empty()) {
+    VARVE_TRY(add_named_tables(text, true));
+    rc = compile();
+  }
   Statement statement(raw);
   if (rc != SQLITE_OK) {
     return error(rc);

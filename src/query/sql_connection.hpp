@@ -28,6 +28,7 @@ class SqlObserver final : public TableObserver {
   // A collation slows sorting, but a connection that counts never sorts times.
   bool marks_times() const override { return counting_; }
   bool names_collation() const override { return names_collation_; }
+  bool checks_units() const override { return true; }
   void set_names_collation(bool names) { names_collation_ = names; }
 
   // From now on tables count (row_counts.hpp).
@@ -50,11 +51,6 @@ class SqlObserver final : public TableObserver {
   std::int64_t weight_ = 1;
 };
 
-struct CloseStatement {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Statement = std::unique_ptr<sqlite3_stmt, CloseStatement>;
-
 // A database in memory with the tables and views of a store, where nothing can be written,
 // attached or loaded.
 class SqlConnection {
@@ -70,6 +66,9 @@ class SqlConnection {
   bool only_counts(std::string_view statement) const;
   // Fails if the statement compares a time with a date in quotes. The observer must mark times.
   Result<void> check_times(std::string_view statement) const;
+  Result<TimeUnits> time_units(std::string_view statement) const {
+    return check_time_units(connection_, statement, observer_.shapes);
+  }
   // True if there is a row; false at the end.
   Result<bool> step(sqlite3_stmt* statement);
   // The first warning of varve_time(), or "".
@@ -78,15 +77,16 @@ class SqlConnection {
  private:
   explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
   Result<void> execute(const std::string& text);
-  // Opens and adds the named tables that the statement may use.
-  Result<void> add_named_tables(std::string_view statement);
+  // Opens and adds the named tables that the statement may use, in place of earlier ones.
+  Result<void> add_named_tables(std::string_view statement, bool extra_columns);
   std::unexpected<Error> error(int code) const;
 
   SqlObserver& observer_;
-  std::vector<NamedTable> unopened_;
+  std::vector<NamedTable> named_;
   std::vector<std::unique_ptr<StoreTables>> opened_;
   std::string table_names_;
   std::string time_warning_;
+  bool has_scratch_directory_ = false;
   sqlite3* connection_ = nullptr;
 };
 

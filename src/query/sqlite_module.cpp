@@ -16,10 +16,10 @@ namespace varve::query {
 
 namespace {
 
-// How many rows a table is taken to have, for the planner alone: what matters is that a filter that
-// is pushed down makes a scan cheaper, and that starting a scan is dear.
-constexpr double k_rows = 1e6;
+// For the planner, in rows. Starting a scan is dear, and a lookup in a copy is cheap.
 constexpr double k_start_cost = 1e4;
+constexpr double k_lookup_cost = 20;
+constexpr double k_rows_per_lookup = 10;
 
 // What a connection's tables of one store share.
 struct Host {
@@ -79,12 +79,9 @@ int disconnect(sqlite3_vtab* table) {
   return SQLITE_OK;
 }
 
-// The operator that a condition can be pushed down as on that column.
+// The operator that a condition has in a scan or in a lookup in a copy.
 std::optional<Operator> operator_of(const TableColumn& column, int op) {
-  if (column.pushdown == Pushdown::nothing) {
-    return std::nullopt;
-  }
-  const bool text = column.type == ColumnType::text;
+  const bool text = column.type == ColumnType::text || column.type == ColumnType::bytes;
   switch (op) {
     case SQLITE_INDEX_CONSTRAINT_EQ:
       return Operator::equal;
@@ -143,12 +140,56 @@ bool takes_list(sqlite3_index_info* info, int at) {
 #endif
 }
 
+// True if the condition has one value that may come from another table's row.
+bool may_join(sqlite3_index_info* info, int at) {
+#if SQLITE_VERSION_NUMBER >= 3038000
+  return sqlite3_libversion_number() >= 3038000 && sqlite3_vtab_in(info, at, -1) == 0 &&
+         literal_of(info, at) == nullptr;
+#else
+  (void)info, (void)at;
+  return false;
+#endif
+}
+
+// The statement's LIMIT plus its OFFSET, or 0. SQLite still applies both.
+std::uint64_t limit_of([[maybe_unused]] sqlite3_index_info* info) {
+  std::uint64_t rows = 0;
+#if SQLITE_VERSION_NUMBER >= 3038000
+  for (int i = 0; i < info->nConstraint; ++i) {
+    const int op = info->aConstraint[i].op;
+    if ((op == SQLITE_INDEX_CONSTRAINT_LIMIT || op == SQLITE_INDEX_CONSTRAINT_OFFSET) &&
+        literal_of(info, i) != nullptr) {
+      rows += static_cast<std::uint64_t>(sqlite3_value_int64(literal_of(info, i)));
+    }
+  }
+#endif
+  return rows;
+}
+
+// Takes an ORDER BY that the direction of the scan can serve. SQLite also asks so for min() and
+// max(), and stops reading once it has its rows.
+bool orders_rows(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
+  if (info->nOrderBy == 1 &&
+      table.shape().order == static_cast<std::size_t>(info->aOrderBy[0].iColumn) &&
+      table.tables().size().in_order) {
+    plan.direction = info->aOrderBy[0].desc != 0 ? -1 : 1;
+  }
+  if (info->nOrderBy == 0 || plan.direction != 0) {
+    plan.expected_rows = std::max<std::uint64_t>(limit_of(info), plan.direction < 0 ? 1 : 0);
+  }
+  return plan.direction != 0;
+}
+
+bool is_unique(const TableColumn& column) {
+  return column.pushdown == Pushdown::seq || column.pushdown == Pushdown::uri;
+}
+
 double share_of(Operator op, const TableColumn& column) {
   if (op == Operator::checked || op == Operator::checked_list) {
     return 1;
   }
   if (op == Operator::equal || op == Operator::one_of) {
-    return column.pushdown == Pushdown::seq ? 1e-5 : 0.02;
+    return is_unique(column) ? 1e-5 : 0.02;
   }
   return 0.3;
 }
@@ -178,10 +219,12 @@ bool orders_groups(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
 }
 
 int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
-  const TableShape& shape = static_cast<Table*>(vtab)->shape();
+  Table& table = *static_cast<Table*>(vtab);
+  const TableShape& shape = table.shape();
   ScanPlan plan;
   plan.columns_used = info->colUsed;
   double share = 1;
+  std::optional<double> looked_up;  // rows per lookup
   for (int i = 0; i < info->nConstraint; ++i) {
     const auto& constraint = info->aConstraint[i];
     if (constraint.iColumn < 0) {
@@ -189,13 +232,15 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     }
     const auto at = static_cast<std::size_t>(constraint.iColumn);
     const TableColumn& column = shape.columns[at];
-    auto op = operator_of(column, constraint.op);
+    const bool joins = !column.is_argument && may_join(info, i);
+    auto op = joins || column.pushdown != Pushdown::nothing ? operator_of(column, constraint.op)
+                                                            : std::nullopt;
     if (is_time_column(column) && is_comparison(constraint.op)) {
       // A literal is checked now, which also covers the sides of an OR that are not pushed down.
       sqlite3_value* const literal = literal_of(info, i);
       if (const auto checked = literal ? check_time_operand(column, literal) : Result<void>();
           !checked) {
-        return static_cast<Table*>(vtab)->fail(checked.error());
+        return table.fail(checked.error());
       }
       op = op.value_or(Operator::checked);
     }
@@ -206,27 +251,36 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
       continue;
     }
     if (!op || (column.type == ColumnType::text && !is_binary(info, i)) ||
-        (shape.key.empty() && !column.is_argument) || (column.is_argument && asks_for(plan, at))) {
+        (shape.key.empty() && !column.is_argument && column.pushdown != Pushdown::nothing) ||
+        (column.is_argument && asks_for(plan, at))) {
       continue;
     }
     // SQLite drops the collation of one column of `(a, b) IN (SELECT ...)` if a table takes it.
     if (column.type == ColumnType::text && !column.is_argument &&
-        static_cast<Table*>(vtab)->observer().names_collation() && literal_of(info, i) == nullptr) {
+        table.observer().names_collation() && literal_of(info, i) == nullptr) {
       continue;
     }
-    if (op == Operator::equal && column.pushdown == Pushdown::filter && takes_list(info, i)) {
+    if (op == Operator::equal && column.filter != nullptr && takes_list(info, i)) {
       op = Operator::one_of;
     } else if (op == Operator::checked && takes_list(info, i)) {
       op = Operator::checked_list;
     }
-    plan.constraints.push_back({at, *op});
+    plan.constraints.push_back({at, *op, literal_of(info, i) != nullptr});
     info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.constraints.size());
     info->aConstraintUsage[i].omit = column.is_argument ? 1 : 0;
     share *= share_of(*op, column);
+    if (joins && op == Operator::equal) {
+      looked_up = is_unique(column) ? 1 : looked_up.value_or(k_rows_per_lookup);
+    }
   }
-  info->orderByConsumed = orders_groups(*static_cast<Table*>(vtab), info, plan) ? 1 : 0;
-  info->estimatedCost = k_start_cost + k_rows * share;
-  info->estimatedRows = static_cast<sqlite3_int64>(std::max(1.0, k_rows * share));
+  info->orderByConsumed =
+      orders_groups(table, info, plan) || orders_rows(table, info, plan) ? 1 : 0;
+  const double rows =
+      share * std::max(k_start_cost, table.tables().estimated_rows(table.kind(), {}));
+  // Of two lookups, the one with more conditions wins.
+  info->estimatedCost = looked_up ? k_lookup_cost + *looked_up + share : k_start_cost + rows;
+  info->estimatedRows = static_cast<sqlite3_int64>(std::max(1.0, looked_up.value_or(rows)));
+  info->idxNum = table.number_plan();
   info->idxStr = sqlite3_mprintf("%s", plan.text().c_str());
   info->needToFreeIdxStr = 1;
   return info->idxStr == nullptr ? SQLITE_NOMEM : SQLITE_OK;
@@ -240,8 +294,8 @@ int close_cursor(sqlite3_vtab_cursor* cursor) {
   delete static_cast<Cursor*>(cursor);
   return SQLITE_OK;
 }
-int filter(sqlite3_vtab_cursor* cursor, int, const char* plan, int, sqlite3_value** values) {
-  return static_cast<Cursor*>(cursor)->filter(plan, values);
+int filter(sqlite3_vtab_cursor* cursor, int number, const char* plan, int, sqlite3_value** values) {
+  return static_cast<Cursor*>(cursor)->filter(number, plan, values);
 }
 int next(sqlite3_vtab_cursor* cursor) { return static_cast<Cursor*>(cursor)->next(); }
 int at_end(sqlite3_vtab_cursor* cursor) { return static_cast<Cursor*>(cursor)->at_end() ? 1 : 0; }

@@ -9,6 +9,7 @@
 #include "query/constraint.hpp"
 #include "query/sqlite_api.hpp"
 #include "query/store_tables.hpp"
+#include "query/time_units.hpp"
 
 namespace varve::query {
 
@@ -43,6 +44,10 @@ class TableObserver {
   virtual bool marks_times() const { return false; }
   // Whether the statement being compiled is known to name a collation.
   virtual bool names_collation() const { return false; }
+  // Whether the owner checks the units of a statement's times. Otherwise each table checks its own.
+  virtual bool checks_units() const { return false; }
+
+  TableShapes shapes;  // of the tables that have this observer
 };
 
 // Adds the tables of a store to a connection, each under its name: log, state, units, segments,

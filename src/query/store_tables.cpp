@@ -2,10 +2,13 @@
 #include "query/store_tables.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "base/whole_number.hpp"
 #include "base/words.hpp"
 #include "model/descriptor.hpp"
+#include "model/table_options.hpp"
 #include "query/report_rows.hpp"
 
 namespace varve::query {
@@ -124,6 +127,14 @@ std::string_view to_text(TableKind kind) {
   return "";
 }
 
+std::string filter_value(const TableColumn& column, std::string value) {
+  constexpr std::string_view k_scheme = "at://";
+  if (column.pushdown == Pushdown::uri && value.starts_with(k_scheme)) {
+    return value.substr(k_scheme.size(), value.find('/', k_scheme.size()) - k_scheme.size());
+  }
+  return value;
+}
+
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   TableShape shape{&schema, {}, key_of(format, face, schema)};
   const bool log = face == Face::log;
@@ -133,9 +144,16 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
       unused.push_back(&filter);
     }
   }
-  bool time_seen = !log || !format.has_time();
+  // A format with typed tables applies ranges to the rows of its states too.
+  const bool typed = format.descriptor().typed_tables.open != nullptr;
+  const bool has_ranges = log || typed;
+  const auto account = std::ranges::find(format.filters(), "did", &FilterSpec::name);
+  bool time_seen = !has_ranges || !format.has_time();
   for (const Field& field : schema.fields) {
-    TableColumn column{.name = field.name, .type = field.type};
+    TableColumn column{.name = field.name, .type = field.type, .hidden = typed && field.on_request};
+    if (field.role == ColumnRole::sequence) {
+      shape.order = shape.columns.size();
+    }
     const auto filter = std::ranges::find_if(
         unused, [&](const FilterSpec* spec) { return stands_for(*spec, field.name); });
     if (filter != unused.end()) {
@@ -144,7 +162,10 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
       const auto prefixes = format.descriptor().sql.prefix_filters;
       column.takes_prefix = std::ranges::find(prefixes, (*filter)->name) != prefixes.end();
       unused.erase(filter);
-    } else if (log && format.has_seq() && field.name == "seq") {
+    } else if (field.name == "uri" && account != format.filters().end()) {
+      column.pushdown = Pushdown::uri;
+      column.filter = &*account;
+    } else if (has_ranges && format.has_seq() && field.name == "seq") {
       column.pushdown = Pushdown::seq;
     } else if (!time_seen && field.type == ColumnType::timestamp_us) {
       time_seen = true;  // the filters of time go by the first one
@@ -193,6 +214,86 @@ const TableShape& StoreTables::shape(TableKind kind) const {
   return shapes_[static_cast<std::size_t>(kind)];
 }
 
+Result<std::shared_ptr<StoreView>> StoreTables::view() {
+  VARVE_ASSIGN(auto taken, views_.take());
+  if (source_.snapshot) {
+    StatementSnapshot& shared = *source_.snapshot;
+    const base::MutexLock lock(shared.mutex);
+    VARVE_TRY(model::share_snapshot(*taken, shared.files));
+  }
+  return taken;
+}
+
+const StoreSize& StoreTables::size() {
+  std::call_once(measured_, [&] {
+    ScanRequest headers;
+    headers.options["partition-bytes"] = std::to_string(UINT64_MAX);  // a partition per segment
+    const auto opened = view();
+    const Json planned = opened ? (*opened)->plan(headers).value_or(Json()) : Json();
+    if (planned.find("partitions") == nullptr) {
+      return;
+    }
+    const auto number = [](const Json* value) {
+      return value != nullptr ? base::whole_number<std::uint64_t>(value->text()) : std::nullopt;
+    };
+    constexpr std::uint64_t k_typical_row_bytes = 90;  // for a segment that states no count
+    size_.rows = 0;
+    for (const Json& segment : *planned.find("partitions")->as_array()) {
+      const std::uint64_t bytes = number(segment.find("bytes")).value_or(0);
+      size_.bytes += bytes;
+      size_.rows +=
+          static_cast<double>(number(segment.find("rows")).value_or(bytes / k_typical_row_bytes));
+    }
+    // A strict scan ends at its first fault, which depends on the direction.
+    size_.in_order = planned.find("findings")->as_array()->empty() && !source_.request.strict;
+  });
+  return size_;
+}
+
+double StoreTables::estimated_rows(TableKind kind, const Predicate& predicate) {
+  constexpr double k_report_rows = 1000;
+  constexpr double k_share_of_collection = 0.25;
+  constexpr double k_share_of_range = 0.3;
+  constexpr double k_rows_of_account = 100;
+  if (!is_face(kind)) {
+    return k_report_rows;
+  }
+  double rows = source_.format->descriptor().open_remote_files ? StoreSize().rows : size().rows;
+  if (predicate.seq_last && predicate.seq_last >= predicate.seq_first) {
+    rows =
+        std::min(rows, static_cast<double>(*predicate.seq_last - predicate.seq_first.value_or(0)));
+  } else if (predicate.seq_first || predicate.since_us || predicate.until_us) {
+    rows *= k_share_of_range;
+  }
+  if (const auto accounts = std::ranges::count(predicate.terms, "did", &FilterTerm::name)) {
+    rows = std::min(rows, k_rows_of_account * static_cast<double>(accounts));
+  }
+  return 1 +
+         rows * (source_.open.options.contains(model::k_table_option) ? k_share_of_collection : 1);
+}
+
+// A statement may join a table that takes a filter with one that does not.
+void StoreTables::warn_of_unused_filters(TableKind kind, FindingSink& findings) const {
+  const Predicate used =
+      is_face(kind) ? own_predicate(kind == TableKind::log ? Face::log : Face::state) : Predicate();
+  std::set<std::string> unused;
+  for (const FilterTerm& term : source_.request.predicate.terms) {
+    if (!has_term(used, term.name)) {
+      unused.insert(term.name);
+    }
+  }
+  if (!is_face(kind) && source_.request.options.contains(model::k_active_only_option)) {
+    unused.insert(model::k_active_only_option);
+  }
+  for (const std::string& name : unused) {
+    Finding finding;
+    finding.severity = Severity::warning;
+    finding.code = "unused-option";
+    finding.message = "--" + name + " does not apply to the table " + std::string(to_text(kind));
+    findings.add(std::move(finding));
+  }
+}
+
 // The source's filters, as far as they are of that face.
 Predicate StoreTables::own_predicate(Face face) const {
   Predicate out = source_.request.predicate;
@@ -213,6 +314,13 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
   VARVE_TRY(check_arguments(table, own, request.predicate));
   out.predicate = both(own, request.predicate);
   out.mapper = request.mapper;
+  out.reverse = request.reverse;
+  if (request.expected_rows != 0 && source_.open.options.contains(model::k_table_option)) {
+    out.options[model::k_expected_rows_option] = std::to_string(request.expected_rows);
+  }
+  if (request.reverse && out.threads == 0) {
+    out.threads = 2;  // each thread reads ahead
+  }
   const std::size_t fields = table.schema->fields.size();
   bool line = false;
   for (std::size_t i = fields; i < table.columns.size(); ++i) {
@@ -238,7 +346,10 @@ Result<std::unique_ptr<TableStream>> StoreTables::start(std::shared_ptr<StoreVie
   StoreView& opened = *stream->view_;
   if (!is_face(kind)) {
     stream->request_.mapper = request.mapper;
-    stream->rows_.emplace(report_work(kind, opened, source_.request.threads));
+    stream->rows_.emplace([this, kind, &opened](BatchSink& sink, FindingSink& findings) {
+      warn_of_unused_filters(kind, findings);
+      return report_work(kind, opened, source_.request.threads)(sink, findings);
+    });
     return stream;
   }
   VARVE_ASSIGN(stream->request_, scan_request(kind, request));
@@ -248,14 +359,17 @@ Result<std::unique_ptr<TableStream>> StoreTables::start(std::shared_ptr<StoreVie
     scan.mapper = stream->lines_.get();
   }
   const bool droppable = request.terms_checked && !request.predicate.terms.empty();
-  stream->rows_.emplace([&, droppable](BatchSink& sink, FindingSink& findings) {
-    auto summary = opened.scan(scan, sink, findings);
-    if (!summary && droppable && summary.error().code == ErrorCode::invalid_argument) {
-      scan.predicate.terms = own_predicate(scan.face).terms;
-      summary = opened.scan(scan, sink, findings);
-    }
-    return summary;
-  });
+  stream->rows_.emplace(
+      [&, droppable, kind](BatchSink& sink, FindingSink& findings) {
+        warn_of_unused_filters(kind, findings);
+        auto summary = opened.scan(scan, sink, findings);
+        if (!summary && droppable && summary.error().code == ErrorCode::invalid_argument) {
+          scan.predicate.terms = own_predicate(scan.face).terms;
+          summary = opened.scan(scan, sink, findings);
+        }
+        return summary;
+      },
+      request.expected_rows != 0);
   return stream;
 }
 

@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutex.hpp"
+#include "model/snapshot.hpp"
 #include "store/row_stream.hpp"
 #include "store/view_pool.hpp"
 #include "varve/store.hpp"
@@ -22,8 +24,8 @@ inline constexpr TableKind k_table_kinds[] = {TableKind::log, TableKind::state, 
                                               TableKind::segments, TableKind::findings};
 std::string_view to_text(TableKind kind);
 
-// What a condition on a column can be turned into.
-enum class Pushdown : std::uint8_t { nothing, seq, time, filter };
+// What a condition on a column can be turned into. A record's `uri` names its account.
+enum class Pushdown : std::uint8_t { nothing, seq, time, filter, uri };
 
 // A column of a table. Those of the schema come first, in its order; then, hidden, one for each
 // filter of the format that no column stands for (a condition on it is that filter), and in the log
@@ -35,7 +37,7 @@ struct TableColumn {
   bool is_line = false;
   bool is_argument = false;  // a hidden filter
   Pushdown pushdown = Pushdown::nothing;
-  const FilterSpec* filter = nullptr;  // if pushdown is filter
+  const FilterSpec* filter = nullptr;  // if pushdown is filter or uri
   bool takes_prefix = false;           // the filter takes "text.*"
 };
 
@@ -45,6 +47,23 @@ struct TableShape {
   // Columns that together tell rows apart, whatever a scan leaves out: by them SQLite knows a row
   // again that several scans for one OR give. Without them SQLite pushes nothing down.
   std::vector<std::size_t> key;
+  std::optional<std::size_t> order = {};  // the column that ascends in a scan
+};
+
+// The value of the column's filter that passes the rows in which the column has `value`.
+std::string filter_value(const TableColumn& column, std::string value);
+
+// The version of a store that all tables of one statement read.
+struct StatementSnapshot {
+  base::Mutex mutex;
+  model::Snapshot files VARVE_GUARDED_BY(mutex);
+};
+
+// What the headers of a store tell a planner. The defaults are for a format without indexes.
+struct StoreSize {
+  double rows = 1e6;        // of the log, estimated
+  std::uint64_t bytes = 0;  // 0: unknown
+  bool in_order = false;    // a scan in either direction follows TableShape::order, batch by batch
 };
 
 // The shape of `log` or `state`; the schema outlives it.
@@ -54,6 +73,8 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema);
 struct StoreSource : store::ViewSource {
   // What every scan is asked for: format options, threads, memory, filters of the command line.
   ScanRequest request;
+  std::shared_ptr<StatementSnapshot> snapshot;  // null: each scan reads its own version
+  std::vector<std::string> readable_paths;      // what a statement on DuckDB may read besides
 };
 
 // What one scan of a table is asked for besides.
@@ -65,6 +86,9 @@ struct TableRequest {
   // format finds malformed (a DID that is none) can be dropped.
   bool terms_checked = false;
   const BatchMapper* mapper = nullptr;
+  bool reverse = false;
+  // Not 0: the caller will probably stop after this many rows, so the scan does not run ahead.
+  std::uint64_t expected_rows = 0;
 };
 
 class StoreTables;
@@ -96,7 +120,10 @@ class StoreTables {
   const TableShape& shape(TableKind kind) const;
   const StoreSource& source() const { return source_; }
   // What streams read, one at a time: those of one view see the store as it was at one moment.
-  Result<std::shared_ptr<StoreView>> view() { return views_.take(); }
+  Result<std::shared_ptr<StoreView>> view();
+  const StoreSize& size();
+  // About how many rows of the table pass the predicate. Reads nothing from a remote store.
+  double estimated_rows(TableKind kind, const Predicate& predicate);
   // The stream must not outlive the tables, nor the request's mapper the stream.
   Result<std::unique_ptr<TableStream>> start(std::shared_ptr<StoreView> view, TableKind kind,
                                              const TableRequest& request);
@@ -106,11 +133,14 @@ class StoreTables {
  private:
   explicit StoreTables(StoreSource source) : source_(std::move(source)), views_(source_) {}
   Predicate own_predicate(Face face) const;
+  void warn_of_unused_filters(TableKind kind, FindingSink& findings) const;
   Result<ScanRequest> scan_request(TableKind kind, const TableRequest& request) const;
 
   StoreSource source_;
   store::ViewPool views_;
   std::vector<TableShape> shapes_;  // by TableKind
+  std::once_flag measured_;
+  StoreSize size_;
 };
 
 }  // namespace varve::query

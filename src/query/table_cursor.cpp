@@ -3,10 +3,12 @@
 
 #include <algorithm>
 #include <limits>
+#include <numeric>
 #include <utility>
 
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "io/read_meter.hpp"
 
 namespace varve::query {
 
@@ -95,18 +97,138 @@ int Table::fail(const Error& error) {
   return SQLITE_ERROR;
 }
 
-int Cursor::filter(const char* plan_text, sqlite3_value** values) {
+Cursor::Cursor(Table& table)
+    : sqlite3_vtab_cursor{}, table_(table), first_bytes_read_(io::read_meter().bytes_read()) {
+  table.unused_cursor_ = this;
+}
+
+// For each run of a subquery, SQLite opens a new cursor and then closes the previous one.
+Cursor::~Cursor() {
+  Cursor* const successor = std::exchange(table_.unused_cursor_, nullptr);
+  if (successor != nullptr && successor != this) {
+    successor->loops_ = std::move(loops_);
+  }
+}
+
+int Cursor::filter(int plan_number, const char* plan_text, sqlite3_value** values) {
+  table_.unused_cursor_ = nullptr;
   stream_.reset();
+  copy_ = nullptr;
+  Loop& loop = loops_[plan_number];
+  Result<void> checked;
+  if (loop.scans++ == 0) {
+    loop.plan = ScanPlan::parse(plan_text);
+    loop.first_bytes_read = first_bytes_read_;
+    if (!table_.observer().checks_units()) {
+      checked = check_running_time_units(table_.connection(), table_.observer().shapes);
+    }
+  }
+  if (checked) {
+    checked = check_time_operands(table_.shape(), loop.plan, values);
+  }
+  if (!checked) {
+    return fail(checked.error());
+  }
+  keep_arguments(loop.plan, values);
+  note_operands(loop, values);
+  if (!loop.copy) {
+    if (!needs_copy(loop, values)) {
+      return start_scan(loop.plan, values);
+    }
+    if (const int rc = make_copy(loop, values); rc != SQLITE_OK) {
+      return rc;
+    }
+  }
+  copy_ = loop.copy.get();
+  const auto found = copy_->find(values);
+  return found ? next() : fail(found.error());
+}
+
+// A copy has only the rows that pass the conditions which have not varied, so it goes when one
+// does.
+void Cursor::note_operands(Loop& loop, sqlite3_value** values) const {
+  for (std::size_t i = 0; i < loop.plan.constraints.size(); ++i) {
+    const Constraint& condition = loop.plan.constraints[i];
+    const TableColumn& column = table_.shape().columns[condition.column];
+    if (i == loop.varies.size()) {
+      loop.operands.push_back(operand_signature(condition.op, values[i]));
+      const bool is_key = condition.op == Operator::equal || column.pushdown == Pushdown::nothing;
+      loop.varies.push_back(!loop.operands[i] ||
+                            (is_key && !condition.literal && !column.is_argument));
+    } else if (!loop.varies[i] && !condition.literal &&
+               loop.operands[i] != operand_signature(condition.op, values[i])) {
+      loop.varies[i] = true;
+      loop.copy.reset();
+    }
+  }
+}
+
+bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
+  if (table_.observer().planning() != nullptr || table_.observer().row_weight() != nullptr) {
+    return false;
+  }
+  bool narrow = false;  // the store can look the varying values up
+  bool joined = false;  // only a copy can
+  for (std::size_t i = 0; i < loop.varies.size(); ++i) {
+    const Constraint& condition = loop.plan.constraints[i];
+    const TableColumn& column = table_.shape().columns[condition.column];
+    if (!loop.varies[i]) {
+      continue;
+    }
+    if (column.is_argument) {
+      return false;  // only a scan can apply it
+    }
+    narrow = narrow || column.pushdown != Pushdown::nothing;
+    joined = joined || (condition.op == Operator::equal && sqlite3_value_frombind(values[i]) == 0);
+  }
+  if (!narrow || loop.scans == 1) {
+    return !narrow && (joined || loop.scans > 1);
+  }
+  // Lookups go on until the statement has read half as much as a scan would.
+  constexpr std::uint64_t k_max_lookups = 256;
+  return loop.scans > k_max_lookups ||
+         io::read_meter().bytes_read() - loop.first_bytes_read >= table_.tables().size().bytes / 2;
+}
+
+int Cursor::make_copy(Loop& loop, sqlite3_value** values) {
+  ScanPlan whole = loop.plan;
+  whole.direction = 0;
+  whole.expected_rows = 0;
+  for (std::size_t i = 0; i < loop.varies.size(); ++i) {
+    if (loop.varies[i]) {
+      whole.constraints[i].op = Operator::checked;
+    }
+  }
+  // The sort for the index takes as much again, and a statement may have several copies.
+  const std::uint64_t cache_bytes = table_.tables().source().request.max_memory_bytes / 8;
+  auto copy = std::make_unique<TableCopy>(table_.shape(), loop.plan, loop.varies);
+  auto done = copy->begin(cache_bytes,
+                          [this](sqlite3_context* result, std::size_t at) { column(result, at); });
+  int rc = start_scan(whole, values);
+  for (; rc == SQLITE_OK && done && !at_end_; rc = next()) {
+    done = copy->add_row();
+  }
+  if (rc != SQLITE_OK) {
+    return rc;
+  }
+  if (done) {
+    done = copy->build_index();
+  }
+  if (!done) {
+    return fail(done.error());
+  }
+  loop.copy = std::move(copy);
+  return SQLITE_OK;
+}
+
+int Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
   batch_ = {};
   row_ = 0;
   row_id_ = 0;
   at_end_ = true;
-  const ScanPlan plan = ScanPlan::parse(plan_text);
-  auto compiled = table_request(table_.connection(), table_.shape(), plan, values);
-  if (!compiled) {
-    return fail(compiled.error());
-  }
-  std::optional<TableRequest>& request = *compiled;
+  direction_ = plan.direction;
+  std::optional<TableRequest> request =
+      table_request(table_.connection(), table_.shape(), plan, values);
   if (table_.observer().planning() != nullptr) {
     return note(plan, request);
   }
@@ -126,7 +248,6 @@ int Cursor::filter(const char* plan_text, sqlite3_value** values) {
     counted_ = *std::move(counted);
     return fetch_counts(*std::move(request));
   }
-  keep_arguments(plan, values);
   lines_wanted_ = table_.shape().columns.back().is_line && request->columns.back();
   auto stream = table_.tables().start(view_, table_.kind(), *request);
   if (!stream) {
@@ -222,10 +343,29 @@ int Cursor::fetch() {
   } while (batch_.rows == 0);
   row_ = 0;
   ++row_id_;
+  sort_batch();
   if (lines_wanted_) {
     split_lines();
   }
   return SQLITE_OK;
+}
+
+// Batches follow each other in order, but the rows of one need not.
+void Cursor::sort_batch() {
+  sorted_.clear();
+  if (direction_ == 0) {
+    return;
+  }
+  const auto* const keys =
+      static_cast<const std::uint64_t*>(batch_.columns[*table_.shape().order].values);
+  const auto before = [&](std::uint64_t a, std::uint64_t b) {
+    return direction_ < 0 ? a > b : a < b;
+  };
+  if (!std::is_sorted(keys, keys + batch_.rows, before)) {
+    sorted_.resize(batch_.rows);
+    std::iota(sorted_.begin(), sorted_.end(), std::size_t{0});
+    std::ranges::sort(sorted_, before, [&](std::size_t row) { return keys[row]; });
+  }
 }
 
 void Cursor::split_lines() {
@@ -263,6 +403,11 @@ void Cursor::give_argument(sqlite3_context* context, std::size_t at) const {
 }
 
 int Cursor::next() {
+  if (copy_ != nullptr) {
+    const auto found = copy_->next();
+    at_end_ = !found.value_or(false);
+    return found ? SQLITE_OK : fail(found.error());
+  }
   if (counting_) {
     ++row_id_;
     show_count();
@@ -277,16 +422,21 @@ int Cursor::next() {
 
 int Cursor::column(sqlite3_context* context, std::size_t at) const {
   const TableShape& shape = table_.shape();
+  if (copy_ != nullptr && !shape.columns[at].is_argument) {
+    copy_->give(context, at);
+    return SQLITE_OK;
+  }
+  const std::size_t row = row_ < sorted_.size() ? sorted_[row_] : row_;
   if (counting_) {
     const auto value = std::ranges::find(counted_, at) - counted_.begin();
     const auto& text = counts_[count_at()].first[static_cast<std::size_t>(value)];
     text ? give_text(context, *text) : sqlite3_result_null(context);
   } else if (at < shape.schema->fields.size()) {
-    give(context, shape.columns[at].type, batch_.columns[at], row_);
+    give(context, shape.columns[at].type, batch_.columns[at], row);
   } else if (shape.columns[at].is_argument) {
     give_argument(context, at);
-  } else if (shape.columns[at].is_line && row_ < lines_.size()) {
-    give_text(context, lines_[row_]);
+  } else if (shape.columns[at].is_line && row < lines_.size()) {
+    give_text(context, lines_[row]);
   }
   return SQLITE_OK;
 }

@@ -9,6 +9,7 @@
 
 #include "query/row_counts.hpp"
 #include "query/sqlite_module.hpp"
+#include "query/table_copy.hpp"
 
 namespace varve::query {
 
@@ -19,14 +20,14 @@ sqlite3_module table_callbacks();
 int declare_table(sqlite3* connection, const TableShape& shape, char** error,
                   bool mark_times = false);
 
+class Cursor;
+
 class Table : public sqlite3_vtab {
  public:
   Table(sqlite3* connection, StoreTables& tables, TableObserver& observer, TableKind kind)
-      : sqlite3_vtab{},
-        connection_(connection),
-        tables_(tables),
-        observer_(observer),
-        kind_(kind) {}
+      : sqlite3_vtab{}, connection_(connection), tables_(tables), observer_(observer), kind_(kind) {
+    observer.shapes[static_cast<sqlite3_vtab*>(this)] = &shape();
+  }
   virtual ~Table() = default;
 
   sqlite3* connection() const { return connection_; }
@@ -36,25 +37,50 @@ class Table : public sqlite3_vtab {
   const TableShape& shape() const { return tables_.shape(kind_); }
   // Keeps the text for SQLite, which prints it; gives SQLITE_ERROR.
   int fail(const Error& error);
+  // A number that tells a plan from the table's other plans.
+  int number_plan() { return static_cast<int>(++plans_ % INT32_MAX); }
 
  private:
+  friend class Cursor;
+  Cursor* unused_cursor_ = nullptr;  // the one opened last, until its first scan
+  std::uint64_t plans_ = 0;
   sqlite3* connection_;
   StoreTables& tables_;
   TableObserver& observer_;
   TableKind kind_;
 };
 
+// SQLite starts a cursor again for each row of an outer loop. The first scans of such a loop read
+// the store, while they are few and narrow. All others are answered from one TableCopy.
 class Cursor : public sqlite3_vtab_cursor {
  public:
-  explicit Cursor(Table& table) : sqlite3_vtab_cursor{}, table_(table) {}
+  explicit Cursor(Table& table);
+  Cursor(const Cursor&) = delete;
+  Cursor& operator=(const Cursor&) = delete;
+  ~Cursor();
 
-  int filter(const char* plan, sqlite3_value** values);
+  int filter(int plan_number, const char* plan_text, sqlite3_value** values);
   int next();
   bool at_end() const { return at_end_; }
   int column(sqlite3_context* context, std::size_t at) const;
-  sqlite3_int64 row_id() const { return row_id_; }
+  sqlite3_int64 row_id() const { return copy_ != nullptr ? copy_->row_id() : row_id_; }
 
  private:
+  // The scans of one plan.
+  struct Loop {
+    ScanPlan plan;
+    std::uint64_t scans = 0;
+    std::uint64_t first_bytes_read = 0;                // by the process, when the cursor was opened
+    std::vector<std::optional<std::string>> operands;  // of the first scan, by condition
+    std::vector<bool> varies;                          // by condition
+    std::unique_ptr<TableCopy> copy;
+  };
+
+  void note_operands(Loop& loop, sqlite3_value** values) const;
+  bool needs_copy(const Loop& loop, sqlite3_value** values) const;
+  int make_copy(Loop& loop, sqlite3_value** values);
+  int start_scan(const ScanPlan& plan, sqlite3_value** values);
+  void sort_batch();
   int fetch();
   int fetch_counts(TableRequest request);
   void show_count();
@@ -66,6 +92,12 @@ class Cursor : public sqlite3_vtab_cursor {
   void give_argument(sqlite3_context* context, std::size_t at) const;
 
   Table& table_;
+  std::uint64_t first_bytes_read_;
+  std::map<int, Loop> loops_;  // by the plan's number
+  TableCopy* copy_ = nullptr;  // if it has the current row
+  int direction_ = 0;          // as in ScanPlan
+  std::vector<std::size_t>
+      sorted_;  // the batch's rows in that direction; empty if they are already
   std::shared_ptr<StoreView> view_;  // of all its scans: a join makes many
   std::unique_ptr<TableStream> stream_;
   bool lines_wanted_ = false;

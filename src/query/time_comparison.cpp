@@ -38,41 +38,6 @@ std::unexpected<Error> refuse_date(const std::string& column, const std::string&
 
 std::string date_in_quotes(const std::string& text) { return "'" + text.substr(0, 64) + "'"; }
 
-// One line of EXPLAIN; see https://sqlite.org/opcode.html.
-struct Instruction {
-  std::string opcode;
-  int p1 = 0;
-  int p2 = 0;
-  int p3 = 0;
-  std::string p4;
-  int p5 = 0;
-
-  bool is(std::initializer_list<std::string_view> opcodes) const {
-    return std::ranges::find(opcodes, opcode) != opcodes.end();
-  }
-  bool has_time_collation() const { return p4.starts_with(k_time_collation); }
-};
-
-// The program, beginning with its last part, which runs first and computes the constants.
-std::vector<Instruction> program_of(sqlite3* connection, std::string_view statement) {
-  const std::string text = "explain " + std::string(statement);
-  sqlite3_stmt* explained = nullptr;
-  std::vector<Instruction> program;
-  if (sqlite3_prepare_v2(connection, text.c_str(), -1, &explained, nullptr) != SQLITE_OK) {
-    return program;
-  }
-  while (sqlite3_step(explained) == SQLITE_ROW) {
-    const auto number = [&](int at) { return sqlite3_column_int(explained, at); };
-    const auto word = [&](int at) { return text_of(sqlite3_column_value(explained, at)); };
-    program.push_back({word(1), number(2), number(3), number(4), word(5), number(6)});
-  }
-  sqlite3_finalize(explained);
-  if (!program.empty() && program[0].p2 > 0 && program[0].p2 < std::ssize(program)) {
-    std::rotate(program.begin(), program.begin() + program[0].p2, program.end());
-  }
-  return program;
-}
-
 // Tracks which registers hold dates as text. SQLite attaches a column's collation to every
 // comparison with it, also through views and subqueries, which identifies the other operand.
 class DateTracker {
@@ -137,6 +102,25 @@ class DateTracker {
 };
 
 }  // namespace
+
+std::vector<Instruction> program_of(sqlite3* connection, std::string_view statement) {
+  const std::string text = "explain " + std::string(statement);
+  sqlite3_stmt* explained = nullptr;
+  std::vector<Instruction> program;
+  if (sqlite3_prepare_v2(connection, text.c_str(), -1, &explained, nullptr) != SQLITE_OK) {
+    return program;
+  }
+  while (sqlite3_step(explained) == SQLITE_ROW) {
+    const auto number = [&](int at) { return sqlite3_column_int(explained, at); };
+    const auto word = [&](int at) { return text_of(sqlite3_column_value(explained, at)); };
+    program.push_back({word(1), number(2), number(3), number(4), word(5), number(6)});
+  }
+  sqlite3_finalize(explained);
+  if (!program.empty() && program[0].p2 > 0 && program[0].p2 < std::ssize(program)) {
+    std::rotate(program.begin(), program.begin() + program[0].p2, program.end());
+  }
+  return program;
+}
 
 int add_time_collation(sqlite3* connection) {
   return sqlite3_create_collation(

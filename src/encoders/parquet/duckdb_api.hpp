@@ -120,6 +120,7 @@ struct DuckdbListEntry {
   X(257, DuckdbHandle, bind_get_parameter, DuckdbHandle info, DuckdbIndex index)               \
   X(258, DuckdbHandle, bind_get_named_parameter, DuckdbHandle info, const char* name)          \
   X(259, void, bind_set_bind_data, DuckdbHandle info, void* data, DuckdbDelete destroy)        \
+  X(260, void, bind_set_cardinality, DuckdbHandle info, DuckdbIndex rows, bool is_exact)       \
   X(261, void, bind_set_error, DuckdbHandle info, const char* error)                           \
   X(263, void*, init_get_bind_data, DuckdbHandle info)                                         \
   X(264, void, init_set_init_data, DuckdbHandle info, void* data, DuckdbDelete destroy)        \

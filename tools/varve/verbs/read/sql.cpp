@@ -28,6 +28,10 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   source.open.max_memory_bytes = target.max_memory_bytes;
   source.open.options = target.options;
   VARVE_ASSIGN(source.request, scan_request(session, target, Face::log));
+  source.snapshot = std::make_shared<query::StatementSnapshot>();
+  for (const std::string& path : session.arguments().values("allow-read")) {
+    source.readable_paths.push_back(path);
+  }
   return query::StoreTables::open(std::move(source));
 }
 
@@ -57,6 +61,13 @@ Result<int> sql(Session& session, const std::string& path) {
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
   }
+  if (session.has("allow-read") && !uses_duckdb(session)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--allow-read applies only to --engine duckdb");
+  }
+  if (session.has("int64") && !session.json()) {
+    session.warn_once("--int64 has no effect without --json");
+  }
   if (uses_duckdb(session)) {
     VARVE_TRY(exports::load_parquet_writer({}));
   }
@@ -81,8 +92,8 @@ const Registration k_sql({
     .description =
         "Runs one SQL statement over the tables `log`, `state`, `units`, `segments` and "
         "`findings`; jss stores also have `records`, `posts`, `likes`, `reposts`, `follows`, "
-        "`blocks` and `profiles` (docs/tables.md). `log` has the columns of `export`, "
-        "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, "
+        "`blocks`, `profiles` and `accounts` (docs/tables.md). `log` has the columns of `export`, "
+        "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, URIs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
         "and unused columns are not decoded (docs/sql.md). varve_time('1h ago') converts any time "
         "that --since accepts to microseconds.\n\n"
@@ -102,6 +113,8 @@ const Registration k_sql({
     .options = {{"engine", "NAME",
                  "sqlite (default), or duckdb, which is faster for large aggregates and joins", 0,
                  false, "sqlite duckdb"},
+                {"allow-read", "PATH", "duckdb: let the statement read this file or directory", 0,
+                 true, "", false, true},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
                 {"partial", "",

@@ -150,10 +150,16 @@ class TableOutput final : public SqlOutput {
     return {};
   }
 
+  void time_units(std::span<const std::int64_t> unit_us) override {
+    if (fitted_) {
+      unit_us_.assign(unit_us.begin(), unit_us.end());
+    }
+  }
+
   Result<bool> row(std::span<const SqlValue> values) override {
     std::vector<std::string> cells;
     for (std::size_t i = 0; i < values.size(); ++i) {
-      cells.push_back(cell_of(values[i]));
+      cells.push_back(date_of(i, values[i]).value_or(cell_of(values[i])));
       const bool number = std::holds_alternative<std::int64_t>(values[i]) ||
                           std::holds_alternative<double>(values[i]) ||
                           std::holds_alternative<std::monostate>(values[i]);
@@ -186,6 +192,18 @@ class TableOutput final : public SqlOutput {
  private:
   static constexpr std::size_t k_held_rows = 1000;
   static constexpr std::size_t k_min_text_width = 12;
+
+  // From 1973 to 9999. A smaller number stands for "never", or comes from another branch of a CASE.
+  std::optional<std::string> date_of(std::size_t column, const SqlValue& value) const {
+    constexpr std::int64_t k_first_us = 100'000'000'000'000;
+    constexpr std::int64_t k_end_us = 253'402'300'800'000'000;
+    const std::int64_t unit = column < unit_us_.size() ? unit_us_[column] : 0;
+    const auto* const time = std::get_if<std::int64_t>(&value);
+    if (unit == 0 || time == nullptr || *time < k_first_us / unit || *time >= k_end_us / unit) {
+      return std::nullopt;
+    }
+    return terminal::rfc3339(*time * unit);
+  }
 
   static std::string cell_of(const SqlValue& value) {
     std::string out;
@@ -279,6 +297,7 @@ class TableOutput final : public SqlOutput {
   }
 
   bool fitted_;
+  std::vector<std::int64_t> unit_us_;  // of the columns that print as dates
   std::size_t max_width_;
   bool shortened_ = false;
   std::vector<std::string> header_;

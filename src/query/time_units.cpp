@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "query/time_units.hpp"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <cmath>
+
+#include "query/time_comparison.hpp"
+
+namespace varve::query {
+
+namespace {
+
+constexpr double k_us_per_second = 1e6;
+constexpr double k_ms_per_second = 1e3;
+constexpr double k_days_per_second = 1.0 / 86400;
+
+// What is known about a register.
+struct TracedValue {
+  double per_second = 0;  // not 0: a time with this many units per second
+  std::string text = {};  // a time's name, or a text constant
+  bool of_column = false;
+  bool scaled = false;
+  bool shifted = false;
+  double number = 0;       // a constant
+  std::size_t record = 0;  // not 0: a whole row, by its number among the tracer's records
+};
+using TracedRow = std::vector<TracedValue>;
+
+bool same_unit(double a, double b) { return std::fabs(a - b) <= b * 1e-9; }
+
+const char* unit_name(double per_second) {
+  return same_unit(per_second, k_us_per_second)     ? "microseconds"
+         : same_unit(per_second, k_ms_per_second)   ? "milliseconds"
+         : same_unit(per_second, 1)                 ? "seconds"
+         : same_unit(per_second, k_days_per_second) ? "days"
+                                                    : "another unit";
+}
+
+// Rows from several places have a time only where all agree.
+void merge_traced(TracedRow& into, const TracedRow& row) {
+  if (into.size() != row.size()) {
+    into = row;
+  }
+  for (std::size_t i = 0; i < row.size(); ++i) {
+    if (into[i].per_second == 0 || !same_unit(into[i].per_second, row[i].per_second)) {
+      into[i] = {.record = into[i].record == row[i].record ? row[i].record : 0};
+    }
+  }
+}
+
+// Executes the program once from top to bottom, ignoring jumps.
+class UnitTracer {
+ public:
+  explicit UnitTracer(const TableShapes& tables) : tables_(tables) {}
+
+  void execute(const Instruction& now) {
+    // coalesce(TIME, 0) is a time, although the constant is written last.
+    if (std::exchange(coalesced_, 0) == now.p2 && now.is({"Integer", "Int64"})) {
+      return;
+    }
+    if (now.opcode == "NotNull" && values_[now.p1].of_column) {
+      coalesced_ = now.p1;
+    } else if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"})) {
+      compare(values_[now.p1], values_[now.p3]);
+    } else if (now.is({"Function", "PureFunc"})) {
+      values_[now.p3] = call(now.p4.substr(0, now.p4.find('(')), now.p2);
+    } else if (now.is({"Add", "Subtract", "Multiply", "Divide"})) {
+      values_[now.p3] = calculate(now, values_[now.p2], values_[now.p1]);
+    } else if (now.is({"Integer", "Int64", "Real"})) {
+      TracedValue& constant = values_[now.p2] = {.number = static_cast<double>(now.p1)};
+      std::from_chars(now.p4.data(), now.p4.data() + now.p4.size(), constant.number);
+    } else if (now.opcode == "String8") {
+      values_[now.p2] = {.text = now.p4};
+    } else if (now.is({"Copy", "SCopy", "Move"})) {
+      for (int i = 0; i < now.p3 + (now.opcode == "Move" ? 0 : 1); ++i) {
+        values_[now.p2 + i] = values_[now.p1 + i];
+      }
+    } else if (now.opcode == "AggStep") {
+      const bool keeps = now.p4 == "min(1)" || now.p4 == "max(1)" || now.p4 == "avg(1)";
+      values_[now.p3] = keeps ? values_[now.p2] : TracedValue();
+    } else if (now.opcode == "AggValue") {
+      values_[now.p3] = values_[now.p1];
+    } else if (now.is({"Null", "Blob", "Variable", "Rowid", "IdxRowid", "NewRowid", "IntCopy",
+                       "Not", "BitNot", "IsTrue", "ZeroOrNull", "Count", "Sequence"})) {
+      values_.erase(now.p2);
+    } else if (now.is({"Remainder", "Concat", "BitAnd", "BitOr", "ShiftLeft", "ShiftRight", "And",
+                       "Or"})) {
+      values_.erase(now.p3);
+    } else {
+      move_rows(now);
+    }
+  }
+
+  Result<TimeUnits> finish() const {
+    if (!refusal_.empty() || (!mismatch_.empty() && !converts_)) {
+      return fail(ErrorCode::invalid_argument, "sql",
+                  "sql: " + (refusal_.empty() ? mismatch_ : refusal_));
+    }
+    TimeUnits units{mismatch_.empty() ? doubt_ : mismatch_, {}};
+    for (const TracedValue& value : result_) {
+      units.result_unit_us.push_back(value.of_column && !value.scaled && !value.shifted
+                                         ? std::llround(k_us_per_second / value.per_second)
+                                         : 0);
+    }
+    return units;
+  }
+
+ private:
+  TracedRow registers(int first, int count) {
+    TracedRow row;
+    for (int i = 0; i < count; ++i) {
+      row.push_back(values_[first + i]);
+    }
+    return row;
+  }
+
+  // `address` is "vtab:" and the table's address in hexadecimal.
+  TracedRow table_row(const std::string& address) const {
+    std::uintptr_t table = 0;
+    std::from_chars(address.data() + (address.find(':') + 1), address.data() + address.size(),
+                    table, 16);
+    TracedRow row;
+    if (const auto found = tables_.find(reinterpret_cast<sqlite3_vtab*>(table));
+        found != tables_.end()) {
+      for (const TableColumn& column : found->second->columns) {
+        const double unit =
+            column.type == ColumnType::timestamp_us ? k_us_per_second : k_ms_per_second;
+        row.push_back(is_time_column(column) ? TracedValue{unit, column.name, true}
+                                             : TracedValue());
+      }
+    }
+    return row;
+  }
+
+  void move_rows(const Instruction& now) {
+    if (now.opcode == "VOpen") {
+      cursors_[now.p1] = table_row(now.p4);
+    } else if (now.is({"Column", "VColumn"})) {
+      const TracedRow& row = cursors_[duplicates_.contains(now.p1) ? duplicates_[now.p1] : now.p1];
+      values_[now.p3] =
+          now.p2 < std::ssize(row) ? row[static_cast<std::size_t>(now.p2)] : TracedValue();
+    } else if (now.opcode == "MakeRecord") {
+      records_.push_back(registers(now.p1, now.p2));
+      values_[now.p3] = {.record = records_.size() - 1};
+    } else if (now.is({"Insert", "IdxInsert", "SorterInsert"})) {
+      merge_traced(cursors_[now.p1], records_[values_[now.p2].record]);
+    } else if (now.opcode == "SorterData") {
+      duplicates_[now.p3] = now.p1;
+    } else if (now.opcode == "OpenDup") {
+      duplicates_[now.p1] = now.p2;
+    } else if (now.opcode == "ResultRow") {
+      merge_traced(result_, registers(now.p1, now.p2));
+    }
+  }
+
+  void compare(TracedValue time, TracedValue other) {
+    if (!time.of_column) {
+      std::swap(time, other);
+    }
+    if (!time.of_column) {
+      return;
+    }
+    const auto advice = [&](const std::string& what, double unit) {
+      return fmt::format(
+          "{}{} is in {}, but {} is in {}; varve_time('30 days ago') is a time in "
+          "microseconds, and varve_time('30 days ago') / 1000 one in milliseconds",
+          time.text, time.scaled ? " as converted" : "", unit_name(time.per_second), what,
+          unit_name(unit));
+    };
+    if (other.per_second != 0 && !same_unit(time.per_second, other.per_second)) {
+      mismatch_ = advice(other.text + (other.scaled ? " as converted" : ""), other.per_second);
+    }
+    // A number that is a time of the years 2001 to 2096 only in another unit.
+    for (const double unit : {1.0, k_ms_per_second, k_us_per_second}) {
+      if (!time.shifted && other.number >= 1e9 * unit && other.number < 4e9 * unit &&
+          !same_unit(time.per_second, unit)) {
+        doubt_ = advice(fmt::format("{:.0f} probably", other.number), unit);
+      }
+    }
+  }
+
+  TracedValue calculate(const Instruction& now, TracedValue left, TracedValue right) {
+    if (left.per_second == 0 && now.is({"Add", "Multiply"})) {
+      std::swap(left, right);
+    }
+    if (now.is({"Add", "Subtract"})) {
+      if (right.per_second != 0) {
+        compare(left, right);
+        return {};
+      }
+      left.shifted = true;
+      return left.per_second != 0 ? left : TracedValue();
+    }
+    if (right.number <= 0) {
+      return {};
+    }
+    const double factor = now.opcode == "Divide" ? 1 / right.number : right.number;
+    left.number *= factor;
+    left.per_second *= factor;
+    left.scaled = true;
+    converts_ = converts_ || left.per_second != 0;
+    return left;
+  }
+
+  TracedValue call(const std::string& name, int first) {
+    if (name == "varve_time") {
+      return {k_us_per_second, "varve_time(...)"};
+    }
+    const bool formats = name == "strftime";
+    if (!formats && name != "date" && name != "time" && name != "datetime" && name != "julianday" &&
+        name != "unixepoch") {
+      return {};
+    }
+    const TracedRow given = registers(first + (formats ? 1 : 0), 2);
+    const TracedValue& time = given[0];
+    if (!time.scaled && time.per_second > 1) {
+      refusal_ = fmt::format(
+          "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",
+          time.text, unit_name(time.per_second), name, formats ? "FORMAT, " : "", time.per_second);
+    } else if (time.of_column && !time.shifted &&
+               (!same_unit(time.per_second, 1) ||
+                (sqlite3_stricmp(given[1].text.c_str(), "unixepoch") != 0 &&
+                 sqlite3_stricmp(given[1].text.c_str(), "auto") != 0))) {
+      mismatch_ =
+          fmt::format("{}() needs seconds followed by 'unixepoch'; {} as converted is in {}", name,
+                      time.text, unit_name(time.per_second));
+    }
+    if (name == "unixepoch" || (formats && values_[first].text == "%s")) {
+      return {1, name + "(...)"};
+    }
+    return name == "julianday" ? TracedValue{k_days_per_second, name + "(...)"} : TracedValue();
+  }
+
+  const TableShapes& tables_;
+  std::map<int, TracedValue> values_;  // by register
+  std::vector<TracedRow> records_ = std::vector<TracedRow>(1);
+  std::map<int, TracedRow> cursors_;
+  std::map<int, int> duplicates_;  // cursors that read the rows of another
+  TracedRow result_;
+  int coalesced_ = 0;  // the register that the previous instruction tested for null
+  bool converts_ = false;
+  std::string refusal_;
+  std::string mismatch_;
+  std::string doubt_;
+};
+
+}  // namespace
+
+Result<TimeUnits> check_time_units(sqlite3* connection, std::string_view statement,
+                                   const TableShapes& tables) {
+  UnitTracer tracer(tables);
+  for (const Instruction& instruction : program_of(connection, statement)) {
+    tracer.execute(instruction);
+  }
+  return tracer.finish();
+}
+
+Result<void> check_running_time_units(sqlite3* connection, const TableShapes& tables) {
+  for (sqlite3_stmt* statement = sqlite3_next_stmt(connection, nullptr); statement != nullptr;
+       statement = sqlite3_next_stmt(connection, statement)) {
+    if (sqlite3_stmt_busy(statement) != 0 && sqlite3_sql(statement) != nullptr) {
+      VARVE_ASSIGN(const TimeUnits units,
+                   check_time_units(connection, sqlite3_sql(statement), tables));
+      if (!units.warning.empty()) {
+        sqlite3_log(SQLITE_WARNING, "varve: %s", units.warning.c_str());
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace varve::query

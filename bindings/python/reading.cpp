@@ -89,7 +89,7 @@ class Store {
     }
     return names;
   }
-  // For each column whose conditions can narrow a scan: "seq", "time" or the name of a filter.
+  // For each column whose conditions can narrow a scan: "seq", "time", "uri" or a filter.
   std::map<std::string, std::string> pushdown(const ScanArguments& arguments) const {
     const Face face = request(arguments).face;
     const auto view = open();
@@ -102,6 +102,8 @@ class Store {
         columns[column.name] = "seq";
       } else if (column.pushdown == query::Pushdown::time) {
         columns[column.name] = "time";
+      } else if (column.pushdown == query::Pushdown::uri) {
+        columns[column.name] = "uri";
       }
     }
     return columns;

@@ -57,6 +57,9 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   if ((arguments.since_us || arguments.until_us) && !format.has_time()) {
     refuse("time", std::string(format.name()) + " records have no times");
   }
+  if (arguments.reverse && request.face == Face::state && !options.options.contains("table")) {
+    refuse("reverse", "reverse applies only to a log or a typed table");
+  }
   request.predicate.seq_first = arguments.seq_first;
   request.predicate.seq_last = arguments.seq_last;
   request.predicate.since_us = arguments.since_us;

@@ -88,7 +88,9 @@ class Store:
                  dictionaries: bool = False, **options):
         self.path = os.fspath(path)
         self._dictionaries = dictionaries
-        for name in ("lexicon", "key_file", "passphrase_file"):  # read again after a chdir
+        if options.get("lexicon"):
+            options["lexicon"] = _arguments.joined_paths(options["lexicon"])
+        for name in ("key_file", "passphrase_file"):  # read again after a chdir
             if options.get(name) and "://" not in os.fsdecode(options[name]):
                 options[name] = os.path.abspath(options[name])
         self._source = Source(os.fsencode(path), format, threads, max_memory_bytes, _words(options))
@@ -150,15 +152,15 @@ class Store:
         """The names that `table` takes."""
         return ["log", "state", *self._native.tables()]
 
-    def table(self, name: str, *, lexicon: str | os.PathLike[str] | None = None,
-              **arguments: typing.Any) -> Scan:
+    def table(self, name: str, *, lexicon: typing.Any = None, **arguments: typing.Any) -> Scan:
         """A scan of a table with typed columns, such as "posts" or "likes_log" of a jss archive.
-        `lexicon` names a file that defines further tables. See `scan` for the other arguments."""
+        `lexicon` names one or more files or directories that define further tables. See `scan` for
+        the other arguments."""
         if name in ("log", "state"):
             return self.scan(name, **arguments)
         source = self._source
         if lexicon is not None:
-            source = source.with_options({"lexicon": os.path.abspath(lexicon)})
+            source = source.with_options({"lexicon": _arguments.joined_paths(lexicon)})
         face = source.native.face_of_table(name)
         return Scan(source.with_options({"table": name}), self.scan(face, **arguments)._request)
 

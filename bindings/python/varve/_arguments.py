@@ -37,6 +37,11 @@ def named_values(keywords: dict[str, Any]) -> dict[str, list[str]]:
     }
 
 
+def joined_paths(paths: object) -> str:
+    """One path or several as the value of an option. They are read again after a chdir."""
+    return "\0".join(os.path.abspath(os.fsdecode(path)) for path in as_list(paths))
+
+
 def pairs(named: dict[str, list[str]]) -> list[tuple[str, str]]:
     return [(name, value) for name, values in named.items() for value in values]
 

@@ -72,7 +72,7 @@ def _with_filter(scan: Scan, name: str, values: list[Any]) -> Scan:
 
 
 def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
-    """`target` is "seq", "time" or the name of a filter. All bounds are taken as inclusive."""
+    """`target` is "seq", "time", "uri" or the name of a filter. All bounds count as inclusive."""
     lower, upper = operator in ("Eq", "Gt", "GtEq"), operator in ("Eq", "Lt", "LtEq")
     if target == "seq":
         if type(value) is int and 0 <= value < 2**64:
@@ -82,7 +82,10 @@ def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
             time = microseconds(value) or 0
             return scan._within(time=(time if lower else None, time + 1 if upper else None))
     elif operator in ("Eq", "In"):
-        return _with_filter(scan, target, value if operator == "In" else [value])
+        values = value if operator == "In" else [value]
+        if target == "uri":  # it names its account
+            target, values = "did", [str(uri).removeprefix("at://").split("/")[0] for uri in values]
+        return _with_filter(scan, target, values)
     return scan
 
 

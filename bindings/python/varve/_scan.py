@@ -165,7 +165,7 @@ class Scan:
         format has them, and then includes records whose data is damaged."""
         request, store = self._request, self._source.native
         bounds = (request.seq_first, request.seq_last, request.since_us, request.until_us)
-        is_whole = not (request.filters or self._source.table or request.strict)
+        is_whole = not (request.filters or self._source.table or request.strict or self._hides())
         if request.face == "log" and is_whole and bounds == (None,) * len(bounds):
             if store.can_partition():
                 between = self._plan_partitions(_WHOLE_SEGMENTS)["findings"]
@@ -279,6 +279,9 @@ class Scan:
 
         return data_frame(self._for_workers(strict), count)
 
+    def _hides(self) -> bool:
+        return "active-only" in {*self._request.filters, *dict(self._source.options)}
+
     def _plan_partitions(self, size: int) -> Any:
         return json.loads(self._source.native.partitions(self._arguments, size))
 
@@ -291,6 +294,8 @@ class Scan:
 
     def _planned_scans(self, planned: Any) -> list[Scan]:
         _damage.report(self._source.path, planned["findings"], self._request.strict)
+        if self._hides():  # one segment does not know which accounts are inactive
+            return [self]
         parts = [
             Scan(self._source.member(part["file"]), self._request)._within(
                 seq=(part["first_seq"], part["last_seq"])

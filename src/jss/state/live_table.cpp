@@ -115,6 +115,7 @@ class LiveTableScan final : private FindingSink {
         delivery_(request, sink, findings, summary_) {}
 
   Result<ScanSummary> run(ScanRequest rest) {
+    VARVE_ASSIGN(const auto held, model::hold_snapshot(archive_));
     VARVE_ASSIGN(
         const std::uint64_t expected,
         model::number_option(request_.options, model::k_expected_rows_option, request_.limit));
@@ -124,7 +125,8 @@ class LiveTableScan final : private FindingSink {
     const std::uint64_t span = asked.seq_last.value_or(UINT64_MAX) - asked.seq_first.value_or(0);
     const std::uint64_t rows = span < expected ? span + 1 : expected;
     bool done = false;
-    if (one_pass || rows <= k_max_rows_by_accounts) {
+    // Only the two passes notice a compaction of files that could not be kept open.
+    if ((one_pass || rows <= k_max_rows_by_accounts) && (!held || held->complete)) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
       if (in_order) {
         VARVE_ASSIGN(done, one_pass ? read_backwards(rest) : read_by_accounts(rest, rows));
@@ -319,7 +321,6 @@ class LiveTableScan final : private FindingSink {
 Result<ScanSummary> scan_live_table(StoreView& archive, const TableRowMaker& maker,
                                     const ScanRequest& request, const ScanRequest& versions,
                                     BatchSink& sink, FindingSink& findings) {
-  VARVE_ASSIGN(const auto held, model::hold_snapshot(archive));
   return LiveTableScan(archive, maker, request, sink, findings).run(versions);
 }
 

@@ -248,7 +248,9 @@ Result<void> DuckdbSession::reduce_scans(std::string_view statement) {
     if (!table.use || table.counted) {
       continue;
     }
-    if (table.use->in_recursion || table.use->scans > 1) {
+    // A second pass over a compressed log costs less than writing and reading a copy of it.
+    const std::size_t max_scans = table.kind == TableKind::log ? 2 : 1;
+    if (table.use->in_recursion || table.use->scans > max_scans) {
       VARVE_TRY(copy_table(table));
     } else if (table.use->leading) {
       VARVE_TRY(end_early(table, statement));

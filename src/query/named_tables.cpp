@@ -19,7 +19,7 @@ Result<std::vector<NamedTable>> named_tables(const StoreSource& source) {
     if (view.sql.empty()) {
       NamedTable& table = tables.emplace_back(NamedTable{std::string(view.name), source});
       table.source.open.options[table.name] = "1";
-      table.source.request.predicate = {};  // the command line's filters are for the other tables
+      table.source.takes_filters = false;
     }
   }
   VARVE_ASSIGN(const auto typed, model::typed_tables(*source.format, source.open.options));

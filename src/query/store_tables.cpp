@@ -289,14 +289,16 @@ void StoreTables::warn_of_unused_filters(TableKind kind, FindingSink& findings) 
     Finding finding;
     finding.severity = Severity::warning;
     finding.code = "unused-option";
-    finding.message = "--" + name + " does not apply to the table " + std::string(to_text(kind));
+    finding.message = "--" + name + " does not apply to " +
+                      (source_.takes_filters ? "the table " + std::string(to_text(kind))
+                                             : std::string("every table"));
     findings.add(std::move(finding));
   }
 }
 
 // The source's filters, as far as they are of that face.
 Predicate StoreTables::own_predicate(Face face) const {
-  Predicate out = source_.request.predicate;
+  Predicate out = source_.takes_filters ? source_.request.predicate : Predicate();
   std::erase_if(out.terms, [&](const FilterTerm& term) {
     const auto filters = source_.format->filters();
     const auto filter = std::ranges::find(filters, term.name, &FilterSpec::name);

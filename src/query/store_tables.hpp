@@ -75,6 +75,7 @@ struct StoreSource : store::ViewSource {
   ScanRequest request;
   std::shared_ptr<StatementSnapshot> snapshot;  // null: each scan reads its own version
   std::vector<std::string> readable_paths;      // what a statement on DuckDB may read besides
+  bool takes_filters = true;  // false: those of `request` are for the statement's other tables
 };
 
 // What one scan of a table is asked for besides.

@@ -225,6 +225,15 @@ class Answers(unittest.TestCase):
                 ]
                 self.assertEqual(list(scan), rows[:: -1 if reverse else 1][:limit], (seed, scan))
 
+    def test_the_first_live_rows_follow_any_number_of_deleted_ones(self) -> None:
+        for deleted in (0, 1, 4, 12, 40):  # of rare accounts, which are read on their own
+            posts = [commit(n, n) for n in range(400)]
+            path = archive(posts + [commit(n, n, kind="delete") for n in range(deleted)])
+            for last in (None, deleted + 2):
+                rows = varve.open(path).table("posts", seq=(None, last), limit=3)
+                wanted = list(range(deleted + 1, (last or deleted + 3) + 1))
+                self.assertEqual([row["seq"] for row in rows], wanted)
+
     def test_no_shortcut_passes_a_lost_delete(self) -> None:
         for fault in ("flipped", "missing", "copied"):
             path = archive([commit(0, n, text=str(n)) for n in range(300)], segment_bytes=500)

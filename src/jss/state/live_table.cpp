@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/whole_number.hpp"
 #include "io/read_meter.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -230,6 +231,22 @@ class LiveTableScan final : private FindingSink {
     return fits;
   }
 
+  bool reads_most_blocks(const ScanRequest& log) {
+    const Json plan = archive_.plan(log).value_or(Json());
+    const auto number = [](const Json& object, const char* key) {
+      const Json* const value = object.find(key);
+      return base::whole_number<std::uint64_t>(value != nullptr ? value->text() : "").value_or(0);
+    };
+    if (2 * number(plan, "segments_to_read") <= number(plan, "segments_in_all")) {
+      return false;
+    }
+    std::uint64_t blocks = 0;
+    for (const Json& segment : *plan.find("segments")->as_array()) {
+      blocks += number(segment, "blocks");
+    }
+    return 2 * number(plan, "blocks_to_read") > blocks;
+  }
+
   // Delivers the first rows and advances `rest` past them. True if no row remains.
   Result<bool> read_by_accounts(ScanRequest& rest, std::uint64_t rows) {
     for (unsigned round = 0;
@@ -259,6 +276,9 @@ class LiveTableScan final : private FindingSink {
       }
       if (window.predicate.terms.size() == rest.predicate.terms.size()) {
         return true;
+      }
+      if (wanted == 0 && reads_most_blocks(fold_request(window))) {
+        return false;  // each further round would cost another pass
       }
       VARVE_ASSIGN(const bool delivered, read_backwards(window));
       if (!delivered || wanted != 0 ||

@@ -45,8 +45,7 @@ bool is_unchanged_entry(const TreeEntry& before, const TreeEntry& now) {
                                     before.identity.modified_ns == now.identity.modified_ns));
 }
 
-constexpr const char* k_store_in_use =
-    "another process is using the store; stop it before replacing the store";
+constexpr const char* k_store_in_use = "another process is using the store";
 
 Result<void> lock_against_writers(io::File& file, io::LockKind kind) {
   auto taken = file.lock(kind);

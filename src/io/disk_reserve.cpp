@@ -15,7 +15,6 @@ namespace varve::io {
 
 namespace {
 
-constexpr std::string_view k_free_at_least = "; free at least ";
 constexpr std::uint64_t k_disk_block_bytes = 4096;
 
 }  // namespace
@@ -81,16 +80,21 @@ std::optional<std::uint64_t> free_bytes(const Directory& directory) {
   return std::uint64_t{space.f_bavail} * space.f_frsize;
 }
 
+bool names_space_to_free(const Error& error) {
+  return is_out_of_space(error) && error.expected.present();
+}
+
 Error explain_full_disk(Error error, const Directory& home, std::uint64_t needed_bytes) {
-  if (!is_out_of_space(error) || error.message.contains(k_free_at_least)) {
+  if (!is_out_of_space(error) || names_space_to_free(error)) {
     return error;
   }
   // Space is allocated in blocks.
   needed_bytes = (needed_bytes + k_disk_block_bytes - 1) / k_disk_block_bytes * k_disk_block_bytes;
   // More free space than is needed means a quota, a lack of inodes, or a low estimate.
   const std::uint64_t free = free_bytes(home).value_or(0);
-  error.message += fmt::format("{}{} bytes on this file system and try again", k_free_at_least,
-                               free < needed_bytes ? needed_bytes - free : needed_bytes);
+  error.expected = Number::decimal(free < needed_bytes ? needed_bytes - free : needed_bytes);
+  error.message += fmt::format("; free at least {} bytes on this file system and try again",
+                               error.expected.value);
   return error;
 }
 

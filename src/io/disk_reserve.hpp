@@ -40,5 +40,7 @@ std::optional<std::uint64_t> free_bytes(const Directory& directory);
 // Adds to an out-of-space error how many bytes to free, so that a step of `needed_bytes` succeeds.
 // Returns other errors, and those that are already explained, unchanged.
 Error explain_full_disk(Error error, const Directory& home, std::uint64_t needed_bytes);
+// Whether that was done: the `expected` of such an error is the number of bytes to free.
+bool names_space_to_free(const Error& error);
 
 }  // namespace varve::io

@@ -180,6 +180,7 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
           "segments-missing", map.live_prefix,
           "there is no segment, so the engine would start an empty log; restore it from a backup");
       finding.verdict = Verdict::damaged;
+      finding.unit = model::k_required_file_unit;
       out.push_back(model::beyond_salvage(std::move(finding)));
     }
   } else if (map.schema_present) {

@@ -68,8 +68,7 @@ Error state_refused(const Refusal& refusal) {
   if (error.code == ErrorCode::torn) {
     error.code = ErrorCode::damaged;
   }
-  error.message = "the format refuses this log, so its state is not known: " + error.message +
-                  "; `state --partial` folds what can be read";
+  error.message = "the format refuses this log, so its state is not known: " + error.message;
   return error;
 }
 

@@ -7,6 +7,7 @@
 
 #include "engine/other_reading.hpp"
 #include "io/disk_reserve.hpp"
+#include "model/cursor.hpp"
 #include "model/descriptor.hpp"
 #include "remote/remote_http.hpp"
 #include "store/open.hpp"
@@ -15,6 +16,17 @@
 namespace varve::cli {
 
 namespace {
+
+// The reasons of errors that bring their own remedy.
+constexpr std::string_view k_with_own_remedy =
+    "frames-behind-end committed-end-ahead log-shorter-than-index key-missing key-mismatch "
+    "decrypt-failed corrupt-transaction engine-refuses replace catalogue-missing "
+    "catalogue-mismatch catalogue-invalid";
+// The library checks the values of these options, and its messages know no command line.
+constexpr std::string_view k_checked_by_library =
+    "did collection partition id table lexicon passphrase-file";
+constexpr std::string_view k_usage_reason = "usage";
+constexpr std::string_view k_lock_is_held = "locked";
 
 std::string command_on(const Session& session, const char* verb, const std::string& store) {
   return fmt::format("`varve {}{} {}`", verb, carried_options(session, *find_command(verb)),
@@ -66,10 +78,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
-      !session.has("url") && !error.message.contains("--partial")) {
+      !session.has("url") && error.reason != model::k_hole_reason) {
     return "--partial folds what is intact";
   }
-  if (error.message.contains("`varve ") || error.message.contains("--")) {
+  if (lists_word(k_with_own_remedy, error.reason)) {
     return {};
   }
   if (broken && verb.group == Group::write && verb.name != "salvage") {
@@ -88,11 +100,11 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (broken && verb.name == "get") {
     return command_on(session, "verify", store) + " lists the faults";
   }
-  if (error.code == ErrorCode::locked && error.reason == "locked" && verb.group == Group::write &&
-      !error.message.contains(';')) {
+  if (error.code == ErrorCode::locked && error.reason == k_lock_is_held &&
+      verb.group == Group::write) {
     return "stop the other writer, or try again later";
   }
-  if (io::is_out_of_space(error) && !error.message.contains("; free ") &&
+  if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
       lists_word("backup compact convert salvage", verb.name)) {
     return space_remedy(session, store);
   }
@@ -105,11 +117,14 @@ std::string error_with_remedy(const Session& session, const Error& error,
                               const std::string& store) {
   // An error in an option has nothing to do with the store.
   const bool of_argument = error.path.empty() && error.code == ErrorCode::invalid_argument;
-  if (store.empty() || (of_argument && error.message.starts_with('-'))) {
-    return error.text();
-  }
-  if (of_argument && session.has(error.reason)) {
+  const bool of_option = of_argument && session.has(error.reason);
+  if (of_option && error.unit != k_option_unit && lists_word(k_checked_by_library, error.reason) &&
+      !store.empty()) {
     return "--" + error.reason + ": " + error.text();
+  }
+  if (store.empty() || of_option ||
+      (of_argument && (error.reason == k_usage_reason || error.unit == k_option_unit))) {
+    return error.text();
   }
   if (serve::is_remote(store)) {  // its query may be a secret, and no local command repairs it
     Error remote = error;

@@ -9,6 +9,9 @@
 
 namespace varve::cli {
 
+// The unit of an error whose message names the option that is wrong.
+inline constexpr const char* k_option_unit = "option";
+
 // `store` is the operand that the verb was working on, or empty.
 std::string error_with_remedy(const Session& session, const Error& error, const std::string& store);
 

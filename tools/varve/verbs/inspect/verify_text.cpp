@@ -122,13 +122,6 @@ const Finding* first_error(const FindingList& findings) {
   return nullptr;
 }
 
-// A finding about a store that opens may say that there is more to get back than the format shows.
-bool names_salvage(const FindingList& findings) {
-  return std::ranges::any_of(findings.findings(), [](const Finding& finding) {
-    return finding.message.contains("`varve salvage`");
-  });
-}
-
 bool may_salvage_help(const FindingList& findings) {
   const auto beyond = std::ranges::count_if(findings.findings(), model::is_beyond_salvage);
   return beyond == 0 || static_cast<std::uint64_t>(beyond) < findings.errors();
@@ -168,7 +161,8 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     }
   };
   std::string advice = printable(format.advice(report.verdict));
-  if (report.verdict != Verdict::damaged && names_salvage(findings)) {
+  if (report.verdict != Verdict::damaged &&
+      std::ranges::any_of(findings.findings(), model::hides_records)) {
     suggest("salvage", "", "dry run: show what can be recovered and what is lost");
   }
   if (report.verdict == Verdict::torn) {

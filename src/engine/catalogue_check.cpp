@@ -20,6 +20,8 @@ namespace {
 
 using CatalogueValue = simdjson::simdjson_result<simdjson::ondemand::value>;
 
+constexpr const char* k_catalogue_missing = "catalogue-missing";
+constexpr const char* k_catalogue_invalid = "catalogue-invalid";
 constexpr std::uint64_t k_max_catalogue_bytes = std::uint64_t{256} << 20;
 
 std::optional<simdjson::padded_string> catalogue_bytes(io::FileSystem& files,
@@ -86,9 +88,36 @@ bool read_listed_files(CatalogueValue list, Catalogue& out) {
       return false;
     }
     file.mark = catalogue_string(entry["mark"]);
+    file.stamp = catalogue_string(entry["stamp"]);
     out.files.push_back(std::move(file));
   }
   return true;
+}
+
+void read_access(CatalogueValue list, Catalogue& out) {
+  simdjson::ondemand::array entries;
+  if (list.get_array().get(entries) != simdjson::SUCCESS) {
+    return;
+  }
+  for (CatalogueValue element : entries) {
+    simdjson::ondemand::object entry;
+    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+      return;
+    }
+    const auto read = [&entry](const char* key, std::uint32_t& to) {
+      std::uint64_t value = 0;
+      const bool valid =
+          entry[key].get_uint64().get(value) == simdjson::SUCCESS && value < UINT32_MAX;
+      to = static_cast<std::uint32_t>(value);
+      return valid;
+    };
+    const std::string path = catalogue_string(entry["entry"]);
+    io::Access access;
+    if (!read("user", access.user) || !read("group", access.group) || !read("mode", access.mode)) {
+      return;
+    }
+    out.access.emplace(path, access);
+  }
 }
 
 Result<std::unique_ptr<io::File>> open_listed(io::FileSystem& files, const std::string& store,
@@ -142,21 +171,28 @@ Finding difference_finding(const Difference& difference) {
         (missing ? "removed" : "changed") + " this file";
     return finding;
   }
-  finding.code = missing ? "catalogue-missing" : "catalogue-mismatch";
-  if (missing) {
-    finding.message = "backup.json lists this file, but it is missing";
-  } else if (difference.bytes == difference.listed.bytes) {
-    finding.message = "the file's SHA-256 does not match backup.json";
-  } else {
-    finding.message = "the file's length does not match backup.json";
+  finding.code = missing ? k_catalogue_missing : "catalogue-mismatch";
+  if (!missing && difference.bytes != difference.listed.bytes) {
     finding.expected = Number::decimal(difference.listed.bytes);
     finding.actual = Number::decimal(difference.bytes);
   }
-  finding.message += "; use another backup, or remove backup.json if the change was intended";
+  finding.message = catalogue_fault(finding) +
+                    "; use another backup, or remove backup.json if the change was intended";
   return finding;
 }
 
 }  // namespace
+
+std::string catalogue_fault(const Finding& finding) {
+  if (finding.code == k_catalogue_invalid) {
+    return "the list of files in backup.json is malformed";
+  }
+  if (finding.code == k_catalogue_missing) {
+    return "backup.json lists this file, but it is missing";
+  }
+  return finding.expected.present() ? "the file's length does not match backup.json"
+                                    : "the file's SHA-256 does not match backup.json";
+}
 
 std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string& directory) {
   const auto text = catalogue_bytes(files, directory);
@@ -182,6 +218,12 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
       out.valid && document["detail"]["epoch"].get_uint64().get(epoch) == simdjson::SUCCESS) {
     out.epoch = epoch;
   }
+  if (out.valid && restart()) {
+    out.origin = catalogue_string(document["origin"]);
+  }
+  if (out.valid && restart()) {
+    read_access(document["access"], out);
+  }
   return out;
 }
 
@@ -191,11 +233,10 @@ Result<std::vector<Finding>> check_catalogue(io::FileSystem& files, const std::s
   std::vector<Finding> findings;
   if (!catalogue.valid) {
     Finding& finding = findings.emplace_back();
-    finding.code = "catalogue-invalid";
+    finding.code = k_catalogue_invalid;
     finding.unit = "file";
     finding.message =
-        "the list of files in backup.json is malformed; check the backup with `sha256sum -c "
-        "SHA256SUMS`";
+        catalogue_fault(finding) + "; check the backup with `sha256sum -c SHA256SUMS`";
     return findings;
   }
   ChangedBackup backup{files, path, catalogue, {}};

@@ -8,10 +8,12 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "io/access.hpp"
 #include "model/descriptor.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -22,7 +24,8 @@ struct ListedFile {
   std::string path;  // relative to the store; empty if the store is the file
   std::uint64_t bytes = 0;
   std::string sha256;
-  std::string mark;  // see CopyRequest::mark; empty in catalogues of release 0.1
+  std::string mark;        // see CopyRequest::mark; empty in catalogues of release 0.1
+  std::string stamp = {};  // see backup_stamp(); empty unless the file is final
 };
 
 struct Catalogue {
@@ -31,6 +34,9 @@ struct Catalogue {
   std::vector<ListedFile> files;
   std::optional<std::uint64_t> epoch;  // "epoch" of the format's detail, if there is one
   bool valid = false;                  // false if only `store` could be read
+  // By path relative to the store, which is "" itself. Empty in catalogues of earlier releases.
+  std::map<std::string, io::Access> access = {};
+  std::string origin = {};  // see absolute_origin(); likewise
 };
 
 // Reads the catalogue in `directory`; nullopt if there is none of schema varve.backup/1 that names
@@ -57,6 +63,9 @@ struct ChangedBackup {
   const Catalogue& catalogue;
   std::vector<Difference> differences;
 };
+
+// What a finding of check_catalogue() with an error says is wrong, without a remedy.
+std::string catalogue_fault(const Finding& finding);
 
 // The findings about the store at `path`. With `quick` only lengths are compared. `explain` may be
 // null: then every difference is damage.

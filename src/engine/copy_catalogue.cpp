@@ -4,11 +4,15 @@
 #include <algorithm>
 #include <cerrno>
 #include <iterator>
+#include <set>
 #include <utility>
 
+#include "engine/earlier_backup.hpp"
 #include "engine/staging_directory.hpp"
+#include "io/access.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
+#include "io/same_state.hpp"
 
 namespace varve::model {
 
@@ -18,15 +22,43 @@ namespace {
 constexpr std::string_view k_staged_backup = "backup";
 
 struct CataloguedFile : CopiedFile {
-  std::string mark;
+  std::string mark = {};
+  std::string stamp = {};
+  const char* how = "copy";
 };
 
 std::string target_path_of(const CopyRequest& request, const CopyMember& member) {
   return request.single_file ? request.store_name : request.store_name + '/' + member.path;
 }
 
-std::string catalogue_text(const CopyRequest& request, const std::vector<CataloguedFile>& copied,
-                           const Omissions& omissions, std::int64_t now_us) {
+// The owner and mode of the store, of each member and of each directory.
+Json access_json(io::FileSystem& files, const CopyRequest& request) {
+  std::set<std::string> paths(request.directories.begin(), request.directories.end());
+  for (const CopyMember& member : request.members) {
+    for (std::string path = member.path; paths.insert(path).second && !request.single_file;) {
+      path = io::split_path(path).parent;
+    }
+  }
+  if (!request.single_file) {
+    paths.insert(".");
+  }
+  Json out = Json::array();
+  const auto root = files.open_directory(request.source_directory);
+  for (const std::string& path : paths) {
+    if (const auto access = root ? io::access_of(**root, path) : std::nullopt) {
+      out.push(Json::object()
+                   .set("entry", request.single_file || path == "." ? std::string() : path)
+                   .set("user", access->user)
+                   .set("group", access->group)
+                   .set("mode", access->mode));
+    }
+  }
+  return out;
+}
+
+std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
+                           const std::vector<CataloguedFile>& copied, const Omissions& omissions,
+                           std::int64_t now_us) {
   Json entries = Json::array();
   std::uint64_t total = 0;
   for (const CataloguedFile& file : copied) {
@@ -34,6 +66,9 @@ std::string catalogue_text(const CopyRequest& request, const std::vector<Catalog
     entry.set("path", file.path).set("bytes", file.bytes).set("sha256", file.sha256);
     if (!file.mark.empty()) {
       entry.set("mark", file.mark);
+    }
+    if (!file.stamp.empty()) {
+      entry.set("stamp", file.stamp);
     }
     entries.push(std::move(entry));
     total += file.bytes;
@@ -49,7 +84,10 @@ std::string catalogue_text(const CopyRequest& request, const std::vector<Catalog
       .set("varve", version())
       .set("bytes", total)
       .set("files", std::move(entries))
-      .set("detail", std::move(detail));
+      .set("detail", std::move(detail))
+      .set("origin", absolute_origin(files, request.single_file ? request.source_path
+                                                                : request.source_directory))
+      .set("access", access_json(files, request));
   std::string text;
   json.write_pretty(text);
   return text + '\n';
@@ -96,8 +134,48 @@ Result<void> add_later_members(CopyRequest& request, Omissions& omissions) {
   return {};
 }
 
+// Shares or copies one member; nullopt if it is a foreign file that has gone.
+Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const CopyRequest& request,
+                                                 CopyMember& member,
+                                                 const std::optional<EarlierBackup>& earlier,
+                                                 io::Directory& root, TreeCopy& tree) {
+  const std::string path = target_path_of(request, member);
+  const auto source = open_member(files, request, member);
+  std::optional<io::FileIdentity> before;
+  std::optional<EarlierBackup::Shared> shared;
+  if (source && *source) {
+    VARVE_ASSIGN(before, (*source)->identity());
+  }
+  if (before && earlier) {
+    if (!request.single_file) {
+      VARVE_TRY(tree.make_directories(io::split_path(path).parent));
+    }
+    VARVE_ASSIGN(shared, earlier->share(request, member, **source, root, path));
+  }
+  CataloguedFile out;
+  if (shared) {
+    out = {shared->file, {}, {}, shared->how};
+  } else {
+    VARVE_ASSIGN(auto file, tree.copy(source, member, path));
+    if (!file) {
+      return std::nullopt;
+    }
+    out = {*std::move(file)};
+  }
+  VARVE_ASSIGN(const auto copy, open_file_below(root, path, io::OpenMode::read));
+  if (request.mark && !member.foreign) {
+    VARVE_ASSIGN(out.mark, request.mark(*copy));
+  }
+  if (before && is_final(request, member, out.mark)) {
+    VARVE_ASSIGN(const io::FileIdentity made, copy->identity());
+    out.stamp = backup_stamp(*before, made);
+  }
+  return out;
+}
+
 // Writes everything into `root` and makes it durable.
 Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& request,
+                                         const std::optional<EarlierBackup>& earlier,
                                          std::int64_t now_us, io::Directory& root,
                                          Omissions& omissions) {
   TreeCopy tree(root, omissions);
@@ -115,33 +193,27 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
     if (next == request.members.size()) {
       break;
     }
-    CopyMember& member = request.members[next];
-    const std::string path = target_path_of(request, member);
-    VARVE_ASSIGN(auto file, tree.copy(open_member(files, request, member), member, path));
-    if (!file) {
-      continue;
-    }
-    copied.push_back({*std::move(file), {}});
-    if (request.mark && !member.foreign) {
-      VARVE_ASSIGN(const auto copy, open_file_below(root, path, io::OpenMode::read));
-      VARVE_ASSIGN(copied.back().mark, request.mark(*copy));
+    VARVE_ASSIGN(auto file, add_member(files, request, request.members[next], earlier, root, tree));
+    if (file) {
+      copied.push_back(*std::move(file));
     }
   }
   VARVE_TRY(tree.write("SHA256SUMS", checksum_text(copied)));
   VARVE_TRY(tree.write(std::string(k_backup_catalogue_name),
-                       catalogue_text(request, copied, omissions, now_us)));
+                       catalogue_text(files, request, copied, omissions, now_us)));
   VARVE_TRY(tree.sync());
   VARVE_TRY(root.sync());
   return copied;
 }
 
 Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files, CopyRequest& request,
+                                                     const std::optional<EarlierBackup>& earlier,
                                                      io::Environment& environment,
                                                      Omissions& omissions) {
   VARVE_ASSIGN(const auto staging, StagingDirectory::create(files, environment, request.target));
   VARVE_TRY(staging->directory().make_directory(k_staged_backup, 0700));
   VARVE_ASSIGN(const auto root, staging->directory().open_directory(k_staged_backup));
-  VARVE_ASSIGN(auto copied, fill(files, request, environment.now_us(), *root, omissions));
+  VARVE_ASSIGN(auto copied, fill(files, request, earlier, environment.now_us(), *root, omissions));
   if (request.confirm) {
     VARVE_TRY(request.confirm());
   }
@@ -164,6 +236,33 @@ void CopyRequest::add(TreeSurvey survey) {
   std::ranges::stable_partition(found, &CopyMember::foreign);
   members.insert(members.begin(), found.begin(), found.end());
   std::ranges::move(survey.left_behind, std::back_inserter(left_behind));
+}
+
+std::string absolute_origin(io::FileSystem& files, const std::string& store) {
+  const io::SplitPath split = io::split_path(io::resolve_last_component(files, store));
+  return io::join(io::resolve_last_component(files, io::join(split.parent, ".")), split.name);
+}
+
+bool is_final(const CopyRequest& request, const CopyMember& member, std::string_view mark) {
+  return member.is_final ||
+         (request.is_final_mark != nullptr && !mark.empty() && request.is_final_mark(mark));
+}
+
+std::function<Result<void>()> confirm_idle(io::FileSystem& files, const CopyRequest& request) {
+  return
+      [&files, directory = request.source_directory, members = request.members]() -> Result<void> {
+        for (const CopyMember& member : members) {
+          if (member.foreign || !member.identity) {
+            continue;
+          }
+          VARVE_ASSIGN(const auto now, files.identity_of(io::join(directory, member.path)));
+          if (!io::same_state(*member.identity, now)) {
+            return fail(ErrorCode::locked, "changed",
+                        "a writer started while the store was being copied", directory);
+          }
+        }
+        return {};
+      };
 }
 
 std::string copy_name(const std::string& path, std::string_view fallback) {
@@ -190,6 +289,10 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
   WriteReport report;
   report.dry_run = write.dry_run;
   Omissions omissions{request.left_behind, {}};
+  std::optional<EarlierBackup> earlier;
+  if (const auto since = write.options.find(k_since_option); since != write.options.end()) {
+    VARVE_ASSIGN(earlier, EarlierBackup::open(files, since->second, request.format));
+  }
   if (write.dry_run) {
     VARVE_TRY(files.open_directory(io::split_path(request.target).parent));
     VARVE_TRY(add_later_members(request, omissions));
@@ -198,9 +301,15 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
                                 member.content ? member.content->size() : member.length});
     }
   } else {
-    VARVE_ASSIGN(const auto copied, copy_and_publish(files, request, environment, omissions));
-    for (const CopiedFile& file : copied) {
-      report.actions.push_back({file.path, "copy", 0, file.bytes});
+    const auto stuck = StagingDirectory::clear_abandoned_with(
+        files, io::split_path(request.target).parent, k_staged_backup);
+    if (!stuck.empty()) {
+      report.detail.set("unfinished_copies", Json::Array(stuck.begin(), stuck.end()));
+    }
+    VARVE_ASSIGN(const auto copied,
+                 copy_and_publish(files, request, earlier, environment, omissions));
+    for (const CataloguedFile& file : copied) {
+      report.actions.push_back({file.path, file.how, 0, file.bytes});
     }
   }
   report.detail.set("target", request.target).set("store", request.store_name);

@@ -26,6 +26,9 @@ namespace varve::model {
 // The catalogue's file name; a directory that holds one opens as the store it names.
 inline constexpr std::string_view k_backup_catalogue_name = "backup.json";
 
+// The option of a WriteRequest that names an earlier backup (earlier_backup.hpp).
+inline constexpr const char* k_since_option = "since";
+
 struct CopyRequest {
   std::string format;
   std::string source_path;       // as the user gave it, for the catalogue
@@ -46,10 +49,21 @@ struct CopyRequest {
   // file's "mark" in the catalogue: the format's own way to identify that version of the file.
   std::function<Result<std::string>(const io::File& copy)> mark = {};
   std::vector<LeftBehind> left_behind = {};
+  // If set: whether a file with this mark is final, as in CopyMember::is_final.
+  bool (*is_final_mark)(std::string_view mark) = nullptr;
 
   // Adds what a survey of `source_directory` found, foreign files first, before the other members.
   void add(TreeSurvey survey);
 };
+
+// The path of a store without links, as the catalogue records it.
+std::string absolute_origin(io::FileSystem& files, const std::string& store);
+
+bool is_final(const CopyRequest& request, const CopyMember& member, std::string_view mark);
+
+// A `confirm` step for a store that had no writer when its members were listed: ErrorCode::locked
+// if one that is not foreign has changed since.
+std::function<Result<void>()> confirm_idle(io::FileSystem& files, const CopyRequest& request);
 
 // The last component of `path` as the name of its copy, or `fallback` if it has none ("/", "..").
 std::string copy_name(const std::string& path, std::string_view fallback = "store");

@@ -75,6 +75,31 @@ void StagingDirectory::clear_abandoned(io::FileSystem& files, const std::string&
   }
 }
 
+std::vector<std::string> StagingDirectory::clear_abandoned_with(io::FileSystem& files,
+                                                                const std::string& parent,
+                                                                std::string_view content) {
+  std::vector<std::string> stuck;
+  const auto home = files.open_directory(parent);
+  if (!home) {
+    return stuck;
+  }
+  for (const auto& entry : (*home)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (!is_staging_directory_name(entry.name)) {
+      continue;
+    }
+    if (const auto staging = (*home)->open_directory(entry.name)) {
+      if (!(*staging)->identity_of(content) || !release_if_abandoned(**home, entry.name, {})) {
+        continue;
+      }
+      remove_tree(**home, entry.name);
+    }
+    if ((*home)->identity_of(entry.name)) {
+      stuck.push_back(entry.name);
+    }
+  }
+  return stuck;
+}
+
 Result<std::unique_ptr<StagingDirectory>> StagingDirectory::create(io::FileSystem& files,
                                                                    io::Environment& environment,
                                                                    const std::string& target) {

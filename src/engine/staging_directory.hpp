@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/swap_note.hpp"
 #include "varve/file_system.hpp"
@@ -31,6 +32,11 @@ class StagingDirectory {
  public:
   // Removes what killed runs for `target` left, and settles their swaps. Best effort.
   static void clear_abandoned(io::FileSystem& files, const std::string& target);
+  // Removes the abandoned staging directories in `parent` that have the entry `content`, whatever
+  // their targets. Returns the names of those that it may not open or cannot remove.
+  static std::vector<std::string> clear_abandoned_with(io::FileSystem& files,
+                                                       const std::string& parent,
+                                                       std::string_view content);
   // The parent of `target` must exist.
   static Result<std::unique_ptr<StagingDirectory>> create(io::FileSystem& files,
                                                           io::Environment& environment,

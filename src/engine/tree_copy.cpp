@@ -120,7 +120,14 @@ Result<CopiedFile> TreeCopy::copy_file(const io::File& source, const CopyMember&
     VARVE_TRY(file->write_at(base::as_bytes(head), 0));
   }
   buffer_.resize(k_piece_bytes);
-  VARVE_TRY(hash_and_copy(source, file.get(), head.size(), member.length, hash, buffer_));
+  std::uint64_t at = head.size();
+  if (member.blank_begin < member.blank_end) {
+    VARVE_TRY(hash_and_copy(source, file.get(), at, member.blank_begin, hash, buffer_));
+    at = member.blank_end;
+    VARVE_TRY(file->truncate(at));
+    VARVE_TRY(hash_and_copy(*file, nullptr, member.blank_begin, at, hash, buffer_));
+  }
+  VARVE_TRY(hash_and_copy(source, file.get(), at, member.length, hash, buffer_));
   const std::uint64_t length = std::max(member.length, member.padded_length);
   VARVE_TRY(file->truncate(length));
   VARVE_TRY(hash_and_copy(*file, nullptr, member.length, length, hash, buffer_));

@@ -37,6 +37,11 @@ struct CopyMember {
   // If set: a backup opens the file by this instead of by its name. It may update `length` and
   // `identity` to those of the version that it opens.
   std::function<Result<std::shared_ptr<const io::File>>(CopyMember&)> open = {};
+  // No writer changes this file in place, and the format allows it a second link.
+  bool is_final = false;
+  // These bytes, which lie after `head` and within `length`, are copied as zeros.
+  std::uint64_t blank_begin = 0;
+  std::uint64_t blank_end = 0;
 };
 
 // The member for a regular file of a survey.

@@ -187,7 +187,7 @@ class Restorer {
     }
     const Finding& first = findings.front();
     return fail(ErrorCode::damaged, first.code,
-                first.message.substr(0, first.message.find(';')) +
+                model::catalogue_fault(first) +
                     ", so nothing was restored; `varve verify` shows whether the backup is damaged "
                     "or was written to, and in the latter case `varve backup` copies it again",
                 first.file.empty() ? source_ : io::join(source_, first.file));

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `backup`: every file under the store's lock, or beside a running writer the live generation up to
-// the end that its log has now (section 14).
+// `backup`: every file of an idle store, or with a running writer the live generation up to the end
+// that its log has now (section 14). It takes no lock, because a server opens its tenants on
+// demand. If a writer starts during the copy of an idle store, the next attempt treats the store as
+// live.
 #include "arena/commands/backup.hpp"
 
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "arena/commands/append.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
-#include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "io/join.hpp"
@@ -23,6 +25,10 @@ namespace {
 // Valid frames behind the end of a log that another process writes to. A writer that goes on
 // appending there writes over them itself: then they are left out, so that the backup ends.
 enum class Remains : std::uint8_t { copied, left_out };
+struct BackupAttempt {
+  Remains remains = Remains::copied;
+  bool expects_writers = false;
+};
 constexpr std::string_view k_end_moved = "end-moved";
 
 // While another process writes (`busy`), add_live_log() adds the segments and CURRENT.
@@ -135,74 +141,100 @@ Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains
   return {};
 }
 
-// A store without a lock file has no writer; one that begins makes the file.
-Result<void> refuse_writer(io::FileSystem& files, const std::string& store) {
-  const auto lock = files.identity_of(io::join(store, k_lock_name));
-  if (lock) {
-    return fail(ErrorCode::locked, "changed", "a writer started while the store was being copied",
-                store);
+// A writer on another machine or in another container holds its lock unseen, and one that maps a
+// segment need not change its times. So the end of the log is compared too.
+Result<void> watch_idle_store(io::FileSystem& files, const StoreMap& map, unsigned threads,
+                              model::CopyRequest& copy) {
+  std::optional<std::uint64_t> end;
+  if (!map.refusal && !map.segments.empty()) {
+    VARVE_ASSIGN(const FinalPart part, final_part(map, threads, Remains::left_out));
+    if (part.length < map.segments.back().file_bytes) {
+      VARVE_ASSIGN(const bool is_end, ends_at(map, part.length));
+      end = is_end ? std::optional(part.length) : std::nullopt;
+    }
   }
-  return is_missing(lock.error()) ? Result<void>() : std::unexpected(lock.error());
+  copy.confirm = [&files, end, path = map.path, generation = map.live_name,
+                  segments = map.segments.size(),
+                  unchanged = model::confirm_idle(files, copy)]() -> Result<void> {
+    VARVE_TRY(unchanged());
+    VARVE_ASSIGN(const StoreMap now, map_store(files, path));
+    bool same = now.live_name == generation && now.segments.size() == segments;
+    if (same && end) {
+      VARVE_ASSIGN(same, ends_at(now, *end));
+    }
+    if (!same) {
+      return fail(ErrorCode::locked, "changed", "a writer started while the store was being copied",
+                  path);
+    }
+    return {};
+  };
+  return {};
 }
 
-// What to copy of one store. The lock is held, and `copy` refers to the map, until the copy ends.
+// Recovery extends a trimmed segment in place, so only one of full length is final.
+void mark_final_files(const StoreMap& map, model::CopyRequest& copy) {
+  std::set<std::string> paths = {live_entry(map, k_document_checkpoint_name)};
+  for (std::size_t i = 0; i + 1 < map.segments.size(); ++i) {
+    if (map.geometry.is_full_length(map.segments[i].file_bytes, false)) {
+      paths.insert(live_entry(map, map.segments[i].name));
+    }
+  }
+  for (model::CopyMember& member : copy.members) {
+    member.is_final = paths.contains(member.path);
+  }
+}
+
+// What to copy of one store. `copy` may refer to the map until the copy ends.
 struct PlannedCopy {
   model::CopyRequest copy;
   std::unique_ptr<StoreMap> map;
-  std::optional<StoreLock> lock;
 };
 
 Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
-                              const WriteRequest& request, Remains remains) {
+                              const WriteRequest& request, BackupAttempt attempt) {
   VARVE_ASSIGN(
       StoreMap found,
       map_store(files, path, {"", std::nullopt, MapOptions::of(request.options).key_file}));
   if (found.unlockable) {
     return std::unexpected(*found.unlockable);
   }
-  PlannedCopy out{{}, std::make_unique<StoreMap>(std::move(found)), std::nullopt};
+  PlannedCopy out{{}, std::make_unique<StoreMap>(std::move(found))};
   const StoreMap& map = *out.map;
   model::CopyRequest& copy = out.copy;
   copy.source_directory = map.store->path();
-  auto lock = StoreLock::take_quietly(*map.store);
-  if (!lock && lock.error().code != ErrorCode::locked) {
-    return std::unexpected(std::move(lock).error());
-  }
-  const bool busy = !lock;
-  copy.detail.set("lock", busy           ? "busy"
-                          : lock->held() ? "held"
-                                         : "missing")
+  const auto lock = map.store->open_file(k_lock_name, io::OpenMode::read);
+  const bool busy =
+      (lock && (*lock)->locked_elsewhere()) || (attempt.expects_writers && !map.refusal);
+  copy.detail.set("lock", busy   ? "busy"
+                          : lock ? "free"
+                                 : "missing")
       .set("caches", busy ? "left out" : "copied");
   if (busy) {
-    VARVE_TRY(add_live_log(map, request.threads, remains, copy));
+    VARVE_TRY(add_live_log(map, request.threads, attempt.remains, copy));
   }
   const auto rule = [&](const model::TreeEntry& entry) {
     return backup_treatment(map, entry, busy);
   };
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));
-  if (!busy && !lock->held()) {
-    copy.confirm = [&files, directory = copy.source_directory] {
-      return refuse_writer(files, directory);
-    };
+  mark_final_files(map, copy);
+  if (!busy) {
+    VARVE_TRY(watch_idle_store(files, map, request.threads, copy));
   }
   if (!busy || !copy.confirm) {
     out.map.reset();  // its descriptors would limit the number of tenants
-  }
-  if (!busy) {
-    out.lock = *std::move(lock);
   }
   return out;
 }
 
 // Adds the stores of a data directory to `copy`, and everything around them as foreign files.
 Result<void> plan_tenants(io::FileSystem& files, const std::vector<std::string>& tenants,
-                          const WriteRequest& request, Remains remains, model::CopyRequest& copy,
-                          std::vector<PlannedCopy>& plans) {
+                          const WriteRequest& request, BackupAttempt attempt,
+                          model::CopyRequest& copy, std::vector<PlannedCopy>& plans) {
   std::vector<std::string> stores;
   Json details = Json::array();
   for (const std::string& tenant : tenants) {
-    auto plan = plan_copy(files, io::join(copy.source_directory, tenant), request, remains);
+    auto plan = plan_copy(files, io::join(copy.source_directory, tenant), request, attempt);
     if (!plan && plan.error().code == ErrorCode::not_a_store) {
       continue;  // what is left of it is copied as foreign files
     }
@@ -243,15 +275,15 @@ Result<void> plan_tenants(io::FileSystem& files, const std::vector<std::string>&
 
 Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
                               const std::string& target, const WriteRequest& request,
-                              Remains remains) {
+                              BackupAttempt attempt) {
   std::vector<PlannedCopy> plans;
   model::CopyRequest copy;
   if (const auto tenants = find_tenants(files, path); tenants.empty()) {
-    VARVE_ASSIGN(plans.emplace_back(), plan_copy(files, path, request, remains));
+    VARVE_ASSIGN(plans.emplace_back(), plan_copy(files, path, request, attempt));
     copy = std::move(plans.back().copy);
   } else {
     copy.source_directory = path;
-    VARVE_TRY(plan_tenants(files, tenants, request, remains, copy, plans));
+    VARVE_TRY(plan_tenants(files, tenants, request, attempt, copy, plans));
   }
   copy.format = "arena";
   copy.source_path = path;
@@ -293,11 +325,12 @@ Result<void> explain_differences_in(model::ChangedBackup& backup, const std::str
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
-  Remains remains = Remains::copied;
+  BackupAttempt attempt;
   return model::retry_while_changing([&] {
-    auto report = copy_once(files, path, target, request, remains);
+    auto report = copy_once(files, path, target, request, attempt);
+    attempt.expects_writers = true;
     if (!report && report.error().reason == k_end_moved) {
-      remains = Remains::left_out;
+      attempt.remains = Remains::left_out;
     }
     return report;
   });

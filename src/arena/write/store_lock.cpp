@@ -12,8 +12,8 @@ namespace varve::arena {
 
 namespace {
 
-Result<void> lock(io::File& file, io::LockKind kind = io::LockKind::exclusive) {
-  auto taken = file.lock(kind);
+Result<void> lock(io::File& file) {
+  auto taken = file.lock(io::LockKind::exclusive);
   if (!taken && taken.error().code == ErrorCode::locked) {
     taken.error().reason = "locked";
     taken.error().message = "another process or handle has the store open for writing";
@@ -42,24 +42,6 @@ Result<StoreLock> StoreLock::take(const StoreMap& map, io::Environment& environm
       file->write_at(base::as_bytes("pid=" + std::to_string(environment.process_id()) + "\n"), 0));
   VARVE_TRY(file->sync());
   return StoreLock(std::move(file));
-}
-
-Result<StoreLock> StoreLock::take_quietly(const io::Directory& store) {
-  // NFS grants an exclusive lock only on a writable descriptor. Where the file cannot be written, a
-  // shared lock excludes writers just as well.
-  auto file = store.open_file(k_lock_name, io::OpenMode::read_write);
-  const bool writable = file.has_value();
-  if (!writable && !is_missing(file.error())) {
-    file = store.open_file(k_lock_name, io::OpenMode::read);
-  }
-  if (!file) {
-    if (is_missing(file.error())) {
-      return StoreLock(nullptr);
-    }
-    return std::unexpected(std::move(file).error());
-  }
-  VARVE_TRY(lock(**file, writable ? io::LockKind::exclusive : io::LockKind::shared));
-  return StoreLock(*std::move(file));
 }
 
 }  // namespace varve::arena

@@ -15,11 +15,6 @@ class StoreLock {
   // has it. Writes the process id into it, for people. A new one may be used by whoever may use the
   // store.
   static Result<StoreLock> take(const StoreMap& map, io::Environment& environment);
-  // Takes it only if the file is there, and leaves its content alone: for copying. Null if there is
-  // no such file.
-  static Result<StoreLock> take_quietly(const io::Directory& store);
-
-  bool held() const { return file_ != nullptr; }
 
  private:
   explicit StoreLock(std::unique_ptr<io::File> file) : file_(std::move(file)) {}

@@ -165,6 +165,9 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
   copy.source_directory = copy.single_file ? io::split_path(path).parent : path;
   copy.store_name = model::copy_name(path, "archive");
   copy.mark = segment_mark;
+  copy.is_final_mark = [](std::string_view mark) {
+    return mark != k_active_mark && mark != k_invalid_mark;
+  };
   if (copy.single_file) {
     VARVE_TRY(add_segments(files, copy));
     return copy;

@@ -2,14 +2,17 @@
 // `backup`: a consistent copy of the file, also while a writer has it open.
 #include "kladde/commands/backup.hpp"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "base/whole_number.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/read/epoch_pin.hpp"
 
 namespace varve::kladde {
 
@@ -58,6 +61,58 @@ Result<std::string> snapshot(const io::File& file, Dialect dialect) {
   return changed_while_read(file, 0);
 }
 
+Result<void> walk_to_end(JournalWalker& walker) {
+  for (bool more = true; more;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    more = transaction.has_value();
+  }
+  return {};
+}
+
+// Plans a copy straight from the file. The pin keeps a writer from reusing the pages of this epoch,
+// so the headers and the journal's end as they are now stay valid for the whole copy. With a writer
+// that knows no pins, the copy counts only if no flush intervened.
+Result<void> plan_pinned_copy(io::FileSystem& files, const io::File& file, bool live,
+                              model::CopyRequest& copy) {
+  const io::RangeLocks signals(file);
+  signals.release_all();
+  VARVE_ASSIGN(const auto epoch, governing_epoch(file));
+  const bool pinned = epoch && signals.hold(k_first_pin_signal + *epoch);
+  std::string head(std::size_t{k_slot_count} * k_page_bytes, '\0');
+  VARVE_ASSIGN(const std::size_t got, file.read_at(std::as_writable_bytes(std::span(head)), 0));
+  head.resize(got);
+  VARVE_ASSIGN(const Slots slots, read_slots(file));
+  VARVE_ASSIGN(const auto still, governing_epoch(file));
+  if (still != epoch) {
+    return changed_while_read(file, 0);
+  }
+  model::CopyMember& member = copy.members.front();
+  VARVE_ASSIGN(member.identity, file.identity());
+  member.length = member.identity->size_bytes;
+  member.head = std::move(head);
+  if (!slots.governing || !live) {
+    copy.confirm = model::confirm_idle(files, copy);
+    return {};
+  }
+  const Header& header = slots.slot[*slots.governing].header;
+  PageReader pages(file, member.length / k_page_bytes);
+  JournalWalker walker(pages, header.epoch + 1, header.journal_pointer, k_held_bytes);
+  VARVE_TRY(walk_to_end(walker));
+  if (const std::uint64_t end = walker.stop_place().file_offset(); end >= got) {
+    member.blank_begin = end;
+    member.blank_end =
+        std::min<std::uint64_t>((end / k_page_bytes + 1) * k_page_bytes, member.length);
+  }
+  copy.confirm = [&file, signals, epoch, pinned]() -> Result<void> {
+    VARVE_ASSIGN(const auto now, governing_epoch(file));
+    if (now == epoch || (pinned && signals.held_elsewhere(k_writer_signal, k_writer_signal + 1))) {
+      return {};
+    }
+    return changed_while_read(file, 0);
+  };
+  return {};
+}
+
 // How far a file has been written: the governing epoch, then the transactions in its journal.
 // Every write moves it forward.
 using WrittenUpTo = std::pair<std::uint64_t, std::uint64_t>;
@@ -71,10 +126,7 @@ Result<WrittenUpTo> written_up_to(const io::File& file) {
   VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
   PageReader pages(file, identity.size_bytes / k_page_bytes);
   JournalWalker walker(pages, header.epoch + 1, header.journal_pointer, k_held_bytes);
-  for (bool more = true; more;) {
-    VARVE_ASSIGN(const auto transaction, walker.next());
-    more = transaction.has_value();
-  }
+  VARVE_TRY(walk_to_end(walker));
   return WrittenUpTo(header.epoch, walker.transactions());
 }
 
@@ -130,17 +182,22 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
   member.path = split.name;
   member.length = identity.size_bytes;
   member.identity = identity;
-  if (identity.size_bytes <= k_held_bytes) {
-    VARVE_ASSIGN(member.content, snapshot(*file, options.dialect));
-    member.length = member.content->size();
-  } else {
-    // Too large to be held: a writer is kept away meanwhile.
-    VARVE_TRY(file->lock(io::LockKind::shared));
-  }
-  VARVE_ASSIGN(const auto epoch, governing_epoch(*file));
-  copy.detail.set("epoch", epoch ? Json(*epoch) : Json());
   copy.members.push_back(std::move(member));
-  return model::copy_with_catalogue(files, copy, request);
+  bool retried = false;
+  return model::retry_while_changing([&]() -> Result<WriteReport> {
+    model::CopyRequest attempt = copy;
+    const bool live = std::exchange(retried, true) || file->locked_elsewhere();
+    // Reading into memory is the quickest way past a writer that knows no pins.
+    if (live && identity.size_bytes <= std::min(k_held_bytes, request.max_memory_bytes) &&
+        !io::RangeLocks(*file).held_elsewhere(k_writer_signal, k_writer_signal + 1)) {
+      VARVE_ASSIGN(attempt.members.front().content, snapshot(*file, options.dialect));
+    } else {
+      VARVE_TRY(plan_pinned_copy(files, *file, live, attempt));
+    }
+    VARVE_ASSIGN(const auto epoch, governing_epoch(*file));
+    attempt.detail.set("epoch", epoch ? Json(*epoch) : Json());
+    return model::copy_with_catalogue(files, std::move(attempt), request);
+  });
 }
 
 }  // namespace varve::kladde

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "io/watched_file.hpp"
+#include "kladde/read/epoch_pin.hpp"
 #include "kladde/write/store_core.hpp"
 
 namespace varve::kladde {
@@ -15,8 +16,6 @@ namespace varve::kladde {
 namespace {
 
 constexpr unsigned k_load_attempts = 8;
-constexpr std::uint64_t k_writer_signal = 0;
-constexpr std::uint64_t k_first_pin_signal = 2;  // of epoch 0
 
 Result<void> load_snapshot(StoreCore& core) {
   core.guard.allow_in_child();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `backup`: the cold copy of section 17, or a copy beside a running owner.
+// `backup`: the cold copy of section 17, or a copy beside a running owner. It takes no lock. If an
+// owner starts writing during a cold copy, the next attempt treats the store as live.
 #include "tay/commands/backup.hpp"
 
 #include <algorithm>
@@ -11,7 +12,6 @@
 #include "tay/read/refusal.hpp"
 #include "tay/read/snapshot.hpp"
 #include "tay/read/v2_root.hpp"
-#include "tay/write/ownership.hpp"
 
 namespace varve::tay {
 
@@ -105,27 +105,29 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
 }
 
 Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
-                                const std::string& target, const WriteRequest& request) {
+                                const std::string& target, const WriteRequest& request,
+                                bool expects_owner) {
   model::CopyRequest copy;
   copy.format = "tay";
   copy.source_path = path;
   copy.source_directory = path;
   copy.store_name = model::copy_name(path);
   copy.target = target;
-  // Held to the end of the copy. Without a lock file nobody can own the store.
-  const auto owner = Ownership::take(files, path);
-  const bool busy = !owner && owner.error().kind == RefusalKind::ownership_busy;
-  if (!owner && !busy) {
-    const auto snapshot = take_snapshot(files, path, k_entry_limit);
-    if (const auto refusal = snapshot ? snapshot->only_a_part : std::nullopt) {
-      return std::unexpected(*refusal);
-    }
+  const auto snapshot = take_snapshot(files, path, k_entry_limit);
+  if (snapshot && snapshot->only_a_part) {
+    return std::unexpected(*snapshot->only_a_part);
   }
-  copy.detail.set("lock", owner ? "held" : busy ? "busy" : std::string_view(owner.error().word));
+  const bool busy = expects_owner || (snapshot && snapshot->lock_held);
+  copy.detail.set("lock", busy                                 ? "busy"
+                          : snapshot && snapshot->lock_missing ? "existing_root_or_lock_missing"
+                                                               : "free");
   if (busy) {
     VARVE_TRY(add_what_is_whole(files, path, request.threads, copy));
   }
   VARVE_TRY(add_tree(files, path, busy, copy));
+  if (!busy) {
+    copy.confirm = model::confirm_idle(files, copy);
+  }
   return model::copy_with_catalogue(files, copy, request);
 }
 
@@ -133,7 +135,9 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
-  return model::retry_while_changing([&] { return backup_once(files, path, target, request); });
+  bool retried = false;
+  return model::retry_while_changing(
+      [&] { return backup_once(files, path, target, request, std::exchange(retried, true)); });
 }
 
 // A writer only adds bytes to a segment. History is removed or replaced only by a compaction, after

@@ -26,7 +26,7 @@ Result<WriteReport> backup_of(io::SimulatedFileSystem& files, const std::string&
 // As another process has it while it writes.
 StoreLock locked_by_another(io::SimulatedFileSystem& files) {
   put(files, "/store/.hms.lock", "");
-  return StoreLock::take_quietly(**files.open_directory("/store")).value();
+  return StoreLock::take(map_store(files, "/store").value(), io::system_environment()).value();
 }
 io::SimulatedFileSystem::Options with_real_times() {
   io::SimulatedFileSystem::Options options;

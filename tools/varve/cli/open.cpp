@@ -10,6 +10,7 @@
 #include "base/bytes.hpp"
 #include "base/text_decoder.hpp"
 #include "cli/output_place.hpp"
+#include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
 #include "model/table_options.hpp"
 #include "remote/remote_view.hpp"
@@ -25,7 +26,9 @@ constexpr std::uint64_t k_default_max_memory_bytes = std::uint64_t{1} << 30;
 constexpr std::uint64_t k_most_threads = 1024;
 
 std::unexpected<Error> usage(std::string reason, std::string message) {
-  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
+  auto refusal = fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
+  refusal.error().unit = k_option_unit;
+  return refusal;
 }
 
 // The formats that offer an option of that name to the verb, for messages.
@@ -127,7 +130,9 @@ Result<void> take_options(const Session& session, Target& target) {
     }
     target.threads = static_cast<unsigned>(threads);
   }
-  VARVE_TRY(take_log_options(session, target));
+  if (session.command().name != "backup") {  // its --since names a directory
+    VARVE_TRY(take_log_options(session, target));
+  }
   for (const Option& option : options_of(session.command(), session.context().formats)) {
     if (option.from_formats && arguments.has(option.name)) {
       VARVE_TRY(take_format_option(session, option.name, target));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve backup`: a consistent copy with a catalogue of hashes.
 #include "cli/exit_codes.hpp"
+#include "engine/copy_catalogue.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"
 
@@ -18,7 +19,10 @@ int run_backup(Session& session) {
   if (!free) {
     return report(session, free.error());
   }
-  return run_write(session, [&](const Target& target, const WriteRequest& request) {
+  return run_write(session, [&](const Target& target, WriteRequest request) {
+    if (session.has("since")) {
+      request.options[model::k_since_option] = session.arguments().value("since");
+    }
     return target.format->backup(session.context().files, target.path, directory, request);
   });
 }
@@ -37,8 +41,11 @@ const Registration k_backup({
         "anything that was not copied, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
+                 {"backup archive -o tuesday --since monday", "copy only what changed"},
                  {"verify copy", "check the copy and compare it with its catalogue"}},
-    .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true}},
+    .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true},
+                {"since", "EARLIER", "link or clone the files that are unchanged since this backup",
+                 0, false, "", false, true}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_progress_option,
     .run = run_backup,
 });

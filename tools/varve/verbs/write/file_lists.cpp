@@ -23,6 +23,7 @@ constexpr std::array k_file_lists = {
     FileList{"changed_while_copied", "changed",
              "while it was copied; the copy may be inconsistent"},
     FileList{"possibly_stale", "kept", "unknown to Varve; stale if it was derived from the log"},
+    FileList{"unfinished_copies", "found", "an unfinished copy that this user cannot remove"},
     FileList{"left_behind", "left behind", ""},
 };
 

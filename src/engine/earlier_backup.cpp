@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/earlier_backup.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "io/join.hpp"
+#include "io/share_file.hpp"
+
+namespace varve::model {
+
+std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity& copy) {
+  return fmt::format("{}:{}:{}:{}:{}", source.inode, source.modified_ns, source.changed_ns,
+                     copy.inode, copy.modified_ns);
+}
+
+Result<EarlierBackup> EarlierBackup::open(io::FileSystem& files, const std::string& directory,
+                                          const std::string& format) {
+  EarlierBackup out;
+  VARVE_ASSIGN(out.root_, files.open_directory(directory));
+  const auto catalogue = read_catalogue(files, directory);
+  if (!catalogue || !catalogue->valid || catalogue->format != format) {
+    return fail(ErrorCode::invalid_argument, k_since_option,
+                "--since needs a directory that `varve backup` wrote for a store of this format (" +
+                    format + ')',
+                directory);
+  }
+  out.store_ = catalogue->store;
+  for (const ListedFile& file : catalogue->files) {
+    out.files_.emplace(file.path, file);
+  }
+  return out;
+}
+
+Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequest& request,
+                                                                  const CopyMember& member,
+                                                                  const io::File& source,
+                                                                  io::Directory& root,
+                                                                  const std::string& to) const {
+  const auto found = files_.find(request.single_file ? std::string() : member.path);
+  if (found == files_.end() ||
+      found->second.bytes != std::max(member.length, member.padded_length)) {
+    return std::nullopt;
+  }
+  const ListedFile& listed = found->second;
+  const std::string from = listed.path.empty() ? store_ : io::join(store_, listed.path);
+  const auto earlier = open_file_below(*root_, from, io::OpenMode::read);
+  if (!earlier) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const io::FileIdentity kept, (*earlier)->identity());
+  VARVE_ASSIGN(const io::FileIdentity live, source.identity());
+  if (kept.size_bytes != listed.bytes || live.size_bytes != listed.bytes ||
+      kept.same_object(live) || !live.same_object(member.identity.value_or(live))) {
+    return std::nullopt;
+  }
+  const auto matches = [&](const io::File& file) {
+    return sha256_of_prefix(file, listed.bytes).value_or("") == listed.sha256;
+  };
+  const io::SplitPath old_place = io::split_path(from);
+  const io::SplitPath place = io::split_path(to);
+  std::unique_ptr<io::Directory> old_folder;
+  std::unique_ptr<io::Directory> folder;
+  if (!request.single_file) {
+    VARVE_ASSIGN(old_folder, open_directory_below(*root_, old_place.parent));
+    VARVE_ASSIGN(folder, open_directory_below(root, place.parent));
+  }
+  io::Directory& home = folder ? *folder : root;
+  const CopiedFile shared{to, listed.bytes, listed.sha256};
+  // The earlier backup has a stamp only if the file was final there too.
+  if (is_final(request, member, listed.mark) && (!listed.stamp.empty() || !listed.mark.empty())) {
+    if (listed.stamp != backup_stamp(live, kept) && !(matches(source) && matches(**earlier))) {
+      return std::nullopt;
+    }
+    if (io::link_file(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
+      return Shared{shared, "link"};
+    }
+  }
+  VARVE_ASSIGN(auto clone, home.open_file(place.name, io::OpenMode::create_exclusive));
+  if (io::clone_file(**earlier, *clone) && matches(source) && matches(*clone)) {
+    VARVE_TRY(clone->sync());
+    return Shared{shared, "clone"};
+  }
+  clone.reset();
+  VARVE_TRY(home.remove_file(place.name));
+  return std::nullopt;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Takes the unchanged files of a new backup from an earlier one (`backup --since`).
+//
+//   the file                              how it is shared   how it is known to be unchanged
+//   no writer changes it in place         hard link          its stamp, or else both SHA-256 sums
+//   any other, or it cannot be linked     clone              both SHA-256 sums
+//
+// A backup may be used as a store, so a link to any other file would let a writer change both
+// backups. Times do not show whether such a file changed, because an engine may map it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "engine/catalogue_check.hpp"
+#include "engine/copy_catalogue.hpp"
+
+namespace varve::model {
+
+// Changes when the source or its copy is written to or replaced, but not when the copy is linked.
+std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity& copy);
+
+class EarlierBackup {
+ public:
+  // ErrorCode::invalid_argument unless `directory` is a backup of that format.
+  static Result<EarlierBackup> open(io::FileSystem& files, const std::string& directory,
+                                    const std::string& format);
+
+  struct Shared {
+    CopiedFile file;
+    const char* how = "";  // "link" or "clone"
+  };
+  // Creates `to` below `root`, whose directory exists, from the earlier copy of `member`. Returns
+  // nullopt, with nothing created, if the member has to be copied.
+  Result<std::optional<Shared>> share(const CopyRequest& request, const CopyMember& member,
+                                      const io::File& source, io::Directory& root,
+                                      const std::string& to) const;
+
+ private:
+  std::unique_ptr<io::Directory> root_;
+  std::string store_;
+  std::map<std::string, ListedFile> files_;  // by path
+};
+
+}  // namespace varve::model

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "io/access.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <climits>
+#include <cstdlib>
+
+#include "io/system_file.hpp"
+
+namespace varve::io {
+
+namespace {
+
+bool apply_access(int descriptor, const Access& access, bool is_directory) {
+  mode_t mode = access.mode & (is_directory ? 03777U : 0777U);
+  if (::geteuid() != 0) {
+    mode |= is_directory ? 0700U : 0600U;
+  }
+  if (::fchown(descriptor, static_cast<uid_t>(-1), access.group) != 0) {
+    mode = (mode & ~070U) | ((mode & 07U) << 3U);
+  }
+  (void)::fchmod(descriptor, mode);  // some file systems have no modes
+  return ::fchown(descriptor, access.user, static_cast<gid_t>(-1)) == 0;
+}
+
+// A bind mount can have its parent's device.
+bool is_mount_root([[maybe_unused]] int descriptor) {
+#ifdef STATX_ATTR_MOUNT_ROOT
+  struct statx info{};
+  return ::statx(descriptor, "", AT_EMPTY_PATH, 0, &info) == 0 &&
+         (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+#else
+  return false;
+#endif
+}
+
+}  // namespace
+
+std::optional<Access> access_of(const Directory& home, const std::string& path) {
+  const auto descriptor = descriptor_of(home);
+  struct stat info{};
+  if (!descriptor || ::fstatat(*descriptor, path.c_str(), &info, 0) != 0) {
+    return std::nullopt;
+  }
+  return Access{info.st_uid, info.st_gid, info.st_mode & 07777U};
+}
+
+bool set_access(File& file, Access access) {
+  const auto descriptor = descriptor_of(file);
+  return !descriptor || apply_access(*descriptor, access, false);
+}
+
+bool set_access(Directory& directory, Access access) {
+  const auto descriptor = descriptor_of(directory);
+  return !descriptor || apply_access(*descriptor, access, true);
+}
+
+bool can_rename(const Directory& parent, const Directory& directory) {
+  const auto above = descriptor_of(parent);
+  const auto own = descriptor_of(directory);
+  struct stat outer{};
+  struct stat inner{};
+  if (!above || !own || ::fstat(*above, &outer) != 0 || ::fstat(*own, &inner) != 0) {
+    return true;
+  }
+  return outer.st_dev == inner.st_dev && !is_mount_root(*own) &&
+         ::faccessat(*above, ".", W_OK, AT_EACCESS) == 0;
+}
+
+std::string resolve_last_component(FileSystem& files, const std::string& path) {
+  const SplitPath split = split_path(path);
+  const auto parent = files.open_directory(split.parent);
+  const auto target = files.identity_of(path);
+  if (!parent || !target) {
+    return path;
+  }
+  const auto is_target = [&](const Result<FileIdentity>& other) {
+    return other && other->same_object(*target);
+  };
+  std::array<char, PATH_MAX> real{};
+  if (is_target((*parent)->identity_of(split.name)) ||
+      ::realpath(path.c_str(), real.data()) == nullptr ||
+      !is_target(files.identity_of(real.data()))) {
+    return path;
+  }
+  return real.data();
+}
+
+}  // namespace varve::io

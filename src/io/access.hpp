@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Owners and modes as values, and what they let this process do. Only the operating system's files
+// have them; for others nothing is read or set.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "varve/file_system.hpp"
+
+namespace varve::io {
+
+struct Access {
+  std::uint32_t user = 0;
+  std::uint32_t group = 0;
+  std::uint32_t mode = 0;
+};
+
+// Of the entry `path` below `home`, or of `home` itself for ".". Links are followed.
+std::optional<Access> access_of(const Directory& home, const std::string& path);
+
+// Applies as much of `access` as the process may, and returns whether that included the owner. A
+// group that cannot be set gets the rights of others. A process that is not root keeps write
+// access.
+bool set_access(File& file, Access access);
+bool set_access(Directory& directory, Access access);
+
+// Whether the process can rename `directory` within `parent`: it is no mount point, and `parent`
+// is writable.
+bool can_rename(const Directory& parent, const Directory& directory);
+
+// `path`, unless it ends in a symbolic link or a dot: then the absolute path that it leads to.
+std::string resolve_last_component(FileSystem& files, const std::string& path);
+
+}  // namespace varve::io

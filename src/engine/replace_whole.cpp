@@ -8,16 +8,19 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "engine/inner_swap.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/tree_walk.hpp"
+#include "io/access.hpp"
 #include "io/join.hpp"
 #include "io/take_after.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::model {
 
 namespace {
 
-constexpr std::string_view k_staged_name = "new";
+constexpr std::string_view k_staged_name = k_inner_new_name;
 constexpr std::string_view k_kept_infix = ".before-";
 constexpr std::string_view k_time_pattern = "00000000T000000Z";
 
@@ -43,6 +46,16 @@ Result<std::string> own_path(io::FileSystem& files, const std::string& path) {
   return fail(ErrorCode::invalid_argument, "replace", "this directory cannot be renamed", path);
 }
 
+// Where an original is kept inside a store, with a final slash.
+std::string shelf_of(const FormatDescriptor& format) {
+  for (const EntryRule& rule : format.entries) {
+    if (const io::SplitPath place = io::split_path(rule.pattern); is_inner_original(place.name)) {
+      return place.parent + '/';
+    }
+  }
+  return {};
+}
+
 class WholeReplacement {
  public:
   WholeReplacement(io::FileSystem& files, io::Environment& environment,
@@ -56,7 +69,12 @@ class WholeReplacement {
     SafeChange change;
     change.check = [this] { return check(); };
     change.build = [&]() -> Result<void> {
-      VARVE_ASSIGN(staging_, StagingDirectory::create(files_, environment_, path_));
+      VARVE_ASSIGN(staging_,
+                   StagingDirectory::create(files_, environment_,
+                                            inside_ ? io::join(path_, k_inner_swap_name) : path_));
+      if (inside_) {
+        VARVE_TRY(staging_->directory().make_directory(k_inner_swap_name, 0700));
+      }
       return on_staged(request_.build);
     };
     change.verify = [&] { return on_staged(request_.verify); };
@@ -69,11 +87,17 @@ class WholeReplacement {
   }
 
  private:
-  std::string staged_path() const { return io::join(staging_->path(), k_staged_name); }
+  std::string staged_path() const { return io::join(work_path(), k_staged_name); }
+  std::string work_path() const {
+    return inside_ ? io::join(staging_->path(), k_inner_swap_name) : staging_->path();
+  }
 
   std::string kept_path() const {
     if (!occupied_ || request_.old != OldTarget::keep) {
       return {};
+    }
+    if (inside_) {
+      return io::join(path_, aside_);
     }
     return split_.parent == "." ? aside_ : io::join(split_.parent, aside_);
   }
@@ -93,7 +117,7 @@ class WholeReplacement {
     occupied_ = true;
     if (old->type == io::FileType::directory) {
       VARVE_ASSIGN(const io::FileIdentity above, parent_->identity());
-      if (old->device != above.device) {
+      if (old->device != above.device && request_.format == nullptr) {
         return fail(ErrorCode::invalid_argument, "replace",
                     "a mount point cannot be replaced atomically; name a directory inside it",
                     request_.target);
@@ -101,6 +125,11 @@ class WholeReplacement {
       VARVE_ASSIGN(old_directory_, parent_->open_directory(split_.name));
       VARVE_ASSIGN(const auto entries, old_directory_->list());
       occupied_ = !entries.empty();
+      if (request_.format != nullptr) {
+        VARVE_ASSIGN(const bool vacant, is_vacant(*old_directory_));
+        inside_ = (occupied_ && vacant) || !io::can_rename(*parent_, *old_directory_);
+        occupied_ = !vacant;
+      }
     }
     if (occupied_ && request_.old == OldTarget::refuse) {
       return fail_errno(EEXIST, "create", request_.target);
@@ -129,18 +158,55 @@ class WholeReplacement {
     base::append_rfc3339(time, environment_.now_us());
     std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
     time.resize(std::min(time.size(), k_time_pattern.size() - 1));
-    const std::string stem = (request_.old == OldTarget::keep ? "" : ".") + split_.name +
-                             std::string(k_kept_infix) + std::string(request_.verb) + '-' + time +
-                             'Z';
+    const std::string name = inside_ ? shelf_of(*request_.format).append(k_inner_original_stem)
+                                     : (request_.old == OldTarget::keep ? "" : ".") + split_.name;
+    const std::string stem =
+        name + std::string(k_kept_infix) + std::string(request_.verb) + '-' + time + 'Z';
+    const auto is_taken = [this](const std::string& place) {
+      return (inside_ ? files_.identity_of(io::join(path_, place)) : parent_->identity_of(place))
+          .has_value();
+    };
     aside_ = stem;
-    for (int number = 2; parent_->identity_of(aside_) ||
-                         parent_->identity_of(aside_ + std::string(k_lost_and_found_suffix));
-         ++number) {
+    for (int number = 2;
+         is_taken(aside_) || is_taken(aside_ + std::string(k_lost_and_found_suffix)); ++number) {
       aside_ = stem + '-' + std::to_string(number);
     }
   }
 
+  Result<void> swap_contents() {
+    VARVE_ASSIGN(const auto work, staging_->directory().open_directory(k_inner_swap_name));
+    VARVE_ASSIGN(const io::FileIdentity made, work->identity_of(k_staged_name));
+    if (made.type != io::FileType::directory) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "the store is one file, but this names a directory; add a file name",
+                  request_.target);
+    }
+    if (request_.confirm) {
+      VARVE_TRY(request_.confirm(staged_path(), kept_path()));
+    }
+    VARVE_ASSIGN(const bool vacant, is_vacant(*old_directory_));
+    if (!occupied_ && !vacant) {
+      return fail_errno(EEXIST, "create", request_.target);
+    }
+    if (const auto access = io::access_of(*work, std::string(k_staged_name)); access && vacant) {
+      io::set_access(*old_directory_, *access);
+    }
+    VARVE_TRY(plan_inner_swap(*work, *old_directory_, aside_));
+    VARVE_TRY(staging_->publish(k_inner_swap_name));
+    VARVE_TRY(staging_->directory().sync());
+    staging_.reset();
+    auto finished = finish_inner_swap(files_, path_);
+    if (!finished) {
+      finished.error().message += "; `varve recover` completes the replacement";
+      return std::unexpected(std::move(finished).error());
+    }
+    return {};
+  }
+
   Result<void> swap() {
+    if (inside_) {
+      return swap_contents();
+    }
     VARVE_ASSIGN(const io::FileIdentity made, staging_->directory().identity_of(k_staged_name));
     if (old_directory_ && made.type == io::FileType::directory) {
       VARVE_ASSIGN(const auto directory, staging_->directory().open_directory(k_staged_name));
@@ -167,6 +233,7 @@ class WholeReplacement {
   std::unique_ptr<io::Directory> parent_;
   std::unique_ptr<io::Directory> old_directory_;  // null if the target is absent or a file
   bool occupied_ = false;                         // by anything but an empty directory
+  bool inside_ = false;  // the directory stays, and its contents are swapped
   std::string aside_;
   std::unique_ptr<StagingDirectory> staging_;
 };

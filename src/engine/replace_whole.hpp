@@ -32,6 +32,9 @@ struct Replacement {
   // The last step before the swap; may be empty. `kept` is as in Replaced.
   std::function<Result<void>(const std::string& staged, const std::string& kept)> confirm = {};
   bool dry_run = false;  // only checks the target
+  // Set for a store. If its directory cannot be renamed, its contents are replaced
+  // (inner_swap.hpp).
+  const FormatDescriptor* format = nullptr;
 };
 
 struct Replaced {
@@ -40,7 +43,8 @@ struct Replaced {
 };
 
 // The new target gets the owner and mode of an old directory. Errors besides those of the steps:
-// ErrorCode::invalid_argument, reason "replace", before `build`, if the target is a mount point.
+// ErrorCode::invalid_argument, reason "replace", before `build`, if the target is a mount point
+// and there is no `format`.
 Result<Replaced> replace_whole(io::FileSystem& files, io::Environment& environment,
                                const Replacement& replacement);
 

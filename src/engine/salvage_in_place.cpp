@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/store_guard.hpp"
+#include "io/access.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
@@ -62,7 +64,10 @@ class InPlaceSalvage {
  public:
   InPlaceSalvage(const Format& format, io::FileSystem& files, const std::string& path,
                  SalvageRequest request)
-      : format_(format), files_(files), path_(path), request_(std::move(request)) {
+      : format_(format),
+        files_(files),
+        path_(io::resolve_last_component(files, path)),
+        request_(std::move(request)) {
     request_.target.clear();
   }
 
@@ -83,7 +88,10 @@ class InPlaceSalvage {
     if (approve) {
       VARVE_TRY(approve(report_));
     }
-    Replacement replacement{.target = path_, .old = OldTarget::keep, .verb = "salvage"};
+    Replacement replacement{.target = path_,
+                            .old = OldTarget::keep,
+                            .verb = "salvage",
+                            .format = &format_.descriptor()};
     replacement.build = [this](const std::string& staged) { return build(staged); };
     replacement.verify = [&](const std::string& staged) { return verify(staged, faults); };
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
@@ -96,7 +104,7 @@ class InPlaceSalvage {
         replacement);
     if (!replaced) {
       return std::unexpected(
-          io::explain_full_disk(std::move(replaced).error(), *parent_, guard.allocated_bytes()));
+          io::explain_full_disk(std::move(replaced).error(), *volume_, guard.allocated_bytes()));
     }
     return std::move(report_);
   }
@@ -109,15 +117,10 @@ class InPlaceSalvage {
     }
     VARVE_TRY(refuse_part_of_store(format_, files_, path_));
     StagingDirectory::clear_abandoned(files_, path_);
-    VARVE_ASSIGN(parent_, files_.open_directory(split.parent));
-    VARVE_ASSIGN(const io::FileIdentity above, parent_->identity());
-    VARVE_ASSIGN(const io::FileIdentity store, parent_->identity_of(split.name));
-    if (store.type == io::FileType::symlink) {
-      return cannot_replace(path_, "the path is a symbolic link; give the path of its target");
-    }
-    if (store.type == io::FileType::directory && store.device != above.device) {
-      return cannot_replace(path_, "it is a mount point; salvage it into a new store with -o");
-    }
+    VARVE_TRY(finish_inner_swap(files_, path_));
+    VARVE_ASSIGN(const io::FileIdentity store, files_.identity_of(path_));
+    VARVE_ASSIGN(volume_, files_.open_directory(
+                              store.type == io::FileType::directory ? path_ : split.parent));
     return {};
   }
 
@@ -255,7 +258,8 @@ class InPlaceSalvage {
   // For the names that everything has after the swap.
   Result<void> rewrite_receipt(const std::string& staged, const std::string& kept) {
     const std::string receipt = io::join(report_.lost_and_found, "salvage.json");
-    report_.lost_and_found = report_.lost_and_found.starts_with(staged + '/')
+    report_.lost_and_found = report_.lost_and_found.starts_with(staged + '/') &&
+                                     !is_inner_original(io::split_path(kept).name)
                                  ? io::join(path_, k_lost_and_found_name)
                                  : kept + std::string(k_lost_and_found_suffix);
     report_.target = path_;
@@ -271,9 +275,9 @@ class InPlaceSalvage {
 
   const Format& format_;
   io::FileSystem& files_;
-  const std::string& path_;
-  SalvageRequest request_;  // without a target
-  std::unique_ptr<io::Directory> parent_;
+  std::string path_;
+  SalvageRequest request_;                 // without a target
+  std::unique_ptr<io::Directory> volume_;  // on the store's file system
   SalvageReport report_;
 };
 

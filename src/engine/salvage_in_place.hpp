@@ -26,7 +26,7 @@ using ApproveSalvage = std::function<Result<void>(const SalvageReport&)>;
 //
 // Errors besides those of Format::salvage(): ErrorCode::locked if the store is being written;
 // ErrorCode::unsupported if its verdict is unknown; ErrorCode::invalid_argument if `path` is a
-// link, a mount point or a part of a store, if another reading of it is better, or if the salvaged
+// part of a store, if another reading of it is better, or if the salvaged
 // store has another layout. The store is unchanged after an error, unless the message says
 // otherwise.
 Result<SalvageReport> salvage_in_place(const Format& format, io::FileSystem& files,

@@ -140,7 +140,8 @@ Result<void> refuse_other_level(const Format& format, io::FileSystem& files,
     }
     if (top != pattern && top == above && has(copy, top)) {
       return refuse("the backup is of a whole data directory, but this is one store in " + top +
-                    "/; name the data directory instead");
+                    "/; name the data directory instead, or restore only " +
+                    io::join(io::join(copy, top), split.name));
     }
     if (has(path, top) && copy_is_one_store && !has(copy, top) &&
         !has_checked_metadata(files, path, rules)) {

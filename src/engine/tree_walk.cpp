@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "engine/inner_swap.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "model/job_queue_format.hpp"
@@ -59,6 +60,12 @@ class Surveyor {
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
     if (entry.is_file() && (entry.name == io::k_reserve_name || entry.name == k_socket_note_name)) {
       return {};  // holds no data, and the copy's writer makes its own
+    }
+    if (entry.is_directory() && is_inner_staging(entry.name)) {
+      return {};
+    }
+    if (entry.is_directory() && is_inner_original(entry.name)) {
+      return leave(entry, "kept-original");
     }
     VARVE_ASSIGN(const Treatment treatment,
                  inside_aside ? Treatment{Treatment::aside} : rule_(entry));

@@ -59,6 +59,11 @@ bool set_access(Directory& directory, Access access) {
   return !descriptor || apply_access(*descriptor, access, true);
 }
 
+bool is_writable(const Directory& directory) {
+  const auto descriptor = descriptor_of(directory);
+  return !descriptor || ::faccessat(*descriptor, ".", W_OK, AT_EACCESS) == 0;
+}
+
 bool can_rename(const Directory& parent, const Directory& directory) {
   const auto above = descriptor_of(parent);
   const auto own = descriptor_of(directory);
@@ -67,8 +72,7 @@ bool can_rename(const Directory& parent, const Directory& directory) {
   if (!above || !own || ::fstat(*above, &outer) != 0 || ::fstat(*own, &inner) != 0) {
     return true;
   }
-  return outer.st_dev == inner.st_dev && !is_mount_root(*own) &&
-         ::faccessat(*above, ".", W_OK, AT_EACCESS) == 0;
+  return outer.st_dev == inner.st_dev && !is_mount_root(*own) && is_writable(parent);
 }
 
 std::string resolve_last_component(FileSystem& files, const std::string& path) {

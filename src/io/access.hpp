@@ -26,6 +26,7 @@ std::optional<Access> access_of(const Directory& home, const std::string& path);
 bool set_access(File& file, Access access);
 bool set_access(Directory& directory, Access access);
 
+bool is_writable(const Directory& directory);
 // Whether the process can rename `directory` within `parent`: it is no mount point, and `parent`
 // is writable.
 bool can_rename(const Directory& parent, const Directory& directory);

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/inner_swap.hpp"
 #include "remote/remote_http.hpp"
 #include "store/backup_directory.hpp"
 #include "store/remote_store.hpp"
@@ -15,6 +16,10 @@ namespace {
 // Only a remote file system has addresses as its paths.
 bool is_unresolved_address(const io::FileSystem& files, const std::string& path) {
   return serve::is_remote(path) && &files == &io::posix_file_system();
+}
+
+Result<void> refuse_unfinished(io::FileSystem& files, const std::string& path) {
+  return serve::is_remote(path) ? Result<void>() : model::refuse_inner_swap(files, path);
 }
 
 Located best_claim(std::span<const Format* const> formats, io::FileSystem& files,
@@ -95,6 +100,7 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
     return locate_remote(path, "");
   }
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  VARVE_TRY(refuse_unfinished(files, path));
   const Located direct = best_claim(formats, files, path);
   if (direct.confidence == Confidence::by_content) {
     return direct;
@@ -137,6 +143,7 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
     return locate_remote(path, format_name);
   }
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  VARVE_TRY(refuse_unfinished(files, path));
   Located located{format, path, format->detect(files, path)};
   if (located.confidence == Confidence::none && identity.type == io::FileType::directory) {
     if (auto inner = store_in_backup(files, path)) {

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "engine/catalogue_check.hpp"
+#include "engine/copy_catalogue.hpp"
+#include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
 #include "engine/staging_directory.hpp"
@@ -19,11 +21,14 @@
 #include "model/descriptor.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
+#include "store/restored_access.hpp"
 #include "varve/salvage.hpp"
 
 namespace varve::store {
 
 namespace {
+
+constexpr int k_max_levels_in_backup = 3;  // STORE/tenants/TENANT
 
 enum class Health : std::uint8_t { sound, not_understood, damaged };
 
@@ -50,7 +55,9 @@ class Restorer {
  public:
   Restorer(std::span<const Format* const> formats, io::FileSystem& files,
            const RestoreRequest& request)
-      : formats_(formats), files_(files), request_(request) {}
+      : formats_(formats), files_(files), request_(request) {
+    request_.target = io::resolve_last_component(files, request.target);
+  }
 
   Result<Restored> run() {
     VARVE_TRY(find_backup());
@@ -63,13 +70,20 @@ class Restorer {
         .target = request_.target,
         .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
         .verb = "restore",
-        .dry_run = request_.write.dry_run};
+        .dry_run = request_.write.dry_run,
+        .format = &format_->descriptor()};
     replacement.build = [this](const std::string& staged) { return copy_to(staged); };
     replacement.verify = [this](const std::string& staged) {
       return compare_with_catalogue(staged, false);
     };
     replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
       if (!guard_) {
+        VARVE_ASSIGN(const auto owner,
+                     restore_access(files_, catalogue_, survey_, staged, request_.target));
+        if (owner) {
+          warning_ = "the store's owner was user " + std::to_string(*owner) +
+                     ", but this copy is yours; restore as root to keep the owner";
+        }
         return {};
       }
       VARVE_TRY(guard_->share_access(staged, {}));
@@ -79,7 +93,9 @@ class Restorer {
     auto replaced = model::replace_whole(
         files_, environment != nullptr ? *environment : io::system_environment(), replacement);
     if (!replaced) {
-      return std::unexpected(io::explain_full_disk(std::move(replaced).error(), *parent_, bytes_));
+      const auto volume = files_.open_directory(request_.target);
+      return std::unexpected(
+          io::explain_full_disk(std::move(replaced).error(), volume ? **volume : *parent_, bytes_));
     }
     return Restored{format_, report(replaced->kept)};
   }
@@ -89,10 +105,20 @@ class Restorer {
     VARVE_TRY(files_.identity_of(request_.backup));
     directory_ = request_.backup;
     auto catalogue = model::read_catalogue(files_, directory_);
-    if (const io::SplitPath split = io::split_path(directory_); !catalogue) {
+    std::string below;  // from the catalogue to what was named, with a final slash
+    for (int level = 0; !catalogue && level < k_max_levels_in_backup; ++level) {
+      const auto file = files_.open_file(io::join(directory_, model::k_backup_catalogue_name),
+                                         io::OpenMode::read);
+      if (!file && file.error().system_errno == EACCES) {
+        Error denied = file.error();
+        denied.message += "; restore as root or as the user who made the backup";
+        return std::unexpected(std::move(denied));
+      }
+      const io::SplitPath split = io::split_path(directory_);
+      below.insert(0, split.name + '/');
       directory_ = split.parent;
       catalogue = model::read_catalogue(files_, directory_);
-      catalogue = catalogue && catalogue->store == split.name ? catalogue : std::nullopt;
+      catalogue = catalogue && below.starts_with(catalogue->store + '/') ? catalogue : std::nullopt;
     }
     if (!catalogue) {
       return fail(ErrorCode::not_a_store, "catalogue-missing",
@@ -106,7 +132,60 @@ class Restorer {
       return fail(ErrorCode::unsupported, "format",
                   "backup.json names the unknown format '" + catalogue_.format + "'", directory_);
     }
+    below.erase(0, catalogue_.store.size() + 1);
+    return below.empty() ? Result<void>() : narrow_to(below);
+  }
+
+  // Restores only the store at `prefix`, which ends in a slash, of a server's data directory.
+  Result<void> narrow_to(const std::string& prefix) {
+    const std::string inner = prefix.substr(0, prefix.size() - 1);
+    source_ = io::join(source_, inner);
+    VARVE_TRY(model::refuse_part_of_store(*format_, files_, source_));
+    const model::EntryRule* const rule = model::rule_for(format_->descriptor().entries, inner);
+    if (rule == nullptr || rule->scope != model::EntryRule::store) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "this is not a store of its own; name the whole backup, " + directory_, source_);
+    }
+    std::erase_if(catalogue_.files,
+                  [&](const model::ListedFile& file) { return !file.path.starts_with(prefix); });
+    for (model::ListedFile& file : catalogue_.files) {
+      file.path.erase(0, prefix.size());
+    }
+    for (const auto& [path, access] : std::exchange(catalogue_.access, {})) {
+      if (path == inner || path.starts_with(prefix)) {
+        catalogue_.access.emplace(path.substr(std::min(path.size(), prefix.size())), access);
+      }
+    }
+    if (!catalogue_.origin.empty()) {
+      catalogue_.origin = io::join(catalogue_.origin, inner);
+    }
     return {};
+  }
+
+  // Empty if the format has none, or the store does not show it.
+  std::string store_id_of(const std::string& path) const {
+    const auto view = format_->open(files_, path, {});
+    const auto info = view ? (*view)->info() : std::unexpected(view.error());
+    const Json* const id = info ? info->detail.find("store_id") : nullptr;
+    return id != nullptr && id->as_text() != nullptr ? *id->as_text() : std::string();
+  }
+
+  // Records cannot show this, since a compaction may have replaced all of them.
+  void warn_of_another_store() {
+    const std::string saved = store_id_of(source_);
+    if (const std::string old = saved.empty() ? saved : store_id_of(request_.target);
+        !old.empty()) {
+      if (old != saved) {
+        warning_ = "the backup is of another store: its id is " + saved + ", not " + old;
+      }
+      return;
+    }
+    const bool by_name = catalogue_.origin.empty();
+    const std::string from = by_name ? io::split_path(source_).name : catalogue_.origin;
+    if (from != (by_name ? io::split_path(request_.target).name
+                         : model::absolute_origin(files_, request_.target))) {
+      warning_ = "the backup may be of another store: it was made from " + from;
+    }
   }
 
   std::unexpected<Error> target_in_the_way(std::string message) const {
@@ -123,7 +202,8 @@ class Restorer {
     }
     return old.type == io::FileType::regular ||
            std::ranges::any_of(format_->descriptor().entries, [&](const model::EntryRule& rule) {
-             return rule.kind == model::EntryKind::metadata &&
+             return (rule.kind == model::EntryKind::metadata ||
+                     rule.kind == model::EntryKind::lock) &&
                     files_.identity_of(io::join(request_.target, rule.pattern));
            });
   }
@@ -132,6 +212,9 @@ class Restorer {
     const std::string& target = request_.target;
     VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
+    if (!request_.write.dry_run) {
+      VARVE_TRY(model::finish_inner_swap(files_, target));
+    }
     if (const auto found = locate(formats_, files_, target); !found || found->format == format_) {
       VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
     }
@@ -151,8 +234,8 @@ class Restorer {
     }
     if (old->type == io::FileType::directory) {
       VARVE_ASSIGN(const auto directory, files_.open_directory(target));
-      VARVE_ASSIGN(const auto entries, directory->list());
-      if (entries.empty()) {
+      VARVE_ASSIGN(const bool vacant, model::is_vacant(*directory));
+      if (vacant) {
         return {};
       }
     }
@@ -176,6 +259,7 @@ class Restorer {
     }
     VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
     guard_.emplace(std::move(guard));
+    warn_of_another_store();
     return {};
   }
 
@@ -300,13 +384,17 @@ class Restorer {
     if (!kept.empty()) {
       out.detail.set("original", kept);
     }
+    if (!warning_.empty()) {
+      out.detail.set("warning", warning_);
+    }
     model::Omissions{survey_.left_behind, {}}.add_to(out.detail);
     return out;
   }
 
   std::span<const Format* const> formats_;
   io::FileSystem& files_;
-  const RestoreRequest& request_;
+  RestoreRequest request_;
+  std::string warning_;
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
   model::Catalogue catalogue_;

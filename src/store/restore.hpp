@@ -15,7 +15,7 @@
 namespace varve::store {
 
 struct RestoreRequest {
-  std::string backup;  // the directory with backup.json, or the store in it
+  std::string backup;  // the directory with backup.json, the store in it, or one of its tenants
   std::string target;  // absent or an empty directory, unless `replace` is set
   bool replace = false;
   WriteRequest write = {};

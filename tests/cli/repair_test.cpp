@@ -62,7 +62,7 @@ TEST_F(Repair, RestoreChecksTheBackupAndTheTarget) {
   must("varve backup j -o copy; ln -s j link; cp -a j holder; cp -a copy holder/copy; : >file");
   refuses("varve restore copy -o t/inner", 73, "store");
   refuses("varve restore copy -o file --replace", 73, "is not a store like");
-  refuses("varve restore copy -o link --replace", 64, "own name");
+  must("varve restore copy -o link --replace; test -L link; varve verify link j.before-restore-*");
   refuses("varve restore holder/copy -o holder --replace", 64, "move it out");
   corrupt("copy/j/seg_0000000000.jss", 290);
   refuses("varve restore copy -o new --dry-run", 2, "nothing was restored");

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/inner_swap.hpp"
 #include "io/join.hpp"
 #include "io/record_lock.hpp"
 #include "jss/codec/names.hpp"
@@ -101,6 +102,7 @@ Result<std::vector<std::string>> find_log_folders(const io::Directory& root) {
 
 Result<std::unique_ptr<io::File>> lock_out_server(io::FileSystem& files,
                                                   const std::string& directory) {
+  VARVE_TRY(model::refuse_inner_swap(files, directory));
   std::optional<std::string> data =
       has_server_database(files, directory) ? directory : server_by_name(files, directory);
   if (!data) {

@@ -27,6 +27,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {"segments", model::EntryKind::log, model::EntryRule::store},
     {"backfill", model::EntryKind::log, model::EntryRule::folder},
     {"backfill/live_segments", model::EntryKind::log, model::EntryRule::store},
+    {"backfill/live", model::EntryKind::log, model::EntryRule::folder},
+    {"backfill/live/segments", model::EntryKind::log, model::EntryRule::store},
     {"meta.pebble/LOCK", model::EntryKind::lock},
     {"meta.pebble", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"import-rules", model::EntryKind::metadata, model::EntryRule::unchecked},

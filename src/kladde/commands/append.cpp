@@ -130,9 +130,22 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   VARVE_TRY(dialect_option(request.options));
   WriteReport report;
   report.dry_run = request.dry_run;
+  // As in a restore, the file takes the place of an empty directory.
+  const auto directory = files.open_directory(path);
+  const auto entries = directory ? (*directory)->list() : std::unexpected(directory.error());
+  const bool is_empty = entries && entries->empty() && !path.ends_with('/');
   if (!request.dry_run) {
+    const io::SplitPath split = io::split_path(path);
+    if (is_empty) {
+      VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+      if (!parent->remove_directory(split.name)) {
+        auto refusal = fail_errno(EEXIST, "init", path);
+        refusal.error().message = "a kladde store is one file; name a file in this directory";
+        return refusal;
+      }
+    }
     VARVE_TRY(Store::create(files, path));
-  } else if (files.identity_of(path)) {
+  } else if (!is_empty && files.identity_of(path)) {
     return fail_errno(EEXIST, "open", path);
   }
   report.actions.push_back(action("create", 0, 2 * k_page_bytes));

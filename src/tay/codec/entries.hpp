@@ -8,13 +8,22 @@
 namespace varve::tay {
 
 inline constexpr model::EntryRule k_entries[] = {
-    {"segments", model::EntryKind::log},         {"epochs", model::EntryKind::log},
-    {"STORE", model::EntryKind::metadata},       {"STORE-V2", model::EntryKind::metadata},
-    {"CURRENT", model::EntryKind::metadata},     {"ADOPTION", model::EntryKind::metadata},
-    {"RECOVERY", model::EntryKind::metadata},    {".tay-owner.lock", model::EntryKind::lock},
-    {".tay-*", model::EntryKind::temporary},     {"lost+found", model::EntryKind::saved},
-    {".varve-reserve", model::EntryKind::saved}, {".varve-socket", model::EntryKind::saved},
-    {".varve-errors", model::EntryKind::saved},  {".varve-errors.tmp", model::EntryKind::temporary},
+    // The engine refuses a foreign directory anywhere else.
+    {"epochs/varve.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
+    {"segments", model::EntryKind::log},
+    {"epochs", model::EntryKind::log},
+    {"STORE", model::EntryKind::metadata},
+    {"STORE-V2", model::EntryKind::metadata},
+    {"CURRENT", model::EntryKind::metadata},
+    {"ADOPTION", model::EntryKind::metadata},
+    {"RECOVERY", model::EntryKind::metadata},
+    {".tay-owner.lock", model::EntryKind::lock},
+    {".tay-*", model::EntryKind::temporary},
+    {"lost+found", model::EntryKind::saved},
+    {".varve-reserve", model::EntryKind::saved},
+    {".varve-socket", model::EntryKind::saved},
+    {".varve-errors", model::EntryKind::saved},
+    {".varve-errors.tmp", model::EntryKind::temporary},
 };
 
 }  // namespace varve::tay

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/inner_swap.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "tay/format.hpp"
 #include "tay/queue/job_store_impl.hpp"
@@ -140,6 +141,9 @@ Result<void> JobStore::Impl::begin() {
 Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const std::string& path,
                                                  const JobStoreOptions& options) {
   VARVE_TRY(check_store_options(options));
+  if (options.salvage_torn_tail) {
+    VARVE_TRY(model::finish_inner_swap(files, path));
+  }
   auto candidate = recover(files, path, recovery_options(options));
   std::string original_path;
   if (!candidate && candidate.error().kind == RefusalKind::incomplete_tail &&
@@ -187,7 +191,7 @@ Result<std::unique_ptr<JobStore>> JobStore::open_or_create(io::FileSystem& files
     return files.identity_of(path + '/' + std::string(k_current_name)) ||
            files.identity_of(path + '/' + std::string(k_store_name));
   };
-  if (!exists()) {
+  if (!exists() && model::refuse_inner_swap(files, path)) {
     auto made = create(files, path, options, true);
     if (made || made.error().system_errno != EEXIST || !exists()) {
       return made;

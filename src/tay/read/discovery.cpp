@@ -8,6 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
+#include "engine/inner_swap.hpp"
 #include "io/disk_reserve.hpp"
 #include "model/job_queue_format.hpp"
 #include "tay/read/refusal.hpp"
@@ -162,7 +163,7 @@ class Judge {
     if (!directory && (name == k_store_v2_name || name == k_current_name)) {
       out_.v2_root = true;
     }
-    if (directory ? name == k_epochs_name : is_v2_stage(name)) {
+    if (directory ? name == k_epochs_name || model::is_inner_staging(name) : is_v2_stage(name)) {
       out_.ignored.push_back(name);
       return true;
     }

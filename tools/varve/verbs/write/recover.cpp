@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve recover`: the format's own recovery, in place.
+#include "engine/inner_swap.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
@@ -7,6 +8,16 @@ namespace varve::cli {
 namespace {
 
 int run_recover(Session& session) {
+  if (!session.has("dry-run")) {
+    const std::string& path = session.arguments().operands.front();
+    const auto finished = model::finish_inner_swap(session.context().files, path);
+    if (!finished) {
+      return session.report(finished.error(), path);
+    }
+    if (*finished) {
+      session.message(path + ": completed an interrupted replacement");
+    }
+  }
   return run_change(session, [&](const Target& target, const WriteRequest& request) {
     return target.format->recover(session.context().files, target.path, request);
   });

@@ -39,13 +39,16 @@ const Registration k_restore({
     .description =
         "Copies the store in BACKUP to STORE, reads the copy back, and compares it with the "
         "SHA-256 sums in backup.json. STORE appears only when all of it matches and is durable. It "
-        "must not exist, or be an empty directory.\n\n"
+        "must not exist, or be an empty directory. Root restores the recorded owners and modes.\n\n"
         "With --replace, the copy replaces an existing store and keeps its owners and modes; the "
-        "old store is renamed to STORE.before-restore-TIME. This is refused while a writer has the "
+        "old store is renamed to STORE.before-restore-TIME, or kept inside a STORE that cannot be "
+        "renamed. This is refused while a writer has the "
         "store open.",
     .operands = {{"BACKUP", "a directory that `varve backup` wrote"}},
     .examples = {{"restore copy -o events", "make a new store"},
-                 {"restore copy -o events --replace", "replace a store, and keep the old one"}},
+                 {"restore copy -o events --replace", "replace a store, and keep the old one"},
+                 {"restore copy/data/tenants/61 -o data/tenants/61 --replace",
+                  "restore one tenant"}},
     .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
                 {"replace", "", "replace an existing store, and keep it next to the new one"}},
     .shared = k_json_option | k_dry_run_option | k_progress_option,

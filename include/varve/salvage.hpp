@@ -57,6 +57,10 @@ struct SalvageReport {
   SalvageTotals kept, rebuilt, set_aside, lost;  // lost.records: known to have been there
   std::uint64_t unknown_records = 0;             // as in VerifyReport
   Json detail = Json::object();
+  // What the files no longer contain, so that no range covers it: the bytes that the store proves,
+  // and whether more is gone than it can prove.
+  std::uint64_t absent_bytes = 0;
+  bool absent_unknown = false;
 
   SalvageTotals& totals_of(Fate fate);
   // Counts the range in, and joins it to the one before where they are of a kind.

@@ -97,6 +97,12 @@ constexpr OptionSpec k_options[] = {
      "known to have been durable",
      "append recover",
      {}},
+    {"keep-frames-behind-end",
+     "",
+     "keep valid frames past the end of the log, as after a zeroed page; they may be of an older "
+     "log",
+     "salvage",
+     {}},
     {"exit-codes", "SET",
      "exit as the format's original verifier does: 0 ok, 10 recoverable, 20 corrupt, 30 "
      "unsupported",

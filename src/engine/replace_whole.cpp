@@ -245,20 +245,4 @@ Result<Replaced> replace_whole(io::FileSystem& files, io::Environment& environme
   return WholeReplacement(files, environment, replacement).run();
 }
 
-bool is_safety_copy(std::string_view name) {
-  if (is_staging_directory_name(name)) {
-    return true;
-  }
-  const std::size_t infix = name.rfind(k_kept_infix);
-  const std::size_t dash =
-      infix == std::string_view::npos ? infix : name.find('-', infix + k_kept_infix.size());
-  if (dash == std::string_view::npos) {
-    return false;
-  }
-  return std::ranges::equal(
-      name.substr(dash + 1, k_time_pattern.size()), k_time_pattern, [](char found, char pattern) {
-        return pattern == '0' ? found >= '0' && found <= '9' : found == pattern;
-      });
-}
-
 }  // namespace varve::model

@@ -48,8 +48,4 @@ struct Replaced {
 Result<Replaced> replace_whole(io::FileSystem& files, io::Environment& environment,
                                const Replacement& replacement);
 
-// Whether `name` is that of a kept original, its lost+found, or a staging directory. Such an entry
-// is never a member or a tenant of the directory that it is in.
-bool is_safety_copy(std::string_view name);
-
 }  // namespace varve::model

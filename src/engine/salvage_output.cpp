@@ -162,16 +162,22 @@ Result<void> LineFile::finish(SalvageOutput& output) {
 namespace {
 
 Result<void> check_loss(const SalvageReport& report, const MaxLoss& most) {
-  const std::uint64_t missing = report.missing_bytes();
+  if (report.absent_unknown && (most.bytes || most.percent.value_or(100) < 100)) {
+    return fail(ErrorCode::damaged, "max_loss",
+                "the size of the loss is unknown and may be more than --max-loss allows, so "
+                "nothing was written",
+                report.path);
+  }
+  const std::uint64_t all = report.all_bytes() + report.absent_bytes;
+  const std::uint64_t missing = report.missing_bytes() + report.absent_bytes;
   const bool above = (most.bytes && missing > *most.bytes) ||
                      (most.percent && static_cast<double>(missing) * 100 >
-                                          *most.percent * static_cast<double>(report.all_bytes()));
+                                          *most.percent * static_cast<double>(all));
   if (!above) {
     return {};
   }
   return fail(ErrorCode::damaged, "max_loss",
-              "the new store would lack " + std::to_string(missing) + " of " +
-                  std::to_string(report.all_bytes()) +
+              "the new store would lack " + std::to_string(missing) + " of " + std::to_string(all) +
                   " bytes, more than --max-loss allows, so nothing was written",
               report.path);
 }

@@ -104,7 +104,9 @@ Json to_json(const SalvageReport& report) {
       .set("lost", totals_json(report.lost))
       .set("unknown", Json::object().set("records", report.unknown_records))
       .set("ranges", std::move(ranges))
-      .set("detail", report.detail);
+      .set("detail", report.detail)
+      .set("absent",
+           Json::object().set("bytes", report.absent_bytes).set("unknown", report.absent_unknown));
 }
 
 }  // namespace varve

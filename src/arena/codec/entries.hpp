@@ -43,6 +43,9 @@ inline constexpr model::EntryRule k_entries[] = {
     // The engine's own data, of which the log has no copy.
     {"shard_meta.json", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"audit.bin", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"audit.effects.bin", model::EntryKind::metadata},
+    {"sparse-docs.wsp", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"connection_graph.log", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"hms_*.key", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"provenance_log.*", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"kel.json", model::EntryKind::metadata, model::EntryRule::unchecked},
@@ -52,7 +55,7 @@ inline constexpr model::EntryRule k_entries[] = {
 
     // A server's data directory.
     {"tenants", model::EntryKind::log, model::EntryRule::folder},
-    {"tenants/*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
+    {"tenants/*.*", model::EntryKind::saved, model::EntryRule::unchecked},
     {"tenants/*", model::EntryKind::log, model::EntryRule::store},
     {"tenant-locks", model::EntryKind::lock},
     {"snapshots", model::EntryKind::metadata, model::EntryRule::unchecked},

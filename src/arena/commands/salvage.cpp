@@ -25,6 +25,7 @@ namespace {
 
 // Findings of map_store().
 constexpr std::string_view k_bad_pointer = "bad-pointer";
+constexpr std::string_view k_segment_gap = "segment-gap";
 constexpr std::string_view k_segments_missing = "segments-missing";
 
 // Accounts for the live generation's checkpoint, which is kept or saved aside as a whole. Returns
@@ -56,6 +57,7 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
       return std::unexpected(to_error(*outcome.fault));
     }
     range.fate = Fate::lost;
+    ++report.unknown_records;
     range.reason = outcome.fault->code;
     report.verdict = Verdict::damaged;
     findings.add(*outcome.fault);
@@ -121,6 +123,20 @@ class SalvageWalk {
         output_(output),
         report_(report) {}
 
+  // With `keep_behind_end`, the walk continues at a valid frame that follows the end of the log.
+  Result<void> run(const StoreMap& map, const WalkOptions& walk, bool keep_behind_end) {
+    keep_behind_end_ = keep_behind_end;
+    for (std::size_t position = 0; position < map.segments.size(); ++position) {
+      VARVE_ASSIGN(const auto image, open_for_walk(map, position));
+      at_ = 0;
+      index_ = 0;
+      for (continues_ = true; std::exchange(continues_, false);) {
+        VARVE_TRY(walk_image(map, position, *image, at_, walk, *this));
+      }
+    }
+    return {};
+  }
+
   void begin(Output& output, const RawChunk& chunk) {
     output.chunk = &chunk;
     output.refused.clear();
@@ -173,8 +189,6 @@ class SalvageWalk {
 
   void segment(const SegmentContext& context) {
     context_ = &context;
-    at_ = 0;
-    index_ = 0;
     reason_ = "not-a-frame";
   }
 
@@ -196,6 +210,11 @@ class SalvageWalk {
     using Kind = SegmentEnd::Kind;
     const SegmentImage& image = context.image;
     const std::uint64_t file_end = context.file().file_bytes;
+    // A trimmed copy ends after its last frame, but a file that was cut ends anywhere.
+    if (file_end == 0 || (end.kind == Kind::damaged &&
+                          !context.map.geometry.is_full_length(file_end, context.is_final()))) {
+      report_.absent_unknown = true;
+    }
     if (end.kind == Kind::damaged) {
       VARVE_ASSIGN(const auto last, image.last_nonzero(at_));
       VARVE_TRY(lose(std::min(file_end, last ? *last + 1 : at_)));
@@ -213,7 +232,16 @@ class SalvageWalk {
           finding.message = "a writer appended frames during the salvage; they are set aside";
         }
       }
+      continues_ = keep_behind_end_ && finding.severity == Severity::error && behind->frame &&
+                   behind->frame->offset >= at_ && behind->frame->offset > end.offset;
+      reason_ = finding.code;
       tell(std::move(finding));
+      if (behind->frame && end.kind == Kind::zero_header) {
+        ++report_.unknown_records;
+      }
+      if (continues_) {
+        return lose(behind->frame->offset);
+      }
       VARVE_TRY(take_behind(*behind, scanner));
     } else {
       VARVE_ASSIGN(const auto last, image.last_nonzero(at_));
@@ -224,7 +252,12 @@ class SalvageWalk {
     rebuild(file_end, "zeros");
     return {};
   }
-  void early_end(Finding finding) { tell(std::move(finding)); }
+  void early_end(Finding finding) {
+    if (!continues_) {
+      report_.absent_unknown = true;
+      tell(std::move(finding));
+    }
+  }
 
  private:
   struct Scratch {
@@ -307,6 +340,8 @@ class SalvageWalk {
   std::uint64_t index_ = 0;  // of the next frame in the segment
   std::string reason_;
   std::uint64_t lost_frame_ = 0;
+  bool keep_behind_end_ = false;
+  bool continues_ = false;  // at `at_`, although the log has ended
 };
 
 // The generations from the newest to the oldest, and the arena directory, which is older than all.
@@ -449,6 +484,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           if (finding.severity == Severity::error) {
             report.verdict = worse(report.verdict, finding.verdict);
           }
+          if (finding.code == k_segment_gap ||
+              (finding.code == k_segments_missing && map.segments.empty())) {
+            report.absent_unknown = true;
+          }
           sink.add(finding);
         }
         VARVE_ASSIGN(base::Bytes checkpoint,
@@ -458,7 +497,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path()));
         }
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
-        VARVE_TRY(walk_log(map, walk, handler));
+        VARVE_TRY(handler.run(map, walk, request.options.contains("keep-frames-behind-end")));
         if (store) {
           VARVE_TRY(store->finish());
           VARVE_TRY(

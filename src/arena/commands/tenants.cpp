@@ -11,7 +11,6 @@
 #include "arena/state/state_rows.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace_whole.hpp"
 #include "io/join.hpp"
 
 namespace varve::arena {
@@ -343,7 +342,7 @@ std::vector<std::string> find_tenants(io::FileSystem& files, const std::string& 
   const std::string root = path + "/";
   for (const io::DirectoryEntry& entry :
        (*directory)->list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (model::is_safety_copy(entry.name)) {
+    if (entry.name.contains('.')) {  // a kept original, a staging directory, or a copy such as .bak
       continue;
     }
     const std::string tenant = prefix + entry.name;
@@ -383,6 +382,10 @@ Result<WriteReport> write_each_tenant(io::FileSystem& files, const std::string& 
   report.dry_run = request.dry_run;
   Json details = Json::array();
   for (const std::string& tenant : tenants) {
+    if (!base::from_hex(io::split_path(tenant).name)) {
+      details.push(Json::object().set("path", tenant).set("skipped", "not a tenant's name"));
+      continue;
+    }
     VARVE_ASSIGN(WriteReport one, verb(files, io::join(path, tenant), request));
     for (WriteReport::Action& action : one.actions) {
       action.file = io::join(tenant, action.file);

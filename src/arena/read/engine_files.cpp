@@ -9,6 +9,8 @@
 #include "arena/payload/json_text.hpp"
 #include "arena/payload/transaction.hpp"
 #include "arena/read/findings.hpp"
+#include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "model/beyond_salvage.hpp"
 
@@ -28,11 +30,17 @@ constexpr int k_verifier_unsupported = 30;
 
 // The findings that the engine's verifier grades differently from their verdict here.
 constexpr std::pair<std::string_view, int> k_verifier_codes[] = {
-    {"trimmed-copy", k_verifier_recoverable},    {"index-cache-invalid", k_verifier_recoverable},
-    {"audit-torn-tail", k_verifier_recoverable}, {"shard-meta-invalid", k_verifier_recoverable},
-    {"segment-length", k_verifier_corrupt},      {"bad-signing-key", k_verifier_corrupt},
-    {"log-outside-arena", k_verifier_corrupt},   {"decrypt-failed", k_verifier_corrupt},
-    {"no-schema", k_verifier_unsupported},       {"log-shorter-than-index", 0},
+    {"trimmed-copy", k_verifier_recoverable},
+    {"index-cache-invalid", k_verifier_recoverable},
+    {"audit-torn-tail", k_verifier_recoverable},
+    {"shard-meta-invalid", k_verifier_recoverable},
+    {"segment-length", k_verifier_corrupt},
+    {"bad-signing-key", k_verifier_corrupt},
+    {"log-outside-arena", k_verifier_corrupt},
+    {"decrypt-failed", k_verifier_corrupt},
+    {"no-schema", k_verifier_unsupported},
+    {"log-shorter-than-index", 0},
+    {"audit-effects-torn-tail", k_verifier_recoverable},
 };
 
 int verifier_code_of(Verdict verdict) {
@@ -119,6 +127,60 @@ void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
   }
 }
 
+// The magic, then records of an id, a time, an operation, a hash, a signature and their CRC-32.
+constexpr std::string_view k_effects_name = "audit.effects.bin";
+constexpr std::string_view k_effects_magic = "WARMAU02";
+constexpr std::size_t k_effect_bytes = 125;
+constexpr std::size_t k_effect_operation_at = 24;
+constexpr std::uint32_t k_first_effects_schema = 6;
+
+bool is_valid_effect(base::ByteSpan record) {
+  constexpr std::uint32_t k_crc32_residue = 0x2144DF1C;  // of any bytes followed by their CRC
+  const unsigned operation = base::u8(record[k_effect_operation_at]);
+  return operation >= 1 && operation <= 3 && base::crc32(record) == k_crc32_residue;
+}
+
+Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out) {
+  const auto refuse = [&](const char* code, const std::string& fault, std::uint64_t offset) {
+    Finding finding =
+        engine_error(code, map.store_file(k_effects_name),
+                     fault + ", so the engine does not open the store; restore it from a backup");
+    finding.verdict = Verdict::damaged;
+    finding.unit = model::k_required_file_unit;
+    finding.offset = offset;
+    out.push_back(model::beyond_salvage(std::move(finding)));
+    return Result<void>();
+  };
+  const auto file = map.store->open_file(k_effects_name, io::OpenMode::read);
+  if (!file && is_missing(file.error())) {
+    return refuse("audit-effects-missing", "this file is missing", 0);
+  }
+  VARVE_TRY(file);
+  base::Bytes buffer(k_effects_magic.size());
+  VARVE_ASSIGN(std::size_t got, (*file)->read_at(buffer, 0));
+  if (base::as_text(buffer) != k_effects_magic) {
+    return refuse("audit-effects-invalid", "the file's header is corrupt", 0);
+  }
+  constexpr std::size_t k_effects_per_read = 2048;
+  buffer.resize(k_effects_per_read * k_effect_bytes);
+  for (std::uint64_t at = got;; at += got) {
+    VARVE_ASSIGN(got, (*file)->read_at(buffer, at));
+    for (std::size_t i = 0; i + k_effect_bytes <= got; i += k_effect_bytes) {
+      if (!is_valid_effect(base::ByteSpan(buffer).subspan(i, k_effect_bytes))) {
+        return refuse("audit-effects-invalid", "a record is corrupt", at + i);
+      }
+    }
+    if (got < buffer.size()) {
+      break;
+    }
+  }
+  if (got % k_effect_bytes != 0) {
+    out.push_back(engine_warning("audit-effects-torn-tail", map.store_file(k_effects_name),
+                                 "the last record is incomplete; the engine drops it"));
+  }
+  return {};
+}
+
 void check_side_data(const StoreMap& map, std::vector<Finding>& out) {
   const auto warn = [&](const char* code, std::string_view name, const char* message) {
     out.push_back(engine_warning(code, map.store_file(name), message));
@@ -175,6 +237,12 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
   if (!map.store_is_arena) {
     check_schema_for_engine(map, out);
     check_side_data(map, out);
+    if (map.schema && map.schema->version >= k_first_effects_schema) {
+      if (const auto checked = check_audit_effects(map, out); !checked) {
+        out.push_back(engine_error(checked.error().reason, map.store_file(k_effects_name),
+                                   checked.error().message));
+      }
+    }
     if (map.fresh() && !map.refusal && (as_verifier || engine_has_used(map))) {
       Finding finding = engine_error(
           "segments-missing", map.live_prefix,
@@ -187,6 +255,14 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
     out.push_back(engine_warning("log-outside-arena", std::string(k_schema_name),
                                  "the engine would start an empty log here; move the segments, "
                                  "format.json, CURRENT and gen-* into vectors_data.bin/"));
+  }
+  if (!map.refusal && !map.segments.empty() && map.segments.back().file_bytes == 0) {
+    Finding finding = engine_error(
+        "segment-empty", map.segment_path(map.segments.back()),
+        "the last segment is an empty file: its creation was interrupted, or it has lost its "
+        "records; restore it from a backup, or accept it with `varve recover`");
+    finding.verdict = Verdict::torn;
+    out.push_back(std::move(finding));
   }
   for (std::size_t i = 0; as_verifier && i < map.segments.size(); ++i) {
     const SegmentFile& segment = map.segments[i];

@@ -142,7 +142,8 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
     finding.unit = "frame";
     finding.message = fmt::format(
         "a valid frame follows the end of the log (bytes {} to {} are not zero): a damaged header "
-        "hides records, or a crash left part of a batch; `varve recover "
+        "hides records, or a crash left part of a batch; `varve salvage` shows how to keep them, "
+        "and `varve recover "
         "--discard-frames-behind-end` saves these bytes and clears them",
         behind.first_nonzero, behind.last_nonzero);
     return finding;

@@ -10,6 +10,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "base/bytes.hpp"
+#include "engine/inner_swap.hpp"
 
 namespace varve::arena {
 
@@ -87,6 +88,7 @@ class Mapper {
 
   Result<StoreMap> run(const std::string& path) {
     map_.path = path;
+    VARVE_TRY(model::refuse_inner_swap(files_, path));
     VARVE_TRY(find_arena(path));
     VARVE_TRY(read_schema());
     VARVE_TRY(list_arena());
@@ -419,6 +421,11 @@ class Mapper {
       if (segment.file_bytes > map_.geometry.segment_bytes) {
         damaged("oversized-segment", map_.segment_path(segment), "a segment is too long",
                 Number::decimal(map_.geometry.segment_bytes), Number::decimal(segment.file_bytes));
+      } else if (segment.file_bytes == 0 &&
+                 (!map_.is_final(i) || (i == 0 && !map_.live_sub.empty()))) {
+        // It was complete before the next segment was created, or before CURRENT named it.
+        damaged("segment-empty", map_.segment_path(segment),
+                "the segment is an empty file; only a backup has its records");
       } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i))) {
         note("trimmed-copy", map_.segment_path(segment),
              "the segment was trimmed; it is read as if zeros followed");

@@ -24,6 +24,7 @@
 #include "jss/read/tail.hpp"
 #include "jss/read/walker.hpp"
 #include "jss/write/recovery.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -406,6 +407,33 @@ class MemberSalvage {
   std::unique_ptr<SalvagedSegment> out_;
 };
 
+std::uint64_t counted_records(const SalvageReport& report) {
+  return report.kept.records + report.set_aside.records + report.lost.records;
+}
+
+// A segment with neither a header nor a row has lost rows, unless its neighbours leave no seq for
+// it.
+Result<void> count_emptied_segment(Archive& archive, std::size_t member, SalvageReport& report,
+                                   FindingSink& findings) {
+  VARVE_ASSIGN(const auto rows,
+               find_row_gap(member + 1, archive.members().size(),
+                            [&](std::size_t at) { return archive.open_segment(at, {}); }));
+  if (!rows) {
+    return {};
+  }
+  report.absent_unknown = true;
+  if (rows->first_seq_after != 0) {
+    ++report.unknown_records;
+    Finding finding;
+    finding.severity = Severity::warning;
+    finding.code = model::k_hole_reason;
+    finding.file = archive.members()[member].name;
+    finding.message = rows->gap("the segment has no readable row").text();
+    findings.add(std::move(finding));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& request,
@@ -430,20 +458,33 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     VARVE_ASSIGN(auto hole, hole_before(archive, i));
     if (hole && !hole->gap.recorded) {
       findings.add(std::move(hole->finding));
-      // A missing segment has no range in the report, and its number of rows is not known.
-      if (i != 0 && archive.members()[i - 1].number.value_or(0) + 1 < member.number) {
-        ++report.unknown_records;
-      }
+      // Seqs need not be dense, so the neighbours only bound the number of rows.
+      report.absent_unknown = true;
+      ++report.unknown_records;
     }
     const bool single = !archive.is_directory();
     // With nothing but files of an unknown version there would be no store to show for it.
     if (unreadable(segment->head) && ++unreadable_members == archive.members().size()) {
       return std::unexpected(to_error(*segment->head.fault));
     }
+    const std::uint64_t counted = counted_records(report);
+    const std::uint64_t unknown = report.unknown_records;
     VARVE_TRY(MemberSalvage(shared, *segment, std::move(choices[i]),
                             single ? place.single_name : member.label,
                             single ? "file" : place.stem_prefix + member.label)
                   .run());
+    const Header& header = segment->head.header;
+    const std::uint64_t size = segment->file->size();
+    if (const auto lost = rows_lost_by_header(*segment, counted_records(report) - counted)) {
+      report.lost.records += *lost;
+      report.unknown_records = unknown;
+      const bool has_size =
+          header.footer_offset == header.block_index_offset && header.footer_offset < INT64_MAX;
+      report.absent_bytes +=
+          has_size ? header.footer_offset - std::min(header.footer_offset, size) : 0;
+    } else if (segment->head.state == SegmentState::refused && counted_records(report) == counted) {
+      VARVE_TRY(count_emptied_segment(archive, i, report, findings));
+    }
   }
   return shared.emptied_blocks;
 }

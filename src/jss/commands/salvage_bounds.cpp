@@ -70,6 +70,15 @@ bool has_credible_bounds(const SegmentHead& head, std::uint64_t file_bytes) {
   return numbers == header.event_count || (numbers > header.event_count && truncated);
 }
 
+std::optional<std::uint64_t> rows_lost_by_header(const OpenSegment& segment, std::uint64_t found) {
+  const std::uint64_t stated = segment.head.header.event_count;
+  if (segment.trusted() || stated <= found ||
+      !has_credible_bounds(segment.head, segment.file->size())) {
+    return std::nullopt;
+  }
+  return stated - found;
+}
+
 Result<void> cover_gaps(io::FileSystem& files, io::Directory& archive,
                         std::uint64_t server_last_seq) {
   VARVE_ASSIGN(const auto salvaged, Archive::open(files, archive.path()));

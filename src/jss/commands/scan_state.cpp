@@ -119,11 +119,18 @@ std::unexpected<Error> changed_between_scans(const Archive& archive) {
 // A missing segment may hold the delete or update of any record. Fails unless the fold is partial,
 // in which case the gaps become findings.
 Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& findings) {
-  VARVE_ASSIGN(auto gaps, missing_segments(archive));
+  std::vector<Finding> gaps;
+  for (std::size_t member = 1; member < archive.members().size(); ++member) {
+    VARVE_ASSIGN(auto hole, hole_before(archive, member));
+    if (hole && !hole->gap.recorded) {  // the operator has accepted a recorded one
+      gaps.push_back(std::move(hole->finding));
+    }
+  }
   if (!gaps.empty() && !partial) {
     Error error = to_error(gaps.front());
     error.message = "the state is not known, because " + error.message +
-                    "; restore the segment, or use `state --partial`";
+                    "; restore the segment, accept the loss with `varve salvage --replace`, or use "
+                    "`state --partial`";
     return std::unexpected(std::move(error));
   }
   for (Finding& gap : gaps) {

@@ -10,6 +10,7 @@
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
+#include "jss/commands/salvage_bounds.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
@@ -54,6 +55,8 @@ class MemberVerifier {
     VARVE_ASSIGN(walk_, walk_segment(*segment_.file, segment_.head, segment_.footer.get(),
                                      {WalkPolicy::report, max_memory_}));
     report_.counts.units += walk_.frames.size();
+    const std::uint64_t counted = report_.counts.records;
+    const std::uint64_t unknown = report_.unknown_records;
     if (request_.quick) {
       take_counts_from_header();
       tell_damaged_places();
@@ -62,6 +65,12 @@ class MemberVerifier {
       deep_.finish(findings_);
     }
     tell_end();
+    const auto lost = rows_lost_by_header(segment_, report_.counts.records - counted);
+    if (lost && !request_.quick && segment_.head.header.footer_offset > segment_.file->size()) {
+      report_.counts.records += *lost;
+      report_.lost_records += *lost;
+      report_.unknown_records = unknown;
+    }
     return summary();
   }
 

@@ -37,7 +37,7 @@ Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
                                            const SegmentOpener& open);
 
 struct Hole {
-  model::Gap gap;   // a recorded one is not damage, but the state is still unknown
+  model::Gap gap;   // a recorded one is not damage
   Finding finding;  // the error `segment-gap`
 };
 

@@ -180,6 +180,7 @@ class Salvage {
           return;
         }
         hole_bytes_ += run.size;
+        report_.absent_bytes += run.address >= world_.file_bytes ? run.size : 0;
         if (++count <= k_most_holes) {
           holes.push(Json::object()
                          .set("id", std::uint64_t{id})
@@ -195,6 +196,7 @@ class Salvage {
       ++allocations;
       hurt += count != before ? 1 : 0;
     });
+    report_.absent_unknown = !source_.taken.table_whole;
     Json mended = Json::array();
     for (unsigned slot = 0; slot < k_slot_count; ++slot) {
       if (const auto& mend = source_.mended[slot]) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "base/words.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
 #include "tay/payload/v2_records.hpp"
@@ -26,6 +27,7 @@ struct EpochSurvey {
   std::vector<SegmentPlace> applied;                                    // sorted
   std::map<std::pair<std::string, std::uint64_t>, std::string> faults;  // by file and offset
   bool rebuild = false;
+  bool has_unknown = false;  // in the files' contents
 
   // The word for the first fault in [begin, end) of a file.
   std::string fault_in(const std::string& file, std::uint64_t begin, std::uint64_t end,
@@ -58,6 +60,8 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
   examine_with.budgets = options.budgets;
   examine_with.refused = [&](const Refusal& refusal) {
     findings.add(to_finding(refusal));
+    out.has_unknown = out.has_unknown || (refusal.verdict == Verdict::unknown &&
+                                          refusal.kind != RefusalKind::discovery);
     out.rebuild = out.rebuild || is_below_tail(snapshot, refusal);
     if (refusal.word.ends_with("_not_understood")) {
       newer = refusal;
@@ -127,7 +131,10 @@ class EpochSalvage {
   Result<SalvageReport> run(io::FileSystem& files) {
     report_.path = snapshot_.path;
     report_.format = "tay";
-    report_.verdict = found_.verdict();
+    // The format cannot judge a store without CURRENT, but its epoch was found and understood.
+    const bool lost_current = snapshot_.marker(k_current_name) == nullptr && !survey_.has_unknown;
+    report_.verdict = lost_current ? Verdict::damaged : found_.verdict();
+    report_.absent_unknown = lacks_segment_bytes(snapshot_, found_);
     report_.unknown_records = found_.totals.unknown;
     if (survey_.rebuild) {
       begin_new_manifest();
@@ -404,6 +411,19 @@ class EpochSalvage {
 };
 
 }  // namespace
+
+bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
+  const auto has_problem = [&](std::string_view words) {
+    return std::ranges::any_of(snapshot.problems, [&](const Refusal& problem) {
+      return base::lists_word(words, problem.word);
+    });
+  };
+  const bool is_cut = std::ranges::any_of(found.segments, [&](const Segment& segment) {
+    return !segment.footer && &segment != &found.segments.back();
+  });
+  return has_problem("zero_byte_segment missing_history base_segment_size") ||
+         (found.totals.lost != 0 && (is_cut || has_problem("noncontiguous_ids")));
+}
 
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,

@@ -8,6 +8,7 @@
 //             epoch without an index.
 #pragma once
 
+#include "tay/read/examine.hpp"
 #include "tay/read/snapshot.hpp"
 #include "tay/write/log_writer.hpp"
 #include "varve/salvage.hpp"
@@ -19,5 +20,8 @@ namespace varve::tay {
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     FindingSink& findings);
+
+// Whether segments, or the end of one that is not the last, are gone with their records.
+bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found);
 
 }  // namespace varve::tay

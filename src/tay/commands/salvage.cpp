@@ -128,6 +128,7 @@ class Salvage {
     report_.path = snapshot.path;
     report_.format = "tay";
     report_.verdict = found.verdict();
+    report_.absent_unknown = lacks_segment_bytes(snapshot, found);
     report_.unknown_records = found.totals.unknown;
   }
 

@@ -13,6 +13,8 @@ namespace varve::tay {
 
 namespace {
 
+constexpr std::string_view k_needs_v2_recovery = "store_v2_requires_v2_recovery";
+
 void note_object(Snapshot& snapshot, const ObjectFault& fault, std::string_view name) {
   Refusal refusal = object_refusal(fault, std::string(k_store_name), std::string(name), 0,
                                    snapshot.marker(name)->identity.size_bytes);
@@ -55,9 +57,14 @@ void settle_root_names(Snapshot& snapshot) {
       snapshot.listing.ignored.push_back(refusal.file);
       return true;
     }
-    return (has_current && refusal.word == "store_v2_requires_v2_recovery") ||
+    return (has_current && refusal.word == k_needs_v2_recovery) ||
            refusal.word == "missing_history" || refusal.word == "missing_store_marker";
   });
+  for (Refusal& refusal : snapshot.problems) {
+    if (refusal.word == k_needs_v2_recovery) {
+      refusal.message += ", but CURRENT is missing; `varve salvage` writes a new one";
+    }
+  }
   std::erase_if(snapshot.listing.ignored, [](const std::string& name) {
     return name == k_store_v2_name || name == k_current_name || name == k_adoption_name ||
            name == k_epochs_name || name == k_store_name;

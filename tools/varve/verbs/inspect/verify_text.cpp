@@ -7,6 +7,7 @@
 
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
+#include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
@@ -160,6 +161,23 @@ std::string next_steps(const Session& session, const Format& format, const Verif
                        says});
     }
   };
+  // Each tenant of a data directory is salvaged by itself.
+  const auto suggest_salvage = [&](const char* says) {
+    const std::size_t before = steps.size();
+    for (const SegmentVerdict& part : report.segments) {
+      const std::string path = io::join(report.path, part.name);
+      if (part.verdict == Verdict::damaged && !serve::is_remote(path) &&
+          session.context().files.open_directory(path)) {
+        steps.push_back(
+            {fmt::format("varve salvage{} {}", carried_options(session, *find_command("salvage")),
+                         shell_word(path)),
+             says});
+      }
+    }
+    if (steps.size() == before) {
+      suggest("salvage", "", says);
+    }
+  };
   std::string advice = printable(format.advice(report.verdict));
   if (report.verdict != Verdict::damaged &&
       std::ranges::any_of(findings.findings(), model::hides_records)) {
@@ -169,6 +187,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     suggest("cat", "", "print the intact records");
     if (format.recovers_torn()) {
       suggest("recover --dry-run", "", "show what the format's own recovery would write");
+      suggest("recover", "", "repair the store");
     } else {
       suggest("salvage", "", "dry run: show what a salvaged store would contain");
     }
@@ -177,7 +196,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
             "show the first fault field by field");
     if (may_salvage_help(findings)) {
-      suggest("salvage", "", "dry run: show what can be recovered and what is lost");
+      suggest_salvage("dry run: show what can be recovered and what is lost");
     }
     if (report.intact_records != 0) {
       suggest("cat", " > intact.jsonl", "print every intact record");
@@ -185,7 +204,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     if (advice.empty()) {
       advice = "Stop all writers and work on a copy (cp -a).";
     }
-  } else if (report.verdict == Verdict::unknown && advice.empty()) {
+  } else if (report.verdict == Verdict::unknown && advice.empty() && steps.empty()) {
     advice =
         "The finding names the unsupported feature, or the limit that was reached (raise it with "
         "--max-memory). This verdict does not mean that the store is damaged.";

@@ -6,6 +6,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "engine/staging_directory.hpp"
@@ -27,6 +28,8 @@ using terminal::printable;
 using terminal::Table;
 
 constexpr std::size_t k_most_ranges_shown = 200;
+
+bool replaces(const Session& session) { return session.has("replace") && !session.has("dry-run"); }
 
 // "4096", "64K" or "2.5%".
 Result<MaxLoss> parse_max_loss(const std::string& text) {
@@ -92,6 +95,38 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   return out;
 }
 
+// The commands that lead to a working store at the same path. If intact records were set aside,
+// each flag of the format is tried, and named if it keeps more of them.
+std::string replace_hints(const Session& session, const Format& format, SalvageRequest request,
+                          const SalvageReport& report) {
+  if (report.verdict == Verdict::unknown ||
+      (report.verdict == Verdict::clean && report.missing_bytes() == 0)) {
+    return {};
+  }
+  const std::string command =
+      "  varve salvage --replace" + carried_options(session, *find_command("salvage"));
+  std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
+                                shell_word(report.path));
+  request.target.clear();
+  request.max_loss = {};
+  for (const OptionSpec& flag : format.options()) {
+    SalvageRequest other = request;
+    if (report.set_aside.records == 0 || !flag.value_name.empty() ||
+        !lists_word(flag.verbs, "salvage") || !other.options.emplace(flag.name, "1").second) {
+      continue;
+    }
+    FindingList ignored(0);
+    const auto more = format.salvage(session.context().files, report.path, other, ignored);
+    if (more && more->kept.records > report.kept.records) {
+      out += fmt::format(
+          "{} --{} {}  # the same, but keep {}\n    {}\n", command, flag.name,
+          shell_word(report.path), counted(more->kept.records, "record"),
+          terminal::wrap_words(fmt::format("--{}: {}", flag.name, flag.help), session.width(), 4));
+    }
+  }
+  return out;
+}
+
 std::string report_text(const Session& session, const SalvageReport& report) {
   const auto total = [](const SalvageTotals& totals) {
     return fmt::format("{} in {}", counted(totals.records, "record"),
@@ -100,9 +135,9 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   std::string out =
       fmt::format("{}  {}  ({}): {}\n", session.style().of(report.verdict, to_text(report.verdict)),
                   session.style().bold(printable(report.path)), report.format,
-                  !report.target.empty()   ? "salvaged"
-                  : session.has("replace") ? "nothing to salvage; the store is unchanged"
-                                           : "dry run, nothing was written");
+                  !report.target.empty() ? "salvaged"
+                  : replaces(session)    ? "nothing to salvage; the store is unchanged"
+                                         : "dry run, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
@@ -111,6 +146,11 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                      total(report.lost));
   if (report.unknown_records != 0) {
     out += fmt::format("; {} unknown", counted(report.unknown_records, "record"));
+  }
+  if (report.absent_unknown) {
+    out += "; the size of the loss is unknown";
+  } else if (report.absent_bytes != 0) {
+    out += fmt::format("; {} cut off", counted(report.absent_bytes, "byte"));
   }
   out += '\n';
   if (const Json* const first = report.detail.find("renumbered_from")) {
@@ -122,7 +162,7 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                      printable(report.target), printable(*original->as_text()),
                      printable(report.lost_and_found));
   }
-  if (session.has("replace")) {
+  if (replaces(session)) {
     return out;
   }
   if (report.target.empty()) {
@@ -137,8 +177,8 @@ std::string report_text(const Session& session, const SalvageReport& report) {
 
 int run_salvage(Session& session) {
   const std::string& path = session.arguments().operands.front();
-  const bool replace = session.has("replace");
-  if (replace && session.has("output")) {
+  const bool replace = replaces(session);
+  if (session.has("replace") && session.has("output")) {
     return session.report(
         fail(ErrorCode::invalid_argument, "usage", "give either --replace or -o, not both").error(),
         path);
@@ -154,6 +194,9 @@ int run_salvage(Session& session) {
   }
   if (replace) {  // a swap that was killed on NFS may have left the store under another name
     model::StagingDirectory::clear_abandoned(session.context().files, path);
+    if (const auto finished = model::finish_inner_swap(session.context().files, path); !finished) {
+      return session.report(finished.error(), path);
+    }
   }
   const auto limit = max_findings(session);
   const auto target = locate_target(session, path);
@@ -163,7 +206,7 @@ int run_salvage(Session& session) {
   request.threads = target->threads;
   request.options = target->options;
   request.max_memory_bytes = target->max_memory_bytes;
-  request.target = session.arguments().value("output");
+  request.target = session.has("dry-run") ? std::string() : session.arguments().value("output");
   if (!request.target.empty()) {
     if (const auto free = check_new_path(session.context().files, request.target); !free) {
       return report(session, free.error());
@@ -188,6 +231,12 @@ int run_salvage(Session& session) {
     session.print_json(to_json(*report));
   } else {
     session.out().print(report_text(session, *report));
+    const std::string hints =
+        replace ? "" : replace_hints(session, *target->format, request, *report);
+    if (!hints.empty()) {
+      session.out().print((report->target.empty() ? "" : session.style().bold("next") + '\n') +
+                          hints);
+    }
   }
   // Nobody shall take a store that lacks something for a whole one.
   return report->verdict == Verdict::clean && report->missing_bytes() != 0
@@ -208,7 +257,8 @@ const Registration k_salvage({
         "if the store is a file or allows no extra directory. Other files in the store are copied, "
         "saved in lost+found, or reported as left behind. The output appears atomically.\n\n"
         "With --replace, the new store replaces STORE and keeps its owner and mode; the original "
-        "is renamed to STORE.before-salvage-TIME. This is refused while a writer has the store "
+        "is renamed to STORE.before-salvage-TIME, or kept inside a STORE that cannot be renamed. "
+        "This is refused while a writer has the store "
         "open, for a part of a store, and for a store that is clean in another dialect or with its "
         "key.\n\n"
         "The files of STORE are never modified. The exit code is the verdict on STORE (0 clean, 1 "
@@ -226,8 +276,10 @@ const Registration k_salvage({
                  false, true},
                 {"replace", "",
                  "replace STORE with the new store, and keep the original next to it"},
-                {"max-loss", "SIZE|N%", "refuse (exit code 2) if more than this would be lost"}},
-    .shared = k_json_option | k_open_options | k_findings_option | k_progress_option,
+                {"max-loss", "SIZE|N%",
+                 "refuse (exit code 2) if more than this would be lost, or an unknown amount"}},
+    .shared = k_json_option | k_open_options | k_findings_option | k_dry_run_option |
+              k_progress_option,
     .run = run_salvage,
 });
 

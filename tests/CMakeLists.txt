@@ -181,6 +181,11 @@ if(TARGET varve_tool)
     set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
   endforeach()
+  foreach(name drill service)
+    add_test(NAME repair.${name}
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/repair/${name}_test.py")
+    set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  endforeach()
   foreach(name damage directory golden jetstream mutations turns)
     add_test(NAME engines.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engines/${name}_test.py")

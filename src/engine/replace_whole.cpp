@@ -173,6 +173,13 @@ class WholeReplacement {
     }
   }
 
+  Result<void> confirm() const {
+    if (request_.confirm) {
+      return request_.confirm(staged_path(), kept_path());
+    }
+    return {};
+  }
+
   Result<void> swap_contents() {
     VARVE_ASSIGN(const auto work, staging_->directory().open_directory(k_inner_swap_name));
     VARVE_ASSIGN(const io::FileIdentity made, work->identity_of(k_staged_name));
@@ -181,9 +188,7 @@ class WholeReplacement {
                   "the store is one file, but this names a directory; add a file name",
                   request_.target);
     }
-    if (request_.confirm) {
-      VARVE_TRY(request_.confirm(staged_path(), kept_path()));
-    }
+    VARVE_TRY(confirm());
     VARVE_ASSIGN(const bool vacant, is_vacant(*old_directory_));
     if (!occupied_ && !vacant) {
       return fail_errno(EEXIST, "create", request_.target);
@@ -213,9 +218,7 @@ class WholeReplacement {
       VARVE_TRY(io::take_after(*directory, *old_directory_));
       VARVE_TRY(directory->sync());
     }
-    if (request_.confirm) {
-      VARVE_TRY(request_.confirm(staged_path(), kept_path()));
-    }
+    VARVE_TRY(confirm());
     if (occupied_) {
       return staging_->swap_in(std::string(k_staged_name), aside_, request_.old == OldTarget::keep);
     }

@@ -233,16 +233,6 @@ TEST(ReplaceWhole, ALinkStandsForItsDirectory) {
   EXPECT_EQ(test::read_file(scratch / "link/data"), "new");
 }
 
-TEST(ReplaceWhole, RecognisesItsOwnNamesOnly) {
-  for (const char* name : {"61.before-salvage-20240101T000000Z", ".s.varve-partial-0123456789ab",
-                           "s.before-restore-20240101T000000Z-2.lost+found"}) {
-    EXPECT_TRUE(is_safety_copy(name)) << name;
-  }
-  for (const char* name : {"61", "s.before-salvage-", "s.before-the-migration", ".before-"}) {
-    EXPECT_FALSE(is_safety_copy(name)) << name;
-  }
-}
-
 TEST(DiskReserve, IsSpentOnAFullDiskAndTakenAgain) {
   VARVE_ON_SMALL_DISK(1 << 20);
   constexpr std::size_t k_bytes = 64 << 10;

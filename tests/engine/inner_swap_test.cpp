@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/inner_swap.hpp"
+
+#include <gtest/gtest.h>
+
+#include "base/bytes.hpp"
+#include "io/publish.hpp"
+#include "tests/sim/crash.hpp"
+
+namespace varve::model {
+namespace {
+
+void put_inner_version(io::FileSystem& files, const std::string& store, std::string_view text) {
+  for (const std::string& path : {store, store + "/log"}) {
+    ASSERT_TRUE(io::publish_bytes(*files.make_directories(path).value(), "data",
+                                  base::as_bytes(text), io::Replace::no_under_lock,
+                                  io::system_environment()));
+  }
+}
+
+std::string inner_version(io::SimulatedFileSystem& files, const std::string& store) {
+  std::string out;
+  for (const char* const name : {"/data", "/log/data"}) {
+    out += base::as_text(files.get(store + name).value_or(base::Bytes()));
+  }
+  return out;
+}
+
+TEST(InnerSwap, AfterAnyCrashTheStoreIsRefusedUntilBothVersionsAreComplete) {
+  for (const std::string kept : {"varve.before-test", "log/varve.before-test"}) {
+    io::SimulatedFileSystem files;
+    put_inner_version(files, "/s", "old");
+    put_inner_version(files, "/s/varve-repair/new", "new");
+    ASSERT_TRUE(plan_inner_swap(**files.open_directory("/s/varve-repair"),
+                                **files.open_directory("/s"), kept));
+    files.settle();
+    ASSERT_TRUE(finish_inner_swap(files, "/s").value());
+    int refused = 0;
+    io::for_each_crash(files.recording(), {}, [&](const auto& state) {
+      SCOPED_TRACE(to_text(state.selection));
+      const auto after = state.restart();
+      if (!refuse_inner_swap(*after, "/s")) {
+        ++refused;
+        const auto finished = finish_inner_swap(*after, "/s");
+        EXPECT_TRUE(finished) << finished.error().text();
+      }
+      EXPECT_EQ(inner_version(*after, "/s"), "newnew");
+      EXPECT_EQ(inner_version(*after, "/s/" + kept), "oldold");
+      return !::testing::Test::HasFailure();
+    });
+    EXPECT_GT(refused, 10);
+  }
+}
+
+}  // namespace
+}  // namespace varve::model

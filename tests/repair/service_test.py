@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Nightly backups, restores and repairs of a store that belongs to a service."""
+
+import itertools
+import json
+import os
+import shutil
+import struct
+import subprocess
+import unittest
+import zlib
+from pathlib import Path
+
+from stores import INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main
+
+
+def access(store: Path) -> dict[str, tuple[int, int, int]]:
+    found = {str(path.relative_to(store)): path.stat() for path in [store, *store.rglob("*")]}
+    return {name: (one.st_uid, one.st_gid, one.st_mode) for name, one in found.items()
+            if name != ".hms.lock"}
+
+
+class Backup(StoreTest):
+    def linked(self, store: object, target: str, since: str) -> list[str]:
+        self.varve("backup", store, "-o", target, "--since", since)
+        self.varve("verify", target)
+        return sorted(path.name[-5:] for path in (self.work / target).rglob("*")
+                      if path.is_file() and path.stat().st_nlink > 1)
+
+    def test_each_backup_stands_alone(self) -> None:
+        for kind in INIT:
+            store = self.work / kind
+            self.make(kind, store, 4)
+            self.varve("backup", store, "-o", "first")
+            self.assertEqual(self.linked(store, "second", "first"), ["0.jss"] * (kind == "jss"))
+            self.add(kind, self.work / "first" / kind, 50)
+            self.add(kind, store, 51)
+            shutil.rmtree(self.work / "first")
+            self.varve("restore", "second", "-o", store, "--replace")
+            self.assertEqual(self.records_in(kind, store), {0, 1, 2, 3})
+            shutil.rmtree(self.work / "second")
+
+    def test_nothing_damaged_or_live_is_linked(self) -> None:
+        at = self.make("jss", self.work / "s")
+        self.varve("backup", "s", "-o", "a")
+        self.assertEqual(self.linked("a/s", "itself", "a"), [])
+        with open(self.work / "a/s" / at[0].file, "r+b") as file:
+            os.pwrite(file.fileno(), b"rot", 300)
+        self.assertEqual(self.linked("s", "b", "a"), ["1.jss"])
+        self.assertEqual(self.linked("s", "c", "b"), ["0.jss", "1.jss"])
+        self.varve("backup", "s", "-o", "d", "--since", "s", expect=64)
+
+    def test_a_killed_backup_of_another_name_is_cleared(self) -> None:
+        self.make("jss", self.work / "s", 1)
+        killed = self.work / ".monday.varve-partial-0123456789ab"
+        (killed / "backup/s").mkdir(parents=True)
+        self.varve("backup", "s", "-o", "tuesday")
+        self.assertFalse(killed.exists())
+
+
+class Restore(StoreTest):
+    @unittest.skipUnless(PRIVILEGED, "needs root")
+    def test_owners_and_modes_return(self) -> None:
+        for kind in INIT:
+            store, backup, new = (self.work / f"{kind}-{name}" for name in "sbn")
+            self.make(kind, store, 1)
+            give(store, SERVICE)
+            subprocess.run(["chmod", "-R", "g+rX", store], check=True)
+            self.varve("backup", store, "-o", backup)
+            self.varve("restore", backup, "-o", new, user=SERVICE, expect=77)
+            self.varve("restore", backup, "-o", new)
+            self.assertEqual(access(new), access(store))
+
+    @unittest.skipUnless(PRIVILEGED, "needs root")
+    def test_a_new_volume_with_either_catalogue(self) -> None:
+        self.make("arena", self.work / "s", 1)
+        give(self.work / "s", SERVICE)
+        self.varve("backup", "s", "-o", "b")
+        volume = self.work / "volume"
+        volume.mkdir()
+        for owner in (0, SERVICE):
+            with self.mounted(volume, "-t", "tmpfs", "-o", f"mode=755,uid={owner}", "tmpfs"):
+                (volume / "lost+found").mkdir(0o700)
+                self.varve("restore", "b", "-o", volume)
+                self.add("arena", volume, 1, SERVICE)
+                self.varve("restore", "b", "-o", volume, "--replace")
+                self.add("arena", volume, 2, SERVICE)
+                self.assertEqual(self.records_in("arena", volume), {0, 2})
+                self.assertEqual(self.records_in("arena", next(volume.glob("varve.*"))), {0, 1})
+            catalogue = json.loads((self.work / "b/backup.json").read_text())
+            catalogue.pop("access", None)
+            (self.work / "b/backup.json").write_text(json.dumps(catalogue))
+
+    def test_one_tenant(self) -> None:
+        one, other = (self.work / "data/tenants" / name for name in ("61", "62"))
+        one.parent.mkdir(parents=True)
+        for tenant in (one, other):
+            self.make("arena", tenant, 1)
+        self.varve("backup", "data", "-o", "b")
+        for tenant in (one, other):
+            self.add("arena", tenant, 1)
+        restore = ("restore", "b/data/tenants/61", "--replace", "-o")
+        self.assertNotIn("another store", self.varve(*restore, one).stdout)
+        self.assertEqual([self.records_in("arena", t) for t in (one, other)], [{0}, {0, 1}])
+        self.assertIn("another store", self.varve(*restore, other).stdout)
+        for name in ("61.bak", "61-old"):
+            copy(one, one.parent / name)
+        self.varve("compact", "data")
+        self.assertEqual({path.parents[1] for path in one.parent.glob("*/*/gen-*")}, {one, other})
+
+
+class Repair(StoreTest):
+    def test_init_takes_an_empty_directory(self) -> None:
+        for kind in INIT:
+            (self.work / kind).mkdir()
+            self.make(kind, self.work / kind, 1)
+            self.assertEqual(self.records_in(kind, self.work / kind), {0})
+
+    @unittest.skipUnless(PRIVILEGED and shutil.which("strace") and not SMALL, "needs root, strace")
+    def test_a_kill_at_each_rename(self) -> None:
+        for kind in ("arena", "jss", "tay2"):
+            last = self.make(kind, self.work / kind, 2)[-1]
+            os.truncate(self.work / kind / last.file, last.end - 20)
+            refusals = 0
+            for call in ("renameat", "renameat2"):
+                for step in itertools.count(1):
+                    with self.deployed(self.work / kind, True) as store:
+                        run = subprocess.run(
+                            ["strace", "-e", f"inject=?{call}:signal=KILL:when={step}",
+                             self.program, "salvage", "--replace", store], capture_output=True,
+                            user=SERVICE, group=SERVICE, cwd=self.work, check=False)
+                        if run.returncode >= 0:
+                            break
+                        refusals += "not finished" in self.varve("cat", store, expect=None).stderr
+                        self.varve("salvage", "--replace", store, user=SERVICE, expect=None)
+                        self.add(kind, store, 5, SERVICE)
+                        self.assertEqual(self.records_in(kind, store), {0, 5})
+                        self.varve("verify", *store.rglob("varve.before-*Z"), expect=1)
+                        self.assertEqual(list(store.glob("*varve-repair*")), [])
+            self.assertGreater(refusals, 2)
+
+    @unittest.skipUnless(PRIVILEGED, "needs root")
+    def test_originals_neither_nest_nor_get_lost(self) -> None:
+        self.make("tay2", self.work / "s", 4)
+        with self.deployed(self.work / "s", False) as store:
+            (self.work / "link").symlink_to(store)
+            for _ in range(2):
+                self.add("tay2", store, 7, SERVICE)
+                tail = max(store.glob("epochs/e-*/segments/*"))
+                os.truncate(tail, tail.stat().st_size - 9)
+                self.varve("salvage", "--replace", "link", user=SERVICE, expect=1)
+                self.varve("compact", store, user=SERVICE)
+            self.assertEqual(len(list(store.glob("epochs/varve.before-*/CURRENT"))), 2)
+            self.assertEqual([path.name for path in store.iterdir() if path.is_dir()], ["epochs"])
+
+    def test_the_audit_stream_is_checked(self) -> None:
+        store = self.work / "s"
+        self.make("arena", store, 1)
+        schema = json.loads((store / "store.json").read_text())
+        (store / "store.json").write_text(json.dumps(schema | {"version": 6}))
+        self.assertIn("audit-effects-missing", self.varve("verify", store, expect=2).stdout)
+        record = bytes(24) + b"\1" + bytes(96)
+        valid = b"WARMAU02" + record + struct.pack("<I", zlib.crc32(record))
+        for content, code in (valid, 0), (valid + b"x", 10), (valid[:-1] + b"x", 20), (b"", 20):
+            (store / "audit.effects.bin").write_bytes(content)
+            self.varve("verify", store, "--exit-codes", "hms", expect=code)
+
+    def test_the_other_bootstrap_log_is_checked(self) -> None:
+        live = self.work / "data/backfill/live/segments"
+        live.parent.mkdir(parents=True)
+        self.make("jss", self.work / "data/segments", 1)
+        copy(self.work / "data/segments", live)
+        self.varve("verify", "data")
+        os.truncate(live / "seg_0000000000.jss", 300)
+        self.varve("verify", "data", expect=1)
+
+
+if __name__ == "__main__":
+    main()

@@ -375,6 +375,9 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (is_in(snapshot.listing.staging)) {
     return {Treatment::leave, "temporary"};
   }
+  if (entry.is_file() && entry.path == k_errors_name) {
+    return {Treatment::foreign};
+  }
   const bool of_v2 = entry.path == k_store_v2_name || entry.path == k_current_name ||
                      entry.path == k_adoption_name;
   return {entry.is_file() && !of_v2 && is_in(snapshot.listing.ignored) ? Treatment::foreign

@@ -186,7 +186,7 @@ if(TARGET varve_tool)
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/repair/${name}_test.py")
     set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
-  foreach(name damage directory golden jetstream mutations turns)
+  foreach(name backup damage directory golden jetstream mutations turns)
     add_test(NAME engines.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engines/${name}_test.py")
     set_tests_properties(engines.${name} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77

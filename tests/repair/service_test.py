@@ -11,7 +11,9 @@ import unittest
 import zlib
 from pathlib import Path
 
-from stores import INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main
+from stores import INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main, text_of
+
+CAN_TRACE = PRIVILEGED and shutil.which("strace") is not None and not SMALL
 
 
 def access(store: Path) -> dict[str, tuple[int, int, int]]:
@@ -49,6 +51,44 @@ class Backup(StoreTest):
         self.assertEqual(self.linked("s", "b", "a"), ["1.jss"])
         self.assertEqual(self.linked("s", "c", "b"), ["0.jss", "1.jss"])
         self.varve("backup", "s", "-o", "d", "--since", "s", expect=64)
+
+    @unittest.skipUnless(CAN_TRACE, "needs root and strace")
+    def test_it_locks_nothing_and_reads_only_what_changed(self) -> None:
+        def calls(store: str, *options: str) -> list[str]:
+            traced = subprocess.run(
+                ["strace", "-fy", "-e", "flock,pread64", self.program, "backup", store, *options],
+                cwd=self.work, capture_output=True, text=True, check=True)
+            return [line for line in traced.stderr.splitlines() if f"<{self.work / store}" in line]
+
+        for kind in INIT:
+            self.make(kind, self.work / kind, 1)
+            self.assertEqual({"flock(" in line for line in calls(kind, "-o", "b" + kind)}, {False})
+        read = []
+        for size in (10_000, 1_000_000):
+            self.varve("init", "--format", "jss", f"s{size}")
+            self.varve("append", f"s{size}", feed=json.dumps(
+                {"kind": "create", "did": "did:plc:a", "record": {"t": text_of(0, size)}}))
+            self.varve("seal", f"s{size}")
+            self.varve("backup", f"s{size}", "-o", f"a{size}")
+            lines = calls(f"s{size}", "-o", f"b{size}", "--since", f"a{size}")
+            read.append(sum(int(line.rsplit("= ", 1)[1]) for line in lines))
+        self.assertEqual(read[0], read[1])
+
+    def test_a_kladde_file_beyond_the_memory_limit_while_it_is_overwritten(self) -> None:
+        self.make("kladde", self.work / "k", 3)
+        line = json.dumps({"op": "write", "id": 9, "offset": 0, "bytes": {"$bytes": "B" * 40_000}})
+        with (subprocess.Popen(["yes", line], stdout=subprocess.PIPE) as lines,
+              subprocess.Popen([self.program, "append", "k", "--sync", "each"], cwd=self.work,
+                               stdin=lines.stdout) as writer):
+            try:
+                for turn in range(10):
+                    self.varve("backup", "k", "-o", turn, "--max-memory", "16K")
+                    self.varve("verify", turn)
+                    self.assertEqual(self.records_in("kladde", self.work / str(turn)), {0, 1, 2})
+                self.assertIsNone(writer.poll())
+            finally:
+                writer.kill()
+                lines.kill()
 
     def test_a_killed_backup_of_another_name_is_cleared(self) -> None:
         self.make("jss", self.work / "s", 1)
@@ -116,7 +156,7 @@ class Repair(StoreTest):
             self.make(kind, self.work / kind, 1)
             self.assertEqual(self.records_in(kind, self.work / kind), {0})
 
-    @unittest.skipUnless(PRIVILEGED and shutil.which("strace") and not SMALL, "needs root, strace")
+    @unittest.skipUnless(CAN_TRACE, "needs root and strace")
     def test_a_kill_at_each_rename(self) -> None:
         for kind in ("arena", "jss", "tay2"):
             last = self.make(kind, self.work / kind, 2)[-1]

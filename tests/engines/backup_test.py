@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Backups of a running Warm server. VARVE_ENGINE_BACKUPS sets their number."""
+
+import http.client
+import json
+import shutil
+import subprocess
+from typing import Any
+
+from engines import VARVE, EngineTest, Server, main_with_warm, scaled, varve
+
+
+class Backups(EngineTest):
+    def ask(self, server: Server, tenant: str, method: str, path: str, body: Any = None) -> None:
+        link = http.client.HTTPConnection("127.0.0.1", server.link.port, timeout=120)
+        link.request(method, "/api/v1/" + path, body and json.dumps(body),
+                     {"Content-Type": "application/json", "X-Tenant-ID": tenant})
+        status = link.getresponse().status
+        link.close()
+        self.assertEqual(status, 200, (tenant, method, path))
+
+    def test_no_request_fails_and_each_backup_restores(self) -> None:
+        data, backup, restored = (self.work / name for name in ("data", "backup", "restored"))
+        counts = {"busy": 0, "waking": 0, "idle": 0}
+
+        def write(server: Server, tenant: str) -> None:
+            counts[tenant] += 1
+            self.ask(server, tenant, "POST", "documents",
+                     {"id": f"d{counts[tenant]}", "text": "word", "vector": [1, 0, 0, 0]})
+
+        server = self.start_server(data)
+        for tenant in counts:
+            write(server, tenant)
+        server.stop()
+        for _ in range(max(1, scaled("VARVE_ENGINE_BACKUPS", 2))):
+            server = self.start_server(data)  # with every tenant closed
+            write(server, "busy")
+            acknowledged = dict(counts)
+            with subprocess.Popen([VARVE, "backup", data, "-o", backup],
+                                  stdout=subprocess.DEVNULL) as copying:
+                while copying.poll() is None:
+                    write(server, "busy")
+                    if any(self.work.glob(".backup.varve-partial-*")):
+                        write(server, "waking")
+            server.stop()
+            self.assertEqual(copying.returncode, 0)
+            varve("restore", backup, "-o", restored)
+            varve("verify", restored)
+            server = self.start_server(restored)
+            for tenant, count in acknowledged.items():
+                self.ask(server, tenant, "GET", f"documents/d{count}")
+            server.stop()
+            shutil.rmtree(backup)
+            shutil.rmtree(restored)
+
+
+if __name__ == "__main__":
+    main_with_warm()

@@ -126,8 +126,7 @@ class LiveTableScan final : private FindingSink {
     const std::uint64_t span = asked.seq_last.value_or(UINT64_MAX) - asked.seq_first.value_or(0);
     const std::uint64_t rows = span < expected ? span + 1 : expected;
     bool done = false;
-    // Only the two passes notice a compaction of files that could not be kept open.
-    if ((one_pass || rows <= k_max_rows_by_accounts) && (!held || held->complete)) {
+    if (one_pass || rows <= k_max_rows_by_accounts) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
       if (in_order) {
         VARVE_ASSIGN(done, one_pass ? read_backwards(rest) : read_by_accounts(rest, rows));

@@ -8,6 +8,7 @@
 #include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/export_file.hpp"
 #include "model/descriptor.hpp"
+#include "model/snapshot.hpp"
 
 namespace varve::exports {
 
@@ -113,6 +114,7 @@ std::expected<ExportReport, output::OutputError> run_export(
                       observer,      files.anchored(), environment, report,       stream};
   warn_of_unused_options(job, request);
   const NamedForm& form = *std::ranges::find(k_forms, report.form, &NamedForm::name);
+  VARVE_ASSIGN(const auto held, model::hold_snapshot(job.view));
   if (options.partition_by) {
     VARVE_TRY(export_dataset(job, request));
   } else if (form.make == nullptr) {

@@ -26,7 +26,6 @@
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/output_file.hpp"
-#include "model/snapshot.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {
@@ -543,7 +542,6 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
     VARVE_TRY(check_active_only_extension(job));
   }
   request_columns(layout, schema, request);
-  VARVE_ASSIGN(const auto held, model::hold_snapshot(job.view));
   if (wanted.until_us && job.face == Face::log && job.format.has_seq()) {
     VARVE_TRY(stop_at_until(job, request));
   }

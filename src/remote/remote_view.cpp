@@ -217,7 +217,7 @@ class ArchiveView final : public GuardedView {
       return jss::scan_active_log(*this, request, sink, findings);
     }
     if (request.face == Face::log) {
-      return checked(request, scan_remote_log(scan_source(), request, sink, findings));
+      return checked(request, sink, scan_remote_log(scan_source(), request, sink, findings));
     }
     const auto wanted = plan_request_of(request.predicate);
     if (is_held_and_contiguous() ||
@@ -225,10 +225,10 @@ class ArchiveView final : public GuardedView {
       NotedFindings noted(findings);
       auto summary = planned_.scan(request, sink, noted);
       if (summary || noted.used || !lacks_planner(summary.error())) {
-        return checked(request, std::move(summary));
+        return checked(request, sink, std::move(summary));
       }
     }
-    return checked(request, GuardedView::scan(request, sink, findings));
+    return checked(request, sink, GuardedView::scan(request, sink, findings));
   }
 
   Result<model::Snapshot> hold() override {
@@ -293,9 +293,12 @@ class ArchiveView final : public GuardedView {
     const auto held = held_.lock();
     return held && is_contiguous(held->segments);
   }
-  // A block does not show its generation, so only another listing can confirm a scan.
-  Result<ScanSummary> checked(const ScanRequest& request, Result<ScanSummary> summary) const {
-    if (const auto held = held_.lock(); summary && held && held->needs_same_rows(request)) {
+  // A block does not show its generation, so only another listing can confirm a scan. A follower
+  // gets the newer rows in its next run.
+  Result<ScanSummary> checked(const ScanRequest& request, BatchSink& sink,
+                              Result<ScanSummary> summary) const {
+    if (const auto held = held_.lock();
+        summary && held && held->needs_same_rows(request) && sink.resumable_sink() == nullptr) {
       VARVE_ASSIGN(const bool outdated,
                    is_outdated(*source_.archive, held->segments, request.predicate));
       if (outdated) {

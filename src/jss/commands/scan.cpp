@@ -98,7 +98,8 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   const bool polls =
       follower != nullptr && (request.limit == 0 || follower->bookmark<BlockBookmark>() != nullptr);
   model::Snapshot held = archive_->pins();
-  const bool needs_same_rows = held && held->needs_same_rows(request);
+  // A follower gets the newer rows in its next run.
+  const bool needs_same_rows = held && held->needs_same_rows(request) && follower == nullptr;
   if (!polls) {
     VARVE_ASSIGN(held, pin());
   }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "jss/read/displaced_rows.hpp"
 #include "jss/read/log_scan.hpp"
 #include "model/cursor.hpp"
 #include "remote/remote_entries.hpp"
@@ -271,8 +272,10 @@ Result<ScanSummary> scan_remote_log(const RemoteScanSource& source, const ScanRe
   PlannedEntries planned(*source.archive, plan.value_or(jss::SnapshotRequest()));
   ReversedEntries reversed(planned);
   RemoteEntries& by_plan = request.reverse ? static_cast<RemoteEntries&>(reversed) : planned;
-  VARVE_ASSIGN(const ScanSummary summary, scan_entries(source, plan ? by_plan : listed, holes,
-                                                       order, request, sink, findings));
+  VARVE_ASSIGN(ScanSummary summary, scan_entries(source, plan ? by_plan : listed, holes, order,
+                                                 request, sink, findings));
+  jss::report_displaced_rows(listed_extent(source.segments).segments, "", request, summary,
+                             findings);
   if (plan && request.limit != 0 && sink.resumable_sink() != nullptr) {
     VARVE_TRY(check_still_listed(*source.archive, source.segments, request.predicate));
   }

@@ -139,6 +139,7 @@ const OddCase k_odd_cases[] = {
     {"UnusedPrefixCorrupt", 120, 0, Served::same,
      [](OddArchive& a) { a.flip(1, a.offset_of(1, 1)); }},
     {"CopiedUnderLaterName", 150, 2, Served::unplanned, [](OddArchive& a) { a.put(4, a.get(1)); }},
+    {"CopiedOverTheNext", 120, 2, Served::unplanned, [](OddArchive& a) { a.put(1, a.get(0)); }},
     {"CopiedIntoTheMiddle", 150, 2, Served::unplanned, repeat_inner_segment},
     {"SegmentsSwapped", 120, 2, Served::unplanned, swap_segments},
     {"ChecksumCorrupt", 120, 2, Served::unplanned, [](OddArchive& a) { a.flip(1, 5); }},
@@ -305,6 +306,10 @@ TEST_P(OddArchives, ReadAlikeEverywhere) {
   EXPECT_EQ(rows.size(), GetParam().rows);
   for (const Read& read : reads()) {
     SCOPED_TRACE(read.flag);
+    if (const auto part = from_directory(archive_.path, read);
+        read.request.predicate.seq_first && code == 2 && part.second.size() < 61) {
+      EXPECT_EQ(part.first, 2) << "rows of the range are missing";
+    }
     expect_same_from_bucket(read);
     expect_same_from_server(read);
   }

@@ -7,6 +7,7 @@
 #include "base/pipeline.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/displaced_rows.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/active_accounts.hpp"
@@ -106,9 +107,13 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
     return scan_active_log(*this, request, sink, findings);
   }
+  // A fold catches up with what replaced its rows, and a remote read is documented to continue.
+  const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&
+                               !archive_->replaced() &&
+                               dynamic_cast<const UnpinnableFiles*>(&archive_->files()) == nullptr;
   auto summary = request.face == Face::log ? scan_log(request, sink, findings, true)
                                            : scan_state(request, sink, findings);
-  if (summary && needs_same_rows && archive_->replaced()) {
+  if (summary && (needs_same_rows || keeps_live_rows) && archive_->replaced()) {
     return model::outdated_snapshot(archive_->path());
   }
   return summary;
@@ -154,7 +159,10 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   // Each of a thread's two blocks may keep a segment open, in up to four scans of a join or diff.
   const unsigned threads =
       io::threads_within_descriptor_limit(base::thread_count(request.threads), 2 * 4);
-  VARVE_ASSIGN(const ScanSummary summary, log.run(blocks, threads, 2 * threads, sink, findings));
+  VARVE_ASSIGN(ScanSummary summary, log.run(blocks, threads, 2 * threads, sink, findings));
+  if (wanted.start.member == 0) {
+    report_displaced_rows(sealed_bounds(*archive_), archive_->prefix(), request, summary, findings);
+  }
   if (follower != nullptr && marking.bookmark) {
     order = blocks.order().value_or(order);
     marking.bookmark->last_rows = order.last();

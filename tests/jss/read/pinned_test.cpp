@@ -133,11 +133,16 @@ TEST_F(JssPinned, WithoutPinsNoRecordIsLostToALaterSeal) {
   const auto reader = view();
   const model::Snapshot snapshot = model::hold_snapshot(*reader).value();
   EXPECT_FALSE(snapshot->complete);
+  const auto log_reader = view();
   back_up_during([&] {
     update_all();
     compact_all();
   });
   EXPECT_EQ(state(*reader).size(), 5U);
+  LineCollector sink(*log_reader);
+  FindingList findings;
+  const auto log = log_reader->scan({}, sink, findings);
+  EXPECT_TRUE(!log && log.error().code == ErrorCode::locked);
   EXPECT_EQ(state(*view("/b/a")).size(), 5U);
 }
 

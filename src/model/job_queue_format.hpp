@@ -94,7 +94,8 @@ struct JobChange {
   bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
   // For `retry_matching`.
   JobFilter filter;
-  std::string error_text;  // a part of the last error
+  std::string error_text;  // a part of the last error, in either case
+  bool only_count = false;
 };
 
 // How to serve a store's jobs to other processes.
@@ -104,6 +105,7 @@ struct JobService {
   bool crash_counts_as_attempt = false;
   bool salvage_torn_tail = true;
   // None may be empty. `log` may be called by two threads at once.
+  std::function<Result<void>()> opened;  // the store is owned, and no job has started yet
   std::function<void(const std::string& socket_path)> listening;
   std::function<void(std::string_view sentence)> log;
   std::function<bool()> stop;                        // polled

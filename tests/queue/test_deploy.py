@@ -56,13 +56,15 @@ class Deploy(Served):
         self.assertIn("of 10", self.job("show", self.job("add", "--worker", "w").strip()))
 
     def test_a_stopping_server_awaits_its_runs_and_its_successor_awaits_it(self) -> None:
-        client, worker = Peer(self), Peer(self, 2, ["w"])
+        client, worker = self.restart("--metrics", "127.0.0.1:0"), Peer(self, 2, ["w"])
+        address = until(lambda: re.search(r"127.0.0.1:\d+", self.log.read_text()))[0]
         client.ask("enqueue", task="w")
         run = worker.receive()
         self.server.terminate()
         self.await_log("waiting for 1 running job")
         successor = self.start(VARVE, "job", "serve", self.store, "--socket", self.socket,
-                               stdout=subprocess.PIPE)
+                               "--metrics", address, stdout=subprocess.PIPE)
+        self.assertRaises(subprocess.TimeoutExpired, successor.wait, 0.3)
         later = client.ask("enqueue", task="w")["job_id"]
         self.assertFalse(worker.report("succeeded", run)["stale"])
         self.assertEqual(self.server.wait(PATIENCE_S), 0)
@@ -139,6 +141,13 @@ class Deploy(Served):
         after = self.restart("--cancel-replaced-schedules")
         kept.append(declare(after, 9))
         declare(after, 1)
+        canary = Peer(self)
+        for peer, hour in (after, 4), (canary, 5):
+            peer.ask("schedule", task="u", cron=f"0 {hour} * * *",
+                     declaration_id="python:u:" + str(hour) * 24)
+        kept.append("python:u:" + "4" * 24)
+        canary.socket.shutdown(socket.SHUT_RDWR)
+        self.await_log("55' was not declared again and is now cancelled")
         self.await_log(f"'{old}' was not declared again and is now cancelled")
         self.assertIn("schedule_not_portable", self.varve("verify", "--json", self.store))
         for _ in range(2):  # with and without the server
@@ -147,7 +156,15 @@ class Deploy(Served):
             self.job("unschedule", kept.pop())
             self.job("unschedule", "unknown", code=64)
             self.stop()
-        self.assertEqual(self.job("schedules").count("cancelled"), 3)
+        self.assertEqual(self.job("schedules").count("cancelled"), 4)
+
+    def test_a_schedule_that_is_declared_again_after_unschedule_is_reported(self) -> None:
+        client = Peer(self)
+        made = client.ask("schedule", task="t", every={"days": 1})["schedule"]
+        self.assertIn("a connected program", self.job("unschedule", made["id"], "--json"))
+        again = client.ask("schedule", task="t", every={"days": 1})["schedule"]
+        self.assertEqual(again["next_at"], made["next_at"] + 86_400_000)
+        self.await_log("was declared again")
 
     def test_a_delay_moves_a_schedule_only_when_it_changes(self) -> None:
         first, same, later = (
@@ -184,6 +201,8 @@ class Deploy(Served):
             shown = json.loads(self.job("show", job, "--json"))
             self.assertEqual(shown["last_error"]["message"], "OSError: oops")
             self.assertEqual(self.job("retry", "--worker", "other"), "retried 0 jobs\n")
+            self.assertEqual(self.job("retry", "--error", kind.lower(), "--dry-run"),
+                             f"would retry {count}\n")
             self.assertEqual(self.job("retry", "--error", kind), f"retried {count}\n")
             self.stop()
         self.job("retry", "--worker", "", code=64)

@@ -67,16 +67,28 @@ Result<WriteReport> change_by_requests(
     const std::function<Result<Bytes>(const char* type, Json)>& ask) {
   WriteReport report;
   if (change.action == JobAction::unschedule) {
-    VARVE_TRY(ask("cancel_schedule", Json::object().set("schedule_id", change.id)));
+    VARVE_ASSIGN(const Bytes reply,
+                 ask("cancel_schedule", Json::object().set("schedule_id", change.id)));
+    if (MapFields(reply).boolean("declared")) {
+      report.detail.set("warning",
+                        "a connected program declares this schedule, and starts it again when it "
+                        "reconnects; remove it from that program too");
+    }
     report.detail.set("schedule_id", change.id);
     return report;
   }
   std::uint64_t retried = 0;
   std::string after;
   do {
-    auto reply =
-        ask("retry_jobs", page_request(change.filter, after).set("error", change.error_text));
-    if (!reply && retried != 0) {
+    auto reply = ask("retry_jobs", page_request(change.filter, after)
+                                       .set("error", change.error_text)
+                                       .set("dry_run", change.only_count));
+    if (!reply && reply.error().reason == "unknown_type") {
+      reply.error().message =
+          "the running server is from an earlier release, which cannot retry by a filter; restart "
+          "it";
+    }
+    if (!reply && retried != 0 && !change.only_count) {
       // Beginning again could retry a job that has failed once more meanwhile.
       reply.error().reason = "partly_retried";
       reply.error().message += "; at least " + std::to_string(retried) + " jobs were retried";
@@ -86,6 +98,7 @@ Result<WriteReport> change_by_requests(
     retried += in.integer("retried");
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty());
+  report.dry_run = change.only_count;
   report.detail.set("retried", retried);
   return report;
 }
@@ -266,7 +279,8 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
       return std::unexpected(*std::move(failure));
     }
     const bool stopping = service.stop();
-    if (const auto statistics = jobs.statistics()) {  // else the listener is about to say why
+    const auto statistics = jobs.statistics();
+    if (statistics) {  // else the listener is about to say why
       service.tick(server_status(*statistics, stopping));
     }
     if (!stopping) {
@@ -274,6 +288,11 @@ Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
     }
     VARVE_ASSIGN(const std::uint64_t open, jobs.drain({}));
     if (open == 0) {
+      if (statistics && statistics->listener.overdue_runs != 0) {
+        service.log(
+            "a run that timed out or was cancelled may still occupy its worker, and the next "
+            "server will not know of it; restart the workers if it hangs");
+      }
       return {};
     }
     const auto now = std::chrono::steady_clock::now();
@@ -352,6 +371,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         "the original is " +
         jobs.original_path());
   }
+  VARVE_TRY(service.opened());
   ListenOptions socket;
   socket.socket_path = service.socket_path;
   socket.socket_mode = service.socket_mode;

@@ -12,14 +12,13 @@ namespace {
 
 constexpr std::uint64_t k_declaration_wait_ms = 2000;
 
-// By the server, or by an SDK as "python:TASK:DIGEST".
-bool has_derived_id(const ScheduleInfo& schedule) {
+// "python:TASK:DIGEST". One version of a program has at most one such schedule per task.
+bool has_decorator_id(const ScheduleInfo& schedule) {
   constexpr std::size_t k_min_digest_digits = 16;
   const std::string_view id = schedule.id;
   const std::size_t digest = id.find_last_not_of("0123456789abcdef") + 1;
-  return job_id_of(id) ||
-         (id.size() - digest >= k_min_digest_digits &&
-          id.substr(0, digest).ends_with(':' + schedule.definition.job.worker_key + ':'));
+  return id.size() - digest >= k_min_digest_digits &&
+         id.substr(0, digest).ends_with(':' + schedule.definition.job.worker_key + ':');
 }
 
 }  // namespace
@@ -58,11 +57,14 @@ std::vector<Declarations::Replacement> Declarations::take_replaced(const Schedul
   for (const auto& [job, schedules] : by_job) {
     for (const ScheduleInfo& old : schedules) {
       Declared& before = declared_[old.id];
-      if (before.peers != 0 || before.reported || !has_derived_id(old)) {
+      if (before.peers != 0 || before.reported || (!job_id_of(old.id) && !has_decorator_id(old))) {
         continue;
       }
       const auto newer = std::ranges::find_if(schedules, [&](const ScheduleInfo& other) {
         const Declared& after = declared_[other.id];
+        if (after.peers != 0 && has_decorator_id(old) && has_decorator_id(other)) {
+          return true;
+        }
         return stored.at(other.id).registered_at > stored.at(old.id).registered_at &&
                (after.peers != 0 || after.since > before.until);
       });

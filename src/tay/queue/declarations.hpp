@@ -4,7 +4,8 @@
 // counts as replaced if
 //
 // - its id is such a derived one, and no connected peer has declared it;
-// - a newer schedule of the same task and arguments has had a connected peer for longer; and
+// - a newer schedule of the same task and arguments has had a connected peer for longer, or both
+//   come from the task's decorator and the other has a connected peer, as after a rollback; and
 // - that has been so for a moment, since a peer declares its schedules one by one.
 #pragma once
 
@@ -24,6 +25,10 @@ class Declarations {
   void add(const std::string& id, std::uint64_t now);
   // The peer that declared these has disconnected.
   void remove(const std::set<std::string>& ids, std::uint64_t now);
+  bool has_peer(const std::string& id) const {
+    const auto found = declared_.find(id);
+    return found != declared_.end() && found->second.peers != 0;
+  }
 
   struct Replacement {
     ScheduleInfo old;

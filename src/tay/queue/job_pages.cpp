@@ -3,6 +3,7 @@
 // wait long. `states`, `queues`, `task` and `job_id` select jobs; `after` is the last reply's
 // `next`.
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "base/text_coding.hpp"
@@ -97,6 +98,11 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
   return out;
 }
 
+bool mentions_text(std::string_view message, std::string_view text) {
+  const auto lower = [](char letter) { return std::tolower(static_cast<unsigned char>(letter)); };
+  return !std::ranges::search(message, text, {}, lower, lower).empty();
+}
+
 // The job's line in `varve state`.
 Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
                                    bool int64_as_string) {
@@ -136,17 +142,20 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
   return std::move(page_reply(engine_.jobs(), page, count).set("jobs", std::move(jobs)));
 }
 
-// With `error`, only the jobs whose last error contains that text.
+// With `error`, only the jobs whose last error contains that text, in either case. With
+// `dry_run`, the jobs are only counted.
 Result<Json> JobProtocol::retry_jobs(Request& request) {
   const std::string_view text = is_given(request.in, "error") ? request.in.text("error") : "";
+  const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
   VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_retried_jobs));
   std::uint64_t retried = 0;
   for (const JobEngine::Index index : page.jobs) {
-    if (!text.empty() && !engine_.last_error(index).value_or(JobError()).message.contains(text)) {
+    if (!text.empty() &&
+        !mentions_text(engine_.last_error(index).value_or(JobError()).message, text)) {
       continue;
     }
     // A job that cannot be retried, or has just expired, is passed over.
-    if (auto done = engine_.retry(index)) {
+    if (auto done = only_count ? Result<void>() : engine_.retry(index)) {
       ++retried;
     } else if (done.error().code != ErrorCode::invalid_argument) {
       done.error().message +=

@@ -319,7 +319,11 @@ Result<Json> JobProtocol::schedule(Request& request) {
   if (is_given(in, "delay")) {
     start.delay_ms = std::exchange(definition.start_at_ms, std::nullopt);
   }
+  const auto before = scheduler_.find(id);
   VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition, start));
+  if (before && before->cancelled) {
+    notes_.push_back("the cancelled schedule '" + id + "' was declared again, and runs again");
+  }
   if (!request.peer.is_varve && request.peer.schedules.insert(id).second) {
     declarations_.add(id, engine_.elapsed_ms());
   }
@@ -331,7 +335,7 @@ void JobProtocol::check_declarations() {
        declarations_.take_replaced(scheduler_, engine_.epoch().schedules(), engine_.elapsed_ms())) {
     const bool cancelled = options_.cancel_replaced_schedules && scheduler_.cancel(old.id);
     notes_.push_back(
-        "the task " + old.definition.job.worker_key + " has the new schedule '" + new_id +
+        "the task " + old.definition.job.worker_key + " now has the schedule '" + new_id +
         "'; its schedule '" + old.id + "' was not declared again and " +
         (cancelled ? "is now cancelled" : "still runs; `varve job unschedule` cancels it"));
   }
@@ -346,7 +350,7 @@ Result<Json> JobProtocol::schedule_status(Request& request) {
 Result<Json> JobProtocol::cancel_schedule(Request& request) {
   VARVE_ASSIGN(const ScheduleInfo ended,
                scheduler_.cancel(storable_schedule_id(request.in.text("schedule_id"))));
-  return schedule_reply(ended);
+  return std::move(schedule_reply(ended).set("declared", declarations_.has_peer(ended.id)));
 }
 
 Result<Json> JobProtocol::list_schedules(Request& /*request*/) {

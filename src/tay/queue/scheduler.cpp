@@ -161,9 +161,10 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   const std::uint64_t now = engine_.now_ms();
   auto start_at = start.delay_ms ? now + *start.delay_ms : definition.start_at_ms;
   if (!start_at && start.at_once && definition.every_ms != 0) {
-    // A change of the job's options alone is no reason for an extra run.
-    const bool same_period = is_active && old->second.definition.every_ms == definition.every_ms;
-    start_at = same_period ? stored(id).next_at : now;
+    // Neither a change of the job's options nor a brief cancellation is a reason for an extra run.
+    const bool same_period =
+        old != entries_.end() && old->second.definition.every_ms == definition.every_ms;
+    start_at = same_period && (is_active || stored(id).next_at > now) ? stored(id).next_at : now;
   }
   const auto first = entry.rule->first(now, start_at);
   if (!first) {

@@ -28,7 +28,7 @@ constexpr std::array k_job_usages = {
     JobUsage{"add", "worker args queue id max-attempts timeout-ms at", false},
     JobUsage{"list", "queue state limit long", false},
     JobUsage{"show", "", true},
-    JobUsage{"retry", "state queue worker error", true},
+    JobUsage{"retry", "state queue worker error dry-run", true},
     JobUsage{"cancel", "", true},
     JobUsage{"schedules", "", false},
     JobUsage{"unschedule", "", true},
@@ -56,6 +56,9 @@ Result<void> check_job_usage(const Session& session) {
       }
     }
   }
+  if (!has_filter && session.has("dry-run")) {
+    return job_usage_error("--dry-run applies only to job retry with filters");
+  }
   if (has_filter && operands.size() > 2) {
     return job_usage_error("job retry takes an ID or filters, not both");
   }
@@ -81,6 +84,7 @@ Result<model::JobChange> job_change(const Session& session) {
   if (action == "retry" && arguments.operands.size() == 2) {
     out.action = Action::retry_matching;
     out.filter = job_filter(arguments);
+    out.only_count = arguments.has("dry-run");
     out.error_text = arguments.value("error");
     for (const std::string& state : out.filter.states) {
       if (state != "discarded" && state != "retryable") {
@@ -150,8 +154,12 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
   if (session.json()) {
     print_write_report(session, target, done);
   } else if (const Json* const retried = done.detail.find("retried")) {
-    session.out().print("retried " + terminal::counted(*retried->as_uint64(), "job") + '\n');
+    session.out().print((done.dry_run ? "would retry " : "retried ") +
+                        terminal::counted(*retried->as_uint64(), "job") + '\n');
   } else if (action == "unschedule") {
+    if (const Json* const warning = done.detail.find("warning")) {
+      session.warn_once(*warning->as_text());
+    }
     session.out().print(terminal::printable(change.id) + " cancelled\n");
   } else {
     const std::string& id = *done.detail.find("job_id")->as_text();
@@ -226,7 +234,8 @@ const Registration k_job({
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
          {"state", "STATE", "list, retry: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},
-         {"error", "TEXT", "retry: only jobs whose last error contains TEXT"},
+         {"error", "TEXT", "retry: only jobs whose last error contains TEXT, in either case"},
+         {"dry-run", "", "retry: only count the jobs that the filters select"},
          {"long", "", "list: always one line per job, with times and errors"},
          {"limit", "N", "list: at most N jobs"}},
     .shared = k_json_option | k_open_options,

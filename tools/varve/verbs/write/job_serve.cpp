@@ -2,8 +2,10 @@
 // `varve job serve`: its options, messages, metrics and notifications for systemd.
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <mutex>
 #include <ranges>
+#include <thread>
 
 #include "base/mutex.hpp"
 #include "cli/exit_codes.hpp"
@@ -17,6 +19,9 @@
 namespace varve::cli {
 
 namespace {
+
+constexpr int k_max_metrics_binds = 40;
+constexpr std::chrono::milliseconds k_metrics_bind_pause(50);
 
 // Passes the server's status on to systemd and to /metrics.
 class JobMonitor {
@@ -111,12 +116,27 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   };
   JobMonitor monitor;
   service.tick = [&monitor](const model::JobServerStatus& status) { monitor.tick(status); };
-  if (session.has("metrics")) {
-    serve::HttpServerOptions address;
-    VARVE_TRY(read_listen_address("metrics", session.arguments().value("metrics"), address));
-    VARVE_ASSIGN(const std::string url, monitor.listen(std::move(address)));
+  serve::HttpServerOptions address;
+  const auto bind = [&]() -> Result<void> {
+    VARVE_ASSIGN(const std::string url, monitor.listen(address));
     service.log("metrics at " + url);
+    return {};
+  };
+  Result<void> bound;
+  if (session.has("metrics")) {
+    VARVE_TRY(read_listen_address("metrics", session.arguments().value("metrics"), address));
+    bound = bind();
   }
+  // A server that is stopping keeps its port until a moment after it has released the store.
+  service.opened = [&] {
+    for (int tries = 0;
+         !bound && bound.error().system_errno == EADDRINUSE && tries < k_max_metrics_binds;
+         ++tries) {
+      std::this_thread::sleep_for(k_metrics_bind_pause);
+      bound = bind();
+    }
+    return bound;
+  };
   const SignalGuard signals;
   service.stop = [] { return SignalGuard::pending() != 0; };
   VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service,

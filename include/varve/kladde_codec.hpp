@@ -120,6 +120,8 @@ std::span<const std::byte> take_content(Input& in, Layout layout);
 // As put_content(); fails if the text is not UTF-8.
 VARVE_NODISCARD Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
 std::unexpected<Error> unlisted_enumerator();
+// Whether equal maps must have equal encodings, whatever their order of iteration.
+bool sorts_maps(const Heap& heap);
 
 // Collects the descriptor table of a type, which may contain itself.
 struct Descriptors {
@@ -351,10 +353,22 @@ struct Codec<M> {
   VARVE_NODISCARD static Result<void> encode(Output& out, const M& value) {
     std::vector<std::byte> content;
     Output inner{out.heap, content, false};
-    for (const auto& [key, mapped] : value) {
+    const auto put_slot = [&](const K& key, const V& mapped) -> Result<void> {
       content.push_back(std::byte{1});
       VARVE_TRY(Codec<K>::encode(inner, key));
-      VARVE_TRY(Codec<V>::encode(inner, mapped));
+      return Codec<V>::encode(inner, mapped);
+    };
+    std::map<K, const V*> sorted;
+    const bool sorts = sorts_maps(out.heap);
+    for (const auto& [key, mapped] : value) {
+      if (sorts) {
+        sorted.emplace(key, &mapped);
+      } else {
+        VARVE_TRY(put_slot(key, mapped));
+      }
+    }
+    for (const auto& [key, mapped] : sorted) {
+      VARVE_TRY(put_slot(key, *mapped));
     }
     return put_content(out, Layout::slotted, content);
   }

@@ -125,11 +125,9 @@ VARVE_NODISCARD Result<HeapPointer> open_versioned_heap(io::FileSystem& files,
                                                         const std::string& path,
                                                         const History& history, Encoder initial,
                                                         const StoreOptions& options);
-VARVE_NODISCARD Result<HeapPointer> open_migrated_heap(io::FileSystem& files,
-                                                       const std::string& path,
-                                                       const TypeTable& old, const TypeTable& table,
-                                                       const Conversion& convert,
-                                                       const StoreOptions& options);
+VARVE_NODISCARD Result<HeapPointer> open_migrated_heap(
+    io::FileSystem& files, const std::string& path, const TypeTable& old, const TypeTable& table,
+    const Conversion& convert, const Conversion& identity, const StoreOptions& options);
 VARVE_NODISCARD Result<void> close_heap(Heap& heap);
 VARVE_NODISCARD Result<void> purge_heap(Heap& heap);
 Location root_of(Heap& heap);
@@ -498,8 +496,9 @@ class Document {
   // and returns a T or a Result<T>. The file is replaced atomically: after a crash it has the old
   // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
   // memory for both values, and disk space for both files. It goes by layout, so prefer
-  // open_versioned(). It refuses a step that the file has passed ("schema-mismatch"), and one
-  // between equal layouts unless the file has the type names of T ("ambiguous-version").
+  // open_versioned(). It refuses a step that the file has passed ("schema-mismatch"). Between equal
+  // layouts it only renames types, and refuses a due step that changes the value
+  // ("ambiguous-version").
   template <class Old, std::invocable<Old> Convert>
   VARVE_NODISCARD static Result<Document> migrate(io::FileSystem& files, const std::string& path,
                                                   Convert convert,
@@ -507,7 +506,8 @@ class Document {
     const auto step = detail::conversion_of<Old, T>(std::ref(convert));
     VARVE_ASSIGN(
         detail::HeapPointer heap,
-        detail::open_migrated_heap(files, path, Document<Old>::types(), types(), step, options));
+        detail::open_migrated_heap(files, path, Document<Old>::types(), types(), step,
+                                   detail::conversion_of<Old, Old>(std::identity()), options));
     return Document(std::move(heap));
   }
   // The descriptor table that the file stores.

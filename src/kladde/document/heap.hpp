@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/checksum.hpp"
 #include "io/writer_guard.hpp"
 #include "kladde/document/images.hpp"
 #include "kladde/document/value_scan.hpp"
@@ -36,6 +37,9 @@ class Heap {
   Result<void> write_new_file(const TypeTable& schema, Encoder initial);
   // Replaces the file by one with this type and value, and closes the heap.
   Result<void> migrate(const TypeTable& schema, Encoder value);
+  // A hash of a value of that type. Equal values have equal hashes.
+  Result<base::Sha256> digest_of(const TypeTable& schema, Encoder value) const;
+  bool sorts_maps() const { return sorts_maps_; }
   Result<void> purge();
   Result<void> close();
   // The descriptors in the file, with their names and lineage; empty if the file has none.
@@ -170,6 +174,7 @@ class Heap {
   std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back
   Id last_id_ = 0;                 // without a store
   std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
+  bool sorts_maps_ = false;
   Transaction transaction_;
 };
 

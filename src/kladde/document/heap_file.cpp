@@ -260,6 +260,19 @@ Result<void> Heap::migrate(const TypeTable& schema, Encoder value) {
   return {};
 }
 
+bool sorts_maps(const Heap& heap) { return heap.sorts_maps(); }
+
+Result<base::Sha256> Heap::digest_of(const TypeTable& schema, Encoder value) const {
+  Heap fresh(files_, path_, schema, options_, nullptr);
+  fresh.sorts_maps_ = true;
+  VARVE_TRY(fresh.build(schema, value));
+  base::Sha256Stream hash;
+  for (const Id id : fresh.images_.ids()) {
+    hash.update(base::sha256(fresh.bytes(id)));
+  }
+  return hash.digest();
+}
+
 Result<TypeTable> Heap::stored_schema() const {
   const Id id = store_->roots().schema_table;
   if (id == 0) {

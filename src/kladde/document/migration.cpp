@@ -88,6 +88,24 @@ Result<void> run_step(Heap& heap, const Conversion& convert, const TypeTable& sc
   return convert(root_of(heap), [&](Encoder value) { return heap.migrate(schema, value); });
 }
 
+TypeTable with_marks_of(TypeTable table, const TypeTable& stored) {
+  for (const Type& type : stored) {
+    if (type.name.starts_with(k_mark_prefix)) {
+      table = with_mark(std::move(table), type.name);
+    }
+  }
+  return table;
+}
+
+Result<base::Sha256> digest_after(Heap& heap, const Conversion& convert, const TypeTable& table) {
+  base::Sha256 digest{};
+  VARVE_TRY(convert(root_of(heap), [&](Encoder value) -> Result<void> {
+    VARVE_ASSIGN(digest, heap.digest_of(table, value));
+    return {};
+  }));
+  return digest;
+}
+
 }  // namespace
 
 // Every decision is made under the file's lock, so no two processes run the same step.
@@ -126,16 +144,25 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
 
 Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string& path,
                                        const TypeTable& old, const TypeTable& table,
-                                       const Conversion& convert, const StoreOptions& options) {
+                                       const Conversion& convert, const Conversion& identity,
+                                       const StoreOptions& options) {
   io::FileSystem& anchored = files.anchored();
   auto current = open_heap(anchored, path, table, options);
   if (current && type_fingerprint(old) == type_fingerprint(table)) {
     VARVE_ASSIGN(const TypeTable stored, (*current)->stored_schema());
-    if (has_names_of(stored, old) || !has_names_of(stored, table)) {
-      return fail(ErrorCode::unsupported, "ambiguous-version",
-                  "the old and the new type have the same layout, so migrate would skip the step; "
-                  "use Document::open_versioned",
-                  path);
+    if (has_names_of(stored, old) && !has_names_of(stored, table)) {
+      // Earlier releases skipped such a step, so the file may have values of both meanings by now.
+      VARVE_ASSIGN(const base::Sha256 before, digest_after(**current, identity, table));
+      VARVE_ASSIGN(const base::Sha256 after, digest_after(**current, convert, table));
+      if (before != after) {
+        return fail(ErrorCode::unsupported, "ambiguous-version",
+                    "the step changes the value but not its layout, so migrate cannot tell whether "
+                    "it is due; use Document::open_versioned",
+                    path);
+      }
+      if (!options.read_only) {
+        VARVE_TRY((*current)->store_schema(with_marks_of(table, stored)));
+      }
     }
   }
   if (current || current.error().reason != k_schema_mismatch) {
@@ -146,18 +173,16 @@ Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string&
   const std::string step =
       fmt::format("{}migrated.{}.{}", k_mark_prefix, base::to_hex(type_fingerprint(old)),
                   base::to_hex(type_fingerprint(table)));
-  if (version_in(stored) || std::ranges::count(stored, step, &Type::name) != 0) {
+  const bool recorded = std::ranges::count(stored, step, &Type::name) != 0;
+  // A file that has the old names again was converted back, unless all versions share a name.
+  const bool undone = has_names_of(stored, old) && old.front().name != table.front().name;
+  if (version_in(stored) || (recorded && !undone)) {
     return fail(ErrorCode::unsupported, k_schema_mismatch,
                 "the file has the old type's layout, but has passed this step already or carries a "
                 "version; use Document::open_versioned",
                 path);
   }
-  TypeTable schema = with_mark(table, step);
-  for (const Type& type : stored) {
-    if (type.name.starts_with(k_mark_prefix)) {
-      schema = with_mark(std::move(schema), type.name);
-    }
-  }
+  const TypeTable schema = with_marks_of(recorded ? table : with_mark(table, step), stored);
   VARVE_TRY(run_step(*heap, convert, schema, options));
   heap.reset();
   return open_heap(anchored, path, table, options);

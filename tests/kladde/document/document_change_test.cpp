@@ -105,6 +105,49 @@ TEST_F(DocumentChange, MigrateNeitherRepeatsNorSkipsAStep) {
   EXPECT_EQ(stored_value<Cents>(files_).price, 500U);
 }
 
+struct Shelf {
+  std::map<int, std::string> names;
+  VARVE_KLADDE_STRUCT(Shelf, names)
+};
+struct Rack {
+  std::unordered_map<int, std::string> names;
+  VARVE_KLADDE_STRUCT(Rack, names)
+};
+
+TEST_F(DocumentChange, MigrateAcceptsARename) {
+  const Shelf shelf{{{1, "tea"}, {2, "rice"}, {300, "salt"}}};
+  must(Document<Shelf>::create(files_, k_path, shelf));
+  must(Document<Shelf>::migrate<Shelf>(files_, k_path, std::identity()));
+  int calls = 0;
+  const auto to_rack = [&](const Shelf& old) {
+    ++calls;
+    return Rack{{old.names.begin(), old.names.end()}};
+  };
+  const auto swapping = [&](Shelf old) {
+    old.names[1].swap(old.names[2]);
+    return to_rack(old);
+  };
+  EXPECT_EQ(Document<Rack>::migrate<Shelf>(files_, k_path, swapping).error().reason,
+            "ambiguous-version");
+  must(Document<Rack>::migrate<Shelf>(files_, k_path, to_rack, {.read_only = true}));
+  calls = 0;
+  for (int start = 0; start < 3; ++start) {
+    must(Document<Rack>::migrate<Shelf>(files_, k_path, to_rack));
+  }
+  EXPECT_EQ(calls, 1);
+  EXPECT_EQ(stored_value<Shelf>(files_).names, shelf.names);
+}
+
+TEST_F(DocumentChange, MigrateRepeatsAStepThatWasUndone) {
+  must(Document<Euros>::create(files_, k_path, {5}));
+  for (int round = 0; round < 3; ++round) {
+    must(Document<TrialCents>::migrate<Euros>(files_, k_path, to_cents));
+    EXPECT_EQ(stored_value<TrialCents>(files_).price, 500U);
+    must(Document<Euros>::migrate<TrialCents>(
+        files_, k_path, [](TrialCents old) { return Euros{old.price / 100}; }));
+  }
+}
+
 TEST_F(DocumentChange, StepsTakeEffectOnceAcrossEveryCrash) {
   io::SimulatedFileSystem before;
   must(must(Document<Euros>::create(before, k_path, {7})).close());

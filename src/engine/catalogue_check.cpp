@@ -89,6 +89,11 @@ bool read_listed_files(CatalogueValue list, Catalogue& out) {
     }
     file.mark = catalogue_string(entry["mark"]);
     file.stamp = catalogue_string(entry["stamp"]);
+    const auto hole = entry["hole_bytes"].get_uint64().get(file.hole_bytes);
+    if ((hole != simdjson::SUCCESS && hole != simdjson::NO_SUCH_FIELD) ||
+        file.hole_bytes > UINT32_MAX) {
+      return false;
+    }
     out.files.push_back(std::move(file));
   }
   return true;

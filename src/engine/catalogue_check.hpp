@@ -24,8 +24,9 @@ struct ListedFile {
   std::string path;  // relative to the store; empty if the store is the file
   std::uint64_t bytes = 0;
   std::string sha256;
-  std::string mark;        // see CopyRequest::mark; empty in catalogues of release 0.1
-  std::string stamp = {};  // see backup_stamp(); empty unless the file is final
+  std::string mark;              // see CopyRequest::mark; empty in catalogues of release 0.1
+  std::string stamp = {};        // see backup_stamp(); empty unless the file is final
+  std::uint64_t hole_bytes = 0;  // see CopyMember::hole_bytes
 };
 
 struct Catalogue {

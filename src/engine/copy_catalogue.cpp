@@ -25,6 +25,7 @@ struct CataloguedFile : CopiedFile {
   std::string mark = {};
   std::string stamp = {};
   const char* how = "copy";
+  std::uint64_t hole_bytes = 0;
 };
 
 std::string target_path_of(const CopyRequest& request, const CopyMember& member) {
@@ -69,6 +70,9 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
     }
     if (!file.stamp.empty()) {
       entry.set("stamp", file.stamp);
+    }
+    if (file.hole_bytes != 0) {
+      entry.set("hole_bytes", file.hole_bytes);
     }
     entries.push(std::move(entry));
     total += file.bytes;
@@ -162,6 +166,7 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
     }
     out = {*std::move(file)};
   }
+  out.hole_bytes = member.hole_bytes;
   VARVE_ASSIGN(const auto copy, open_file_below(root, path, io::OpenMode::read));
   if (request.mark && !member.foreign) {
     VARVE_ASSIGN(out.mark, request.mark(*copy));

@@ -51,7 +51,7 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
   }
   VARVE_ASSIGN(const io::FileIdentity kept, (*earlier)->identity());
   VARVE_ASSIGN(const io::FileIdentity live, source.identity());
-  if (kept.size_bytes != listed.bytes || live.size_bytes != listed.bytes ||
+  if (kept.size_bytes != listed.bytes || live.size_bytes != listed.bytes + member.hole_bytes ||
       kept.same_object(live) || !live.same_object(member.identity.value_or(live))) {
     return std::nullopt;
   }

@@ -42,6 +42,8 @@ struct CopyMember {
   // These bytes, which lie after `head` and within `length`, are copied as zeros.
   std::uint64_t blank_begin = 0;
   std::uint64_t blank_end = 0;
+  // The file ends in a hole of this size after `length`. A backup omits it, and a restore adds it.
+  std::uint64_t hole_bytes = 0;
 };
 
 // The member for a regular file of a survey.

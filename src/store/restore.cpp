@@ -73,8 +73,9 @@ class Restorer {
         .dry_run = request_.write.dry_run,
         .format = &format_->descriptor()};
     replacement.build = [this](const std::string& staged) { return copy_to(staged); };
-    replacement.verify = [this](const std::string& staged) {
-      return compare_with_catalogue(staged, false);
+    replacement.verify = [this](const std::string& staged) -> Result<void> {
+      VARVE_TRY(compare_with_catalogue(staged, false));
+      return add_holes(staged);
     };
     replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
       if (!guard_) {
@@ -368,6 +369,19 @@ class Restorer {
       VARVE_TRY(tree.copy(std::move(file), model::member_of(item), path));
     }
     return tree.sync();
+  }
+
+  Result<void> add_holes(const std::string& staged) const {
+    for (const model::ListedFile& listed : catalogue_.files) {
+      if (listed.hole_bytes != 0) {
+        VARVE_ASSIGN(const auto root, files_.open_directory(staged));
+        VARVE_ASSIGN(const auto file,
+                     model::open_file_below(*root, listed.path, io::OpenMode::read_write));
+        VARVE_TRY(file->truncate(listed.bytes + listed.hole_bytes));
+        VARVE_TRY(file->sync());
+      }
+    }
+    return {};
   }
 
   WriteReport report(const std::string& kept) const {

@@ -3,7 +3,7 @@
 //
 //   1. Check the target, and the presence and length of every file in the catalogue.
 //   2. Copy the store next to the target.
-//   3. Read the copy back and compare its SHA-256 sums with the catalogue.
+//   3. Read the copy back and compare its SHA-256 sums with the catalogue. Add omitted holes.
 //   4. Swap it in (engine/replace_whole.hpp).
 #pragma once
 

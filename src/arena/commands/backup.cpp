@@ -184,6 +184,37 @@ void mark_final_files(const StoreMap& map, model::CopyRequest& copy) {
   }
 }
 
+// The offset after which the file is one hole.
+Result<std::uint64_t> end_of_data(const io::File& file) {
+  for (std::uint64_t end = 0;;) {
+    VARVE_ASSIGN(const auto data, file.next_data(end));
+    if (!data) {
+      return end;
+    }
+    VARVE_ASSIGN(const std::uint64_t hole, file.next_hole(*data));
+    end = std::max(hole, *data + 1);
+  }
+}
+
+// Hashing the hole of a segment that ended early would cost far more than copying its records. A
+// hole that one frame could explain is kept, so a log of filled segments is copied as it is.
+Result<void> omit_long_holes(const StoreMap& map, model::CopyRequest& copy) {
+  for (model::CopyMember& member : copy.members) {
+    if (!member.is_final || member.path == live_entry(map, k_document_checkpoint_name)) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto file,
+                 model::open_file_below(*map.store, member.path, io::OpenMode::read));
+    VARVE_ASSIGN(const std::uint64_t end, end_of_data(*file));
+    if (end != 0 && end + k_max_frame_bytes < member.length &&
+        member.length == map.geometry.segment_bytes) {
+      member.hole_bytes = member.length - end;
+      member.length = end;
+    }
+  }
+  return {};
+}
+
 // What to copy of one store. `copy` may refer to the map until the copy ends.
 struct PlannedCopy {
   model::CopyRequest copy;
@@ -218,6 +249,9 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));
   mark_final_files(map, copy);
+  if (map.store_is_arena && !map.refusal) {
+    VARVE_TRY(omit_long_holes(map, copy));
+  }
   if (!busy) {
     VARVE_TRY(watch_idle_store(files, map, request.threads, copy));
   }

@@ -95,7 +95,7 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
   if (map.committed_end > LogPlace{final_segment(map).number, tail.end}) {
     auto error = fail(ErrorCode::damaged, "corrupt-committed",
                       "the valid records end here, but committed_end shows that later ones were "
-                      "durable; run `varve verify`, then restore or salvage the log",
+                      "durable; restore the log, or run `varve verify` for other remedies",
                       image.file().path());
     error.error().offset = tail.end;
     return error;
@@ -180,14 +180,26 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
                                       BrokenTail broken) {
   WriteBackPlan plan;
   VARVE_ASSIGN(const auto image, map.open_segment(map.segments.size() - 1));
-  VARVE_ASSIGN(plan.tail, examine_tail(*image, options, broken));
+  auto tail = examine_tail(*image, options, broken);
+  if (!tail && tail.error().code == ErrorCode::damaged && broken == BrokenTail::refuse &&
+      map.store_is_arena && plan_write_back(map, options, BrokenTail::cut)) {
+    tail.error().message +=
+        "; after a power failure, `varve recover --keep-valid-prefix` ends the log here and keeps "
+        "the record numbers";
+  }
+  VARVE_ASSIGN(plan.tail, std::move(tail));
   const std::uint64_t needed =
       plan.tail.end + (plan.tail.kind == TailState::Kind::torn ? k_header_bytes : 0);
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
     const std::uint64_t now = map.segments[i].file_bytes;
     const std::uint64_t wanted = map.geometry.logical_bytes(now, map.is_final(i));
     if (now < wanted && (now < needed || !map.geometry.is_full_length(now, map.is_final(i)))) {
-      plan.extensions.push_back({i, now, wanted});
+      // Backups share the earlier segments of a bare log, and writing to one must not change
+      // another.
+      VARVE_ASSIGN(const io::FileIdentity identity, map.live->identity_of(map.segments[i].name));
+      if (identity.links <= 1 || map.is_final(i) || !map.store_is_arena) {
+        plan.extensions.push_back({i, now, wanted});
+      }
     }
   }
   if (plan.tail.kind == TailState::Kind::torn) {

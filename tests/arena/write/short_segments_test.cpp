@@ -3,7 +3,9 @@
 #include <random>
 #include <thread>
 
+#include "arena/format.hpp"
 #include "io/read_meter.hpp"
+#include "store/restore.hpp"
 #include "tests/arena/crash_checks.hpp"
 #include "tests/arena/transactions.hpp"
 #include "varve/arena_reader.hpp"
@@ -130,6 +132,36 @@ TEST(ArenaShortSegments, CostsDoNotGrowWithTheLog) {
   }
 }
 
+TEST(ArenaShortSegments, AreBackedUpWithoutTheirHoles) {
+  const varve::test::ScratchDirectory scratch;
+  const auto at = [&](const std::string& name) { return (scratch.path() / name).string(); };
+  io::FileSystem& files = io::posix_file_system();
+  const auto segment = [&](const std::string& log) {
+    return files.identity_of(at(log + "/seg_1.bin")).value();
+  };
+  const Format* const arena = &format();
+  const auto journal = Journal::open_or_create(files, at("log"), restarting(5000)).value();
+  ASSERT_TRUE(extend_log(*journal, 60));
+  ASSERT_TRUE(arena->backup(files, at("log"), at("live"), {}));
+  ASSERT_TRUE(journal->close());
+  WriteRequest since;
+  since.options["since"] = at("live");
+  ASSERT_TRUE(arena->backup(files, at("log"), at("idle"), since));
+  EXPECT_TRUE(segment("idle/log").same_object(segment("live/log")));
+
+  ASSERT_TRUE(extend_log(*Journal::open(files, at("live/log")).value(), 1));
+  EXPECT_LT(segment("idle/log").size_bytes, segment("log").size_bytes / 16);
+  ASSERT_TRUE(store::restore({&arena, 1}, files, {at("idle"), at("restored")}));
+  EXPECT_EQ(segment("restored").size_bytes, segment("log").size_bytes);
+  for (const char* log : {"live/log", "idle/log", "restored"}) {
+    EXPECT_EQ(verify(files, at(log)).words(Severity::warning), "") << log;
+    const auto reader = LogReader::open(files, at(log)).value();
+    for (std::uint64_t number = 0; number < 60; ++number) {
+      ASSERT_TRUE(reads_back(*reader, number)) << log << ' ' << number;
+    }
+  }
+}
+
 TEST(ArenaShortSegments, AreAcceptedByTheEnginesVerifier) {
   const char* const warm = std::getenv("WARM_BIN");
   if (warm == nullptr) {
@@ -251,6 +283,16 @@ TEST(ArenaRestarts, AfterAnInterruptedRestart) {
                : "not saved or not cut";
   };
   expect_no_problem("keep the valid prefix", before.image(), run, check, 5);
+}
+
+TEST(ArenaRestarts, AreOfferedOnlyWhereTheyWouldWork) {
+  for (const std::uint64_t durable_end : {19U, 1135U}) {
+    io::SimulatedFileSystem files;
+    put_broken_batch(files, std::string(512, '\0'), durable_end);
+    const auto journal = open_journal(files, "/arena", quiet_options(), k_small_growing);
+    ASSERT_FALSE(journal);
+    EXPECT_EQ(journal.error().message.contains("--keep-valid-prefix"), durable_end == 19);
+  }
 }
 
 TEST(ArenaRestarts, NotAtThePriceOfAcknowledgedRecords) {

@@ -173,8 +173,8 @@ Result<void> check_same_archive(jss::Archive& copy, const std::vector<RemoteSegm
               "the directory is a writer's archive or a copy of one; nothing was changed"
             : fmt::format(
                   "this segment (seq {} to {}) belongs to a different archive than the one on the "
-                  "server; "
-                  "nothing was changed",
+                  "server; nothing was changed; if the server was restored or rebuilt, keep this "
+                  "copy and mirror into a new directory",
                   one.head.header.min_seq, one.head.header.max_seq);
     return std::unexpected(std::move(error));
   }

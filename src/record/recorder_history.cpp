@@ -81,6 +81,7 @@ Flow<> Recorder::backfill() {
     VARVE_TRY(cross(
         {.cause = gap.recorded ? "the source has lost them" : "the source lacks their segments",
          .next_seq = *gap.last + 1,
+         .next_us = gap.until_us,
          .is_listed = gap.recorded}));
     attempt_.skips_gap = false;
   }
@@ -403,6 +404,13 @@ Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowM
     return refuse(contradiction);
   }
   attempt_.foreign = attempt_.foreign && found.distant != Witness::same;
+  if (history != History::unchecked && !attempt_.foreign) {
+    options_.notify(
+        fmt::format("warning: {} no longer has the recorded event at its seq {}, as after a crash "
+                    "or a restore; "
+                    "rewinding by time and keeping all recorded rows",
+                    host().name, anchor.seq));
+  }
   return turn(Cause::seqs_unusable);
 }
 

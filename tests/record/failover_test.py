@@ -220,7 +220,7 @@ class Restores(Recording):
             json.dumps({"schema": "varve.retention/1", "segment": 0, "max_seq": max_seq}))
 
     def check_has_all(self, last: Row) -> None:
-        self.follow(self.restart(), last)
+        self.follow(self.restart(), last).wait_for("warning: .* a crash or a restore")
         self.assertIn(" 0 only in B",
                       varve("diff", "--content", self.copy, self.source, code=4).stdout)
 
@@ -228,6 +228,8 @@ class Restores(Recording):
         self.begin(others(100), [post(n) for n in range(200, 4000, 100)])
         self.build(others(100), others(5500, 5000))
         self.check_has_all(others(5500)[-1])
+        run = varve("mirror", self.server.url, self.directory / "mirror", code=73)
+        self.assertIn("mirror into a new directory", run.stderr)
 
     def test_notices_a_restore_although_the_reused_seq_was_compacted(self) -> None:
         self.begin([post(10), post(20), post(30)])

@@ -65,6 +65,7 @@ class Recorder {
     bool has_event = false;
     bool checked = false;  // it continues the archive
     bool vouched = false;  // its silence is in the note
+    bool probed = false;   // for events before its cursor
     std::int64_t lag_checked_us = 0;
     std::optional<std::int64_t> lag_us;  // at that check
   };
@@ -97,6 +98,7 @@ class Recorder {
   Flow<> take_notice(const StreamChunk::Other& other);
   Result<void> set_aside(const StreamChunk& chunk);
   Flow<> take_silence();
+  Flow<> probe_longer_rewinds();
   Flow<> end_quiet_connection();
   Flow<> check_lag(std::int64_t event_us);
 

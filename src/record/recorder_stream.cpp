@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "record/recorder.hpp"
 
@@ -61,8 +62,11 @@ Flow<> Recorder::stream() {
     VARVE_TRY(position_.start_live(
         is_much_later(local_us, connection_.opened_at_us) ? connection_.opened_at_us : local_us));
   }
-  const std::string place = connection_.cursor ? fmt::format("cursor {}", *connection_.cursor)
-                                               : std::string("its live end");
+  std::string place = connection_.cursor ? fmt::format("cursor {}", *connection_.cursor)
+                                         : std::string("its live end");
+  if (position_.overlap() != nullptr && !position_.seq()) {
+    base::append_rfc3339(place += ", rewinding to ", position_.time().value_or(0));
+  }
   options_.notify(fmt::format("connected to the {} stream of {} at {}", is_legacy() ? "v1" : "v2",
                               host().name, place));
   connection_.opened_us = connection_.active_us = connection_.lag_checked_us = world_.steady_us();
@@ -231,6 +235,24 @@ Result<void> Recorder::set_aside(const StreamChunk& chunk) {
   return {};
 }
 
+// A host whose clock is behind has no event after the cursor. Unlike one that has stalled, it
+// answers a longer rewind.
+Flow<> Recorder::probe_longer_rewinds() {
+  for (auto plan = attempt_.plans.begin(); plan != attempt_.plans.end(); ++plan) {
+    VARVE_ASSIGN(const auto first,
+                 host().subscriber.first_event(time_cursor(plan->cursor_us), k_anchor_wait_us));
+    if (!first) {
+      continue;
+    }
+    if (first->time_us >= position_.overlap()->plan().cursor_us) {
+      break;  // the stream is only slow to start
+    }
+    attempt_.plans.erase(attempt_.plans.begin(), plan);
+    return turn(Cause::no_overlap);
+  }
+  return {};
+}
+
 Flow<> Recorder::take_silence() {
   const std::int64_t quiet_us = world_.steady_us() - connection_.active_us;
   const bool is_idle = options_.idle_exit && quiet_us >= in_us(*options_.idle_exit);
@@ -244,6 +266,10 @@ Flow<> Recorder::take_silence() {
         overlap->first_unknown() || attempt_.outdated || overlap->is_resuming();
     if (has_answered && (is_idle || is_long || overlap->began_late())) {
       return turn(Cause::no_overlap);
+    }
+    if (!has_answered && !connection_.has_event && filter_.empty() &&
+        !std::exchange(connection_.probed, true)) {
+      return probe_longer_rewinds();
     }
     // A filter may hide every event that would show the overlap. A stall looks the same.
     if (is_long && !filter_.empty() && !connection_.has_event) {
@@ -265,8 +291,9 @@ Flow<> Recorder::take_silence() {
     VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
     hosts_.progressed();
   }
-  if (is_long && (overlap == nullptr || !overlap->is_seeking())) {
-    counters_.catching_up = counters_.rewind_stuck = 0;  // the host has nothing more to replay
+  counters_.catching_up = overlap != nullptr && overlap->is_seeking() ? 1 : 0;
+  if (is_long && counters_.catching_up == 0) {
+    counters_.rewind_stuck = 0;  // the host has nothing more to replay
   }
   counters_.state = RecordState::live;
   if (is_idle) {

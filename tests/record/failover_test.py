@@ -158,6 +158,13 @@ class Accounts(Recording):
         run = varve("diff", "--content", "--did", ADA, self.copy, self.source, code=4)
         self.assertIn("1 row the same, 0 only in A, 1 only in B", run.stdout)
 
+    def test_finds_the_new_events_of_a_host_whose_clock_is_behind(self) -> None:
+        self.begin([])
+        write(self.source, [row | at(int(row["rev"]) - 200) for row in others(1020)])
+        report = self.record(self.serve(self.source).url, "--switch-source", "--limit", 4)
+        self.assertIn("rewinding to", report["log"])
+        self.check()
+
     def test_a_rewind_continues_after_dropped_connections_or_says_that_it_is_stuck(self) -> None:
         self.begin([])
         write(self.source, others(1020))

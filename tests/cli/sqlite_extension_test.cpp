@@ -47,6 +47,7 @@ TEST_F(SqliteExtension, GivesTheRowsOfVarveSql) {
       {"jss/plan", "log", "select collection, count(*) as n from e group by 1"},
       {"jss/plan", "state",
        "select did, count(*) as n from e group by 1 order by 2 desc, 1 limit 5"},
+      {"jss/plan", "log", "select seq from e order by seq desc limit 3"},
       {"jss/plan", "segments", "select name, bytes from e"},
       {"tay/stores/valid/boundaries", "log", "select line from e where type = 'inserted'"},
       {"tay/stores/valid/boundaries", "units", "select unit, count(*) as n from e group by 1"},
@@ -65,6 +66,14 @@ TEST_F(SqliteExtension, GivesTheRowsOfVarveSql) {
     EXPECT_EQ(host.out, ours.out) << query;
     EXPECT_GT(lines_of(host.out).size(), 1U) << query;
   }
+}
+
+TEST_F(SqliteExtension, ADateOfAnUnconvertedTimeIsRefused) {
+  const std::string open = "create virtual table e using varve('" + fixture("jss/plan") + "');\n";
+  const RunResult refused = shell(open + "select date(witnessed_at) from e;\n");
+  EXPECT_EQ(refused.out, "");
+  EXPECT_THAT(refused.err, HasSubstr("date(witnessed_at / 1000000, 'unixepoch')"));
+  EXPECT_EQ(shell(open + "select date(witnessed_at / 1000000, 'unixepoch') from e;\n").err, "");
 }
 
 TEST_F(SqliteExtension, AHoleEndsAQueryOfTheLogOrTheState) {

@@ -151,6 +151,27 @@ class TypedTables(ArchiveTest):
             self.assertEqual([value for (value,) in rows.fetchall()], langs)
 
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_every_parameter_changes_the_rows_of_a_table(self):
+        path, database = self.scratch / "two", extended()
+        varve.create(path, "jss")
+        post = {"kind": "create", "collection": "app.bsky.feed.post", "rkey": "k", "record": {}}
+        with varve.writer(path) as writer:
+            writer.append(post | {"did": "did:plc:a", "witnessed_at": 1})
+            writer.append(post | {"did": "did:plc:b", "witnessed_at": 2})
+            writer.append({"kind": "account", "did": "did:plc:b", "record": {"active": False}})
+        parameters = ["seq_first := 2", "seq_last := 1", "since_us := 2", "until_us := 2"]
+        parameters += ["filters := ['did=did:plc:a']", "active_only := true"]
+        for table in ("log", "state", "posts", "posts_log"):
+            for parameter in parameters:
+                query = f"FROM varve_table('{path}', '{table}', {parameter}) WHERE seq < 3"
+                self.assertEqual(len(database.execute(query).fetchall()), 1, query)
+        posts = f"FROM varve_table('{path}', 'posts'"
+        self.assertEqual(
+            database.sql(posts + ", extra_columns := 'mentions')").columns,
+            [*database.sql(posts + ")").columns, "mentions"],
+        )
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_null_parameter_counts_as_not_given(self):
         database = extended()
         for name in ("since", "until_us", "seq_first", "skip_damage", "filters", "lexicon", "json"):

@@ -234,6 +234,16 @@ class Answers(unittest.TestCase):
                 wanted = list(range(deleted + 1, (last or deleted + 3) + 1))
                 self.assertEqual([row["seq"] for row in rows], wanted)
 
+    def test_the_newest_rows_are_unknown_before_a_damaged_tail(self) -> None:
+        path = archive([commit(0, 0), commit(0, 0, kind="delete")], block_rows=1, seal=False)
+        segment = path / "seg_0000000000.jss"
+        content = segment.read_bytes()
+        last = content.rindex(bytes.fromhex("28b52ffd")) - 8  # the delete's length and frame
+        segment.write_bytes(content[:last] + bytes(8) + b"\xff" * 4 + content[last + 12 :])
+        self.assertIn("after the last frame", run("cat", path, code=2).stderr)
+        self.assertEqual(run("sql", path, "select max(seq) from posts", code=2).stdout, "")
+        run("sql", path, "select max(seq) from log", code=2)
+
     def test_no_shortcut_passes_a_lost_delete(self) -> None:
         for fault in ("flipped", "missing", "copied"):
             path = archive([commit(0, n, text=str(n)) for n in range(300)], segment_bytes=500)

@@ -36,6 +36,17 @@ std::vector<Finding> walk_findings_at(const SegmentBlocks& blocks, std::size_t a
   return findings;
 }
 
+// What lies after the last frame is reported at the end of its segment. A backward scan reports
+// damage there at the start, because it may hide newer rows and the caller may stop early.
+void add_end_findings(const SegmentBlocks& blocks, bool reverse, bool at_start,
+                      std::vector<Finding>& out) {
+  for (Finding& finding : walk_findings_at(blocks, blocks.plan.walk.frames.size())) {
+    if (at_start == (reverse && finding.verdict > Verdict::torn)) {
+      out.push_back(std::move(finding));
+    }
+  }
+}
+
 }  // namespace
 
 bool ScanStep::read(BlockReader& reader, Block& out) {
@@ -131,12 +142,13 @@ Result<std::optional<ScanStep>> BlockScan::next() {
       if (const auto& opened = segment_->plan.segment) {
         step.findings.insert(step.findings.end(), opened->findings.begin(), opened->findings.end());
       }
+      add_end_findings(*segment_, reverse_, true, step.findings);
     } else if (const auto& frames = segment_->plan.frames; position_ < frames.size()) {
       step.frame = frames[reverse_ ? frames.size() - 1 - position_ : position_];
       ++position_;
       step.findings = walk_findings_at(*segment_, *step.frame);
     } else {
-      step.findings = walk_findings_at(*segment_, segment_->plan.walk.frames.size());
+      add_end_findings(*segment_, reverse_, false, step.findings);
       segment_.reset();
     }
   }

@@ -25,7 +25,7 @@ from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
-from . import Scan, Store, _fold, _varve, formats
+from . import Scan, Store, _arguments, _fold, _varve, formats
 
 _SIGNED = {
     pyarrow.uint8(): pyarrow.int16(),
@@ -171,6 +171,8 @@ def _finish_fold(changes: DataFrame, fold: _fold.Fold, count: int | None) -> Dat
 def load(spark: SparkSession, path: Any, **options: Any) -> DataFrame:
     """A store as a DataFrame. Filters and `columns` among the options limit what is read. The
     state of a jss archive is folded by a shuffle, so the executors together read the log once."""
+    if options.get("lexicon"):
+        options["lexicon"] = _arguments.joined_paths(options["lexicon"])
     texts = {
         name: ",".join(map(str, value)) if isinstance(value, (list, tuple, set)) else str(value)
         for name, value in {**options, "path": path}.items()

@@ -5,8 +5,9 @@
 
 #include <algorithm>
 
+#include "io/clone_file.hpp"
+#include "io/hard_link.hpp"
 #include "io/join.hpp"
-#include "io/share_file.hpp"
 
 namespace varve::model {
 
@@ -73,7 +74,7 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
     if (listed.stamp != backup_stamp(live, kept) && !(matches(source) && matches(**earlier))) {
       return std::nullopt;
     }
-    if (io::link_file(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
+    if (io::hard_link(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
       return Shared{shared, "link"};
     }
   }

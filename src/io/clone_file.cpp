@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "io/share_file.hpp"
+#include "io/clone_file.hpp"
 
 #include <sys/ioctl.h>
-#include <unistd.h>
 
 #include "io/system_file.hpp"
 
@@ -13,13 +12,6 @@ bool clone_file(const File& from, File& to) {
   const auto source = descriptor_of(from);
   const auto target = descriptor_of(to);
   return source && target && ::ioctl(*target, k_ficlone, *source) == 0;
-}
-
-bool link_file(const Directory& from, const std::string& name, Directory& to,
-               const std::string& to_name) {
-  const auto source = descriptor_of(from);
-  const auto target = descriptor_of(to);
-  return source && target && ::linkat(*source, name.c_str(), *target, to_name.c_str(), 0) == 0;
 }
 
 }  // namespace varve::io

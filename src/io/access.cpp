@@ -16,10 +16,10 @@ namespace varve::io {
 namespace {
 
 bool apply_access(int descriptor, const Access& access, bool is_directory) {
-  mode_t mode = access.mode & (is_directory ? 03777U : 0777U);
-  if (::geteuid() != 0) {
-    mode |= is_directory ? 0700U : 0600U;
+  if (const uid_t self = ::geteuid(); self != 0) {
+    return self == access.user;
   }
+  mode_t mode = access.mode & (is_directory ? 03777U : 0777U);
   if (::fchown(descriptor, static_cast<uid_t>(-1), access.group) != 0) {
     mode = (mode & ~070U) | ((mode & 07U) << 3U);
   }

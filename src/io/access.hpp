@@ -20,9 +20,8 @@ struct Access {
 // Of the entry `path` below `home`, or of `home` itself for ".". Links are followed.
 std::optional<Access> access_of(const Directory& home, const std::string& path);
 
-// Applies as much of `access` as the process may, and returns whether that included the owner. A
-// group that cannot be set gets the rights of others. A process that is not root keeps write
-// access.
+// Applies `access` if the process is root, and returns whether the file then has that owner. A
+// group that cannot be set gets the rights of others.
 bool set_access(File& file, Access access);
 bool set_access(Directory& directory, Access access);
 

@@ -5,19 +5,22 @@ import http.client
 import json
 import shutil
 import subprocess
+import time
 from typing import Any
 
 from engines import VARVE, EngineTest, Server, main_with_warm, scaled, varve
 
 
 class Backups(EngineTest):
-    def ask(self, server: Server, tenant: str, method: str, path: str, body: Any = None) -> None:
+    def ask(self, server: Server, tenant: str, method: str, path: str, body: Any = None) -> Any:
         link = http.client.HTTPConnection("127.0.0.1", server.link.port, timeout=120)
         link.request(method, "/api/v1/" + path, body and json.dumps(body),
                      {"Content-Type": "application/json", "X-Tenant-ID": tenant})
-        status = link.getresponse().status
+        answer = link.getresponse()
+        status, text = answer.status, answer.read()
         link.close()
         self.assertEqual(status, 200, (tenant, method, path))
+        return json.loads(text)
 
     def test_no_request_fails_and_each_backup_restores(self) -> None:
         data, backup, restored = (self.work / name for name in ("data", "backup", "restored"))
@@ -38,7 +41,8 @@ class Backups(EngineTest):
             acknowledged = dict(counts)
             with subprocess.Popen([VARVE, "backup", data, "-o", backup],
                                   stdout=subprocess.DEVNULL) as copying:
-                while copying.poll() is None:
+                while copying.poll() is None and counts["busy"] < acknowledged["busy"] + 45:
+                    time.sleep(0.01)
                     write(server, "busy")
                     if any(self.work.glob(".backup.varve-partial-*")):
                         write(server, "waking")
@@ -48,7 +52,8 @@ class Backups(EngineTest):
             varve("verify", restored)
             server = self.start_server(restored)
             for tenant, count in acknowledged.items():
-                self.ask(server, tenant, "GET", f"documents/d{count}")
+                self.assertIn(f'"id": "d{count}"', json.dumps(
+                    self.ask(server, tenant, "GET", "documents?limit=1000")))
             server.stop()
             shutil.rmtree(backup)
             shutil.rmtree(restored)

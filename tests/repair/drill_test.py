@@ -47,7 +47,7 @@ def of_records(at: list[Extent]) -> dict[str, Damage]:
         "first record corrupt": garble(first.file, first.begin + 100),
         "middle record corrupt": garble(middle.file, middle.begin + 100),
         "last record corrupt": garble(last.file, last.begin + 100),
-        "record header corrupt": garble(middle.file, middle.begin + 4),
+        "record header corrupt": garble(middle.file, middle.begin + 8),
         "record zeroed": put(middle.file, middle.begin, bytes(middle.end - middle.begin)),
         "start of the log zeroed": put(first.file, 0, bytes(at[1].begin + 50)),
         "torn tail": cut(last.file, last.end - 20),

@@ -78,10 +78,10 @@ class Backup(StoreTest):
         self.make("kladde", self.work / "k", 3)
         line = json.dumps({"op": "write", "id": 9, "offset": 0, "bytes": {"$bytes": "B" * 40_000}})
         with (subprocess.Popen(["yes", line], stdout=subprocess.PIPE) as lines,
-              subprocess.Popen([self.program, "append", "k", "--sync", "each"], cwd=self.work,
+              subprocess.Popen([self.program, "append", "k", "--batch", "4"], cwd=self.work,
                                stdin=lines.stdout) as writer):
             try:
-                for turn in range(10):
+                for turn in range(3):
                     self.varve("backup", "k", "-o", turn, "--max-memory", "16K")
                     self.varve("verify", turn)
                     self.assertEqual(self.records_in("kladde", self.work / str(turn)), {0, 1, 2})

@@ -131,8 +131,9 @@ class StoreTest(unittest.TestCase):
         return extents
 
     def records_in(self, kind: str, store: Path) -> set[int]:
-        state = self.varve("state", store).stdout
-        if kind == "kladde":
+        hashed = ["--payload", "sha256"] if kind == "kladde" else []
+        state = self.varve("state", store, *hashed).stdout
+        if hashed:
             return {number for number in range(100)
                     if hashlib.sha256(text_of(number, 3000).encode()).hexdigest() in state}
         return {number for number in range(100) if text_of(number) in state}

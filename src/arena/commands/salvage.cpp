@@ -127,11 +127,14 @@ class SalvageWalk {
   Result<void> run(const StoreMap& map, const WalkOptions& walk, bool keep_behind_end) {
     keep_behind_end_ = keep_behind_end;
     for (std::size_t position = 0; position < map.segments.size(); ++position) {
-      VARVE_ASSIGN(const auto image, open_for_walk(map, position));
+      VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
       index_ = 0;
       for (continues_ = true; std::exchange(continues_, false);) {
         VARVE_TRY(walk_image(map, position, *image, at_, walk, *this));
+        if (continues_) {  // without the horizon, which is at the end that was just passed
+          VARVE_ASSIGN(image, map.open_segment(position));
+        }
       }
     }
     return {};

@@ -380,9 +380,13 @@ Result<WriteReport> write_each_tenant(io::FileSystem& files, const std::string& 
   }
   WriteReport report;
   report.dry_run = request.dry_run;
+  const auto is_hex = [](const std::string& tenant) {
+    return base::from_hex(io::split_path(tenant).name).has_value();
+  };
+  const bool is_servers = std::ranges::any_of(tenants, is_hex);  // then any other name is a copy
   Json details = Json::array();
   for (const std::string& tenant : tenants) {
-    if (!base::from_hex(io::split_path(tenant).name)) {
+    if (is_servers && !is_hex(tenant)) {
       details.push(Json::object().set("path", tenant).set("skipped", "not a tenant's name"));
       continue;
     }

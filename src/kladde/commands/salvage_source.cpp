@@ -123,8 +123,10 @@ Result<SalvageSource> open_salvage_source(const std::string& path, const Salvage
   auto& taken = take_older ? older : newer;
   auto& left = take_older ? newer : older;
   if (!taken) {
-    return fail(ErrorCode::damaged, "no-valid-header",
-                "neither header is valid, so the owners of the pages are unknown", path);
+    return fail(
+        ErrorCode::damaged, "no-valid-header",
+        "neither header is valid, so the owners of the pages are unknown; only a backup helps",
+        path);
   }
   source.load.generation = take_older ? Generation::older : Generation::newer;
   source.taken = *std::move(taken);

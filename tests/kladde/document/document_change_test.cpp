@@ -105,9 +105,9 @@ TEST_F(DocumentChange, MigrateNeitherRepeatsNorSkipsAStep) {
   EXPECT_EQ(stored_value<Cents>(files_).price, 500U);
 }
 
-struct Shelf {
+struct Crate {
   std::map<int, std::string> names;
-  VARVE_KLADDE_STRUCT(Shelf, names)
+  VARVE_KLADDE_STRUCT(Crate, names)
 };
 struct Rack {
   std::unordered_map<int, std::string> names;
@@ -115,27 +115,27 @@ struct Rack {
 };
 
 TEST_F(DocumentChange, MigrateAcceptsARename) {
-  const Shelf shelf{{{1, "tea"}, {2, "rice"}, {300, "salt"}}};
-  must(Document<Shelf>::create(files_, k_path, shelf));
-  must(Document<Shelf>::migrate<Shelf>(files_, k_path, std::identity()));
+  const Crate crate{{{1, "tea"}, {2, "rice"}, {300, "salt"}}};
+  must(Document<Crate>::create(files_, k_path, crate));
+  must(Document<Crate>::migrate<Crate>(files_, k_path, std::identity()));
   int calls = 0;
-  const auto to_rack = [&](const Shelf& old) {
+  const auto to_rack = [&](const Crate& old) {
     ++calls;
     return Rack{{old.names.begin(), old.names.end()}};
   };
-  const auto swapping = [&](Shelf old) {
+  const auto swapping = [&](Crate old) {
     old.names[1].swap(old.names[2]);
     return to_rack(old);
   };
-  EXPECT_EQ(Document<Rack>::migrate<Shelf>(files_, k_path, swapping).error().reason,
+  EXPECT_EQ(Document<Rack>::migrate<Crate>(files_, k_path, swapping).error().reason,
             "ambiguous-version");
-  must(Document<Rack>::migrate<Shelf>(files_, k_path, to_rack, {.read_only = true}));
+  must(Document<Rack>::migrate<Crate>(files_, k_path, to_rack, {.read_only = true}));
   calls = 0;
   for (int start = 0; start < 3; ++start) {
-    must(Document<Rack>::migrate<Shelf>(files_, k_path, to_rack));
+    must(Document<Rack>::migrate<Crate>(files_, k_path, to_rack));
   }
   EXPECT_EQ(calls, 1);
-  EXPECT_EQ(stored_value<Shelf>(files_).names, shelf.names);
+  EXPECT_EQ(stored_value<Crate>(files_).names, crate.names);
 }
 
 TEST_F(DocumentChange, MigrateRepeatsAStepThatWasUndone) {

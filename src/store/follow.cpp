@@ -289,14 +289,16 @@ class Follower {
     }
     FollowSink sink([&](const Batch& batch) { return print(*view, batch); });
     VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
-    if (!std::exchange(stopped_, false)) {
-      VARVE_TRY(report(place_after_poll()));
-    }
     note_verdict(summary);
     if (!has_looked_ && !request_.cursor && left_ == request_.scan.limit) {
       VARVE_TRY(warn_if_start_is_ahead(*view));
     }
     has_looked_ = true;
+    // A start past the end may be a mistake, so it does not become a place to continue at.
+    is_ahead_ = is_ahead_ && left_ == request_.scan.limit;
+    if (!std::exchange(stopped_, false) && !is_ahead_) {
+      VARVE_TRY(report(place_after_poll()));
+    }
     return {};
   }
 
@@ -324,6 +326,11 @@ class Follower {
       finding.message = "the log has not reached this start, and may have gone back; records " +
                         std::to_string(next) + " to " + std::to_string(*start - 1) +
                         " will not be printed";
+      constexpr std::uint64_t k_min_unix_seconds = 1'000'000'000;
+      if (format_.has_time() && *start >= k_min_unix_seconds) {
+        finding.message += "; for a time, add its unit (s, ms or us)";
+      }
+      is_ahead_ = true;
       findings_.add(std::move(finding));
     }
     return {};
@@ -349,6 +356,7 @@ class Follower {
   std::optional<ContinuedScan> scan_;  // once the start is known
   bool stopped_ = false;               // this poll did not reach the end of the log
   bool has_looked_ = false;
+  bool is_ahead_ = false;
   bool broken_ = false;
   std::uint64_t left_ = request_.scan.limit;
   std::optional<FollowClock::time_point> failing_since_;

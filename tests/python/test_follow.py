@@ -54,6 +54,10 @@ class Follow(ArchiveTest):
         append(self.path, {})
         self.assertEqual((seqs, drain(self.path, "posts", cursor)[0]), ([], [3]))
 
+    def test_a_start_past_the_end_gives_no_cursor(self):
+        with self.assertWarnsRegex(UserWarning, "add its unit"):
+            self.assertEqual(drain(ARCHIVE, start=1_800_000_000), ([], None))
+
     def test_now_is_the_time_of_the_call(self):
         append(self.path, {})
         batches = varve.open(self.path).follow(start="now")

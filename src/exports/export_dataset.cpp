@@ -37,7 +37,8 @@ constexpr std::size_t k_commit_bytes = std::size_t{256} << 20;
 std::unexpected<Error> other_source(const std::string& why) {
   return fail(ErrorCode::invalid_argument, std::string(k_changed),
               "the store does not continue the rows of this dataset (" + why +
-                  "); export to a new directory, or pass --force to rebuild the dataset");
+                  "); export to a new directory, or pass --force to rebuild the dataset from only "
+                  "the records that the store still has");
 }
 
 // The field that --since and --until filter by.
@@ -475,6 +476,11 @@ std::expected<void, output::OutputError> rebuild_dataset(
   if (!old) {
     return std::unexpected(creation_error(old.error()));
   }
+  if (const auto extent = model::read_extent(job.view); extent && extent->first_segment > 0U) {
+    job.observer.warn(
+        "the store's oldest segments were removed, so the rebuilt dataset will lack any rows that "
+        "came from them");
+  }
   const auto build = [&](const std::string& staged) -> Result<void> {
     VARVE_ASSIGN(auto made, make(staged));
     return old->copy_foreign_files(made);
@@ -557,6 +563,12 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
       VARVE_TRY(run.catch_up(request, *earlier.until_us));
     }
     VARVE_TRY(run.run(request));
+    if (job.options.apply_deletes &&
+        (!job.report.gaps.empty() || (existing && !job.options.force && !existing->gaps.empty()))) {
+      job.observer.warn(
+          "the deletions in the dataset's gaps are unknown, so it may still contain deleted "
+          "records; `varve info` lists the gaps");
+    }
     return job.options.apply_deletes ? apply_deletes(job, request, layout, directory)
                                      : Result<void>();
   };

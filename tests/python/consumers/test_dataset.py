@@ -236,6 +236,15 @@ class Dataset(ArchiveTest):
                 small, large = costs[news, table]
                 self.assertLess(large - small, most, (news, table))
 
+    def test_what_retention_costs_a_dataset_is_said(self):
+        store, live = self.copy(), ["--table", "posts", "--apply-deletes"]
+        self.assertNotIn("warning", self.export(store, *live, "--seq", "..100", by="day"))
+        (store / "seg_0000000000.jss").unlink()
+        self.export(store, *live, by="day", code=66)
+        for more in (["--allow-gap"], []):
+            self.assertIn("may still contain deleted", self.export(store, *live, *more, by="day"))
+        self.assertIn("will lack any rows", self.export(store, *live, "--force", by="day"))
+
     def test_a_rebuild_keeps_foreign_files(self):
         self.export(ARCHIVE, "--seq", "..10")
         (self.lake / "_SUCCESS").touch(0o640)

@@ -8,7 +8,21 @@ import subprocess
 import time
 from typing import Any
 
-from engines import VARVE, EngineTest, Server, main_with_warm, scaled, varve
+from engines import (
+    TENANT,
+    VARVE,
+    EngineTest,
+    Server,
+    document,
+    engine_report,
+    flip,
+    init_tenant,
+    main_with_warm,
+    record,
+    run,
+    scaled,
+    varve,
+)
 
 
 class Backups(EngineTest):
@@ -57,6 +71,20 @@ class Backups(EngineTest):
             server.stop()
             shutil.rmtree(backup)
             shutil.rmtree(restored)
+
+    def test_the_engine_accepts_a_tenant_that_was_repaired_on_its_mount_point(self) -> None:
+        store = self.work / "data" / TENANT
+        init_tenant(store)
+        varve("append", store, feed=record(document("a", "x")) + record(document("b", "y")))
+        flip(store / "vectors_data.bin/seg_0.bin", 30)
+        if run("unshare", "-rm", "true", expect=None).returncode != 0:
+            self.skipTest("needs a mount namespace")
+        run("unshare", "-rm", "sh", "-c", 'mount --bind "$1" "$1" && "$0" salvage --replace "$1"',
+            VARVE, store, expect=(2,))
+        self.assertTrue(any(store.glob("varve.before-*")))
+        self.assertEqual(engine_report(store)["exitCode"], 0)
+        listed = self.start_server(self.work / "data").ask("GET", "documents")["documents"]
+        self.assertEqual([one["id"] for one in listed], ["b"])
 
 
 if __name__ == "__main__":

@@ -149,7 +149,7 @@ Result<int> mirror(Session& session) {
                 "the first operand is the archive's address, http://HOST[:PORT]", url);
   }
   if (session.has("once") && session.has("watch")) {
-    return fail(ErrorCode::invalid_argument, "usage", "mirror: --once or --watch, not both");
+    return fail(ErrorCode::invalid_argument, "usage", "mirror: --once or --watch, not both", url);
   }
   std::uint64_t watch_seconds = 0;
   if (session.has("watch")) {

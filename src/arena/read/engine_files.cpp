@@ -256,7 +256,10 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
                                  "the engine would start an empty log here; move the segments, "
                                  "format.json, CURRENT and gen-* into vectors_data.bin/"));
   }
-  if (!map.refusal && !map.segments.empty() && map.segments.back().file_bytes == 0) {
+  // Where the index shows records in it, `log-shorter-than-index` reports more.
+  if (!map.refusal && !map.segments.empty() && map.segments.back().file_bytes == 0 &&
+      indexed_log_end(map).value_or(0) <=
+          map.geometry.global_offset(map.segments.back().number, 0)) {
     Finding finding = engine_error(
         "segment-empty", map.segment_path(map.segments.back()),
         "the last segment is an empty file: its creation was interrupted, or it has lost its "

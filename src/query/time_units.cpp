@@ -12,6 +12,8 @@ namespace varve::query {
 
 namespace {
 
+constexpr int k_affinity_bits = 0x47;
+constexpr int k_numeric_affinity = 0x43;  // lower ones leave text as it is
 constexpr double k_us_per_second = 1e6;
 constexpr double k_ms_per_second = 1e3;
 constexpr double k_days_per_second = 1.0 / 86400;
@@ -25,10 +27,16 @@ struct TracedValue {
   bool shifted = false;
   double number = 0;       // a constant
   std::size_t record = 0;  // not 0: a whole row, by its number among the tracer's records
+  bool formatted = false;  // text from a date function
+  bool digits = false;     // text from the digits of a time
 };
 using TracedRow = std::vector<TracedValue>;
 
 bool same_unit(double a, double b) { return std::fabs(a - b) <= b * 1e-9; }
+
+bool begins_with_date(const std::string& text) {
+  return sqlite3_strglob("[12][0-9][0-9][0-9]-*", text.c_str()) == 0;
+}
 
 const char* unit_name(double per_second) {
   return same_unit(per_second, k_us_per_second)     ? "microseconds"
@@ -64,6 +72,13 @@ class UnitTracer {
       coalesced_ = now.p1;
     } else if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"})) {
       compare(values_[now.p1], values_[now.p3]);
+      const bool converts_text = (now.p5 & k_affinity_bits) >= k_numeric_affinity;
+      compare_with_text(values_[now.p1], values_[now.p3], converts_text);
+      compare_with_text(values_[now.p3], values_[now.p1], converts_text);
+    } else if (now.opcode == "Cast") {
+      TracedValue& value = values_[now.p1];
+      value.formatted = false;
+      value.digits = value.of_column && now.p2 < k_numeric_affinity;
     } else if (now.is({"Function", "PureFunc"})) {
       values_[now.p3] = call(now.p4.substr(0, now.p4.find('(')), now.p2);
     } else if (now.is({"Add", "Subtract", "Multiply", "Divide"})) {
@@ -181,7 +196,20 @@ class UnitTracer {
     }
   }
 
+  // SQLite orders every number before every text.
+  void compare_with_text(const TracedValue& time, const TracedValue& other, bool converts_text) {
+    const bool is_number = time.per_second != 0 && !time.formatted && !time.digits;
+    if ((is_number && other.formatted && !converts_text) ||
+        ((is_number || time.digits) && begins_with_date(other.text))) {
+      refusal_ = fmt::format(
+          "{} is a number, but {} is text; compare microseconds with varve_time('{}'), or seconds "
+          "with unixepoch(...)",
+          time.text, other.text, begins_with_date(other.text) ? other.text : "1 day ago");
+    }
+  }
+
   TracedValue calculate(const Instruction& now, TracedValue left, TracedValue right) {
+    left.formatted = right.formatted = false;
     if (left.per_second == 0 && now.is({"Add", "Multiply"})) {
       std::swap(left, right);
     }
@@ -208,6 +236,9 @@ class UnitTracer {
     if (name == "varve_time") {
       return {k_us_per_second, "varve_time(...)"};
     }
+    if (name.starts_with("substr") && values_[first].of_column) {
+      return {.text = values_[first].text, .digits = true};
+    }
     const bool formats = name == "strftime";
     if (!formats && name != "date" && name != "time" && name != "datetime" && name != "julianday" &&
         name != "unixepoch") {
@@ -224,13 +255,19 @@ class UnitTracer {
                 (sqlite3_stricmp(given[1].text.c_str(), "unixepoch") != 0 &&
                  sqlite3_stricmp(given[1].text.c_str(), "auto") != 0))) {
       mismatch_ =
-          fmt::format("{}() needs seconds followed by 'unixepoch'; {} as converted is in {}", name,
-                      time.text, unit_name(time.per_second));
+          same_unit(time.per_second, 1)
+              ? fmt::format(
+                    "{0}() takes seconds only before 'unixepoch'; write {0}(..., 'unixepoch')",
+                    name)
+              : fmt::format("{}() needs seconds, but {} as converted is in {}", name, time.text,
+                            unit_name(time.per_second));
     }
-    if (name == "unixepoch" || (formats && values_[first].text == "%s")) {
-      return {1, name + "(...)"};
-    }
-    return name == "julianday" ? TracedValue{k_days_per_second, name + "(...)"} : TracedValue();
+    const bool in_seconds = name == "unixepoch" || (formats && values_[first].text == "%s");
+    return {.per_second = in_seconds            ? 1
+                          : name == "julianday" ? k_days_per_second
+                                                : 0,
+            .text = name + "(...)",
+            .formatted = name != "unixepoch" && name != "julianday"};
   }
 
   const TableShapes& tables_;

@@ -295,12 +295,22 @@ class Times(unittest.TestCase):
             count = f"select count(*) from {table} where "
             for other in ("unixepoch('now') - 3600", "strftime('%s', 'now')", "julianday('now')"):
                 run("sql", path, f"{count} {column} > {other}", code=64)
+            for with_text in (
+                f"{column} / {unit} > strftime('%s', 'now')",
+                f"{column} / {unit} > '2026-07-04'",
+                f"date({column} / {unit}, 'unixepoch') > varve_time('1h ago')",
+                f"substr({column}, 1, 10) = '2026-07-04'",
+                f"{column} like '2026-07%'",
+            ):
+                self.assertIn("varve_time(", run("sql", path, count + with_text, code=64).stderr)
             for doubted in (f"{column} > 1783123200", f"date({column} / {unit}) > '2026'"):
                 self.assertIn("seconds", run("sql", path, count + doubted).stderr)
             for right in (
                 f"date({column} / {unit}, 'unixepoch') > '2020'",
                 f"date({column} / {unit * 86400}.0 + 2440587.5) > '2020'",
                 f"date({column} / {unit} / 60 * 60, 'unixepoch') > '2020'",
+                f"{column} / {unit} > cast(strftime('%s', '2020-01-01') as integer)",
+                f"{column} / {unit} > strftime('%s', '2020-01-01') - 60",
                 f"{column} > unixepoch('2020-01-01') * {unit}",
                 f"{column} * {10**6 // unit} > varve_time('2020-01-01')",
             ):

@@ -297,6 +297,13 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
   std::optional<EarlierBackup> earlier;
   if (const auto since = write.options.find(k_since_option); since != write.options.end()) {
     VARVE_ASSIGN(earlier, EarlierBackup::open(files, since->second, request.format));
+    VARVE_ASSIGN(const io::FileIdentity there, files.identity_of(since->second));
+    VARVE_ASSIGN(const io::FileIdentity here,
+                 files.identity_of(io::split_path(request.target).parent));
+    if (here.device != there.device) {
+      report.detail.set("note",
+                        "the earlier backup is on another file system, so nothing is linked");
+    }
   }
   if (write.dry_run) {
     VARVE_TRY(files.open_directory(io::split_path(request.target).parent));

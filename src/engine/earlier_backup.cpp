@@ -19,11 +19,16 @@ std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity&
 Result<EarlierBackup> EarlierBackup::open(io::FileSystem& files, const std::string& directory,
                                           const std::string& format) {
   EarlierBackup out;
-  VARVE_ASSIGN(out.root_, files.open_directory(directory));
+  auto root = files.open_directory(directory);
+  if (!root) {
+    root.error().message += "; omit --since for a full backup";
+  }
+  VARVE_ASSIGN(out.root_, std::move(root));
   const auto catalogue = read_catalogue(files, directory);
   if (!catalogue || !catalogue->valid || catalogue->format != format) {
     return fail(ErrorCode::invalid_argument, k_since_option,
-                "--since needs a directory that `varve backup` wrote for a store of this format (" +
+                "--since needs the directory with backup.json that `varve backup` wrote for a "
+                "store of this format (" +
                     format + ')',
                 directory);
   }
@@ -74,7 +79,11 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
     if (listed.stamp != backup_stamp(live, kept) && !(matches(source) && matches(**earlier))) {
       return std::nullopt;
     }
-    if (io::hard_link(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
+    // Another user could change a file that is theirs.
+    const bool same_owner = io::access_of(*root_, from).value_or(io::Access()).user ==
+                            io::access_of(root, ".").value_or(io::Access()).user;
+    if (same_owner &&
+        io::hard_link(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
       return Shared{shared, "link"};
     }
   }

@@ -56,6 +56,20 @@ Result<void> sync_move(io::Directory& from, io::Directory& to) {
   return from.sync();
 }
 
+Result<void> give_to_store(io::Directory& saved, const io::Directory& store) {
+  VARVE_ASSIGN(const auto entries, saved.list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.identity.type == io::FileType::directory) {
+      VARVE_ASSIGN(const auto below, saved.open_directory(entry.name));
+      VARVE_TRY(give_to_store(*below, store));
+    } else {
+      VARVE_ASSIGN(const auto file, saved.open_file(entry.name, io::OpenMode::read));
+      VARVE_TRY(io::take_after(*file, store, {}, io::MadeFor::reading));
+    }
+  }
+  return io::take_after(saved, store);
+}
+
 Result<void> move_old_out(io::Directory& store, io::Directory& work) {
   VARVE_ASSIGN(const auto old, work.open_directory(k_inner_old_name));
   VARVE_ASSIGN(const auto entries, store.list());
@@ -199,7 +213,7 @@ Result<void> plan_inner_swap(io::Directory& work, const io::Directory& store,
   VARVE_TRY(io::take_after(work, store));
   VARVE_TRY(open_aside(work, k_inner_old_name));
   if (const auto saved = work.open_directory(saved_bytes_name())) {
-    VARVE_TRY(io::take_after(**saved, store));
+    VARVE_TRY(give_to_store(**saved, store));
   }
   VARVE_ASSIGN(const auto plan, work.open_file(k_inner_plan_name, io::OpenMode::create_exclusive));
   VARVE_TRY(io::take_after(*plan, work, {}, io::MadeFor::writing));

@@ -12,6 +12,7 @@
 #include "engine/staging_directory.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/access.hpp"
+#include "io/create_or_undo.hpp"
 #include "io/join.hpp"
 #include "io/take_after.hpp"
 #include "model/descriptor.hpp"
@@ -129,6 +130,13 @@ class WholeReplacement {
         VARVE_ASSIGN(const bool vacant, is_vacant(*old_directory_));
         inside_ = (occupied_ && vacant) || !io::can_rename(*parent_, *old_directory_);
         occupied_ = !vacant;
+        if (inside_ && request_.format->owns_directory &&
+            std::ranges::any_of(entries, io::is_lost_and_found)) {
+          return fail(ErrorCode::invalid_argument, "replace",
+                      "this format allows no lost+found in a store; remove it with rmdir, or keep "
+                      "the store in a subdirectory",
+                      request_.target);
+        }
       }
     }
     if (occupied_ && request_.old == OldTarget::refuse) {

@@ -80,6 +80,14 @@ class InPlaceSalvage {
     ReadingJudge given(&findings);
     SortedFaults faults(&given, format_.descriptor().outside_key.file);
     VARVE_ASSIGN(report_, format_.salvage(files_, path_, request_, faults));
+    if (needs_no_salvage(report_) && as_opened().options != request_.options) {
+      // An intact older state was chosen, which says nothing about the current one.
+      FindingList ignored(0);
+      const auto current = format_.salvage(files_, path_, as_opened(), ignored);
+      if (current && current->verdict == Verdict::damaged) {
+        report_.verdict = Verdict::damaged;
+      }
+    }
     if (needs_no_salvage(report_)) {
       return std::move(report_);
     }
@@ -110,6 +118,17 @@ class InPlaceSalvage {
   }
 
  private:
+  // The request without the options that select another state than a writer would open.
+  SalvageRequest as_opened() const {
+    SalvageRequest reading = request_;
+    for (const OtherReading& other : format_.descriptor().other_readings) {
+      if (other.value.empty()) {
+        reading.options.erase(std::string(other.option));
+      }
+    }
+    return reading;
+  }
+
   Result<void> check_place() {
     const io::SplitPath split = io::split_path(path_);
     if (split.name.empty() || split.name == "." || split.name == "..") {
@@ -191,7 +210,9 @@ class InPlaceSalvage {
     SalvageRequest writing = request_;
     writing.target = staged;
     FindingList reported(0);
+    const Verdict verdict = report_.verdict;
     VARVE_ASSIGN(report_, format_.salvage(files_, path_, writing, reported));
+    report_.verdict = worse(report_.verdict, verdict);
     return {};
   }
 
@@ -229,14 +250,8 @@ class InPlaceSalvage {
         return cannot_replace(path_, "it is only a part of a store; name the directory above it");
       }
     }
-    SalvageRequest reading = request_;
-    for (const OtherReading& other : format_.descriptor().other_readings) {
-      if (other.value.empty()) {
-        reading.options.erase(std::string(other.option));
-      }
-    }
     SortedFaults faults(nullptr, format_.descriptor().outside_key.file);
-    auto read_back = format_.salvage(files_, staged, reading, faults);
+    auto read_back = format_.salvage(files_, staged, as_opened(), faults);
     if (!read_back && !is_inconclusive(read_back.error())) {
       read_back.error().path = path_;
       read_back.error().message.insert(0,

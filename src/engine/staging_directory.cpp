@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/staging_directory.hpp"
 
+#include <cerrno>
 #include <utility>
 #include <vector>
 
@@ -115,7 +116,11 @@ Result<std::unique_ptr<StagingDirectory>> StagingDirectory::create(io::FileSyste
     out->watched_ = g_staging_is_watched = true;
     g_staging_watcher(out->path_.c_str());
   }
-  VARVE_TRY(out->parent_->make_directory(name, 0700));
+  auto made = out->parent_->make_directory(name, 0700);
+  if (!made && made.error().system_errno == EACCES) {
+    made.error().message += "; run as a user who may write to " + split.parent;
+  }
+  VARVE_TRY(made);
   out->name_ = name;
   VARVE_ASSIGN(out->directory_, out->parent_->open_directory(name));
   VARVE_ASSIGN(out->lock_,

@@ -81,7 +81,11 @@ class Restorer {
       if (!guard_) {
         VARVE_ASSIGN(const auto owner,
                      restore_access(files_, catalogue_, survey_, staged, request_.target));
-        if (owner) {
+        if (owner == 0U) {
+          warning_ =
+              "the backup records no owner, so the store is root's; give it to its service with "
+              "chown -R";
+        } else if (owner) {
           warning_ = "the store's owner was user " + std::to_string(*owner) +
                      ", but this copy is yours; restore as root to keep the owner";
         }
@@ -201,7 +205,14 @@ class Restorer {
     if (const auto found = locate(formats_, files_, request_.target)) {
       return found->format == format_ && found->path == request_.target;
     }
-    return old.type == io::FileType::regular ||
+    const auto root = files_.open_directory(request_.target);
+    const auto entries = root ? (*root)->list() : std::unexpected(root.error());
+    const bool only_its_remains =
+        entries && std::ranges::none_of(*entries, [&](const io::DirectoryEntry& entry) {
+          return model::kind_of(format_->descriptor().entries, entry.name) ==
+                 model::EntryKind::unknown;
+        });
+    return old.type == io::FileType::regular || only_its_remains ||
            std::ranges::any_of(format_->descriptor().entries, [&](const model::EntryRule& rule) {
              return (rule.kind == model::EntryKind::metadata ||
                      rule.kind == model::EntryKind::lock) &&
@@ -274,7 +285,8 @@ class Restorer {
     return fail(ErrorCode::damaged, first.code,
                 model::catalogue_fault(first) +
                     ", so nothing was restored; `varve verify` shows whether the backup is damaged "
-                    "or was written to, and in the latter case `varve backup` copies it again",
+                    "or was written to, and in the latter case `varve backup` copies it again; "
+                    "`varve salvage BACKUP -o STORE` saves the intact records of a damaged one",
                 first.file.empty() ? source_ : io::join(source_, first.file));
   }
 

@@ -57,6 +57,9 @@ Result<std::optional<std::uint32_t>> restore_access(io::FileSystem& files,
   }
   VARVE_ASSIGN(const io::FileIdentity made, work->identity_of(copy.name));
   VARVE_TRY(give("", made.type == io::FileType::directory));
+  if (given && !recorded && owner.user == 0) {
+    return 0U;
+  }
   return given || !recorded || owner.user == 0 ? std::nullopt : std::optional(owner.user);
 }
 

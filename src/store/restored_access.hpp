@@ -16,7 +16,8 @@
 namespace varve::store {
 
 // Sets the owners and modes of `staged`, a copy with the entries of `survey`, and syncs them.
-// Returns the recorded owner if the process may not give the store to that user.
+// Returns the recorded owner if the process may not give the store to that user, and 0 if
+// root keeps the store for lack of a known owner.
 Result<std::optional<std::uint32_t>> restore_access(io::FileSystem& files,
                                                     const model::Catalogue& catalogue,
                                                     const model::TreeSurvey& survey,

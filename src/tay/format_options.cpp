@@ -55,7 +55,7 @@ constexpr std::array k_options = {
                "append salvage compact"},
     OptionSpec{"renumber", "",
                "keep every event that is valid after the earlier ones, with new sequences and "
-               "revisions (for forensic use)",
+               "revisions (a job that lost an event may run again)",
                "salvage"},
     OptionSpec{"unchecked", "",
                "append any well-formed record without checking it against the jobs (for test data)",

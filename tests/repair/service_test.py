@@ -131,6 +131,16 @@ class Restore(StoreTest):
             catalogue.pop("access", None)
             (self.work / "b/backup.json").write_text(json.dumps(catalogue))
 
+    def test_what_is_left_in_the_target(self) -> None:
+        for kind in ("jss", "tay2"):
+            self.make(kind, self.work / kind, 1)
+            self.varve("backup", kind, "-o", "b" + kind)
+        (self.work / "s/lost+found").mkdir(parents=True)
+        self.assertIn("subdirectory", self.varve("restore", "btay2", "-o", "s", expect=64).stderr)
+        (self.work / "s/varve-gaps.jsonl").touch()
+        self.varve("restore", "bjss", "-o", "s", "--replace")
+        self.assertEqual(self.records_in("jss", self.work / "s"), {0})
+
     def test_one_tenant(self) -> None:
         one, other = (self.work / "data/tenants" / name for name in ("61", "62"))
         one.parent.mkdir(parents=True)
@@ -192,6 +202,19 @@ class Repair(StoreTest):
                 self.varve("compact", store, user=SERVICE)
             self.assertEqual(len(list(store.glob("epochs/varve.before-*/CURRENT"))), 2)
             self.assertEqual([path.name for path in store.iterdir() if path.is_dir()], ["epochs"])
+
+    def test_the_older_world_is_offered_where_it_has_the_bytes(self) -> None:
+        store = self.work / "k"
+        self.varve("init", "--format", "kladde", store)
+        self.varve("append", store, feed=json.dumps(
+            {"op": "write", "id": 1, "offset": 0, "bytes": {"$bytes": "B" * 200}}))
+        state = self.varve("state", store).stdout
+        with open(store, "r+b") as file:
+            os.pwrite(file.fileno(), b"X", 12400)
+        said = self.varve("salvage", store, expect=2).stdout
+        self.assertRegex(said, r"(?s)zeros in 1 allocation.*--replace --world older")
+        self.varve("salvage", "--replace", "--world", "older", store, expect=2)
+        self.assertEqual(self.varve("state", store).stdout, state)
 
     def test_the_audit_stream_is_checked(self) -> None:
         store = self.work / "s"

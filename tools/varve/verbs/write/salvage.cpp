@@ -10,6 +10,7 @@
 #include "engine/other_reading.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "engine/staging_directory.hpp"
+#include "store/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "terminal/table.hpp"
@@ -95,12 +96,23 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   return out;
 }
 
-// The commands that lead to a working store at the same path. If intact records were set aside,
-// each flag of the format is tried, and named if it keeps more of them.
+std::uint64_t zeroed_allocations(const SalvageReport& report) {
+  const Json* const count = report.detail.find("hurt_allocations");
+  return count != nullptr && count->as_uint64() != nullptr ? *count->as_uint64() : 0;
+}
+
+// The commands that lead to a working store at the same path. If intact data is left out, the
+// format's other ways to salvage are tried, and named if they keep more. A backup is not replaced.
 std::string replace_hints(const Session& session, const Format& format, SalvageRequest request,
                           const SalvageReport& report) {
   if (report.verdict == Verdict::unknown ||
       (report.verdict == Verdict::clean && report.missing_bytes() == 0)) {
+    return {};
+  }
+  io::FileSystem& files = session.context().files;
+  const io::SplitPath place = io::split_path(report.path);
+  if (const auto saved = store::store_in_backup(files, place.parent);
+      saved && io::split_path(*saved).name == place.name) {
     return {};
   }
   const std::string command =
@@ -109,6 +121,18 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
                                 shell_word(report.path));
   request.target.clear();
   request.max_loss = {};
+  if (SalvageRequest older = request;
+      zeroed_allocations(report) != 0 && older.options.emplace("world", "older").second) {
+    FindingList ignored(0);
+    const auto other = format.salvage(files, report.path, older, ignored);
+    if (other && !other->absent_unknown &&
+        zeroed_allocations(*other) < zeroed_allocations(report)) {
+      out += fmt::format(
+          "{} --world older {}  # the same from the older state, with zeros in {}\n    That state "
+          "may lack the latest changes; `varve state --world older` shows it.\n",
+          command, shell_word(report.path), counted(zeroed_allocations(*other), "allocation"));
+    }
+  }
   for (const OptionSpec& flag : format.options()) {
     SalvageRequest other = request;
     if (report.set_aside.records == 0 || !flag.value_name.empty() ||
@@ -116,7 +140,7 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
       continue;
     }
     FindingList ignored(0);
-    const auto more = format.salvage(session.context().files, report.path, other, ignored);
+    const auto more = format.salvage(files, report.path, other, ignored);
     if (more && more->kept.records > report.kept.records) {
       out += fmt::format(
           "{} --{} {}  # the same, but keep {}\n    {}\n", command, flag.name,
@@ -153,6 +177,9 @@ std::string report_text(const Session& session, const SalvageReport& report) {
     out += fmt::format("; {} cut off", counted(report.absent_bytes, "byte"));
   }
   out += '\n';
+  if (const std::uint64_t zeroed = zeroed_allocations(report); zeroed != 0) {
+    out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
+  }
   if (const Json* const first = report.detail.find("renumbered_from")) {
     out += fmt::format("the records have new numbers, from {}\n", first->text());
   }

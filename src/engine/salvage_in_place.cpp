@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -183,6 +184,12 @@ class InPlaceSalvage {
     const auto report = format_.salvage(files_, path_, other, judge);
     if (!report) {
       return is_inconclusive(report.error()) ? std::unexpected(report.error()) : Result<void>();
+    }
+    // Both states of a store are in one dialect, so the current one can refute it too.
+    if (SalvageRequest current = as_opened();
+        !reading.value.empty() && current.options != request_.options) {
+      current.options[option] = reading.value;
+      std::ignore = format_.salvage(files_, path_, current, judge);
     }
     if (judge.refuted(reading)) {
       return {};

@@ -107,10 +107,12 @@ TEST(Structure, LengthsOfSegments) {
   put(files, "/s/seg_0.bin", three_frames());
   put(files, "/s/seg_1.bin", "");
   EXPECT_EQ(verify(files, "/s").words(),
-            "trimmed-copy trimmed-copy no-checksum-sidecar early-end@90");
+            "trimmed-copy trimmed-copy no-checksum-sidecar segment-empty");
+  // Without its marker, the early end is not a planned one.
+  ASSERT_TRUE(files.set_size("/s/seg_0.bin", 90).has_value());
   ASSERT_TRUE(files.set_size("/s/seg_0.bin", k_step_bytes).has_value());
   ASSERT_TRUE(files.set_size("/s/seg_1.bin", k_step_bytes).has_value());
-  EXPECT_EQ(verify(files, "/s").words(), "no-checksum-sidecar early-end@90");
+  EXPECT_EQ(verify(files, "/s").words(), "no-checksum-sidecar legacy-zero-terminator early-end@90");
   ASSERT_TRUE(files.set_size("/s/seg_0.bin", k_step_bytes + 1).has_value());
   const Verified longer = verify(files, "/s");
   EXPECT_EQ(longer.report.verdict, Verdict::damaged);

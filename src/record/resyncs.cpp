@@ -69,8 +69,8 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
       return;
     }
     Candidate& one = at->second;
-    const bool restates =
-        revision_of(row.rev) == one.rev || is_kind(row.kind, jss::Kind::create_resync);
+    const bool restates = (revision_of(row.rev) == one.rev && !is_replacement(row.kind)) ||
+                          is_kind(row.kind, jss::Kind::create_resync);
     if (restates && (is_recent || one.rows_after)) {
       one.rows_after = one.rows_after.value_or(rows_after);
       one.resync.is_open |= rows_after == 0 || rows_after != *one.rows_after + one.resync.rows;

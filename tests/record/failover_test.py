@@ -150,6 +150,12 @@ class Accounts(Recording):
         self.fail_over(rows)
         self.check(incomplete=True)
 
+    def test_the_commit_of_a_resyncs_revision_does_not_reopen_it(self) -> None:
+        rows = [post(100), post(200), post(200, 900, "delete") | at(999)]
+        self.begin(rows + resync(900, 901, 100))
+        self.fail_over(rows)
+        self.check()
+
     def test_a_cut_resync_is_named_after_a_compaction(self) -> None:
         self.begin([post(100), post(200), *resync(200, 1000, 100)])
         varve("compact", self.copy)

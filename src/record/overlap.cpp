@@ -57,9 +57,10 @@ Flow<> Overlap::offer(const jss::Event& event) {
   if (!std::exchange(is_resuming_, false) || mark.seq == 0) {
     VARVE_TRY(route(event, mark));
   }
-  const bool jumps =
-      mark.seq == 0 && before && mark.time_us > before->time_us + options_.rewind.count() / 2;
-  reached_ = jumps ? *before : mark;
+  // The host's own last row may have overtaken others, and may just have done so again.
+  const bool may_jump = (end_.is_of_this_host && mark.time_us >= end_.time_us) ||
+                        (before && mark.time_us > before->time_us + options_.rewind.count() / 2);
+  reached_ = mark.seq == 0 && may_jump ? before : mark;
   return {};
 }
 

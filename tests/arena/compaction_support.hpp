@@ -44,6 +44,7 @@ inline std::unique_ptr<Journal> store_with(io::SimulatedFileSystem& files,
                                            const std::vector<std::string>& mutations) {
   put_store(files, k_compacted);
   put(files, "/store/store.json", schema);
+  put(files, "/store/audit.effects.bin", "WARMAU02");  // required from schema 6 on
   auto journal = must_open(files, "/store", k_compacted);
   for (const std::string& list : mutations) {
     const auto appended = append(*journal, txn(list));

@@ -153,12 +153,13 @@ Result<void> watch_idle_store(io::FileSystem& files, const StoreMap& map, unsign
       end = is_end ? std::optional(part.length) : std::nullopt;
     }
   }
-  copy.confirm = [&files, end, path = map.path, generation = map.live_name,
-                  segments = map.segments.size(),
+  copy.confirm = [&files, end, had_lock = map.store->identity_of(k_lock_name).has_value(),
+                  path = map.path, generation = map.live_name, segments = map.segments.size(),
                   unchanged = model::confirm_idle(files, copy)]() -> Result<void> {
     VARVE_TRY(unchanged());
     VARVE_ASSIGN(const StoreMap now, map_store(files, path));
-    bool same = now.live_name == generation && now.segments.size() == segments;
+    bool same = now.live_name == generation && now.segments.size() == segments &&
+                now.store->identity_of(k_lock_name).has_value() == had_lock;
     if (same && end) {
       VARVE_ASSIGN(same, ends_at(now, *end));
     }

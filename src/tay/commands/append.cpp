@@ -150,7 +150,11 @@ Result<InitializeOptions> initialize_options(const WriteRequest& request) {
 
 Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request) {
-  VARVE_ASSIGN(const InitializeOptions options, initialize_options(request));
+  VARVE_ASSIGN(InitializeOptions options, initialize_options(request));
+  if (const auto root = files.open_directory(path)) {
+    const auto entries = (*root)->list();
+    options.existing = options.existing || (entries && entries->empty());
+  }
   WriteReport report = report_for(request);
   // What an interrupted initialization left is finished, not made.
   using Members = std::vector<std::pair<std::string, std::size_t>>;

@@ -229,9 +229,6 @@ Result<bool> is_there(io::FileSystem& files, const std::string& path,
           "the store in a subdirectory, such as " +
               path + "/jobs");
     }
-    if (entries && entries->empty()) {
-      return true;
-    }
   }
   if (!options.existing) {
     return in_the_way(path, "the path already exists");

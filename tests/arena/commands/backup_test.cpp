@@ -104,7 +104,7 @@ TEST_F(ArenaBackup, AnAppendMeanwhileLeavesNoMixture) {
 TEST_F(ArenaBackup, AWriterThatBeginsMeanwhileIsNoticed) {
   meanwhile([&] { put(files_, "/store/.hms.lock", "pid=1\n"); });
   backup();
-  expect_copied("\"held\"", k_log);
+  expect_copied("\"busy\"", k_log);
 }
 
 TEST_F(ArenaBackup, AStoreThatKeepsChangingIsNotCopied) {

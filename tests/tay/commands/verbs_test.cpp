@@ -271,10 +271,10 @@ TEST_F(Verbs, InitOptions) {
   ASSERT_TRUE(init("deep/er/a"));
   EXPECT_EQ(init("deep/er/a").error().system_errno, EEXIST);
   fs::create_directory(scratch_ / "b");
-  EXPECT_EQ(init("b").error().system_errno, EEXIST);
-  EXPECT_TRUE(init("b", {{"existing", "1"}}));
+  EXPECT_TRUE(init("b"));
   // What is there already is not told as made.
   fs::remove(scratch_ / "b" / "STORE");
+  EXPECT_EQ(init("b").error().system_errno, EEXIST);
   const auto finished = init("b", {{"existing", "1"}});
   ASSERT_TRUE(finished) << finished.error().text();
   ASSERT_EQ(finished->actions.size(), 1U);

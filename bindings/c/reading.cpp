@@ -135,7 +135,8 @@ Result<std::unique_ptr<StoreView>> open_view(const varve_store& store) {
 void make_paths_absolute(const Format& format, std::map<std::string, std::string>& settings) {
   for (const OptionSpec& spec : format.options()) {
     const auto given = settings.find(std::string(spec.name));
-    if (given != settings.end() && (spec.value_name == "FILE" || spec.value_name == "DIR") &&
+    if (given != settings.end() &&
+        (spec.value_name == "FILE" || spec.value_name == "DIR" || spec.value_name == "PATH...") &&
         !given->second.contains("://")) {
       std::error_code failure;
       const std::filesystem::path absolute = std::filesystem::absolute(given->second, failure);

@@ -213,6 +213,9 @@ class SalvageWalk {
     using Kind = SegmentEnd::Kind;
     const SegmentImage& image = context.image;
     const std::uint64_t file_end = context.file().file_bytes;
+    if (file_end == 0) {
+      report_.verdict = worse(report_.verdict, Verdict::torn);
+    }
     // A trimmed copy ends after its last frame, but a file that was cut ends anywhere.
     if (file_end == 0 || (end.kind == Kind::damaged &&
                           !context.map.geometry.is_full_length(file_end, context.is_final()))) {
@@ -448,7 +451,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.
   const std::vector<Finding> for_engine = check_engine_files(map, false);
   const auto unusable = std::ranges::find(for_engine, "unsupported-schema", &Finding::code);
-  std::ranges::copy_if(for_engine, std::back_inserter(map.findings), model::is_beyond_salvage);
+  std::ranges::copy_if(for_engine, std::back_inserter(map.findings), [](const Finding& finding) {
+    return model::is_beyond_salvage(finding) || finding.verdict == Verdict::torn;
+  });
   if (unusable != for_engine.end()) {
     map.findings.push_back(*unusable);
   }

@@ -147,6 +147,7 @@ class ArenaKeys : public ::testing::Test {
  protected:
   void SetUp() override {
     put(files_, "/store/master.key", std::string(k_key_bytes, 'k'));
+    put(files_, "/store/audit.effects.bin", "WARMAU02");
     // Sealed by an independent implementation.
     put(files_, "/store/key.check",
         hex("000102030405060708090a0b1dbc864324bde70637fe21aa0fa0"

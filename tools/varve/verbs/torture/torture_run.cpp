@@ -7,6 +7,7 @@
 
 #include "cli/command.hpp"
 #include "encoders/text/json_lines.hpp"
+#include "io/publish.hpp"
 #include "verbs/torture/torture_writer.hpp"
 
 namespace varve::cli {
@@ -88,6 +89,7 @@ class Torture {
     path_ = fmt::format("{}/torture-{}-{}", request_.directory, format_.name(), result_.stores);
     records_ = 0;
     over_ = false;
+    VARVE_TRY(io::refuse_existing(files_, path_));  // it is removed afterwards
     VARVE_TRY(format_.init(files_, path_, {}));
     ++result_.stores;
     return {};

@@ -7,6 +7,7 @@ from typing import Any, Literal, NamedTuple
 
 from ._job_client import JobClient as JobClient
 from ._jobs import Job as Job
+from ._jobs import JobFailure as JobFailure
 from ._jobs import JobStore as JobStore
 from ._jobs import Schedule as Schedule
 from ._damage import DamageWarning as DamageWarning

@@ -22,8 +22,10 @@ bool has_revision(const AccountFacts& f) { return jss::is_commit(f.kind) || is_s
 
 // The first case that applies decides. Any other event is stored.
 constexpr std::array k_account_cases = std::to_array<AccountCase>({
-    // The account was deleted later.
-    {[](const AccountFacts& f) { return has_revision(f) && f.precedes_deletion; },
+    // The account was deleted later. A delete revives nothing, so it may still be stored.
+    {[](const AccountFacts& f) {
+       return (jss::is_materialization(f.kind) || is_sync(f.kind)) && f.precedes_deletion;
+     },
      Ruling::superseded},
     // A complete resync includes every older change. An older sync is thus left together with the
     // rows that restate it, which have its revision.

@@ -146,7 +146,8 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     }
     log(EditKind::create, id, 0, {}, bytes);  // undone whether or not the image exists
   }
-  std::ranges::copy(bytes, images_.add(id, bytes.size()).begin());
+  // With the iterators of a span, libstdc++ copies byte by byte.
+  std::copy_n(bytes.data(), bytes.size(), images_.add(id, bytes.size()).data());
   charge_bytes_ += bytes.size() + k_allocation_charge_bytes;
   return id;
 }

@@ -106,7 +106,8 @@ std::span<std::byte> Images::add(Id id, std::size_t size) {
 
 Image* Images::unpack(Id id, Handle handle) {
   const Handle opened = make_image(size_of(handle));
-  std::ranges::copy(bytes_of(handle), image_of(opened)->bytes.all().begin());
+  const auto old = bytes_of(handle);
+  std::copy_n(old.data(), old.size(), image_of(opened)->bytes.all().data());
   cell(id) = opened;
   retire(handle);
   return image_of(opened);

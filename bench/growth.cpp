@@ -2,7 +2,7 @@
 // What each kind of work costs in stores of 1,000, 10,000 and 100,000 records, for every format.
 // Work that grows with the store is given as records a second, the rest as calls a second; "of the
 // limit" compares with the smallest store, so 1.00 means that the cost is as linear (or as
-// constant) as it is stated in docs/performance.md.
+// constant) as it is stated in docs/reference/performance.md.
 #include <cstdio>
 #include <map>
 #include <memory>

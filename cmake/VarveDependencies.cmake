@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # Every library the project uses, found through pkg-config or CMake's own modules. The reasons for
-# each are in docs/dependencies.md.
+# each are in docs/internals/dependencies.md.
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 find_package(PkgConfig REQUIRED)

@@ -204,7 +204,7 @@ endif()
 # The C and C++ blocks of the manual, all in one program (docs/README.md).
 set(guide_dir "${CMAKE_CURRENT_BINARY_DIR}/guide")
 file(MAKE_DIRECTORY "${guide_dir}")
-file(GLOB guide_pages CONFIGURE_DEPENDS ../*.md ../docs/*.md ../docs/guide/*.md
+file(GLOB guide_pages CONFIGURE_DEPENDS ../*.md ../docs/*.md ../docs/*/*.md
      ../bindings/*/README.md)
 add_custom_command(OUTPUT "${guide_dir}/guide.cpp" "${guide_dir}/guide.c"
   COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/programs.py" "${guide_dir}"

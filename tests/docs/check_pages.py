@@ -11,14 +11,15 @@ import pages
 import reference
 
 INDEX = "docs/README.md"
-HEADINGS = ["Start", "Operate", "Read", "Serve and record", "Embed", "Reference", "Internals"]
+HEADINGS = ["Start", "Bluesky archives", "Job queue", "Logs and documents", "Query and export",
+            "Keep data safe", "The library", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
 TASKS = {
-    "check a store": ("docs/verify.md", "varve verify"),
-    "repair a store after a crash": ("docs/recovery.md", "varve recover"),
-    "record a feed": ("docs/record.md", "varve record"),
-    "query from Python": ("docs/guide/python.md", "import varve"),
-    "embed a queue": ("docs/guide/job-queue.md", "JobStore"),
+    "check a store": ("docs/safety/verify.md", "varve verify"),
+    "repair a store after a crash": ("docs/safety/recovery.md", "varve recover"),
+    "record a feed": ("docs/archives/record.md", "varve record"),
+    "query from Python": ("docs/query/python.md", "import varve"),
+    "embed a queue": ("docs/queue/first-job.md", "JobStore"),
 }
 FORMATS = ("arena", "kladde", "tay", "jss")
 SOURCE_FOLDERS = ("bench", "bindings", "cmake", "docs", "examples", "fuzz", "include", "scripts",
@@ -28,7 +29,7 @@ CODE = re.compile(r"`([^`]+)`")
 OUTSIDE = re.compile(r"\.\./shared|(?<![\w.])/(?:work|home|root|Users)/"
                      r"|\b(?:arena|kladde|tay|jss)-(?:current|vectors)\.md|\b(?:fixtures|samples)/")
 FIGURE = re.compile(r"\d+(?:[,.]\d+)*")
-FIGURE_PAGES = ("docs/performance.md", "docs/reliability.md")
+FIGURE_PAGES = ("docs/reference/performance.md", "docs/reference/reliability.md")
 NUMBER = r"C?\d\d?(?:\.\d+)?\b"
 CITATION = re.compile(rf"(.{{0,24}})\b[Ss]ections? ({NUMBER}(?:(?:, | and | to ){NUMBER})*)"
                       r"(?=(.{0,24}))")
@@ -62,7 +63,7 @@ def broken_links(page, root):
 
 
 def wrong_paths(page, root):
-    if page.name != "docs/testing.md":
+    if page.name != "docs/internals/testing.md":
         for match in OUTSIDE.finditer(page.text):
             yield f"{match[0]} is outside the clone"
     if not page.name.startswith("docs/spec/"):
@@ -130,8 +131,8 @@ def wrong_structure(root):
     if re.findall(r"^## (.*)", prose(pages.Page(INDEX, root)), re.M) != HEADINGS:
         yield f"{INDEX}: the headings must be {', '.join(HEADINGS)}"
     listed = reachable(root, INDEX, 1)
-    for page in pages.find(root, "docs/*.md", "docs/guide/*.md", "docs/spec/*.md"):
-        if page.name not in listed:
+    for page in pages.find(root, "docs/**/*.md"):
+        if page.name not in listed and page.path.parent.name not in ("formats", "site"):
             yield f"{INDEX} does not list {page.name}"
     near = reachable(root, "README.md", 2)
     for task, (name, text) in TASKS.items():

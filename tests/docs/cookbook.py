@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the nginx configurations of docs/cookbook.md on loopback, and mirrors an archive through
+"""Runs the nginx configurations of docs/archives/scale.md on loopback, and mirrors an archive
+through
 them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
@@ -34,7 +35,7 @@ http {{
 
 
 def block(heading, language="nginx"):
-    return pages.block("docs/cookbook.md", heading, language)
+    return pages.block("docs/archives/scale.md", heading, language)
 
 
 def segment_name(number):

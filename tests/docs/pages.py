@@ -85,7 +85,7 @@ def is_output(one):
 
 def find(root, *patterns):
     return [Page(path.relative_to(root).as_posix(), root)
-            for pattern in patterns for path in sorted(root.glob(pattern))]
+            for pattern in patterns for path in sorted(root.glob(pattern)) if not path.is_symlink()]
 
 
 def manual(root=ROOT):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Writes docs/commands.md from the program's help.
+"""Writes docs/reference/commands.md from the program's help.
 
     reference.py VARVE            writes the page
     reference.py VARVE --check    exits 1 if the page is not what the help says"""
@@ -11,7 +11,7 @@ import sys
 
 import pages
 
-PAGE = "docs/commands.md"
+PAGE = "docs/reference/commands.md"
 OPTION = re.compile(r" +((?:-\w, )?--[\w-]+(?: \S+)?) +(.*)")
 ARGUMENT = re.compile(r"  ([A-Z][A-Z.]*)  +(.*)")
 HEAD = f"""# Commands

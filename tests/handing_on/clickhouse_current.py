@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the blocks of docs/clickhouse.md on a current engine (the npm package chdb).
+"""Runs the blocks of docs/query/clickhouse.md on a current engine (the npm package chdb).
 
     clickhouse_current.py VARVE
 """
@@ -26,7 +26,7 @@ VARVE = pathlib.Path(sys.argv[1]).resolve()
 
 
 def block(heading, language):
-    return pages.block("docs/clickhouse.md", heading, language)
+    return pages.block("docs/query/clickhouse.md", heading, language)
 
 
 class Engine:

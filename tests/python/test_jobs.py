@@ -167,7 +167,7 @@ class Jobs(unittest.TestCase):
         self.store.close()
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(self.path.parent)
-        guide = "docs/guide/job-queue.md"
+        guide = "docs/queue/first-job.md"
         handler = {}
         exec(pages.block(guide, "A job queue", "python"), handler)
         program = pages.block(guide, "The worker", "python")

@@ -77,7 +77,8 @@ struct JobStoreStatistics {
 // read back (Durability::write). If it fails with anything but invalid_argument or limit, whether
 // the change is in the log is unknown; the object is then poisoned, and every later call fails with
 // ErrorCode::poisoned. Destroy it and open the store again: a change that is found there counts.
-// The same holds after an exception during a change, and in a forked child (docs/process.md).
+// The same holds after an exception during a change, and in a forked child
+// (docs/library/process.md).
 //
 // Errors of calls: invalid_argument with the reason `unknown_job`, `invalid_transition` (the job's
 // state does not allow it, or the execution is not its current one), `conflict` (the id is taken by

@@ -15,7 +15,8 @@
 
 namespace varve::exports {
 
-// The options of `varve export`, which docs/export.md describes. Lists are separated by commas.
+// The options of `varve export`, which docs/query/export.md describes. Lists are separated by
+// commas.
 struct ExportOptions {
   std::string to = {};      // empty: by `partition_by`, or the ending of `output`
   std::string output = {};  // empty: the stream

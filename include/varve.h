@@ -243,9 +243,9 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* options, var
                       varve_finding_fn finding, void* user, varve_scan_summary* summary,
                       varve_error** error);
 
-/* Makes `stream` an Arrow C stream with the rows that the options ask for, as struct arrays whose
- * columns of docs/query/arrow.md. The stream looks at the store anew and stands by itself: it may
- * outlive the handle, and ends with its own release(), on any thread. `finding`, unless NULL, is
+/* Makes `stream` an Arrow C stream with the rows that the options ask for, as struct arrays with
+ * the columns of docs/query/arrow.md. The stream looks at the store anew and stands by itself: it
+ * may outlive the handle, and ends with its release(), on any thread. `finding`, unless NULL, is
  * called from within get_next(), on the thread that calls that, so `user` must live until the
  * stream has given its end or is released; of what nobody reads it is told nothing. On failure
  * `stream` is left alone. The struct is that of the Arrow C stream interface, which this header

@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve export --to clickhouse` against servers of Debian's package clickhouse-server on loopback:
 a load that is killed and repeated, a damaged store, and the cluster of docs/query/clickhouse.md
-with two
-servers. Skipped where the package is absent.
+with two servers. Skipped where the package is absent.
 
     clickhouse.py VARVE"""
 import json

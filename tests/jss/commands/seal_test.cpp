@@ -93,8 +93,7 @@ TEST_P(PublishedSegment, IsMadeAgainFromItsRows) {
   EXPECT_EQ(made.collection_body(), published.collection_body());
   // What depends on the compressor: where the frames end, and so the offsets behind them.
   ASSERT_EQ(made.index.size(), published.index.size());
-  std::size_t frames_equal =
-      0;  // docs/archives/jss.md tells of which segments; told, since zstd decides it
+  std::size_t frames_equal = 0;  // only reported, since zstd decides it
   for (std::size_t i = 0; i < made.index.size(); ++i) {
     frames_equal += std::ranges::equal(made.frame(i), published.frame(i)) ? 1 : 0;
     IndexEntry entry = made.index[i];

@@ -11,6 +11,7 @@ import pages
 import reference
 
 INDEX = "docs/README.md"
+MESSAGES = "docs/safety/troubleshooting.md"
 HEADINGS = ["Start", "Bluesky archives", "Job queue", "Logs and documents", "Query and export",
             "Keep data safe", "The library", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
@@ -127,6 +128,17 @@ def unsourced_figures(root):
         yield f"README.md: the figure {number} is in neither of {', '.join(FIGURE_PAGES)}"
 
 
+def unknown_messages(root):
+    """Each message by which the troubleshooting page is searched must be in the source."""
+    source = "".join(path.read_text(encoding="utf-8") for folder in ("src", "tools")
+                     for path in (root / folder).rglob("*.[ch]pp"))
+    source = re.sub(r'"\n *"', "", source)  # joins adjacent literals
+    for cell in re.findall(r"^\| (`.*?) \|", pages.Page(MESSAGES, root).text, re.M):
+        for message in CODE.findall(cell):
+            if not all(part.strip() in source for part in message.split("...")):
+                yield f"{MESSAGES}: the program has no message `{message}`"
+
+
 def wrong_structure(root):
     if re.findall(r"^## (.*)", prose(pages.Page(INDEX, root)), re.M) != HEADINGS:
         yield f"{INDEX}: the headings must be {', '.join(HEADINGS)}"
@@ -144,7 +156,8 @@ def wrong_structure(root):
 
 def main():
     root, program = pages.ROOT, reference.Program(sys.argv[1])
-    problems = [*wrong_structure(root), *unsourced_figures(root), *unresolved_citations(root)]
+    problems = [*wrong_structure(root), *unsourced_figures(root), *unresolved_citations(root),
+                *unknown_messages(root)]
     for page in pages.find(root, "*.md", *(f"{folder}/**/*.md" for folder in SOURCE_FOLDERS)):
         found = [*broken_links(page, root), *wrong_paths(page, root)]
         found += [] if page.generated else wrong_commands(page, program)

@@ -20,6 +20,8 @@ import reference
 from shell import Failure, Shell, in_background, is_complete
 
 SYSTEM_PYTHON = "/usr/bin/python3"  # the oracles need Debian's modules
+# Only a missing library (73) skips a block; any other failure of DuckDB must show.
+HAS_DUCKDB = "varve sql archive --engine duckdb 'select 1'; [ $? != 73 ]"
 
 
 def make_sample(root, directory):
@@ -111,6 +113,7 @@ class PageRun:
         for name in needs:
             module = shlex.join([self.options.python, "-c", f"import {name}"])
             test = module if block.language == "python" else f"command -v {name} || {module}"
+            test = HAS_DUCKDB if name == "libduckdb" else test
             if not (any((path / f"{name}.so").exists() for path in self.options.path)
                     or self.shell.run(test)[0] == 0):
                 self.skip(block, name)

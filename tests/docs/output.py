@@ -6,6 +6,10 @@ import re
 GAP = "..."
 # What no two runs have in common. Any other text that varies, such as an id, is shown as a gap.
 DURATION_OR_RATE = re.compile(r"\b\d[\d,.]*(e-\d+)? (s|[kMG]?B/s)\b")
+# A size or offset that depends on the compressor's version is shown as ~N.
+WILDCARD = re.compile(r"(\.\.\.|~\d+(?:,\d{3})*)")
+INTEGER = r"(?<![\d,])(\d+(?:,\d{3})*)(?!,?\d)"
+TOLERANCE = 0.1
 
 
 def masked(line):
@@ -17,16 +21,33 @@ def exact(line):
     return line
 
 
-def matches(expected, printed, normal):
-    """Whether the lines agree. A line "..." stands for any lines, "..." in a line for any text."""
-    def trimmed(lines):
-        return "\n".join(lines).rstrip("\n").splitlines()
+def line_matches(shown, line):
+    """In `shown`, "..." stands for any text, and ~N for an integer close to N."""
+    def value(text):
+        return int(text.lstrip("~").replace(",", ""))
 
-    pattern = "".join(
-        r"(?:.*\n)*?" if line.strip() == GAP
-        else ".*".join(map(re.escape, normal(line).split(GAP))) + r"\n"
-        for line in trimmed(expected))
-    return bool(re.fullmatch(pattern, "".join(normal(line) + "\n" for line in trimmed(printed))))
+    parts = WILDCARD.split(shown)
+    pattern = "".join(re.escape(part) if index % 2 == 0 else ".*" if part == GAP else INTEGER
+                      for index, part in enumerate(parts))
+    found = re.fullmatch(pattern, line)
+    sizes = [value(part) for part in parts[1::2] if part != GAP]
+    return bool(found) and all(abs(value(text) - size) <= TOLERANCE * size
+                               for text, size in zip(found.groups(), sizes, strict=True))
+
+
+def matches(expected, printed, normal):
+    """Whether the lines agree. A line "..." stands for any lines."""
+    def trimmed(lines):
+        return [normal(line) for line in "\n".join(lines).rstrip("\n").splitlines()]
+
+    lines = trimmed(printed)
+    places = [0]  # where the next shown line may be, ascending
+    for shown in trimmed(expected):
+        if places and shown.strip() == GAP:
+            places = range(places[0], len(lines) + 1)
+        else:
+            places = [at + 1 for at in places if at < len(lines) and line_matches(shown, lines[at])]
+    return len(lines) in places
 
 
 def most_similar(line, printed, start, normal):

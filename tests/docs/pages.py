@@ -100,3 +100,16 @@ def block(name, heading, language):
         if (one.heading, one.language) == (heading, language):
             return one.text
     raise LookupError(f"{name} has no {language} block under the heading {heading!r}")
+
+
+def escaped(text):
+    """Plain text as Markdown; what is between backquotes stays as it is."""
+    parts = re.split(r"(`[^`]*`)", text)
+    return "".join(part if part.startswith("`") else re.sub(r"[*<\[]", r"\\\g<0>", part)
+                   for part in parts).replace("|", r"\|")
+
+
+def table(head, rows):
+    """A Markdown table of cells in plain text."""
+    first, *rest = ("| " + " | ".join(map(escaped, row)) + " |" for row in [head, *rows])
+    return "\n".join([first, "|---" * len(head) + "|", *rest])

@@ -1,25 +1,19 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Writes docs/reference/commands.md from the program's help.
+"""Writes the generated pages of docs/reference.
 
-    reference.py VARVE            writes the page
-    reference.py VARVE --check    exits 1 if the page is not what the help says"""
+    reference.py VARVE            writes the pages
+    reference.py VARVE --check    exits 1 if one of them is not current"""
 import os
 import re
 import subprocess
 import sys
 
 import pages
-
-PAGE = "docs/reference/commands.md"
-OPTION = re.compile(r" +((?:-\w, )?--[\w-]+(?: \S+)?) +(.*)")
-ARGUMENT = re.compile(r"  ([A-Z][A-Z.]*)  +(.*)")
-HEAD = f"""# Commands
-
-{pages.GENERATED}tests/docs/reference.py -->
-This page is generated from `varve VERB --help`, which also has examples. `varve man` prints the
-same text as a manual page. Every command uses the same [exit codes](exit-codes.md).
-"""
+import reference_columns
+import reference_commands
+import reference_metrics
+import reference_python
 
 
 class Program:
@@ -47,46 +41,23 @@ class Program:
                 yield f"`varve {verb}` has no option {option}"
 
 
-def escaped(text):
-    """Plain text as Markdown; what is between backquotes stays as it is."""
-    parts = re.split(r"(`[^`]*`)", text)
-    return "".join(part if part.startswith("`") else re.sub(r"[*<\[]", r"\\\g<0>", part)
-                   for part in parts).replace("|", r"\|")
-
-
-def section(verb, text):
-    """The usage line, the description and a table of arguments and options, without examples."""
-    usage, *paragraphs = text[re.search(rf"^varve {verb}\b", text, re.M).start():].split("\n\n")
-    prose, rows = [], []
-    for paragraph in paragraphs:
-        lines = paragraph.splitlines()
-        if not any(OPTION.fullmatch(line) or ARGUMENT.fullmatch(line) for line in lines):
-            prose += [escaped("\n".join(line.strip() for line in lines)), ""]
-            continue
-        for line in lines:
-            entry = OPTION.fullmatch(line) or ARGUMENT.fullmatch(line)
-            if entry and not line.startswith(" " * 7):
-                rows.append([entry[1], entry[2]])
-            elif line.startswith(" ") and rows:
-                rows[-1][1] += " " + line.strip()
-    table = [f"| {escaped(f'`{name}`')} | {escaped(meaning)} |" for name, meaning in rows
-             if not name.endswith("--help")]
-    head = ["| argument | meaning |", "|---|---|"] if table else []
-    return "\n".join([f"## {verb}", "", f"`{' '.join(usage.split())}`", "", *prose, *head, *table])
-
-
-def page(program):
-    index = " · ".join(f"[{verb}](#{verb})" for verb in program.verbs)
-    sections = (section(verb, program.help(verb)).rstrip() + "\n" for verb in program.verbs)
-    return "\n".join([HEAD, index + "\n", *sections])
-
-
 def main():
-    path, text = pages.ROOT / PAGE, page(Program(sys.argv[1]))
-    if "--check" not in sys.argv[2:]:
-        path.write_text(text, encoding="utf-8")
-    elif path.read_text(encoding="utf-8") != text:
-        sys.exit(f"{PAGE} differs from the help; run tests/docs/reference.py {sys.argv[1]}")
+    varve, stale = os.path.abspath(sys.argv[1]), []
+    for name, (title, *paragraphs) in {
+        "commands": reference_commands.page(Program(varve)),
+        "columns": reference_columns.page(varve),
+        "metrics": reference_metrics.page(varve),
+        "python": reference_python.page(),
+    }.items():
+        path = pages.ROOT / f"docs/reference/{name}.md"
+        mark = f"{pages.GENERATED}tests/docs/reference.py -->"
+        text = "\n\n".join([title, mark, *paragraphs]) + "\n"
+        if "--check" not in sys.argv[2:]:
+            path.write_text(text, encoding="utf-8")
+        elif path.read_text(encoding="utf-8") != text:
+            stale.append(path.name)
+    if stale:
+        sys.exit(f"not current: {', '.join(stale)}; run tests/docs/reference.py {sys.argv[1]}")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
     runner_test.py VARVE"""
 import argparse
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -14,6 +15,7 @@ import examples
 import output
 import pages
 import reference
+import reference_columns
 from shell import Shell
 
 VARVE = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -53,6 +55,13 @@ class Output(unittest.TestCase):
     def test_sizes_may_not_differ(self):
         self.assertFalse(self.agree("kept 5 records in 1 bytes", "kept 5 records in 95 bytes"))
         self.assertFalse(self.agree("1.1 MB", "1.2 MB"))
+
+    def test_marked_size_may_differ_by_a_tenth(self):
+        shown = "kept 500 records in ~1,000 bytes"
+        for size, close in (("900", True), ("1,100", True), ("899", False), ("1,101", False)):
+            self.assertEqual(self.agree(shown, f"kept 500 records in {size} bytes"), close)
+        self.assertFalse(self.agree(shown, "kept 501 records in 1,000 bytes"))
+        self.assertFalse(self.agree("...~100...", "5,100 and 100,000"))
 
     def test_counts_may_not_differ(self):
         self.assertFalse(self.agree("6,000 intact, 0 lost", "6,000 intact, 5 lost"))
@@ -118,6 +127,18 @@ class Pages(WithRoot):
         page = self.page("`varve verify --quick S`, `varve verify --slow S`, `varve mend S`")
         self.assertEqual(list(check_pages.wrong_commands(page, reference.Program(VARVE))),
                          ["`varve verify` has no option --slow", "varve has no command `mend`"])
+
+    def test_message_that_the_program_lacks_is_found(self):
+        self.page("| `no such ... table`, `out of tea` | `remedy` |", check_pages.MESSAGES)
+        self.page('"no "\n  "such {} table"', "src/a.cpp")
+        (problem,) = check_pages.unknown_messages(self.root)
+        self.assertIn("out of tea", problem)
+
+    def test_column_without_a_meaning_is_found(self):
+        store = str(self.root / "store")
+        subprocess.run([VARVE, "init", "--format", "kladde", store], capture_output=True)
+        with self.assertRaisesRegex(SystemExit, "'gone', 'size'"):
+            reference_columns.rows(VARVE, store, "state", {"id": "", "gone": ""}, ["bytes", "line"])
 
     def test_citation_without_a_section_is_found(self):
         self.page("## 1. One\n### 1.2 Two\n## C3. New\n", "docs/spec/tay.md")

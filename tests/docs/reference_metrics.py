@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The reference of metrics, from what the three services answer on loopback."""
+import contextlib
+import re
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+
+import pages
+
+ANY_PORT = "127.0.0.1:0"
+METRIC = re.compile(r"^# HELP (\S+) (.*)\n# TYPE \1 (\w+)$", re.M)
+HEAD = """Each service answers at `/metrics` in the text format of Prometheus. `serve` does so on
+its own address; `record` and `job serve` need `--metrics ADDR:PORT`. Counters start at 0 with each
+process. The guides have alerts for [a recorder](../archives/deploy.md#monitoring) and for
+[a job queue](../queue/deploy.md#monitoring)."""
+
+
+@contextlib.contextmanager
+def service(command: list[str], directory: str, ready: str) -> Iterator[str]:
+    """Runs a service, and yields its address once it has printed that and `ready`."""
+    with subprocess.Popen(command, cwd=directory, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, env={}) as process:
+        try:
+            printed = ""
+            for line in process.stdout or ():
+                printed += line
+                if ready in printed and (address := re.search(r"at (http://[\d.:]+)", printed)):
+                    yield address[1]
+                    return
+            sys.exit(f"{command} did not start: {printed}")
+        finally:
+            process.kill()
+
+
+def metrics(address: str) -> list[tuple[str, str, str]]:
+    """A service adds metrics as it starts, so this waits until it is healthy and adds no more."""
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    before = None
+    for _ in range(300):
+        with (contextlib.suppress(urllib.error.HTTPError), direct.open(f"{address}/healthz"),
+              direct.open(f"{address}/metrics") as answer):
+            found = METRIC.findall(answer.read().decode())
+            if found == before:
+                return found
+            before = found
+        time.sleep(0.3)
+    sys.exit(f"{address} did not become healthy")
+
+
+def page(varve: str) -> Iterator[str]:
+    yield from ("# Metrics", HEAD)
+    with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as stack:
+        def start(words: str, ready: str) -> str:
+            return stack.enter_context(service([varve, *words.split()], scratch, ready))
+
+        for words in ("--format jss archive", "--format tay --format-version 2 jobs"):
+            subprocess.run([varve, "init", *words.split()], cwd=scratch, check=True,
+                           capture_output=True)
+        server = start(f"serve archive --listen {ANY_PORT}", "serving")
+        for title, address in {
+            "record": start(f"record {server} feed --metrics {ANY_PORT}", "connected"),
+            "serve": server,
+            "job serve": start(f"job serve jobs --socket sock --metrics {ANY_PORT}", "serving"),
+        }.items():
+            found = metrics(address)
+            yield f"## {title}"
+            yield pages.table(["metric", "type", "meaning"],
+                              [(f"`{name}`", kind, text) for name, text, kind in found])

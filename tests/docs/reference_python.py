@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The reference of the Python package, from its source, so that it needs no built module."""
+import ast
+import functools
+import re
+from collections.abc import Iterator
+
+import pages
+
+PACKAGE = pages.ROOT / "bindings/python/varve"
+HEAD = """This page is generated from the package's signatures and docstrings. The package also has
+type hints. An option of the program is a keyword here: `--next-seq` is `next_seq=`. For examples,
+see [reading](../query/python.md), [the job queue](../queue/first-job.md) and
+[the log](../embed/log.md)."""
+
+Definition = ast.FunctionDef | ast.ClassDef
+
+
+@functools.cache
+def module(name: str) -> list[ast.stmt]:
+    source = min(PACKAGE.glob(f"{name}.py*")).read_text(encoding="utf-8")
+    tree = ast.parse(source)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.arguments):  # keeps defaults as written: 0o600, not 384
+            for defaults in (node.defaults, node.kw_defaults):
+                defaults[:] = [one and ast.Name(ast.get_source_segment(source, one))
+                               for one in defaults]
+    return tree.body
+
+
+def find(name: str, where: str) -> tuple[Definition, str] | None:
+    """The definition of a name and its module, following imports within the package."""
+    for node in module(where):
+        if isinstance(node, Definition) and node.name == name:
+            return node, where
+        if (isinstance(node, ast.ImportFrom) and node.level and node.module
+                and any(alias.name == name for alias in node.names)):
+            return find(name, node.module)
+    return None
+
+
+def exported() -> list[str]:
+    return sorted(name for node in module("__init__")
+                  if isinstance(node, ast.Assign | ast.AugAssign)
+                  and ast.unparse(node).startswith("__all__")
+                  for name in ast.literal_eval(node.value))
+
+
+def description(node: Definition) -> str:
+    """The docstring as one paragraph, without its indented examples."""
+    text = re.sub(r"[:.]?\n(\n    .*|\n(?=\n    ))+", ".", ast.get_docstring(node) or "")
+    text = pages.escaped(" ".join(text.split())).replace(r"\|", "|")
+    return re.sub(r"\bdocs/([\w/-]+\.md)", r"[\1](../\1)", text)
+
+
+def entry(node: ast.FunctionDef, name: str) -> str:
+    for argument in ast.walk(node.args):
+        if isinstance(argument, ast.arg):
+            argument.annotation = None
+    parameters = re.sub(r"^(self|cls)\b(, )?", "", ast.unparse(node.args))
+    is_property = "property" in map(ast.unparse, node.decorator_list)
+    head = f"- **`{name}`**" + ("" if is_property else f"`({parameters})`")
+    return f"{head}<br>\n  {text}" if (text := description(node)) else head
+
+
+def members(node: ast.ClassDef, where: str) -> Iterator[ast.stmt]:
+    """Those of the base classes first, so that an overriding one replaces them by name."""
+    for base in node.bases:
+        if (found := find(ast.unparse(base), where)) and isinstance(found[0], ast.ClassDef):
+            yield from members(found[0], found[1])
+    yield from node.body
+
+
+def class_section(node: ast.ClassDef, where: str) -> list[str]:
+    body = list(members(node, where))
+    fields = [f"`{ast.unparse(one.target)}: {ast.unparse(one.annotation)}`" for one in body
+              if isinstance(one, ast.AnnAssign) and not ast.unparse(one.target).startswith("_")]
+    methods = {one.name: one for one in body if isinstance(one, ast.FunctionDef)}
+    entries = [entry(methods["__init__"], node.name)] if "__init__" in methods else []
+    entries += [entry(one, name) for name, one in methods.items() if not name.startswith("_")]
+    return [f"## {node.name}", description(node),
+            f"Attributes: {', '.join(fields)}." if fields else "", "\n".join(entries)]
+
+
+def page() -> Iterator[str]:
+    functions, classes = [], []
+    for name in [*exported(), "spark.load"]:
+        where, _, last = name.rpartition(".")
+        if not (found := find(last, where or "__init__")):
+            raise LookupError(f"varve.{name} has no definition")
+        node, where = found
+        if isinstance(node, ast.ClassDef):
+            classes += class_section(node, where)
+        else:
+            functions.append(entry(node, f"varve.{name}"))
+    yield from ("# Python reference", HEAD, "## Functions", "\n".join(functions))
+    yield from filter(None, classes)

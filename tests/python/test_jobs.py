@@ -169,7 +169,7 @@ class Jobs(unittest.TestCase):
         os.chdir(self.path.parent)
         guide = "docs/queue/first-job.md"
         handler = {}
-        exec(pages.block(guide, "A job queue", "python"), handler)
+        exec(pages.block(guide, "Add a job", "python"), handler)
         program = pages.block(guide, "The worker", "python")
         package = {"PYTHONPATH": str(pathlib.Path(varve.__file__).parents[1])}
         with subprocess.Popen([sys.executable, "-c", program], env=os.environ | package) as worker:

@@ -64,7 +64,7 @@ def page(root):
              *kind_lines(root)]
     for name in FORMATS:
         cases = f"tests/damage/cases/{name}.cases"
-        lines += [f"## {name}", "", f"[The case file](../{cases}) has comments.", ""]
+        lines += [f"## {name}", "", f"[The case file](../../{cases}) has comments.", ""]
         for kind, content in rows(root / cases):
             if kind == "store":
                 lines += ["", f"Store `{content}`:", "",

@@ -18,7 +18,9 @@ Definition = ast.FunctionDef | ast.ClassDef
 
 @functools.cache
 def module(name: str) -> list[ast.stmt]:
-    source = min(PACKAGE.glob(f"{name}.py*")).read_text(encoding="utf-8")
+    """The package's stub file stands in for the native module."""
+    path = PACKAGE / ("__init__.pyi" if name == "_varve" else f"{name}.py")
+    source = path.read_text(encoding="utf-8")
     tree = ast.parse(source)
     for node in ast.walk(tree):
         if isinstance(node, ast.arguments):  # keeps defaults as written: 0o600, not 384

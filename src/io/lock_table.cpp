@@ -35,8 +35,8 @@ std::string read_table() {
 bool flock_is_held(std::uint64_t device, std::uint64_t inode) {
   // A line: "1: FLOCK  ADVISORY  WRITE 3096 fe:00:10952936 0 EOF"
   std::array<char, 64> place{};
-  std::snprintf(place.data(), place.size(), " %02x:%02x:%llu ", gnu_dev_major(device),
-                gnu_dev_minor(device), static_cast<unsigned long long>(inode));
+  std::snprintf(place.data(), place.size(), " %02x:%02x:%llu ", major(device), minor(device),
+                static_cast<unsigned long long>(inode));
   const std::string table = read_table();
   std::string_view rest = table;
   while (!rest.empty()) {

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
@@ -23,6 +24,16 @@
 namespace varve::io {
 
 namespace {
+
+#ifndef RENAME_NOREPLACE  // musl 1.2.5 has no wrapper for this system call
+constexpr unsigned RENAME_NOREPLACE = 1;
+constexpr unsigned RENAME_EXCHANGE = 2;
+
+int renameat2(int from_directory, const char* from, int to_directory, const char* to,
+              unsigned flags) {
+  return static_cast<int>(::syscall(SYS_renameat2, from_directory, from, to_directory, to, flags));
+}
+#endif
 
 bool plain_name(std::string_view name) {
   return !name.empty() && name != "." && name != ".." && name.find('/') == std::string_view::npos &&
@@ -191,7 +202,7 @@ class PosixDirectory final : public SystemDirectory, public HardLinks {
     }
     const std::string to_name(to);
     return change(from, "rename", [&](const char* n) {
-      return ::renameat2(fd(), n, target->fd(), to_name.c_str(), flags);
+      return renameat2(fd(), n, target->fd(), to_name.c_str(), flags);
     });
   }
 

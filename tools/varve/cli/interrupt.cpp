@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
@@ -43,10 +44,12 @@ void remove_in_handler(int parent, const char* name) {
   if (directory < 0) {
     return;
   }
-  alignas(dirent64) std::array<char, 2048> buffer;
-  for (ssize_t size = 0; (size = ::getdents64(directory, buffer.data(), buffer.size())) > 0;) {
+  static_assert(sizeof(dirent::d_off) == 8, "dirent must have the layout of getdents64");
+  alignas(dirent) std::array<char, 2048> buffer;
+  for (ssize_t size = 0;
+       (size = ::syscall(SYS_getdents64, directory, buffer.data(), buffer.size())) > 0;) {
     for (ssize_t at = 0; at < size;) {
-      const auto* entry = reinterpret_cast<const dirent64*>(buffer.data() + at);
+      const auto* entry = reinterpret_cast<const dirent*>(buffer.data() + at);
       at += entry->d_reclen;
       if (const std::string_view found = entry->d_name; found != "." && found != "..") {
         remove_in_handler(directory, entry->d_name);

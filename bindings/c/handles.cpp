@@ -92,10 +92,6 @@ char* copy_text(std::string_view text) {
   return copy;
 }
 
-Result<store::Located> locate(const char* format, const char* path) {
-  return store::locate(formats(), io::posix_file_system(), path, format != nullptr ? format : "");
-}
-
 Result<WriteRequest> write_request(const Format& format, const varve_write_options& options) {
   WriteRequest request;
   request.threads = options.threads;
@@ -111,11 +107,7 @@ Result<std::map<std::string, std::string>> read_settings(const Format& format,
   VARVE_TRY(require(settings != nullptr || count == 0, "settings (setting_count is not 0)"));
   for (std::size_t i = 0; i < count; ++i) {
     const std::string name = settings[i].name != nullptr ? settings[i].name : "";
-    if (std::ranges::none_of(format.options(),
-                             [&](const OptionSpec& spec) { return spec.name == name; })) {
-      return fail(ErrorCode::invalid_argument, name,
-                  std::string(format.name()) + " has no option named '" + name + "'");
-    }
+    VARVE_TRY(require_known(format, "option", format.options(), name));
     out[name] = settings[i].value != nullptr ? settings[i].value : "1";
   }
   return out;
@@ -141,6 +133,8 @@ void CallbackFindings::add(Finding finding) {
 }
 
 }  // namespace varve::c
+
+extern "C" const char* varve_version(void) { return varve::version().data(); }
 
 extern "C" void varve_error_free(varve_error* error) {
   if (error != nullptr && error != &varve::c::no_memory) {

@@ -73,11 +73,29 @@ inline Result<void> require(bool holds, const char* what) {
   return {};
 }
 
+// Refuses a name that is not among the format's options or filters, and lists those.
+template <class Spec>
+Result<void> require_known(const Format& format, const char* kind, std::span<const Spec> specs,
+                           const std::string& name) {
+  std::string accepted;
+  for (const Spec& spec : specs) {
+    if (spec.name == name) {
+      return {};
+    }
+    accepted.append(accepted.empty() ? "; it accepts " : ", ").append(spec.name);
+  }
+  return fail(ErrorCode::invalid_argument, name,
+              std::string(format.name()) + " has no " + kind + " named '" + name + "'" + accepted);
+}
+
 // A copy on the heap, ended by a zero byte, which varve_text_free() frees. Throws std::bad_alloc.
 char* copy_text(std::string_view text);
 
 // What lies at the path, as a store of the named format, or of the one found where that is NULL.
-Result<store::Located> locate(const char* format, const char* path);
+// Inline, so that only its callers link every format.
+inline Result<store::Located> locate(const char* format, const char* path) {
+  return store::locate(formats(), io::posix_file_system(), path, format != nullptr ? format : "");
+}
 
 // The settings as the library takes them; names must be of the format's options().
 Result<std::map<std::string, std::string>> read_settings(const Format& format,

@@ -80,11 +80,7 @@ Result<void> read_bounds(const Format& format, const varve_scan_options& options
   for (std::size_t i = 0; i < options.filter_count; ++i) {
     const varve_setting& filter = options.filters[i];
     const std::string name = filter.name != nullptr ? filter.name : "";
-    if (std::ranges::none_of(format.filters(),
-                             [&](const FilterSpec& spec) { return spec.name == name; })) {
-      return fail(ErrorCode::invalid_argument, name,
-                  std::string(format.name()) + " has no filter named '" + name + "'");
-    }
+    VARVE_TRY(c::require_known(format, "filter", format.filters(), name));
     predicate.terms.push_back({name, filter.value != nullptr ? filter.value : "1"});
   }
   return {};
@@ -181,8 +177,6 @@ varve_code varve_parse_time(const char* text, int64_t* microseconds, char** warn
 }
 
 // The library's version text is a literal, and so ended by a zero byte.
-const char* varve_version(void) { return version().data(); }
-
 varve_code varve_open(const char* path, const varve_open_options* given, varve_store** store,
                       varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {

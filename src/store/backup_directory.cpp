@@ -68,11 +68,6 @@ class BackupView final : public model::ForwardingView {
 
 }  // namespace
 
-std::optional<std::string> store_in_backup(io::FileSystem& files, const std::string& directory) {
-  const auto catalogue = model::read_catalogue(files, directory);
-  return catalogue ? std::optional(io::join(directory, catalogue->store)) : std::nullopt;
-}
-
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options) {
   if (const auto open_table = format.descriptor().typed_tables.open;

@@ -7,13 +7,20 @@
 #include <optional>
 #include <string>
 
+#include "engine/catalogue_check.hpp"
+#include "io/join.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
 
 // The path of the copied store if `directory` holds a catalogue of schema varve.backup/1 that names
 // one. The catalogue is not trusted: the name must be a single path component.
-std::optional<std::string> store_in_backup(io::FileSystem& files, const std::string& directory);
+// Inline, so that the C log links nothing of this folder.
+inline std::optional<std::string> store_in_backup(io::FileSystem& files,
+                                                  const std::string& directory) {
+  const auto catalogue = model::read_catalogue(files, directory);
+  return catalogue ? std::optional(io::join(directory, catalogue->store)) : std::nullopt;
+}
 
 // Format::open(), except that for a store inside a backup directory the view's verify() also checks
 // the catalogue.

@@ -115,7 +115,10 @@ static void call_wrongly(const char* path) {
   const varve_setting unknown = {"no-such-filter", "x"};
   varve_scan_options options = {.size = sizeof options, .filters = &unknown, .filter_count = 1};
   struct seen seen = {0};
-  CHECK(varve_scan(store, &options, on_record, NULL, &seen, NULL, NULL) == VARVE_INVALID_ARGUMENT);
+  CHECK(varve_scan(store, &options, on_record, NULL, &seen, NULL, &error) ==
+        VARVE_INVALID_ARGUMENT);
+  CHECK(error != NULL && strstr(error->text, "collection") != NULL); /* an accepted name */
+  varve_error_free(error);
   options.filters = NULL; /* a number without its list */
   CHECK(varve_scan(store, &options, on_record, NULL, &seen, NULL, NULL) == VARVE_INVALID_ARGUMENT);
   open_options.format = NULL;

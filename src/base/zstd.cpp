@@ -1,7 +1,4 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "base/compression.hpp"
-
-#include <lz4.h>
 // The frame header parser is in the part of the API that is only linked statically by promise; it
 // has been in every release since 1.3 and in the shared library.
 #define ZSTD_STATIC_LINKING_ONLY
@@ -9,10 +6,9 @@
 #include <zstd_errors.h>
 
 #include <algorithm>
-#include <cstring>
 
 #include "base/allocated.hpp"
-#include "base/apart.hpp"
+#include "base/compression.hpp"
 
 namespace varve::base {
 
@@ -68,28 +64,6 @@ std::optional<std::size_t> zstd_frame_size(ByteSpan bytes) {
     return std::nullopt;
   }
   return size;
-}
-
-std::byte* Buffer::reserve(std::size_t capacity) {
-  if (capacity <= capacity_) {
-    return data_;
-  }
-  // Some more than asked for, so that a row of slightly larger units does not reallocate each time.
-  capacity = std::max(capacity, capacity_ + capacity_ / 4);
-  // Short buffers of two threads share no cache line.
-  // new[] without initialisation: the decoder overwrites what it uses.
-  auto memory = std::make_unique_for_overwrite<std::byte[]>(capacity + 16 + k_apart_bytes);
-  std::byte* data = memory.get();
-  while ((reinterpret_cast<std::uintptr_t>(data) + misalign_) % 8 != 0) {
-    ++data;
-  }
-  if (size_ != 0) {
-    std::memcpy(data, data_, size_);
-  }
-  memory_ = std::move(memory);
-  data_ = data;
-  capacity_ = capacity;
-  return data_;
 }
 
 struct ZstdDecoder::Impl {
@@ -202,45 +176,6 @@ void ZstdEncoder::encode(ByteSpan body, const ZstdDictionary& dictionary, Bytes&
   ZSTD_CCtx_refCDict(impl_->context, dictionary.digest_->dictionary);
   encode(body, out);
   ZSTD_CCtx_refCDict(impl_->context, nullptr);
-}
-
-bool lz4_decode(ByteSpan block, std::span<std::byte> out) {
-  if (block.size() > LZ4_MAX_INPUT_SIZE || out.size() > LZ4_MAX_INPUT_SIZE) {
-    return false;
-  }
-  const int n = LZ4_decompress_safe(reinterpret_cast<const char*>(block.data()),
-                                    reinterpret_cast<char*>(out.data()),
-                                    static_cast<int>(block.size()), static_cast<int>(out.size()));
-  return n >= 0 && static_cast<std::size_t>(n) == out.size();
-}
-
-namespace {
-
-// Compresses short inputs with one table a thread: clearing 16 KiB for each takes as long as the
-// work itself. Blocks do not refer to each other, and come out as from a new table.
-int lz4_encode_short(const char* input, char* out, int size, int room) {
-  struct Free {
-    void operator()(LZ4_stream_t* stream) const { LZ4_freeStream(stream); }
-  };
-  thread_local const std::unique_ptr<LZ4_stream_t, Free> stream(allocated(LZ4_createStream()));
-  LZ4_resetStream_fast(stream.get());
-  return LZ4_compress_fast_continue(stream.get(), input, out, size, room, 1);
-}
-
-}  // namespace
-
-std::size_t lz4_encode_to(ByteSpan input, std::span<std::byte> out) {
-  constexpr std::size_t k_short_bytes = 1024;
-  if (input.size() > LZ4_MAX_INPUT_SIZE || out.empty()) {
-    return 0;
-  }
-  const auto* from = reinterpret_cast<const char*>(input.data());
-  auto* to = reinterpret_cast<char*>(out.data());
-  const int size = static_cast<int>(input.size());
-  const int room = static_cast<int>(std::min<std::size_t>(out.size(), LZ4_MAX_INPUT_SIZE));
-  const int n = input.size() <= k_short_bytes ? lz4_encode_short(from, to, size, room)
-                                              : LZ4_compress_default(from, to, size, room);
-  return n > 0 ? static_cast<std::size_t>(n) : 0;
 }
 
 }  // namespace varve::base

@@ -4,7 +4,19 @@
 include(CMakePackageConfigHelpers)
 
 set(varve_config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/varve")
-install(TARGETS varve varve_c EXPORT varve_targets
+set(varve_components ${varve_parts} c)
+list(REMOVE_ITEM varve_components core rest)
+list(TRANSFORM varve_components PREPEND varve_ OUTPUT_VARIABLE varve_component_targets)
+if("rest" IN_LIST varve_parts)
+  list(APPEND varve_components varve)
+endif()
+list(JOIN varve_components " " varve_installed_components)
+list(JOIN varve_modules " " varve_pc_modules)
+if("tay" IN_LIST varve_parts)
+  get_filename_component(varve_cctz_directory "${VARVE_CCTZ}" DIRECTORY)
+  set(varve_pc_cctz " -lcctz")
+endif()
+install(TARGETS varve ${varve_component_targets} EXPORT varve_targets
         ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
 if(VARVE_BUILD_SHARED)
   install(TARGETS varve_shared EXPORT varve_targets
@@ -24,6 +36,7 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/varve-config-version.cma
                                  COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
               "${PROJECT_BINARY_DIR}/varve-config-version.cmake"
+              "${PROJECT_SOURCE_DIR}/cmake/VarveComponents.cmake"
         DESTINATION "${varve_config_dir}" COMPONENT Development)
 # From the .pc file's own folder, so that the tree may be installed or moved anywhere.
 file(RELATIVE_PATH varve_pc_to_prefix "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
@@ -38,7 +51,11 @@ install(FILES "${PROJECT_BINARY_DIR}/varve.pc"
 set(varve_doc_dir "${CMAKE_INSTALL_DATADIR}/doc")
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE-APACHE"
               "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/CHANGELOG.md"
+              "${PROJECT_SOURCE_DIR}/CONTRIBUTING.md" "${PROJECT_SOURCE_DIR}/SECURITY.md"
         DESTINATION "${varve_doc_dir}/varve" COMPONENT Runtime)
+# The manual, which the help cites as docs/PAGE.
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION "${varve_doc_dir}/varve"
+        COMPONENT Runtime PATTERN site EXCLUDE)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE-APACHE"
         DESTINATION "${varve_doc_dir}/libvarve-dev" COMPONENT Development)
 

@@ -1,36 +1,43 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # One library. The objects are compiled once and serve the static and the shared form.
-file(GLOB_RECURSE varve_sources CONFIGURE_DEPENDS
-     base/*.cpp io/*.cpp model/*.cpp engine/*.cpp jss/*.cpp tay/*.cpp arena/*.cpp kladde/*.cpp
-     store/*.cpp query/*.cpp encoders/*.cpp exports/*.cpp
-     "${PROJECT_SOURCE_DIR}/bindings/c/*.cpp")
+set(c_api "${PROJECT_SOURCE_DIR}/bindings/c")
+set(core_folders base io model engine)
+foreach(format ${varve_formats})
+  set(${format}_folders ${format})
+endforeach()
+set(rest_folders store query encoders exports remote "${c_api}")
+# Files that belong to another part than their folder. They stay out of that folder's batches.
+set(core_files "${c_api}/handles.cpp")
+set(arena_files base/lz4.cpp "${c_api}/log.cpp")
+set(kladde_files "")
+set(tay_files "${c_api}/jobs.cpp")
+set(jss_files base/zstd.cpp base/text_decoder.cpp io/text_file.cpp)
 # The client of remote stores needs HTTP's message types and nothing else of the server.
-file(GLOB client_sources CONFIGURE_DEPENDS remote/*.cpp http/http.cpp)
-list(APPEND varve_sources ${client_sources})
-if(VARVE_BASE_ONLY)
-  file(GLOB varve_sources CONFIGURE_DEPENDS base/*.cpp io/*.cpp)
-endif()
+set(rest_files http/http.cpp)
+file(GLOB separate_files ${core_files} ${arena_files} ${tay_files} ${jss_files})
+set_source_files_properties(${separate_files} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-set(varve_libraries
-    Threads::Threads ${CMAKE_DL_LIBS} OpenSSL::Crypto simdjson::simdjson fmt::fmt
-    PkgConfig::VARVE_ZSTD PkgConfig::VARVE_LZ4 PkgConfig::VARVE_XXHASH PkgConfig::VARVE_ISAL
-    PkgConfig::VARVE_ARGON2 "${VARVE_CCTZ}"
-    PkgConfig::VARVE_SQLITE)
+set(varve_sources "")
+foreach(part ${varve_parts})
+  list(TRANSFORM ${part}_folders APPEND "/*.cpp" OUTPUT_VARIABLE patterns)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
+  list(REMOVE_ITEM sources ${separate_files})
+  list(APPEND varve_sources ${sources} ${${part}_files})
+endforeach()
 
 add_library(varve_objects OBJECT ${varve_sources})
 target_link_libraries(varve_objects PUBLIC varve_settings ${varve_libraries})
 target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
-target_include_directories(varve_objects SYSTEM PRIVATE "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS}
-                           "${VARVE_CCTZ_INCLUDE}")
-# The only user of CCTZ.
-set_source_files_properties(tay/state/recurrence.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+target_include_directories(varve_objects SYSTEM PRIVATE ${varve_private_includes})
+# Alone, so that their neighbours do not need CCTZ and SQLite.
+set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
-# These set up a library's header by a macro, before anybody else may have read it.
-set_source_files_properties(base/compression.cpp encoders/arrow/arrow_codes.cpp
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# It sets up a library's header by a macro, before anybody else may have read it.
+set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
                             query/time_comparison.cpp query/time_function.cpp
@@ -42,11 +49,15 @@ set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUS
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")
 # Otherwise g++ inlines no function that a shared library could export.
 target_compile_options(varve_objects PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
+# Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
+if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
+  target_compile_options(varve_objects PRIVATE -ffunction-sections -fdata-sections)
+endif()
 
+set(public_includes "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
+                    "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
 function(varve_form target)
-  target_include_directories(${target} PUBLIC
-    "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
-    "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
+  target_include_directories(${target} PUBLIC ${public_includes})
   target_compile_features(${target} PUBLIC cxx_std_23)
   target_link_libraries(${target} PUBLIC ${varve_libraries} PRIVATE $<BUILD_INTERFACE:varve_settings>)
 endfunction()
@@ -54,16 +65,32 @@ endfunction()
 add_library(varve STATIC $<TARGET_OBJECTS:varve_objects>)
 varve_form(varve)
 add_library(varve::varve ALIAS varve)
+
+# Defines varve::NAME as the archive with the given libraries, but not those of varve::varve.
+function(varve_component name)
+  add_library(varve_${name} INTERFACE)
+  add_library(varve::${name} ALIAS varve_${name})
+  set_target_properties(varve_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(varve_${name} varve)
+  target_include_directories(varve_${name} INTERFACE ${public_includes})
+  target_link_libraries(varve_${name} INTERFACE $<TARGET_FILE:varve::varve> ${ARGN}
+                        $<BUILD_INTERFACE:$<LINK_ONLY:varve_settings>>)
+  target_link_options(varve_${name} INTERFACE LINKER:--gc-sections)
+endfunction()
+
+foreach(format ${varve_formats})
+  if(format IN_LIST varve_parts)
+    varve_component(${format} ${varve_core_libraries} ${varve_${format}_libraries})
+    target_compile_features(varve_${format} INTERFACE cxx_std_23)
+  endif()
+endforeach()
 # For varve.h: imposes no C++ standard, and names the C++ runtime, which a C linker would omit.
-add_library(varve_c INTERFACE)
+# The installed package adds the libraries itself (cmake/varve-config.cmake.in).
 set(varve_cxx_runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
 list(REMOVE_ITEM varve_cxx_runtime ${CMAKE_C_IMPLICIT_LINK_LIBRARIES})
-target_include_directories(varve_c INTERFACE
-  "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
-  "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
-target_link_libraries(varve_c INTERFACE $<LINK_ONLY:varve::varve> ${varve_cxx_runtime})
-set_target_properties(varve_c PROPERTIES EXPORT_NAME c)
-add_library(varve::c ALIAS varve_c)
+list(TRANSFORM varve_libraries REPLACE ".+" "$<BUILD_INTERFACE:$<LINK_ONLY:\\0>>"
+     OUTPUT_VARIABLE c_libraries)
+varve_component(c ${c_libraries} ${varve_cxx_runtime})
 if(VARVE_BUILD_SHARED)
   add_library(varve_shared SHARED $<TARGET_OBJECTS:varve_objects>)
   varve_form(varve_shared)

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+# The components and their libraries, for the build and for the installed package.
+#
+# There is one archive, libvarve.a. A linker takes from it only the objects that a program needs, so
+# a format's target is that archive with only the format's libraries. No object may therefore mix
+# the code of two components (src/CMakeLists.txt).
+
+# Sets varve_parts from the components that a project asks for: "core" and the formats among them.
+# If it names no format, or "varve", these are all formats and the "rest", which is built on them.
+# Sets varve_unknown to the names that are not components.
+macro(varve_choose_parts)
+  set(varve_formats arena kladde tay jss)
+  set(varve_unknown ${ARGN})
+  list(REMOVE_ITEM varve_unknown ${varve_formats} c varve)
+  set(varve_parts ${ARGN})
+  list(REMOVE_ITEM varve_parts ${varve_unknown} c)
+  if(NOT varve_parts OR "varve" IN_LIST varve_parts)
+    set(varve_parts ${varve_formats} rest)
+  endif()
+  list(PREPEND varve_parts core)
+  list(REMOVE_DUPLICATES varve_parts)
+endmacro()
+
+macro(varve_find_module part name module)
+  if("${part}" IN_LIST varve_parts)
+    pkg_check_modules(VARVE_${name} REQUIRED IMPORTED_TARGET ${module})
+    list(APPEND varve_${part}_libraries PkgConfig::VARVE_${name})
+    list(APPEND varve_modules ${module})
+  endif()
+endmacro()
+
+# Finds the libraries of varve_parts, calling `find` for CMake packages. Sets varve_PART_libraries,
+# their sum varve_libraries, and varve_modules, their names for pkg-config.
+macro(varve_find_libraries find)
+  cmake_language(CALL ${find} Threads ${ARGN})
+  cmake_language(CALL ${find} OpenSSL ${ARGN} COMPONENTS Crypto)
+  cmake_language(CALL ${find} simdjson ${ARGN})
+  cmake_language(CALL ${find} fmt ${ARGN})
+  cmake_language(CALL ${find} PkgConfig ${ARGN})
+  foreach(varve_part IN LISTS varve_parts)
+    set(varve_${varve_part}_libraries "")
+  endforeach()
+  set(varve_core_libraries
+      Threads::Threads ${CMAKE_DL_LIBS} OpenSSL::Crypto simdjson::simdjson fmt::fmt)
+  set(varve_modules libcrypto simdjson fmt)
+  varve_find_module(core XXHASH libxxhash)
+  varve_find_module(core ISAL libisal)
+  varve_find_module(arena LZ4 liblz4)
+  varve_find_module(arena ARGON2 libargon2)
+  varve_find_module(jss ZSTD libzstd)
+  varve_find_module(rest SQLITE sqlite3)
+  if("tay" IN_LIST varve_parts)
+    # It has neither a CMake nor a pkg-config file in Debian.
+    find_library(VARVE_CCTZ cctz HINTS ${varve_cctz_hint} REQUIRED)
+    set(varve_tay_libraries "${VARVE_CCTZ}")
+  endif()
+  set(varve_libraries "")
+  foreach(varve_part IN LISTS varve_parts)
+    list(APPEND varve_libraries ${varve_${varve_part}_libraries})
+  endforeach()
+endmacro()

@@ -9,6 +9,16 @@ include(GoogleTest)
 # source tree; where it is absent they say that they were skipped.
 set(VARVE_SHARED_DIR "${PROJECT_SOURCE_DIR}/../shared" CACHE PATH "Shared specs and fixtures")
 
+# The program as the tests start it. CMake puts the emulator only before the test programs.
+set(test_tool "${PROJECT_BINARY_DIR}/tools/varve/varve")
+if(CMAKE_CROSSCOMPILING_EMULATOR)
+  list(JOIN CMAKE_CROSSCOMPILING_EMULATOR "' '" emulator)
+  file(GENERATE OUTPUT "${test_tool}-emulated"
+       CONTENT "#!/bin/sh\nexec '${emulator}' '${test_tool}' \"$@\"\n"
+       FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE WORLD_READ WORLD_EXECUTE)
+  string(APPEND test_tool -emulated)
+endif()
+
 # What every test program is compiled with. The definitions are the same for all of them, so that
 # they can share one precompiled header.
 add_library(test_settings INTERFACE)
@@ -19,7 +29,7 @@ target_link_libraries(test_settings INTERFACE varve_sim varve_settings GTest::gm
 target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
   VARVE_TEST_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
-  VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${PROJECT_BINARY_DIR}/tools/varve/varve,>")
+  VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${test_tool},>")
 # Only what they test needs to be fast, and tests compile much sooner unoptimised.
 if(VARVE_PCH)
   file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
@@ -116,7 +126,7 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
     endif()
   endif()
   gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST TEST_PREFIX "${folder}."
-                       PROPERTIES TIMEOUT 600)
+                       DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT 600)
 endforeach()
 
 # The crash enumerations again, at their small size, on a simulated file system without rename flags

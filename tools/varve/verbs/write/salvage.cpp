@@ -2,15 +2,10 @@
 // `varve salvage`: what can be got back of a broken store, and getting it back.
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
-#include "engine/inner_swap.hpp"
-#include "engine/other_reading.hpp"
-#include "engine/salvage_in_place.hpp"
-#include "engine/staging_directory.hpp"
 #include "store/backup_directory.hpp"
+#include "store/salvage.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "terminal/table.hpp"
@@ -31,24 +26,6 @@ using terminal::Table;
 constexpr std::size_t k_most_ranges_shown = 200;
 
 bool replaces(const Session& session) { return session.has("replace") && !session.has("dry-run"); }
-
-// "4096", "64K" or "2.5%".
-Result<MaxLoss> parse_max_loss(const std::string& text) {
-  MaxLoss out;
-  if (const auto bytes = parse_size("max-loss", text)) {
-    out.bytes = *bytes;
-    return out;
-  }
-  double value = 0;
-  const char* last = text.data() + (text.ends_with('%') ? text.size() - 1 : 0);
-  const auto [end, error] = std::from_chars(text.data(), last, value);
-  if (error != std::errc() || end != last || !(value >= 0 && value <= 100)) {
-    return fail(ErrorCode::invalid_argument, "max-loss",
-                fmt::format("--max-loss '{}': expected a size such as 64K, or 0% to 100%", text));
-  }
-  out.percent = value;
-  return out;
-}
 
 std::string seq_text(const SalvageRange& range) {
   if (!range.first_seq && !range.last_seq) {
@@ -213,15 +190,14 @@ int run_salvage(Session& session) {
   SalvageRequest request;
   request.environment = &session.context().environment;
   if (session.has("max-loss")) {
-    auto max_loss = parse_max_loss(session.arguments().value("max-loss"));
+    auto max_loss = store::parse_max_loss(session.arguments().value("max-loss"));
     if (!max_loss) {
       return session.report(max_loss.error(), path);
     }
     request.max_loss = *max_loss;
   }
-  if (replace) {  // a swap that was killed on NFS may have left the store under another name
-    model::StagingDirectory::clear_abandoned(session.context().files, path);
-    if (const auto finished = model::finish_inner_swap(session.context().files, path); !finished) {
+  if (replace) {
+    if (const auto finished = store::finish_killed_swap(session.context().files, path); !finished) {
       return session.report(finished.error(), path);
     }
   }
@@ -240,20 +216,16 @@ int run_salvage(Session& session) {
     }
   }
   FindingPrinter findings(session, target->path, *limit);
-  io::FileSystem& files = session.context().files;
-  model::ReadingJudge given(&findings);
-  const auto report =
-      replace ? model::salvage_in_place(*target->format, files, target->path, request, findings)
-              : target->format->salvage(files, target->path, request, given);
+  const auto salvaged = store::salvage(*target->format, session.context().files, target->path,
+                                       request, replace, findings);
   findings.finish();
-  if (!report) {
-    return session.report(report.error(), path);
+  if (!salvaged) {
+    return session.report(salvaged.error(), path);
   }
-  if (const auto* const required =
-          model::required_reading(*target->format, files, target->path, request, given)
-              .value_or(nullptr)) {
-    session.warn_once(target->path + ": " + model::advice_to_use(*required));
+  if (!salvaged->warning.empty()) {
+    session.warn_once(salvaged->warning);
   }
+  const SalvageReport* const report = &salvaged->report;
   if (session.json()) {
     session.print_json(to_json(*report));
   } else {

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/salvage.hpp"
+
+#include <fmt/format.h>
+
+#include <charconv>
+
+#include "base/size_text.hpp"
+#include "engine/inner_swap.hpp"
+#include "engine/other_reading.hpp"
+#include "engine/salvage_in_place.hpp"
+#include "engine/staging_directory.hpp"
+
+namespace varve::store {
+
+Result<MaxLoss> parse_max_loss(const std::string& text) {
+  MaxLoss out;
+  if (const auto bytes = base::size_from_text(text)) {
+    out.bytes = bytes;
+    return out;
+  }
+  double value = 0;
+  const char* last = text.data() + (text.ends_with('%') ? text.size() - 1 : 0);
+  const auto [end, error] = std::from_chars(text.data(), last, value);
+  if (error != std::errc() || end != last || !(value >= 0 && value <= 100)) {
+    return fail(ErrorCode::invalid_argument, "max-loss",
+                fmt::format("--max-loss '{}': expected a size such as 64K, or 0% to 100%", text));
+  }
+  out.percent = value;
+  return out;
+}
+
+Result<void> finish_killed_swap(io::FileSystem& files, const std::string& path) {
+  model::StagingDirectory::clear_abandoned(files, path);
+  VARVE_TRY(model::finish_inner_swap(files, path));
+  return {};
+}
+
+Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std::string& path,
+                         const SalvageRequest& request, bool replace, FindingSink& findings) {
+  Salvaged out;
+  if (replace) {
+    VARVE_ASSIGN(out.report, model::salvage_in_place(format, files, path, request, findings));
+    return out;
+  }
+  model::ReadingJudge given(&findings);
+  VARVE_ASSIGN(out.report, format.salvage(files, path, request, given));
+  if (const auto* const required =
+          model::required_reading(format, files, path, request, given).value_or(nullptr)) {
+    out.warning = path + ": " + model::advice_to_use(*required);
+  }
+  return out;
+}
+
+}  // namespace varve::store

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "base/json_writer.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/staging_directory.hpp"
@@ -217,6 +218,7 @@ class WholeReplacement {
   }
 
   Result<void> swap() {
+    const base::Interruptible never(false);  // a host's Ctrl-C must not leave half of a swap
     if (inside_) {
       return swap_contents();
     }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
 #include "model/descriptor.hpp"
 #include "query/row_counts.hpp"
 #include "query/time_comparison.hpp"
@@ -43,6 +44,19 @@ int authorize(void*, int action, const char* first, const char* second, const ch
                  : SQLITE_DENY;
     default:
       return SQLITE_OK;
+  }
+}
+
+// About a millisecond of SQLite's virtual machine.
+constexpr int k_steps_per_poll = 100'000;
+
+// Lets the host end a statement that computes without reading.
+int is_interrupted(void*) {
+  try {
+    base::interruption_point();
+    return 0;
+  } catch (const base::Interrupted&) {
+    return 1;
   }
 }
 
@@ -108,6 +122,7 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
   sqlite3_db_config(out->connection_, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   sqlite3_limit(out->connection_, SQLITE_LIMIT_ATTACHED, 0);
   sqlite3_set_authorizer(out->connection_, authorize, nullptr);
+  sqlite3_progress_handler(out->connection_, k_steps_per_poll, is_interrupted, nullptr);
   return out;
 }
 

@@ -5,12 +5,12 @@
 
 #include <algorithm>
 #include <cmath>
-#include <set>
 #include <utility>
 
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "encoders/text/csv.hpp"
+#include "query/distinct_names.hpp"
 #include "terminal/numbers.hpp"
 
 namespace varve::cli {
@@ -33,17 +33,8 @@ class JsonOutput final : public SqlOutput {
  public:
   explicit JsonOutput(Session& session) : SqlOutput(session) {}
 
-  // A name that repeats gets a number, so that no value hides another.
   Result<void> columns(std::span<const std::string> names) override {
-    std::set<std::string> used(names.begin(), names.end());
-    std::set<std::string> seen;
-    for (const std::string& name : names) {
-      std::string key = name;
-      for (int n = 2; !seen.insert(key).second; ++n) {
-        do {
-          key = name + ':' + std::to_string(n);
-        } while (used.contains(key) && ++n != 0);
-      }
+    for (const std::string& key : query::distinct_names(names)) {
       std::string text;
       // Bytes have a form of their own only as values.
       base::append_json_text(text, base::is_utf8(key) ? key : terminal::printable(key));

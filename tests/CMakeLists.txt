@@ -6,8 +6,16 @@ find_library(VARVE_RAPIDCHECK rapidcheck REQUIRED)
 include(GoogleTest)
 
 # Tests that read the shared specification data find it through VARVE_SHARED_DIR, or beside the
-# source tree; where it is absent they say that they were skipped.
+# source tree; where it is absent they read generated stand-ins, or say that they were skipped.
 set(VARVE_SHARED_DIR "${PROJECT_SOURCE_DIR}/../shared" CACHE PATH "Shared specs and fixtures")
+find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
+set(stand_ins "${CMAKE_CURRENT_BINARY_DIR}/stand-ins")
+file(GLOB oracles CONFIGURE_DEPENDS oracle/*.py)
+add_custom_command(OUTPUT "${stand_ins}.stamp"
+  COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/oracle/stand_ins.py" "${stand_ins}"
+  COMMAND "${CMAKE_COMMAND}" -E touch "${stand_ins}.stamp"
+  DEPENDS ${oracles} VERBATIM)
+add_custom_target(stand_ins DEPENDS "${stand_ins}.stamp")
 
 # The program as the tests start it. CMake puts the emulator only before the test programs.
 set(test_tool "${PROJECT_BINARY_DIR}/tools/varve/varve")
@@ -28,6 +36,7 @@ target_link_libraries(test_settings INTERFACE varve_sim varve_settings GTest::gm
                       ${VARVE_RAPIDCHECK})
 target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
+  VARVE_TEST_STAND_INS_DIR="${stand_ins}"
   VARVE_TEST_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${test_tool},>")
 # Only what they test needs to be fast, and tests compile much sooner unoptimised.
@@ -61,6 +70,7 @@ endfunction()
 
 function(varve_test_program target)
   add_executable(${target} ${ARGN})
+  add_dependencies(${target} stand_ins)
   target_link_libraries(${target} PRIVATE test_settings)
   set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
   target_compile_options(${target} PRIVATE -O0)
@@ -160,7 +170,6 @@ if(VARVE_SANITIZE)
 endif()
 
 # The habits of the house: who may include whom, line lengths, licence lines.
-find_program(VARVE_PYTHON NAMES /usr/bin/python3 python3 REQUIRED)
 add_subdirectory(capi)
 add_subdirectory(released EXCLUDE_FROM_ALL)
 add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
@@ -270,7 +279,7 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
                    $<TARGET_FILE:varve_tool>)
   set_tests_properties(python.tables PROPERTIES
     ENVIRONMENT "PYTHONPATH=${package};VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
-  foreach(name queries options)
+  foreach(name commands queries options)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")
     set_tests_properties(python.${name} PROPERTIES

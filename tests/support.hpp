@@ -24,7 +24,8 @@
 #include <utility>
 #include <vector>
 
-// Skips the running test where the shared specification data is not on this machine.
+// Skips the running test where the shared specification data is not on this machine. It is for
+// tests that need an engine's own bytes or a fixture that has no stand-in.
 #define VARVE_REQUIRE_SHARED()                                                                   \
   do {                                                                                           \
     if (!::varve::test::shared_present()) {                                                      \
@@ -44,8 +45,12 @@ inline fs::path shared_root() {
   return chosen != nullptr && *chosen != '\0' ? fs::path(chosen) : fs::path(VARVE_TEST_SHARED_DIR);
 }
 inline bool shared_present() { return fs::is_directory(shared_root() / "fixtures"); }
+// Without the shared data, the stores that the build made with tests/oracle/stand_ins.py.
+inline fs::path fixtures_root() {
+  return shared_present() ? shared_root() : fs::path(VARVE_TEST_STAND_INS_DIR);
+}
 // shared_path("fixtures/jss/active.jss")
-inline fs::path shared_path(std::string_view relative) { return shared_root() / relative; }
+inline fs::path shared_path(std::string_view relative) { return fixtures_root() / relative; }
 
 // How often a random or exhaustive test goes round: `full`, or a sixteenth (at least once) where
 // VARVE_TEST_SMALL is set, as `.ci/run` does for the sanitizers.

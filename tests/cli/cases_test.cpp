@@ -2,7 +2,6 @@
 // Runs the text scripts in tests/cli/cases/. A script is a list of commands with what they print:
 //
 //   # a comment
-//   needs shared                  skip the script where the shared fixtures are absent
 //   $ varve verify $SHARED/...    run by bash in a scratch directory; stdout is compared with the
 //                                 lines that follow, up to a blank line:
 //     damaged  {{.*}}             a line as it is, {{...}} holding a regular expression
@@ -31,7 +30,6 @@ struct Step {
 };
 
 struct Script {
-  bool needs_shared = false;
   std::vector<Step> steps;
 };
 
@@ -41,9 +39,7 @@ Script read_script(const fs::path& path) {
   int number = 0;
   for (std::string line; std::getline(in, line);) {
     ++number;
-    if (line == "needs shared") {
-      script.needs_shared = true;
-    } else if (line.starts_with("$ ")) {
+    if (line.starts_with("$ ")) {
       script.steps.push_back({number, line.substr(2), {}, {}, 0});
     } else if (line.empty() || line.starts_with("#")) {
       continue;
@@ -115,9 +111,6 @@ class Case : public testing::TestWithParam<std::string> {};
 TEST_P(Case, PrintsWhatTheScriptSays) {
   const fs::path path = fs::path(VARVE_TEST_SOURCE_DIR) / "tests/cli/cases" / (GetParam() + ".txt");
   const Script script = read_script(path);
-  if (script.needs_shared) {
-    VARVE_REQUIRE_SHARED();
-  }
   const ScratchDirectory scratch;
   fs::create_directory(scratch / "bin");
   fs::create_symlink(VARVE_TEST_TOOL, scratch / "bin/varve");
@@ -126,7 +119,7 @@ TEST_P(Case, PrintsWhatTheScriptSays) {
   options.directory = scratch / "work";
   options.environment = {
       {"PATH", (scratch / "bin").string() + ":" + std::getenv("PATH")},
-      {"SHARED", shared_root().string()},
+      {"SHARED", fixtures_root().string()},
       {"CHECK", std::string(VARVE_TEST_SOURCE_DIR) + "/tests/cli/check_json.py"}};
   for (const Step& step : script.steps) {
     const RunResult result = run_command({"bash", "-o", "pipefail", "-c", step.command}, options);

@@ -57,7 +57,6 @@ std::string rows_of(const fs::path& database, const std::string& query) {
 class SqliteExportOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(SqliteExportOfFixtures, EqualsVarveSql) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const std::string database = (scratch / "out.db").string();
   std::size_t rows = 0;
@@ -90,7 +89,6 @@ INSTANTIATE_TEST_SUITE_P(Formats, SqliteExportOfFixtures,
                          folder_name);
 
 TEST(SqliteExport, HasIndexesAndSaysWhereItIsFrom) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const std::string database = (scratch / "out.db").string();
   const std::string store = shared_path("fixtures/jss/plan").string();

@@ -244,7 +244,6 @@ std::size_t compare(const std::string& csv, const std::string& lines) {
 
 // Readers skip empty lines, and would lose the row.
 TEST(ExportCsv, ANullAloneInItsLineIsNoEmptyLine) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/tay/stores/valid/lifecycle").string();
   const RunResult csv =
       run_real({"export", "--to", "csv", "--face", "state", "--columns", "completed_at", store});
@@ -254,7 +253,6 @@ TEST(ExportCsv, ANullAloneInItsLineIsNoEmptyLine) {
 
 // A log without its last bytes has no state: what an earlier export wrote of it stays.
 TEST(ExportState, OfARefusedLogReplacesNoFile) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   write_file(scratch / "jobs.csv", "of yesterday\n");
   const std::string torn = shared_path("fixtures/tay/stores/invalid/tail-record-payload").string();
@@ -268,7 +266,6 @@ TEST(ExportState, OfARefusedLogReplacesNoFile) {
 class ExportOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(ExportOfFixtures, EqualsCatAndState) {
-  VARVE_REQUIRE_SHARED();
   std::size_t compared = 0;
   for_each_fixture_face(
       GetParam(), [&](const std::string& store, const std::string& face, const RunResult& cat) {

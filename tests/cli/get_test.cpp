@@ -11,7 +11,6 @@ using testing::HasSubstr;
 
 // "Nothing there" is only true of a store that could be read whole.
 TEST(Get, ARecordInAHurtBlockIsNotCalledMissing) {
-  VARVE_REQUIRE_SHARED();
   const auto get = [](const char* fixture, const char* key) {
     return run_real({"get", shared_path(fixture).string(), key});
   };

@@ -185,7 +185,6 @@ TEST_F(Repair, AKeptOriginalIsNoTenant) {
 }
 
 TEST_F(Repair, AFileOfTheOtherDialectIsNotReplaced) {
-  VARVE_REQUIRE_SHARED();
   copy_tree(shared_path("fixtures/kladde/dialect-b/06-many-epochs.kladde"), scratch_ / "b");
   refuses("varve salvage b --replace", 64, "clean with --dialect b");
   refuses("varve salvage b --replace --dialect a", 64, "clean with --dialect b");

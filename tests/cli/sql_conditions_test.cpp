@@ -12,7 +12,6 @@ using testing::HasSubstr;
 
 // SQLite scans once for each side of an OR and leaves out the rows that it knows already.
 TEST(SqlConditions, AnOrGivesEachRowOfEitherSideOnce) {
-  VARVE_REQUIRE_SHARED();
   const struct {
     const char* store;
     const char* table;
@@ -56,7 +55,6 @@ TEST(SqlConditions, AnOrGivesEachRowOfEitherSideOnce) {
 // No row has such a column: a condition that the filter cannot take finds nothing, which would look
 // like an answer.
 TEST(SqlConditions, AnArgumentIsRefusedWhereItCannotBeOne) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/arena/b-txn2-format2").string();
   const auto ask = [&](const char* where) {
     return run_real({"sql", store, std::string("select frame from log where ") + where, "--csv"});
@@ -73,7 +71,6 @@ TEST(SqlConditions, AnArgumentIsRefusedWhereItCannotBeOne) {
 
 // The scan takes one condition on an argument, and SQLite cannot check another one.
 TEST(SqlConditions, OfTwoConditionsOnAnArgumentNoneIsDropped) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/arena/b-txn2-format2").string();
   const RunResult option =
       run_real({"sql", store, "--id", "v1", "select count(*) from log where id = 'nope'"});
@@ -92,7 +89,6 @@ TEST(SqlConditions, OfTwoConditionsOnAnArgumentNoneIsDropped) {
 
 // A name that is no UTF-8 still makes a JSON object.
 TEST(SqlConditions, AnyNameOfAColumnIsAKey) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/jss/one_event.jss").string();
   EXPECT_EQ(run_real({"sql", store, "select 1 as \"a\xFF\"", "--json"}).out, "{\"a\\\\xFF\":1}\n");
 }
@@ -106,7 +102,6 @@ std::string replaced_everywhere(std::string text, std::string_view from, std::st
 
 // A materialized copy of a table keeps the affinities of its columns and takes no conditions.
 TEST(SqlConditions, PushdownNeverChangesTheRows) {
-  VARVE_REQUIRE_SHARED();
   // @ is the column; # is one of its values, and $ another.
   constexpr const char* k_conditions[] = {
       "@ = #",
@@ -179,7 +174,6 @@ TEST(SqlConditions, PushdownNeverChangesTheRows) {
 }
 
 TEST(SqlConditions, ANumberIsNotPushedDownAsText) {
-  VARVE_REQUIRE_SHARED();
   const RunResult run =
       run_real({"sql", shared_path("fixtures/tay/stores/valid/boundaries").string(), "--plan",
                 "select job_id from state where queue_key = cast(7 as integer)"});
@@ -187,7 +181,6 @@ TEST(SqlConditions, ANumberIsNotPushedDownAsText) {
 }
 
 TEST(SqlConditions, ATimeComparedWithADateInQuotesIsRefused) {
-  VARVE_REQUIRE_SHARED();
   const struct {
     const char* store;
     const char* table;
@@ -235,7 +228,6 @@ TEST(SqlConditions, ATimeComparedWithADateInQuotesIsRefused) {
 }
 
 TEST(SqlConditions, VarveTimeSelectsTheSameRowsAsSince) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = (shared_path("fixtures") / "jss/plan").string();
   const auto sql = [&](const std::string& statement) {
     return run_real({"sql", "--csv", store, statement});

@@ -210,7 +210,6 @@ std::size_t compare_row(const simdjson::dom::element& row, const simdjson::dom::
 class SqlOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(SqlOfFixtures, EqualsCatStateAndVerify) {
-  VARVE_REQUIRE_SHARED();
   std::size_t compared = 0;
   for_each_fixture_face(GetParam(), [&](const std::string& store, const std::string& face,
                                         const RunResult& cat) {
@@ -259,7 +258,6 @@ INSTANTIATE_TEST_SUITE_P(Formats, SqlOfFixtures,
 // What is pushed down changes what is read, never what is found: the same conditions, hidden from
 // the planner behind a plus sign, give the same rows.
 TEST(SqlPushdown, FindsWhatSqliteFinds) {
-  VARVE_REQUIRE_SHARED();
   const struct {
     const char* store;
     const char* table;
@@ -317,7 +315,6 @@ TEST(SqlPushdown, FindsWhatSqliteFinds) {
 
 // Statements that only count take another way than those that nearly do; both give the same.
 TEST(SqlCounts, AreThoseOfRowsOneByOne) {
-  VARVE_REQUIRE_SHARED();
   const struct {
     const char* counting;
     const char* plain;
@@ -395,7 +392,6 @@ TEST(SqlCounts, AreThoseOfRowsOneByOne) {
 }
 
 TEST(SqlPushdown, AFilterWithoutAColumnIsAnArgument) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/arena/b-txn2-format2").string();
   const RunResult cat = run_real({"cat", store, "--id", "v1"});
   ASSERT_NE(cat.out, "");
@@ -415,7 +411,6 @@ TEST(SqlPushdown, AFilterWithoutAColumnIsAnArgument) {
 }
 
 TEST(SqlTables, UnitsSegmentsAndRecords) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = shared_path("fixtures/jss/plan").string();
   const auto ask = [&](const char* statement) {
     return run_real({"sql", store, statement, "--csv"}).out;

@@ -26,7 +26,6 @@ RunResult shell(const std::string& script, const std::string& database = ":memor
 class SqliteExtension : public testing::Test {
  protected:
   void SetUp() override {
-    VARVE_REQUIRE_SHARED();
     if (!fs::exists(extension())) {
       GTEST_SKIP() << "the extension was not built";
     }

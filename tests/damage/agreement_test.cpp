@@ -38,7 +38,6 @@ void expect_agreement(const std::string& store, const Asked& asked) {
 }
 
 TEST_P(Agreement, CatFollowAndGetTellTheSame) {
-  VARVE_REQUIRE_SHARED();
   const Asked& asked = GetParam();
   const ScratchDirectory scratch;
   const fs::path copy = copy_tree(shared_path("fixtures/" + asked.store), scratch / "store");

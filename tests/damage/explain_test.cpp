@@ -117,7 +117,6 @@ TEST(Explain, AnyBytesAsAnyFormat) {
 
 // Each file of each sample store by itself, whole, cut, and with its beginning overwritten.
 TEST(Explain, EveryFileByItselfWholeAndHurt) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   int number = 0;
   for (const SampleStore& sample : sample_stores()) {
@@ -148,7 +147,6 @@ TEST(Explain, EveryFileByItselfWholeAndHurt) {
 
 // Fewer bytes than a header: the next whole frame begins inside what was taken for one.
 TEST(Explain, AFewStrayBytesBeforeAnArenaFrameAreToldOnce) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const auto& samples = sample_stores();
   const auto sample = std::ranges::find(samples, "arena", &SampleStore::format);
@@ -167,7 +165,6 @@ TEST(Explain, AFewStrayBytesBeforeAnArenaFrameAreToldOnce) {
 
 // A segment that was taken out of its store is recognized without --format.
 TEST(Explain, ASegmentWithoutItsStore) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const fs::path tay =
       shared_path("fixtures/tay/stores/valid/lifecycle/segments/00000000000000000001.tay");
@@ -215,7 +212,6 @@ TEST(Explain, ALostPointerShowsEveryGeneration) {
 
 // A file that a finding names, and that the store's own view does not look into.
 TEST(Explain, AMisnamedSegmentIsShownToo) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const fs::path store =
       copy_tree(shared_path("fixtures/tay/stores/valid/lifecycle"), scratch / "store");
@@ -230,7 +226,6 @@ TEST(Explain, AMisnamedSegmentIsShownToo) {
 }
 
 TEST(Explain, StaleUnitsAndRunsAreMarked) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   // arena: a frame behind the end marker.
   const std::string store = (scratch / "arena").string();
@@ -281,7 +276,6 @@ TEST(Explain, StaleUnitsAndRunsAreMarked) {
 }
 
 TEST(Explain, ColourFollowsTheClassAndTheUsersWish) {
-  VARVE_REQUIRE_SHARED();
   const std::string hurt = shared_path("fixtures/jss/invalid/block_bit_flipped.jss").string();
   EXPECT_THAT(run_tool({"explain", hurt}).out, Not(HasSubstr("\x1b[")));
   const std::string always = run_tool({"explain", "--color", "always", hurt}).out;
@@ -293,7 +287,6 @@ TEST(Explain, ColourFollowsTheClassAndTheUsersWish) {
 
 // What cannot be opened as a whole is shown file by file, and the refusal is told.
 TEST(Explain, ARefusedStoreIsShownFileByFile) {
-  VARVE_REQUIRE_SHARED();
   for (const char* kind : {"tay/stores/invalid", "jss/invalid"}) {
     for (const auto& entry : fs::directory_iterator(shared_path("fixtures") / kind)) {
       if (entry.path().extension() == ".json" || entry.path().extension() == ".jsonl" ||

@@ -43,7 +43,6 @@ void expect_cheap_looks(const Format& format, io::SimulatedFileSystem& files,
 }
 
 TEST(LongHoles, AreNeitherReadNorSaved) {
-  VARVE_REQUIRE_SHARED();
   for (const SampleStore& sample : sample_stores()) {
     for (const std::string_view behind : {"", "a write that went astray"}) {
       SCOPED_TRACE(sample.path + " " + std::string(behind));

@@ -52,7 +52,6 @@ TEST(Program, SalvageRehearsesThenWrites) {
 }
 
 TEST(Program, DiffTellsWhatAStoreLacks) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const std::string hurt = fixture("jss/invalid/block_bit_flipped.jss");
   const std::string good = fixture("jss/all_kinds.jss");

@@ -92,7 +92,6 @@ void check_line(const Format& format, const io::simulated::Image& image, const s
 class RandomDamageTest : public ::testing::TestWithParam<SampleStore> {};
 
 TEST_P(RandomDamageTest, LooksComeBackAndAgree) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   const io::simulated::Image image = image_of(GetParam().path);
   io::SimulatedFileSystem healthy(image, {nullptr, false});

@@ -98,20 +98,17 @@ class ReadError : public ::testing::TestWithParam<SampleStore> {
 };
 
 TEST_P(ReadError, IsNotTakenForDamageByVerify) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   with_each_call_failing([&](io::FileSystem& files) { return verify_once(format, files); });
 }
 
 TEST_P(ReadError, IsNotTakenForTheEndOfTheLog) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   with_each_call_failing(
       [&](io::FileSystem& files) { return scan_once(format, files, Face::log); });
 }
 
 TEST_P(ReadError, IsNotTakenForTheEndOfTheState) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   with_each_call_failing(
       [&](io::FileSystem& files) { return scan_once(format, files, Face::state); });

@@ -14,9 +14,6 @@ namespace {
 
 std::vector<std::string> damaged_fixtures() {
   std::vector<std::string> out;
-  if (!shared_present()) {
-    return out;
-  }
   for (const auto& entry : fs::directory_iterator(shared_path("fixtures/jss/invalid"))) {
     if (entry.path().extension() == ".jss") {
       out.push_back("jss/invalid/" + entry.path().filename().string());
@@ -94,7 +91,6 @@ TEST(SalvageFixtures, WhereOnlyTheFooterIsHurtNothingIsLost) {
 
 // Of a log with a gap the prefix that replays is kept; renumbered, all that is legal.
 TEST(SalvageFixtures, TayKeepsThePrefixOrRenumbers) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format("tay");
   const auto image = image_of("tay/stores/valid/lifecycle");
   const std::string hurt = "/store/segments/00000000000000000002.tay";

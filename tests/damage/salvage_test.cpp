@@ -37,7 +37,6 @@ void expect_nothing_forgotten(const Salvaged& salvaged, const std::vector<std::s
 class SalvageOf : public ::testing::TestWithParam<SampleStore> {};
 
 TEST_P(SalvageOf, AHealthyStoreIsACopy) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   io::SimulatedFileSystem files(image_of(GetParam().path), {nullptr, false});
   std::string why;
@@ -49,7 +48,6 @@ TEST_P(SalvageOf, AHealthyStoreIsACopy) {
 }
 
 TEST_P(SalvageOf, RandomlyDamagedStoresForgetsNothing) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   const io::simulated::Image image = image_of(GetParam().path);
   io::SimulatedFileSystem healthy(image, {nullptr, false});
@@ -82,7 +80,6 @@ TEST_P(SalvageOf, RandomlyDamagedStoresForgetsNothing) {
 
 // Whatever call fails: the source is as it was, and there is a whole new store or none.
 TEST_P(SalvageOf, AnyCallMayFail) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format(GetParam().format);
   const io::simulated::Image image = image_of(GetParam().path);
   std::uint64_t failed = 0;
@@ -124,7 +121,6 @@ INSTANTIATE_TEST_SUITE_P(Damage, SalvageOf, ::testing::ValuesIn(sample_stores())
                          [](const auto& param) { return test_name(param.param.path); });
 
 TEST(SalvageLimits, RefusesToLoseMoreThanAllowed) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format("jss");
   io::SimulatedFileSystem files(image_of("jss/invalid/block_bit_flipped.jss"), {nullptr, false});
   FindingList findings;

@@ -82,7 +82,6 @@ std::vector<Unit> units_of(const SampleStore& store, io::SimulatedFileSystem& fi
 class SalvageUnits : public ::testing::TestWithParam<SampleStore> {};
 
 TEST_P(SalvageUnits, AFaultInOneCostsNoRecordOfAnother) {
-  VARVE_REQUIRE_SHARED();
   const SampleStore& store = GetParam();
   const Format& format = *find_format(store.format);
   const io::simulated::Image image = image_of(store.path);
@@ -138,7 +137,6 @@ INSTANTIATE_TEST_SUITE_P(Damage, SalvageUnits, ::testing::ValuesIn(stores_of_uni
 // The format without units in its log: one page hurt at a time. Allocations whose bytes stand
 // elsewhere are as they were, and those that are not are listed.
 TEST(SalvagePages, AFaultInOneCostsNoAllocationOfAnother) {
-  VARVE_REQUIRE_SHARED();
   const Format& format = *find_format("kladde");
   const std::uint64_t page_bytes = 4096;
   for (const char* path : {"kladde/02-flushed.kladde", "kladde/16-runs.kladde"}) {

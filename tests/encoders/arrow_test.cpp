@@ -217,7 +217,6 @@ std::shared_ptr<StoreView> opened(const fs::path& path) {
 }
 
 TEST(Arrow, EachFixtureReadsBackAsItsScanGivesIt) {
-  VARVE_REQUIRE_SHARED();
   std::map<std::string, std::size_t> rows_of_format;
   for (const auto& entry : fs::recursive_directory_iterator(shared_path("fixtures"))) {
     const auto view = opened(entry.path());
@@ -244,7 +243,6 @@ TEST(Arrow, EachFixtureReadsBackAsItsScanGivesIt) {
 }
 
 TEST(Arrow, AStreamReleasedBeforeItsEndStopsItsScan) {
-  VARVE_REQUIRE_SHARED();
   const auto view = opened(shared_path("fixtures/jss/all_kinds.jss"));
   ASSERT_NE(view, nullptr);
   for (int taken = 0; taken < 2; ++taken) {
@@ -265,7 +263,6 @@ TEST(Arrow, AStreamReleasedBeforeItsEndStopsItsScan) {
 }
 
 TEST(Arrow, ColumnsAreThoseAskedForAndAnUnknownOneIsRefused) {
-  VARVE_REQUIRE_SHARED();
   const auto view = opened(shared_path("fixtures/jss/all_kinds.jss"));
   ASSERT_NE(view, nullptr);
   ScanRequest request;

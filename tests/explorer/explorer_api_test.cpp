@@ -154,7 +154,6 @@ void expect_whole_map(serve::Explorer& explorer, const std::string& id) {
 class ExplorerOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(ExplorerOfFixtures, SaysWhatTheProgramSays) {
-  VARVE_REQUIRE_SHARED();
   std::size_t stores = 0;
   for (const auto& entry :
        std::filesystem::directory_iterator(test::shared_path("fixtures") / GetParam())) {

@@ -25,6 +25,11 @@ inline std::filesystem::path fixture(std::string_view name) {
   return varve::test::shared_path("fixtures/jss/" + std::string(name));
 }
 
+// Whether another compressor than libzstd 1.5.4 made the frames.
+inline bool made_by_the_reference(std::string_view name) {
+  return name.starts_with("golden") || name.contains("_by_upstream");
+}
+
 // An event with memory of its own.
 struct Row {
   std::uint64_t seq = 0;

@@ -65,7 +65,6 @@ void expect_same_over_http(const fs::path& fixture) {
 }
 
 TEST(RemoteFixtures, SealedOnes) {
-  VARVE_REQUIRE_SHARED();
   const auto files = sealed_files(jss::test::fixture("."));
   EXPECT_GT(files.size(), 8U);
   for (const fs::path& file : files) {

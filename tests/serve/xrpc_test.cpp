@@ -49,7 +49,6 @@ std::string canonical(const std::string& text) {
 
 class XrpcTest : public ::testing::Test {
  protected:
-  void SetUp() override { VARVE_REQUIRE_SHARED(); }
   void start(const varve::test::fs::path& path, ServeSettings settings = {}) {
     HttpServerOptions options;
     options.port = 0;
@@ -82,6 +81,7 @@ class XrpcTest : public ::testing::Test {
 };
 
 TEST_F(XrpcTest, ThePlanCases) {
+  VARVE_REQUIRE_SHARED();
   simdjson::dom::parser parser;
   int cases = 0;
   for (const std::string& line :
@@ -108,6 +108,7 @@ TEST_F(XrpcTest, ThePlanCases) {
 }
 
 TEST_F(XrpcTest, TheListIsPaged) {
+  VARVE_REQUIRE_SHARED();
   start(plan_archive());
   EXPECT_EQ(canonical(get("listSegments").body),
             canonical(varve::test::read_file(plan_archive() / "listSegments.json")));
@@ -175,6 +176,7 @@ TEST_F(XrpcTest, StatusesOfTheProtocol) {
 }
 
 TEST_F(XrpcTest, SegmentsHaveValidatorsAndRanges) {
+  VARVE_REQUIRE_SHARED();
   start(plan_archive(),
         {.cache_age_s = 60, .limits = {}, .zstd_dictionaries = {}, .cross_origin = true});
   const std::string content = varve::test::read_file(plan_archive() / "seg_0000000000.jss");
@@ -221,6 +223,7 @@ TEST_F(XrpcTest, SegmentsHaveValidatorsAndRanges) {
 }
 
 TEST_F(XrpcTest, ABlockIsItsFrameWithoutThePrefix) {
+  VARVE_REQUIRE_SHARED();
   start(plan_archive());
   const std::string content = varve::test::read_file(plan_archive() / "seg_0000000000.jss");
   const RawAnswer block = get("getBlock?segment=seg_0000000000.jss&blockIndex=0");

@@ -101,7 +101,6 @@ TEST_F(ArenaVerbs, InitAsAsked) {
 }
 
 TEST_F(ArenaVerbs, CatIntoAppendCopiesTheLog) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"a-plain-zero-end", "b-txn2-format2", "d-stale-resurrected"}) {
     const std::string source = varve::test::shared_path("fixtures/arena").string() + "/" + name;
     const bool bare = !std::filesystem::exists(source + "/store.json");
@@ -221,7 +220,6 @@ TEST_F(ArenaVerbs, ManySegmentsNeedFewDescriptors) {
 }
 
 TEST_F(ArenaVerbs, CommittedDamageIsRefusedAndNothingChanges) {
-  VARVE_REQUIRE_SHARED();
   varve::test::copy_tree(varve::test::shared_path("fixtures/arena/c-stale-after-overwrite"),
                          scratch_ / "store");
   const std::string before = read_file(segment("store"));

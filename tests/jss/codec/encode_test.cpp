@@ -131,15 +131,12 @@ SegmentSummary summary_of(const SealedFile& file) {
   return summary;
 }
 
-// Whether another compressor than libzstd 1.5.4 made the frames.
-bool made_by_the_reference(std::string_view name) {
-  return name.starts_with("golden") || name.ends_with("_by_upstream.jss");
-}
-
 class SealedFixture : public testing::TestWithParam<const char*> {};
 
 TEST_P(SealedFixture, FooterIsMadeAgainFromTheRows) {
-  VARVE_REQUIRE_SHARED();
+  if (test::made_by_the_reference(GetParam())) {
+    VARVE_REQUIRE_SHARED();
+  }
   const SealedFile file(varve::test::read_file(test::fixture(GetParam())));
   const SegmentSummary summary = summary_of(file);
   const Envelope envelope{file.header.min_seq, file.header.max_seq, file.header.min_witnessed_at,
@@ -164,7 +161,8 @@ TEST_P(SealedFixture, FooterIsMadeAgainFromTheRows) {
   EXPECT_EQ(header.collection_index_offset, file.header.collection_index_offset);
   // The frame of the collection index is the one part that depends on the compressor. An empty
   // body has the same frame everywhere.
-  const bool same_frame = !made_by_the_reference(GetParam()) || file.collection_body().empty();
+  const bool same_frame =
+      !test::made_by_the_reference(GetParam()) || file.collection_body().empty();
   if (std::string_view(GetParam()) == "zero_blocks_no_frame.jss") {
     return;  // accepted, but no writer makes it
   }
@@ -175,7 +173,9 @@ TEST_P(SealedFixture, FooterIsMadeAgainFromTheRows) {
 }
 
 TEST_P(SealedFixture, BodiesAreMadeAgainFromTheRows) {
-  VARVE_REQUIRE_SHARED();
+  if (test::made_by_the_reference(GetParam())) {
+    VARVE_REQUIRE_SHARED();
+  }
   const SealedFile file(varve::test::read_file(test::fixture(GetParam())));
   std::string name = GetParam();
   name.resize(name.size() - 4);
@@ -199,7 +199,8 @@ TEST_P(SealedFixture, BodiesAreMadeAgainFromTheRows) {
     equal_frames += base::as_text(frame) == base::as_text(file.frame(i)) ? 1U : 0U;
   }
   // all_kinds_sealed_by_upstream.jss was sealed by the reference; its frames were there before.
-  const bool same_frames = !made_by_the_reference(GetParam()) || name.starts_with("all_kinds");
+  const bool same_frames =
+      !test::made_by_the_reference(GetParam()) || name.starts_with("all_kinds");
   EXPECT_EQ(equal_frames, same_frames ? file.index.size() : 0);
 }
 

@@ -61,7 +61,6 @@ TEST(JssExplain, NamesEveryByteOfEveryFixture) {
 }
 
 TEST(JssExplain, NamesEveryByteOfFilesCutAnywhere) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole =
       varve::test::read_file(varve::test::shared_path("fixtures/jss/one_event.jss"));
   const varve::test::ScratchDirectory scratch;
@@ -73,7 +72,6 @@ TEST(JssExplain, NamesEveryByteOfFilesCutAnywhere) {
 }
 
 TEST(JssExplain, NamesEveryByteOfAFileThatGainedOrLostSome) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole =
       varve::test::read_file(varve::test::shared_path("fixtures/jss/all_kinds.jss"));
   const varve::test::ScratchDirectory scratch;
@@ -91,7 +89,6 @@ TEST(JssExplain, NamesEveryByteOfAFileThatGainedOrLostSome) {
 }
 
 TEST(JssExplain, LeavesNothingUnexplainedInWholeFiles) {
-  VARVE_REQUIRE_SHARED();
   for (const fs::path& path : fixture_files(true)) {
     for (const ExplainRow& row : explain(path)) {
       EXPECT_NE(row.field, "unexplained") << path;
@@ -104,7 +101,6 @@ TEST(JssExplain, LeavesNothingUnexplainedInWholeFiles) {
 
 // The worked example of the vectors, section 5.
 TEST(JssExplain, OneEventIsToldAsTheVectorsDo) {
-  VARVE_REQUIRE_SHARED();
   const std::map<std::uint64_t, std::string> values = {
       {0x000, "jss0"},
       {0x004, "0x5C65E52897A9C278"},
@@ -148,7 +144,6 @@ TEST(JssExplain, OneEventIsToldAsTheVectorsDo) {
 }
 
 TEST(JssExplain, AnOffsetGivesOnlyItsUnit) {
-  VARVE_REQUIRE_SHARED();
   ExplainRequest request;
   request.offset = 300;
   const auto rows = explain(varve::test::shared_path("fixtures/jss/one_event.jss"), request);
@@ -161,7 +156,6 @@ TEST(JssExplain, AnOffsetGivesOnlyItsUnit) {
 }
 
 TEST(JssExplain, FailingChecksAreMarkedAtTheirField) {
-  VARVE_REQUIRE_SHARED();
   const auto failing = [](const char* name) {
     std::vector<std::string> fields;
     for (const ExplainRow& row :

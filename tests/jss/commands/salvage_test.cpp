@@ -201,7 +201,6 @@ TEST_F(Salvage, AnArchiveOfNothingButAnUnknownVersionIsRefused) {
 // The last rows are lost, and what follows them is a segment without rows, or the copy of an old
 // one.
 TEST_F(Salvage, NumbersOfLostRowsAreNotGivenOutAgain) {
-  VARVE_REQUIRE_SHARED();
   make_archive(40);
   ASSERT_TRUE(format().seal(files, k_store, {}));
   SealedFile last(get(segment_path(segments - 1)));
@@ -300,7 +299,6 @@ TEST_F(Salvage, AHurtBlockOfUncountedRowsIsNotCalledNoLoss) {
 }
 
 TEST_F(Salvage, ASegmentOfAnUnknownVersionIsKeptAsItsBytes) {
-  VARVE_REQUIRE_SHARED();
   make_archive(40);
   const std::string unknown = varve::test::read_file(fixture("invalid/version_2.jss"));
   put(segment_path(segments), unknown);
@@ -323,7 +321,6 @@ TEST_F(Salvage, AFileWithoutABlockBecomesAnEmptyStore) {
 
 // Nothing can be said of it, and nothing is to be built in its place.
 TEST_F(Salvage, AFileOfAnUnknownVersionIsRefused) {
-  VARVE_REQUIRE_SHARED();
   put_fixture("invalid/version_2.jss");
   std::string why;
   EXPECT_FALSE(varve::test::salvage_and_check(format(), files, why));
@@ -331,7 +328,6 @@ TEST_F(Salvage, AFileOfAnUnknownVersionIsRefused) {
 }
 
 TEST_F(Salvage, BlocksWithoutRowsStayInSealedSegmentsAlone) {
-  VARVE_REQUIRE_SHARED();
   put_fixture("compacted_empty_blocks.jss");
   const Salvaged whole = salvage();
   EXPECT_EQ(whole.report.missing_bytes(), 0U);
@@ -352,7 +348,6 @@ TEST_F(Salvage, BlocksWithoutRowsStayInSealedSegmentsAlone) {
 }
 
 TEST_F(Salvage, ABlockThatComesTwiceInAFileIsSetAside) {
-  VARVE_REQUIRE_SHARED();
   const std::string active = varve::test::read_file(fixture("active.jss"));
   put(k_store, active + first_frame(active));
   EXPECT_GT(salvage().report.set_aside.records, 0U);
@@ -360,7 +355,6 @@ TEST_F(Salvage, ABlockThatComesTwiceInAFileIsSetAside) {
 }
 
 TEST_F(Salvage, EveryTailOfAnActiveSegmentGoes) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole = varve::test::read_file(fixture("active.jss"));
   for (const char* name : {"active_torn_prefix", "active_torn_body", "active_huge_prefix",
                            "active_zero_tail", "active_zero_frame", "active_torn_footer"}) {
@@ -384,7 +378,6 @@ TEST_F(Salvage, EveryTailOfAnActiveSegmentGoes) {
 class SalvageSealed : public Salvage {
  protected:
   void SetUp() override {
-    VARVE_REQUIRE_SHARED();
     file = std::make_unique<SealedFile>(varve::test::read_file(fixture("all_kinds.jss")));
   }
   // The store: `frames`, then the footer under this header.

@@ -23,7 +23,6 @@ ScanRequest with_threads(unsigned threads) {
 }
 
 TEST(JssScan, ThreadsDoNotChangeTheRows) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(archive());
   const Scanned serial = scan_lines(*view, with_threads(1));
   EXPECT_EQ(serial.lines.size(), 2616U);
@@ -34,7 +33,6 @@ TEST(JssScan, ThreadsDoNotChangeTheRows) {
 }
 
 TEST(JssScan, ThreadsDoNotChangeWhatIsSaidOfDamage) {
-  VARVE_REQUIRE_SHARED();
   for (const fs::path& path : fixture_files(false)) {
     const auto view = open_view(path);
     const Scanned serial = scan_lines(*view, with_threads(1));
@@ -54,7 +52,6 @@ TEST(JssScan, ThreadsDoNotChangeWhatIsSaidOfDamage) {
 }
 
 TEST(JssScan, ReverseIsTheReverse) {
-  VARVE_REQUIRE_SHARED();
   for (const fs::path& path : {archive(), fixture("all_kinds.jss"), fixture("active.jss"),
                                fixture("compacted_empty_blocks.jss")}) {
     const auto view = open_view(path);
@@ -96,7 +93,6 @@ struct TextSink final : output::ByteSink {
 };
 
 TEST(JssScan, LimitsCutExactly) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(archive());
   const std::vector<std::string> all = scan_lines(*view).lines;
   const RenderMapper mapper(*view);
@@ -220,7 +216,6 @@ class PredicateMaker {
 };
 
 TEST(JssScan, FiltersAgreeWithANaiveReader) {
-  VARVE_REQUIRE_SHARED();
   for (const fs::path& path :
        {archive(), fixture("all_kinds.jss"), fixture("active.jss"),
         fixture("compacted_empty_blocks.jss"), fixture("legacy_fixed4096_blooms.jss")}) {
@@ -248,7 +243,6 @@ TEST(JssScan, FiltersAgreeWithANaiveReader) {
 // Rows of commits without a collection pass each collection filter although no name stands for
 // them.
 TEST(JssScan, RowsWithoutACollectionAreNotHidden) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(fixture("sparse_strings.jss"));
   const std::vector<NaiveRow> rows = naive_rows(*view);
   ScanRequest request;
@@ -262,7 +256,6 @@ TEST(JssScan, RowsWithoutACollectionAreNotHidden) {
 }
 
 TEST(JssScan, PushdownReadsLess) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(archive());
   const auto blocks = [&](const Predicate& predicate) {
     ScanRequest request;
@@ -294,7 +287,6 @@ class BatchCollector final : public BatchSink {
 };
 
 TEST(JssScan, ProjectionsFillOnlyWhatIsNamed) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(fixture("all_kinds.jss"));
   ScanRequest request;
   request.columns = {"seq", "cid", "record"};
@@ -331,7 +323,6 @@ TEST(JssScan, ProjectionsFillOnlyWhatIsNamed) {
 
 // A batch that a consumer keeps stays good while others pass.
 TEST(JssScan, KeptBatchesKeepTheirMemory) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(archive());
   BatchCollector sink;
   FindingList findings;
@@ -348,7 +339,6 @@ TEST(JssScan, KeptBatchesKeepTheirMemory) {
 }
 
 TEST(JssScan, StrictStopsAtTheFirstFault) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(fixture("invalid/kind_8.jss"));
   ScanRequest request;
   request.strict = true;
@@ -360,7 +350,6 @@ TEST(JssScan, StrictStopsAtTheFirstFault) {
 }
 
 TEST(JssScan, PayloadForms) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(fixture("one_event.jss"));
   const auto line = [&](PayloadForm form, bool int64_as_string = false) {
     RenderOptions options;
@@ -384,7 +373,6 @@ TEST(JssScan, PayloadForms) {
 }
 
 TEST(JssGet, FindsBySeqPathAndOffset) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(fixture("all_kinds.jss"));
   FindingList findings;
   const auto by_seq = view->get("2", {}, findings);
@@ -404,7 +392,6 @@ TEST(JssGet, FindsBySeqPathAndOffset) {
 }
 
 TEST(JssStats, CountsWhatIsThere) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open_view(archive());
   FindingList findings;
   const auto stats = view->stats(findings);

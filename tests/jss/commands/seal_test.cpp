@@ -79,7 +79,9 @@ TEST(JssSeal, AWriterThatHasTheBlocksReadsNoneOfThem) {
 class PublishedSegment : public testing::TestWithParam<const char*> {};
 
 TEST_P(PublishedSegment, IsMadeAgainFromItsRows) {
-  VARVE_REQUIRE_SHARED();
+  if (test::made_by_the_reference(GetParam())) {
+    VARVE_REQUIRE_SHARED();
+  }
   const std::string name = GetParam();
   const SealedFile published(varve::test::read_file(test::fixture(name + ".jss")));
   io::SimulatedFileSystem files;

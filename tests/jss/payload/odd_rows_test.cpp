@@ -104,7 +104,6 @@ TEST_F(OddRows, AKindThatThereIsNotIsRefused) {
 }
 
 TEST_F(OddRows, BytesBetweenBlocksEndAtTheNextBlock) {
-  VARVE_REQUIRE_SHARED();
   // An active segment with forty bytes between two of its frames.
   SealedFile file(varve::test::read_file(fixture("all_kinds.jss")));
   std::string hurt = file.bytes.substr(0, file.index[1].offset) + std::string(40, 'x') +

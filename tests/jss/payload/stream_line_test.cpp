@@ -45,7 +45,6 @@ class JssStreamLines : public testing::Test {
 };
 
 TEST_F(JssStreamLines, V2LinesGiveTheRowsBackExceptForResyncs) {
-  VARVE_REQUIRE_SHARED();
   append_all(printed(test::fixture("all_kinds.jss"), "v2"));
   std::vector<std::string> expected = printed(test::fixture("all_kinds.jss"), "");
   for (std::string& line : expected) {

@@ -24,7 +24,6 @@ std::vector<std::string> codes_of(const Verified& verified) {
 using Codes = std::vector<std::string>;
 
 TEST(JssArchive, IsOneStore) {
-  VARVE_REQUIRE_SHARED();
   const std::string before = varve::test::tree_snapshot(fixture("plan"));
   const Verified verified = verify_path(fixture("plan"));
   EXPECT_EQ(verified.report.verdict, Verdict::clean) << verified.text();
@@ -40,7 +39,6 @@ TEST(JssArchive, IsOneStore) {
 }
 
 TEST(JssArchive, AMissingSegmentIsDamage) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   fs::remove(scratch / "a/seg_0000000002.jss");
@@ -52,7 +50,6 @@ TEST(JssArchive, AMissingSegmentIsDamage) {
 }
 
 TEST(JssArchive, ScansReportAGapThatTheirRowsCouldBeIn) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   fs::remove(scratch / "a/seg_0000000002.jss");
@@ -75,7 +72,6 @@ TEST(JssArchive, ScansReportAGapThatTheirRowsCouldBeIn) {
 }
 
 TEST(JssArchive, ALinkedSegmentIsNotLeftOut) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   const std::string last = "a/seg_0000000005.jss";
@@ -103,7 +99,6 @@ TEST(JssArchive, AWriterToALinkSaysSo) {
 }
 
 TEST(JssArchive, OverlappingSeqsAreDamage) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   copy_tree(fixture("plan/seg_0000000001.jss"), scratch / "a/seg_0000000006.jss");
@@ -127,7 +122,6 @@ TEST(JssArchive, OverlappingSeqsAreDamage) {
 }
 
 TEST(JssArchive, DamageOfOneMemberIsItsOwn) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");
   std::string bytes = varve::test::read_file(scratch / "a/seg_0000000003.jss");
@@ -148,7 +142,6 @@ TEST(JssArchive, DamageOfOneMemberIsItsOwn) {
 
 // A flipped bit of the header or index must not hide rows from a query that they decide.
 TEST(JssArchive, AFlippedBoundHidesNothing) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const std::string whole = varve::test::read_file(fixture("all_kinds.jss"));
   ScanRequest request;
@@ -164,7 +157,6 @@ TEST(JssArchive, AFlippedBoundHidesNothing) {
 }
 
 TEST(JssArchive, OnlyValidNamesCount) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const fs::path one = fixture("one_event.jss");
   copy_tree(one, scratch / "a/seg_0000000000.jss");
@@ -183,7 +175,6 @@ TEST(JssArchive, OnlyValidNamesCount) {
 }
 
 TEST(JssArchive, AnActiveSegmentBelongsAtTheEnd) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("active.jss"), scratch / "a/seg_0000000000.jss");
   EXPECT_TRUE(verify_path(scratch / "a").findings.empty());
@@ -192,7 +183,6 @@ TEST(JssArchive, AnActiveSegmentBelongsAtTheEnd) {
 }
 
 TEST(JssArchive, TheDataDirectoryIsUnderstoodToo) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "data/segments");
   EXPECT_EQ(format().detect(io::posix_file_system(), (scratch / "data").string()),
@@ -217,7 +207,6 @@ TEST(JssDetect, ByContentThenByName) {
 }
 
 TEST(JssArchive, VerifyNamesASegmentUnderAnotherName) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a/segments");
   fs::rename(scratch / "a/segments/seg_0000000005.jss", scratch / "a/segments/SEG_0000000005.JSS");
@@ -229,7 +218,6 @@ TEST(JssArchive, VerifyNamesASegmentUnderAnotherName) {
 }
 
 TEST(JssBlooms, ThoseKeptFromBeforeARewriteGiveNoWarning) {
-  VARVE_REQUIRE_SHARED();
   const auto load = [](const char* name) { return varve::test::read_file(fixture(name)); };
   const std::string before = load("before_rewrite.jss");
   std::string after = load("after_rewrite_emptied_by_upstream.jss");

@@ -72,7 +72,6 @@ TEST(JssFixtures, RowsAreExactlyThoseListed) {
 }
 
 TEST(JssFixtures, AnOrphanedFooterHidesNoRow) {
-  VARVE_REQUIRE_SHARED();
   // Its rows are those of active.jss, whose footer it holds.
   const auto view = open_view(fixture("active_torn_footer.jss"));
   EXPECT_EQ(scan_lines(*view).lines.size(), lines_of(fixture("active.events.jsonl")).size());

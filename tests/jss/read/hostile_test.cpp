@@ -135,7 +135,6 @@ TEST(JssHostile, ABombBehindTheFormatsCap) {
 class HostileSealed : public ::testing::Test {
  protected:
   void SetUp() override {
-    VARVE_REQUIRE_SHARED();
     file_ = varve::test::read_file(varve::test::shared_path("fixtures/jss/all_kinds.jss"));
   }
   fs::path write() {
@@ -280,7 +279,6 @@ TEST(JssHostile, AMemoryLimitIsNoStatementAboutTheFooter) {
 
 // The guard of section 14.2: a flipped bit of a committed prefix must not look like a torn tail.
 TEST(JssHostile, ADamagedPrefixIsNotATornTail) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole =
       varve::test::read_file(varve::test::shared_path("fixtures/jss/active.jss"));
   const ScratchDirectory scratch;
@@ -301,7 +299,6 @@ TEST(JssHostile, ADamagedPrefixIsNotATornTail) {
 }
 
 TEST(JssHostile, FramesBehindAHurtPlaceAreFound) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole =
       varve::test::read_file(varve::test::shared_path("fixtures/jss/active.jss"));
   const ScratchDirectory scratch;

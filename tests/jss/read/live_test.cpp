@@ -42,7 +42,6 @@ class InterruptingSink final : public BatchSink {
 };
 
 TEST(JssLive, AFileCutWhileItIsReadIsAnErrorAndNoDamage) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"before_rewrite.jss", "active.jss"}) {
     for (const std::uint64_t size : {0ULL, 100ULL, 300ULL, 900ULL}) {
       const ScratchDirectory scratch;
@@ -63,7 +62,6 @@ TEST(JssLive, AFileCutWhileItIsReadIsAnErrorAndNoDamage) {
 }
 
 TEST(JssLive, WhatIsAppendedLaterLiesBehindTheHorizon) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"before_rewrite.jss", "active.jss"}) {
     const ScratchDirectory scratch;
     const fs::path path = varve::test::copy_tree(
@@ -105,7 +103,6 @@ class BusyWriter {
 // A writer appends, tears and cuts its tail again and again while readers verify: they see whole
 // rows, a torn tail or "try again", never damage.
 TEST(JssLive, NoFalseDamageBesideABusyWriter) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const std::string whole =
       varve::test::read_file(varve::test::shared_path("fixtures/jss/active.jss"));
@@ -179,7 +176,6 @@ Meddled read_while(const std::string& content, std::uint64_t call,
 }
 
 TEST(JssLive, ACutBeforeAnyCallIsTryAgainOrASmallerHorizon) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"before_rewrite.jss", "active.jss"}) {
     const std::string whole =
         varve::test::read_file(varve::test::shared_path("fixtures/jss/" + std::string(name)));
@@ -214,7 +210,6 @@ TEST(JssLive, ACutBeforeAnyCallIsTryAgainOrASmallerHorizon) {
 }
 
 TEST(JssLive, GrowthBeforeAnyCallIsUnseen) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"before_rewrite.jss", "active.jss"}) {
     const std::string whole =
         varve::test::read_file(varve::test::shared_path("fixtures/jss/" + std::string(name)));
@@ -351,7 +346,6 @@ TEST(JssLive, AHurtHeaderIsToldHoweverOftenTheFileIsWrittenTo) {
 
 // The program itself beside a process that cuts and extends the file without pause.
 TEST(JssLive, TheProgramEndsWithoutSignalAndWithoutFalseDamage) {
-  VARVE_REQUIRE_SHARED();
   if (std::string_view(VARVE_TEST_TOOL).empty()) {
     GTEST_SKIP() << "the program is not built";
   }
@@ -372,7 +366,6 @@ TEST(JssLive, TheProgramEndsWithoutSignalAndWithoutFalseDamage) {
 }
 
 TEST(JssLive, AMemberReplacedByARewriteIsTakenAsItIsNow) {
-  VARVE_REQUIRE_SHARED();
   const ScratchDirectory scratch;
   const fs::path path = scratch / "seg_0000000000.jss";
   varve::test::copy_tree(varve::test::shared_path("fixtures/jss/before_rewrite.jss"), path);

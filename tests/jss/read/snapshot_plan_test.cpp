@@ -204,7 +204,6 @@ TEST(SnapshotPlan, PagesLeadThroughTheArchive) {
 }
 
 TEST(SnapshotPlan, SeesARewrittenSegmentAndRefusesDamage) {
-  VARVE_REQUIRE_SHARED();
   const auto bytes_of = [](const char* name) {
     return varve::test::read_file(test::fixture(name));
   };

@@ -179,7 +179,6 @@ TEST(JssState, FiltersWhatIsLeftNotWhatIsFolded) {
 }
 
 TEST(JssState, ComputedColumnsAndPayloadForms) {
-  VARVE_REQUIRE_SHARED();
   const auto view = test::open_view(test::fixture("all_kinds.jss"));
   const auto live = live_rows(test::fixture_rows("all_kinds"));
   const std::vector<std::string> lines = state_lines(*view);

@@ -126,7 +126,6 @@ TEST(JssCompact, RewritesTheFixtureAsTheReferenceDid) {
 }
 
 TEST(JssCompact, ASegmentThatLosesNothingKeepsItsFile) {
-  VARVE_REQUIRE_SHARED();
   io::SimulatedFileSystem files;
   put(files, path_of(0), varve::test::read_file(test::fixture("after_rewrite_by_upstream.jss")));
   const std::string before = test::get(files, path_of(0));

@@ -14,8 +14,6 @@ namespace fs = std::filesystem;
 
 class JssForeignFiles : public testing::Test {
  protected:
-  void SetUp() override { VARVE_REQUIRE_SHARED(); }
-
   void install(const char* name) {
     varve::test::copy_tree(varve::test::shared_path("fixtures/jss") / name, first);
   }

@@ -17,7 +17,6 @@ namespace {
 class ActiveSegment : public ::testing::Test {
  protected:
   void SetUp() override {
-    VARVE_REQUIRE_SHARED();
     whole = varve::test::read_file(fixture("active.jss"));
     header = whole.substr(0, k_header_bytes);
     frame = first_frame(whole);

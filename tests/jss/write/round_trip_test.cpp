@@ -43,7 +43,6 @@ void append_lines(io::FileSystem& files, const std::string& path,
 }
 
 TEST(JssRoundTrip, EveryFixtureKeepsItsLog) {
-  VARVE_REQUIRE_SHARED();
   std::size_t stores = 0;
   std::vector<fs::path> paths = test::fixture_files(true);
   paths.push_back(varve::test::shared_path("fixtures/jss/plan"));

@@ -65,7 +65,6 @@ void expect_rows(const std::vector<Row>& rows, std::uint64_t count) {
 }
 
 TEST(JssWriter, WritesTheActiveFixtureAndSealsItByteForByte) {
-  VARVE_REQUIRE_SHARED();
   io::SimulatedFileSystem files;
   ASSERT_TRUE(Writer::create(files, "/a.jss"));
   EXPECT_TRUE(test::get(files, "/a.jss") ==
@@ -112,7 +111,6 @@ TEST(JssWriter, SealsTheActiveFixtureThatAnotherWriterLeft) {
 class ActiveFixture : public testing::TestWithParam<const char*> {};
 
 TEST_P(ActiveFixture, RecoversWithoutLosingARow) {
-  VARVE_REQUIRE_SHARED();
   const std::string name = GetParam();
   const std::string damaged = varve::test::read_file(test::fixture(name));
   const std::string whole = varve::test::read_file(test::fixture("active.jss"));
@@ -154,7 +152,6 @@ INSTANTIATE_TEST_SUITE_P(All, ActiveFixture,
                          });
 
 TEST(JssRecovery, RefusesToCutCommittedRows) {
-  VARVE_REQUIRE_SHARED();
   const std::string whole = varve::test::read_file(test::fixture("active.jss"));
   const SealedFile sealed(varve::test::read_file(test::fixture("all_kinds.jss")));
   const auto refuses = [&](std::string bytes, const std::string& what) {

@@ -112,7 +112,6 @@ TEST(Appender, ARefusedLineDoesNotStandInTheWayOfTheNext) {
 }
 
 TEST_F(Verbs, RecoverFoldsTheJournal) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = fixture("04-journal-all-records");
   const std::string state = out({"state", store});
   const std::string before = varve::test::tree_snapshot(store);
@@ -127,7 +126,6 @@ TEST_F(Verbs, RecoverFoldsTheJournal) {
 
 // Behind a hurt transaction there may be whole ones. The fold gives their place away.
 TEST_F(Verbs, RecoverTellsWhatItLeavesBehind) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = fixture("04-journal-all-records");
   const std::string healthy = out({"recover", "--dry-run", "--json", store});
   EXPECT_THAT(healthy, Not(HasSubstr("left_behind")));
@@ -175,7 +173,6 @@ TEST_F(Verbs, AHurtNewerHeaderIsToldAndSavedBeforeItsPagesAreUsedAgain) {
 
 // The leaf that is hurt may have had newer statements about anything that the others still name.
 TEST_F(Verbs, APartialStateSaysThatItMayBeOlder) {
-  VARVE_REQUIRE_SHARED();
   const char* const may_be_older = "as it was before a later change";
   const RunResult leaf = run({"state", "--partial", fixture("edge/b16-leaf-bit")});
   EXPECT_EQ(leaf.exit_code, 2);
@@ -216,7 +213,6 @@ TEST_F(Verbs, FollowTellsThatALogCameAndWent) {
 }
 
 TEST_F(Verbs, BackupCopiesAStoreWithItsJournal) {
-  VARVE_REQUIRE_SHARED();
   const std::string store = fixture("16-runs");
   out({"backup", store, "-o", path("copy")});
   EXPECT_EQ(varve::test::read_file(scratch_ / "copy/16-runs.kladde"),
@@ -311,7 +307,6 @@ TEST_F(Verbs, AStoreOfDialectAIsNotEmptiedByDialectB) {
 }
 
 TEST_F(Verbs, ReadingVerbsChangeNothing) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string name :
        {"15-journal-hole", "edge/b13-data-page-bit", "dialect-b/16-runs"}) {
     SCOPED_TRACE(name);

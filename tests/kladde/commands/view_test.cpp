@@ -67,7 +67,9 @@ std::size_t lines_in(std::string_view text) {
 class KladdeView : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(KladdeView, AgreesWithTheManifests) {
-  VARVE_REQUIRE_SHARED();
+  if (GetParam() == "edge") {
+    VARVE_REQUIRE_SHARED();
+  }
   for (const std::string& name : fixture_names(GetParam())) {
     SCOPED_TRACE(name);
     const Manifest manifest(name);
@@ -125,7 +127,6 @@ INSTANTIATE_TEST_SUITE_P(All, KladdeView, ::testing::Values(".", "edge", "dialec
                          });
 
 TEST(KladdeVerify, TailsAreToldApart) {
-  VARVE_REQUIRE_SHARED();
   const auto verdict_of = [](const std::string& name, FindingList& findings) {
     const auto files = memory(base::as_bytes(fixture_bytes(name)));
     return must(open(*files, {})->verify({}, findings)).verdict;
@@ -317,7 +318,6 @@ TEST(KladdeInfo, TellsTheHeaderOfAStoreThatNeedsMoreMemoryThanAllowed) {
 }
 
 TEST(KladdeReading, ChangesNothing) {
-  VARVE_REQUIRE_SHARED();
   const varve::test::ScratchDirectory scratch;
   for (const std::string folder : {".", "edge", "dialect-b"}) {
     for (const std::string& name : fixture_names(folder)) {
@@ -346,7 +346,6 @@ TEST(KladdeReading, ChangesNothing) {
 }
 
 TEST(KladdeStats, CountEveryPageOnce) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string& name : fixture_names(".")) {
     const auto files = memory(base::as_bytes(fixture_bytes(name)));
     FindingList findings;

@@ -230,7 +230,6 @@ TEST(KladdeStore, FlushesByItsJournalBudget) {
 class CarryOn : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(CarryOn, ForeignFilesAreCarriedOn) {
-  VARVE_REQUIRE_SHARED();
   StoreOptions options;
   options.dialect = GetParam() == "dialect-b" ? Dialect::b : Dialect::a;
   for (const std::string& name : fixture_names(GetParam())) {

@@ -31,7 +31,6 @@ simdjson::dom::element expected_of(simdjson::dom::parser& parser, const fs::path
 class Inspect : public testing::TestWithParam<unsigned> {};
 
 TEST_P(Inspect, ValidFixturesGiveTheFieldsOfTheirManifests) {
-  VARVE_REQUIRE_SHARED();
   const auto found = inspected_stores("valid");
   EXPECT_EQ(found.size(), 4U);
   for (const fs::path& store : found) {
@@ -133,7 +132,6 @@ TEST(InspectBudgets, EachIsReportedByItsLimit) {
 }
 
 TEST(InspectBudgets, NoRecordMayBeReplayedInAnEmptyStore) {
-  VARVE_REQUIRE_SHARED();
   Budgets budgets;
   budgets.replay_records = 0;
   EXPECT_TRUE(SmallStore("stores/valid/empty").inspect(budgets));
@@ -141,7 +139,6 @@ TEST(InspectBudgets, NoRecordMayBeReplayedInAnEmptyStore) {
 }
 
 TEST(InspectOwnership, AHeldLockIsBusyAndNothingIsListed) {
-  VARVE_REQUIRE_SHARED();
   const SmallStore store("stores/invalid/name-malformed");
   auto lock = io::posix_file_system().open_file((store.path / ".tay-owner.lock").string(),
                                                 io::OpenMode::read_write);

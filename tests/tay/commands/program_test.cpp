@@ -46,7 +46,6 @@ TEST(Program, InvalidFixturesGiveTheExitCodesOfTheContract) {
 }
 
 TEST(Program, ValidFixturesAreClean) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string& store : test::stores("valid")) {
     EXPECT_EQ(run_tool({"verify", store}).exit_code, 0) << store;
     EXPECT_EQ(run_tool({"state", store}).exit_code, 0) << store;

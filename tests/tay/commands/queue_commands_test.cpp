@@ -127,7 +127,6 @@ TEST_F(QueueCommands, ConversionGivesTheJobsThatAStoreV2WouldHave) {
 }
 
 TEST_F(QueueCommands, ConvertsEveryValidFixture) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string& source : stores("valid")) {
     SCOPED_TRACE(source);
     fs::remove_all(store);

@@ -13,7 +13,6 @@ using test::open;
 using test::stores;
 
 TEST(ViewScan, LogOfTheValidFixturesIsTheirManifests) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string& path : stores("valid")) {
     SCOPED_TRACE(path);
     simdjson::dom::parser parser;
@@ -38,7 +37,6 @@ TEST(ViewScan, LogOfTheValidFixturesIsTheirManifests) {
 }
 
 TEST(ViewScan, StateOfTheValidFixturesIsTheirManifestsToTheByte) {
-  VARVE_REQUIRE_SHARED();
   for (const std::string& path : stores("valid")) {
     SCOPED_TRACE(path);
     simdjson::dom::parser parser;
@@ -60,7 +58,6 @@ TEST(ViewScan, StateOfTheValidFixturesIsTheirManifestsToTheByte) {
 }
 
 TEST(ViewScan, APayloadThatIsNoEventIsPrintedAsBytes) {
-  VARVE_REQUIRE_SHARED();
   const auto line = lines(test::fixture("stores/invalid/semantics-type").string(), {}).back();
   EXPECT_TRUE(
       line.starts_with(R"({"seq":3,"type":47,"schema":3,"event":null,"payload":{"$bytes":")"))
@@ -72,7 +69,6 @@ TEST(ViewScan, APayloadThatIsNoEventIsPrintedAsBytes) {
 }
 
 TEST(ViewScan, DamageInTheMiddleHidesNothingElse) {
-  VARVE_REQUIRE_SHARED();
   Verdict verdict = Verdict::clean;
   const std::string path = test::fixture("stores/invalid/record-crc").string();
   EXPECT_EQ(lines(path, {}, &verdict).size(), 5U);
@@ -86,7 +82,6 @@ TEST(ViewScan, DamageInTheMiddleHidesNothingElse) {
 }
 
 TEST(ViewScan, StateOfARefusedLogIsRefusedUnlessPartial) {
-  VARVE_REQUIRE_SHARED();
   const std::string torn = test::fixture("stores/invalid/tail-record-payload").string();
   ScanRequest request;
   request.face = Face::state;
@@ -106,7 +101,6 @@ TEST(ViewScan, StateOfARefusedLogIsRefusedUnlessPartial) {
 }
 
 TEST(ViewScan, FiltersAndOrder) {
-  VARVE_REQUIRE_SHARED();
   const std::string path = test::fixture("stores/valid/lifecycle").string();
   const std::vector<std::string> all = lines(path, {});
   const auto with = [&](auto change) {
@@ -179,7 +173,6 @@ TEST(ViewScan, SequencesAreFoundInSegmentsOutOfOrder) {
 }
 
 TEST(ViewScan, StateFilters) {
-  VARVE_REQUIRE_SHARED();
   const std::string path = test::fixture("stores/valid/lifecycle").string();
   ScanRequest request;
   request.face = Face::state;
@@ -196,7 +189,6 @@ TEST(ViewScan, StateFilters) {
 
 // What narrows the log must not be passed over in silence.
 TEST(ViewScan, StateRefusesSequencesAndTimes) {
-  VARVE_REQUIRE_SHARED();
   const std::string path = test::fixture("stores/valid/lifecycle").string();
   const varve::test::ScratchDirectory scratch;
   for (const char* option : {"--since", "--until", "--seq"}) {
@@ -216,7 +208,6 @@ TEST(ViewScan, StateRefusesSequencesAndTimes) {
 }
 
 TEST(ViewScan, PayloadForms) {
-  VARVE_REQUIRE_SHARED();
   const auto view = open(test::fixture("stores/invalid/tail-ambiguous").string());
   class Capture final : public BatchSink {
    public:

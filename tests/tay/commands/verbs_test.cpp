@@ -67,7 +67,6 @@ class Verbs : public ::testing::Test {
 };
 
 TEST_F(Verbs, CatIntoAppendGivesTheSameBytes) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"lifecycle", "boundaries", "highest-sealed", "empty"}) {
     const fs::path source = fixture("stores/valid") / name;
     const Bytes marker = to_bytes(varve::test::read_file(source / "STORE"));
@@ -176,7 +175,6 @@ TEST_F(Verbs, AppendChecksUnlessToldOtherwise) {
 }
 
 TEST_F(Verbs, SealAndRecover) {
-  VARVE_REQUIRE_SHARED();
   varve::test::copy_tree(fixture("stores/valid/highest-sealed"), scratch_ / "half");
   WriteRequest request;
   request.dry_run = true;
@@ -221,7 +219,6 @@ TEST_F(Verbs, LeaveARefusedStoreAlone) {
 }
 
 TEST_F(Verbs, BackupColdAndBesideAnOwner) {
-  VARVE_REQUIRE_SHARED();
   varve::test::copy_tree(fixture("stores/valid/highest-sealed"), scratch_ / "store");
   const std::string before = varve::test::tree_snapshot(scratch_ / "store");
   ASSERT_TRUE(format().backup(files_, path("store"), path("cold"), {}));
@@ -252,7 +249,6 @@ TEST_F(Verbs, BackupColdAndBesideAnOwner) {
 
 // A copy proves nothing: damage is copied as it is.
 TEST_F(Verbs, BackupOfDamage) {
-  VARVE_REQUIRE_SHARED();
   for (const char* name : {"record-crc", "store-missing", "lock-missing", "tail-footer"}) {
     const std::string store = (fixture("stores/invalid") / name).string();
     ASSERT_TRUE(format().backup(files_, store, path(name), {})) << name;

@@ -20,7 +20,6 @@ using test::word_of;
 namespace fs = varve::test::fs;
 
 TEST(ViewVerify, InvalidFixturesGiveTheFindingOfTheirManifests) {
-  VARVE_REQUIRE_SHARED();
   const std::map<std::string, Verdict> verdicts = {{"incomplete_tail", Verdict::torn},
                                                    {"unsupported_physical", Verdict::unknown},
                                                    {"unsupported_semantics", Verdict::unknown},
@@ -83,7 +82,6 @@ TEST(ViewVerify, ValidFixturesAreClean) {
 }
 
 TEST(ViewVerify, CountsWhatIsLost) {
-  VARVE_REQUIRE_SHARED();
   const auto counts = [](const char* name) {
     const Seen seen = verify(test::fixture(std::string("stores/invalid/") + name).string());
     return std::to_string(seen.report.intact_records) + '/' +
@@ -99,7 +97,6 @@ TEST(ViewVerify, CountsWhatIsLost) {
 }
 
 TEST(ViewVerify, LaterFindingsAreListedAndTheFirstDecides) {
-  VARVE_REQUIRE_SHARED();
   const Seen seen = verify(test::fixture("stores/invalid/precedence-physical").string());
   EXPECT_EQ(seen.report.verdict, Verdict::torn);
   ASSERT_EQ(seen.findings.errors(), 2U);
@@ -111,7 +108,6 @@ TEST(ViewVerify, LaterFindingsAreListedAndTheFirstDecides) {
 }
 
 TEST(ViewVerify, BudgetsThatAreAskedForAreLimits) {
-  VARVE_REQUIRE_SHARED();
   const std::string path = test::fixture("stores/valid/lifecycle").string();
   for (const auto& [name, value, code] :
        {std::tuple{"event-depth", "3", "depth"}, std::tuple{"event-nodes", "30", "output_nodes"},
@@ -146,7 +142,6 @@ TEST(ViewVerify, TooManyEntriesAreOneFinding) {
 }
 
 TEST(ViewInfo, DetailHasTheFieldsOfAnInspection) {
-  VARVE_REQUIRE_SHARED();
   for (const char* kind : {"valid", "invalid"}) {
     for (const std::string& path : stores(kind)) {
       if (path.ends_with("lock-missing")) {
@@ -175,7 +170,6 @@ TEST(ViewInfo, DetailHasTheFieldsOfAnInspection) {
 }
 
 TEST(ViewGet, RecordsAndJobs) {
-  VARVE_REQUIRE_SHARED();
   const std::string path = test::fixture("stores/valid/lifecycle").string();
   const std::vector<std::string> log = lines(path, {});
   const auto view = open(path);
@@ -200,7 +194,6 @@ TEST(ViewGet, RecordsAndJobs) {
 
 // Rows without parts add up to the file, whatever state it is in.
 TEST(ViewExplain, LengthsAddUpToEachFile) {
-  VARVE_REQUIRE_SHARED();
   class Adder final : public ExplainSink {
    public:
     bool add(ExplainRow row) override {
@@ -254,7 +247,6 @@ TEST(ViewExplain, OneByteOfOneFile) {
 }
 
 TEST(ViewStats, CountsRecordsAndJobs) {
-  VARVE_REQUIRE_SHARED();
   FindingList findings;
   const auto stats = open(test::fixture("stores/valid/lifecycle").string())->stats(findings);
   ASSERT_TRUE(stats);
@@ -273,7 +265,6 @@ TEST(ViewStats, CountsRecordsAndJobs) {
 }
 
 TEST(ViewDetect, FixturesAreRecognized) {
-  VARVE_REQUIRE_SHARED();
   for (const char* kind : {"valid", "invalid"}) {
     for (const std::string& path : stores(kind)) {
       EXPECT_EQ(format().detect(io::posix_file_system(), path), Confidence::by_content) << path;

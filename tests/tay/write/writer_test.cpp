@@ -35,7 +35,6 @@ class Writer : public ::testing::Test {
 class SameBytes : public ::testing::TestWithParam<const char*> {};
 
 TEST_P(SameBytes, AsTheFixture) {
-  VARVE_REQUIRE_SHARED();
   const fs::path store = fixture("stores/valid") / GetParam();
   const Bytes marker = to_bytes(varve::test::read_file(store / "STORE"));
   io::SimulatedFileSystem files;
@@ -86,7 +85,6 @@ INSTANTIATE_TEST_SUITE_P(Fixtures, SameBytes,
                          });
 
 TEST_F(Writer, CompletesAnInterruptedRotation) {
-  VARVE_REQUIRE_SHARED();
   ASSERT_TRUE(files.copy_from(io::posix_file_system(),
                               fixture("stores/valid/highest-sealed").string(), k_root));
   const auto before = files.paths(k_root);

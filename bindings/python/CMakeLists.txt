@@ -22,6 +22,13 @@ file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
 foreach(file ${package_files})
   configure_file("${file}" "${file}" COPYONLY)
 endforeach()
+# Where extension_path() looks. The link to an extension that is not built leads nowhere.
+file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve/lib/varve")
+foreach(extension sqlite/varve_sqlite.so duckdb/varve.duckdb_extension)
+  cmake_path(GET extension FILENAME name)
+  file(CREATE_LINK "../../../../${extension}" "${CMAKE_CURRENT_BINARY_DIR}/varve/lib/varve/${name}"
+       SYMBOLIC)
+endforeach()
 
 # A wheel of the module alone, for this machine's libraries. It needs no packaging tools.
 set(VARVE_WHEEL_DIR "${CMAKE_CURRENT_BINARY_DIR}/wheel" CACHE INTERNAL "Where the wheel is put")
@@ -41,6 +48,11 @@ if(NOT SKBUILD_PROJECT_VERSION VERSION_EQUAL PROJECT_VERSION)
 endif()
 install(TARGETS varve_python LIBRARY DESTINATION varve COMPONENT Python)
 install(TARGETS varve_tool RUNTIME DESTINATION varve/bin COMPONENT Python)
+foreach(extension varve_sqlite varve_duckdb)
+  # Stripped by the linker, because `strip` would remove the footer that DuckDB checks.
+  target_link_options(${extension} PRIVATE -s)
+  install(PROGRAMS $<TARGET_FILE:${extension}> DESTINATION varve/lib/varve COMPONENT Python)
+endforeach()
 varve_install_duckdb(varve/lib/varve Python)
 cmake_path(GET Python_EXECUTABLE PARENT_PATH python_programs)
 find_program(VARVE_PATCHELF patchelf HINTS "${python_programs}")

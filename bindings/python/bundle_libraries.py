@@ -19,6 +19,8 @@ from pathlib import Path
 
 # Every manylinux system provides these.
 SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+|z)\.so|ld-linux)")
+# DuckDB reads this much from the end of an extension (../duckdb/add_footer.py).
+FOOTER_BYTES = 534
 
 
 def output(*command: str | Path) -> str:
@@ -47,7 +49,10 @@ def main() -> None:
     patchelf, package = sys.argv[1], Path(sys.argv[2])
     directory = package / "lib/varve"
     directory.mkdir(parents=True, exist_ok=True)
+    duckdb_extension = directory / "varve.duckdb_extension"
+    footer = duckdb_extension.read_bytes()[-FOOTER_BYTES:]
     binaries = [*package.glob("_varve*.so"), package / "bin/varve"]
+    binaries += [duckdb_extension, directory / "varve_sqlite.so"]
     needed = {name: path for binary in binaries for name, path in dependencies(binary).items()}
     renames: list[str] = []
     for name, path in sorted(needed.items()):
@@ -64,6 +69,8 @@ def main() -> None:
         relative = os.path.relpath(directory, binary.parent)
         # Unlike RUNPATH, RPATH keeps the interpreter's path, where conda has a newer libstdc++.
         output(patchelf, "--force-rpath", "--set-rpath", f"$ORIGIN/{relative}", binary)
+    with duckdb_extension.open("ab") as file:  # patchelf has added sections after the footer
+        file.write(footer)
 
 
 if __name__ == "__main__":

@@ -19,8 +19,8 @@
 #include "model/typed_tables.hpp"
 #include "query/store_tables.hpp"
 #include "requests.hpp"
+#include "sql.hpp"
 #include "store/get.hpp"
-#include "store/output_place.hpp"
 #include "store/row_stream.hpp"
 #include "store/view_pool.hpp"
 
@@ -112,12 +112,22 @@ class Store {
     return unwrap(
         store::get(*open(), key, render_of(payload, views_.source().open.options), findings));
   }
+  py::tuple sql(const std::string& statement, const ScanArguments& arguments,
+                const std::optional<std::string>& duckdb_installation,
+                const std::vector<std::string>& readable_paths, SharedFindings& findings) const {
+    refuse_if_closed();
+    query::StoreSource source;
+    static_cast<store::ViewSource&>(source) = views_.source();
+    source.request = request(arguments);
+    source.request.strict = arguments.strict;
+    source.open.options = source.request.options;
+    source.readable_paths = readable_paths;
+    return run_statement(std::move(source), statement, duckdb_installation, findings);
+  }
 
   const Format& source_format() const { return *views_.source().format; }
   std::shared_ptr<StoreView> open() const {
-    if (closed_) {
-      refuse("closed", "the store is closed");
-    }
+    refuse_if_closed();
     return unwrap(views_.take());
   }
   ScanRequest request(const ScanArguments& arguments) const {
@@ -125,6 +135,11 @@ class Store {
   }
 
  private:
+  void refuse_if_closed() const {
+    if (closed_) {
+      refuse("closed", "the store is closed");
+    }
+  }
   static store::ViewSource source_of(const store::Located& at, unsigned threads,
                                      std::uint64_t max_memory_bytes, const Words& words) {
     return {.format = at.format,
@@ -344,21 +359,6 @@ struct EndUnlocked {
   }
 };
 
-std::string salvage(const std::string& path, const std::string& format, const std::string& target,
-                    unsigned threads, const Words& words) {
-  const store::Located at = locate(path, format);
-  SalvageRequest request;
-  request.target = target;
-  request.threads = threads;
-  request.options = options_of(*at.format, words);
-  if (!target.empty()) {
-    unwrap(store::keep_output_outside(formats(), io::posix_file_system(), at.path, target));
-  }
-  FindingList findings;
-  return to_json(unwrap(at.format->salvage(io::posix_file_system(), at.path, request, findings)))
-      .text();
-}
-
 }  // namespace
 
 void define_reading(py::module_& module) {
@@ -438,6 +438,7 @@ void define_reading(py::module_& module) {
              }
              return py::make_tuple(py::bytes(document), own);
            })
+      .def("sql", &Store::sql)
       .def("export", &export_scan)
       .def("arrow", &arrow_stream);
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")
@@ -448,10 +449,6 @@ void define_reading(py::module_& module) {
       }))
       .def("next", [](LineScan& scan) { return unlocked([&] { return scan.next(); }); })
       .def("close", &LineScan::close, Unlocked());
-  module.def("salvage", [](const std::string& path, const std::string& format,
-                           const std::string& target, unsigned threads, const Words& words) {
-    return unlocked([&] { return salvage(path, format, target, threads, words); });
-  });
 }
 
 }  // namespace varve::python

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "requests.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "encoders/report_json.hpp"
@@ -11,6 +13,18 @@ namespace {
 
 bool names(auto&& specs, const std::string& name) {
   return std::ranges::any_of(specs, [&](const auto& spec) { return spec.name == name; });
+}
+
+// Refuses `name`, which is not among `specs`, and lists those as keywords.
+void refuse_keyword(const Format& format, const char* kind, const std::string& name,
+                    const auto&... specs) {
+  std::string known;
+  const auto add = [&](const auto& spec) {
+    known.append(known.empty() ? "" : ", ").append(spec.name);
+  };
+  (std::ranges::for_each(specs, add), ...);
+  std::ranges::replace(known, '-', '_');
+  refuse(name, fmt::format("{} has no {} '{}' (available: {})", format.name(), kind, name, known));
 }
 
 // varve.Error(text) with what the error knows as attributes.
@@ -40,7 +54,7 @@ std::map<std::string, std::string> options_of(const Format& format, const Words&
   std::map<std::string, std::string> options;
   for (const auto& [name, value] : words) {
     if (!names(format.options(), name)) {
-      refuse(name, std::string(format.name()) + " has no option '" + name + "'");
+      refuse_keyword(format, "option", name, format.options());
     }
     options[name] = value;
   }
@@ -72,7 +86,7 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   request.max_memory_bytes = options.max_memory_bytes;
   for (const std::string& name : arguments.empty_filters) {
     if (!names(format.filters(), name)) {
-      refuse(name, std::string(format.name()) + " has no filter '" + name + "'");
+      refuse_keyword(format, "filter", name, format.filters());
     }
   }
   Words settings;
@@ -82,7 +96,7 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
     } else if (names(format.options(), name)) {
       settings.emplace_back(name, value);
     } else {
-      refuse(name, std::string(format.name()) + " has no filter or option '" + name + "'");
+      refuse_keyword(format, "filter or option", name, format.filters(), format.options());
     }
   }
   // What the store was opened with counts for its scans, unless they say otherwise.

@@ -6,6 +6,8 @@
 #include "io/writer_guard.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
+#include "store/restore.hpp"
+#include "store/salvage.hpp"
 
 namespace varve::python {
 
@@ -105,6 +107,45 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
   return output::write_json(verb, at.path, at.format->name(), report).text();
 }
 
+// Returns the report and a warning, which may be empty.
+py::tuple salvage(const std::string& path, const std::string& format, const std::string& target,
+                  unsigned threads, const std::optional<std::string>& max_loss, bool replace,
+                  const Words& words) {
+  std::string warning;
+  const py::bytes report = unlocked([&] {
+    io::FileSystem& files = io::posix_file_system();
+    SalvageRequest request;
+    request.target = target;
+    request.threads = threads;
+    if (max_loss) {
+      request.max_loss = unwrap(store::parse_max_loss(*max_loss));
+    }
+    if (replace) {
+      unwrap(store::finish_killed_swap(files, path));
+    }
+    const store::Located at = locate(path, format);
+    request.options = options_of(*at.format, words);
+    if (!target.empty()) {
+      unwrap(store::keep_output_outside(formats(), files, at.path, target));
+    }
+    FindingList findings;
+    auto salvaged = unwrap(store::salvage(*at.format, files, at.path, request, replace, findings));
+    warning = std::move(salvaged.warning);
+    return to_json(salvaged.report).text();
+  });
+  return py::make_tuple(report, py::bytes(warning));
+}
+
+py::bytes restore(const std::string& backup, const std::string& target, bool replace,
+                  bool dry_run) {
+  return unlocked([&] {
+    store::RestoreRequest request{backup, target, replace};
+    request.write.dry_run = dry_run;
+    const auto restored = unwrap(store::restore(formats(), io::posix_file_system(), request));
+    return output::write_json("restore", backup, restored.format->name(), restored.report).text();
+  });
+}
+
 }  // namespace
 
 void define_writing(py::module_& module) {
@@ -115,6 +156,8 @@ void define_writing(py::module_& module) {
       .def("sync", &Writer::sync, Handled())
       .def("close", &Writer::close, Handled())
       .def("abandon", &Writer::abandon, Handled());
+  module.def("salvage", &salvage);
+  module.def("restore", &restore);
   module.def("keep_up", [](const std::string& verb, const std::string& path,
                            const std::string& format, const std::string& target, unsigned threads,
                            bool dry_run, const Words& words) {

@@ -36,7 +36,7 @@ class Arguments(ArchiveTest):
     def test_an_empty_filter_selects_nothing(self):
         for scan in (STORE.log(did=[]), STORE.log(kind=iter(())), STORE.state(collection=set())):
             self.assertEqual((list(scan), joined(scan.partitions())), ([], []))
-        with self.assertRaisesRegex(varve.Error, "no filter"):
+        with self.assertRaisesRegex(varve.Error, "no filter .*available: .*did"):
             list(STORE.log(dids=[]))
 
     def test_a_date_is_midnight_in_utc(self):

@@ -21,20 +21,21 @@ import threading
 import typing
 import warnings
 
-from . import _arguments, _follow, _varve
+from . import _arguments, _follow, _sql, _varve
 from ._damage import DamageWarning
 from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
 from ._log import Log, LogReader, NumberedRecord, Position, Record
 from ._scan import Request, Scan, Source
+from ._sql import SqlResult, extension_path
 from ._varve import Error
 
 __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "VerifyReport",
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
-__all__ += ["Batch", "JobFailure"]
+__all__ += ["Batch", "JobFailure", "SqlResult", "extension_path", "restore"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
@@ -67,7 +68,11 @@ class VerifyReport:
 
     @property
     def clean(self):
+        """Whether the verdict is "clean". This is also the truth value of the report."""
         return self.verdict == "clean"
+
+    def __bool__(self):
+        return self.clean
 
     def __repr__(self):
         return f"<varve.VerifyReport {self.verdict}, {len(self.findings)} findings>"
@@ -126,10 +131,12 @@ class Store:
         return ", ".join([head, *facts, f"{info['bytes']:,} bytes"]) + ">"
 
     def close(self):
+        """Releases the store's files. Later reads raise varve.Error."""
         self._native.close()
 
     @property
     def format(self):
+        """The name of the store's format, such as "jss"."""
         return self._native.format()
 
     def info(self):
@@ -180,8 +187,8 @@ class Store:
             [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more),
             dictionaries=self._dictionaries))
 
-    def follow(self, table: str = "log", *, cursor: typing.Optional[str] = None,
-               start: typing.Any = None, idle_exit: typing.Optional[float] = None,
+    def follow(self, table: str = "log", *, cursor: str | None = None,
+               start: typing.Any = None, idle_exit: float | None = None,
                allow_gap: bool = False,
                **arguments: typing.Any) -> typing.Generator[Batch, None, None]:
         """Yields the log in batches, and then waits for new records, or ends after `idle_exit`
@@ -190,6 +197,19 @@ class Store:
         changes, deletions included. Records that were removed before they were read raise
         varve.Error, or a DamageWarning with `allow_gap`. See `scan` for the filters."""
         return _follow.follow(self.table(table, **arguments), cursor, start, idle_exit, allow_gap)
+
+    def sql(self, statement: str, *, engine: str = "sqlite", allow_read: typing.Any = (),
+            strict: bool = False, partial: bool = False, threads: int = 0,
+            **options: typing.Any) -> SqlResult:
+        """Runs one reading statement over the tables of `varve sql`, and returns all its rows in
+        memory. `engine` is "sqlite" or "duckdb"; the latter may also read the files and directories
+        in `allow_read`. Skipped damage raises a DamageWarning, or varve.Error with `strict`. With
+        `partial`, `state` replays the readable records even if the format rejects the log. Other
+        keywords are the format's options. On DuckDB, Ctrl-C may wait for the statement to end."""
+        if options.get("lexicon"):
+            options["lexicon"] = _arguments.joined_paths(options["lexicon"])
+        scan = self.scan(strict=strict, partial=partial, threads=threads or self._source.threads)
+        return _sql.run(scan, statement, engine, allow_read, options)
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""
@@ -286,11 +306,24 @@ def writer(path, format="", **options):
     return Writer(path, format, **options)
 
 
-def salvage(path, target=None, format="", threads=0, **options):
-    """What a salvage would do; with a `target`, which must not exist, it does it: a new store of
-    every intact record. Gives the report, schema varve.salvage/1."""
-    return json.loads(_varve.salvage(os.fsencode(path), format, os.fsencode(target or ""), threads,
-                                     _words(options)))
+def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=False,
+            dry_run=False, **options):
+    """Copies every intact record into the new store `target`, which must not exist. With `replace`,
+    the copy takes the place of the store instead, and the original is kept at the path in
+    report["detail"]["original"]; a clean store is left alone. With neither, or with `dry_run`,
+    nothing is written. `max_loss` is a number of bytes, or text such as "64K" or "1%": if more or
+    an unknown amount would be lost, varve.Error is raised and nothing is written. Returns the
+    report, schema varve.salvage/1."""
+    if replace and target:
+        raise ValueError("give either a target or replace=True, not both")
+    if dry_run:
+        target, replace = None, False
+    report, warning = _varve.salvage(
+        os.fsencode(path), format, os.fsencode(target or ""), threads,
+        None if max_loss is None else str(max_loss), replace, _words(options))
+    if warning:
+        warnings.warn(os.fsdecode(warning), stacklevel=2)
+    return json.loads(report)
 
 
 def _keep_up(verb, path, format, target="", threads=0, dry_run=False, **options):
@@ -322,3 +355,13 @@ def compact(path, format="", **options):
 def backup(path, target, format="", **options):
     """Copies a store, which may be in use, into the new directory `target`."""
     return _keep_up("backup", path, format, target, **options)
+
+
+def restore(backup, target, *, replace=False, dry_run=False):
+    """Makes the store `target` from a directory that `backup` wrote. It appears only if the copy
+    matches the backup's SHA-256 sums. `target` must be absent or an empty directory; with `replace`
+    it may be a store, which is then kept at the path in report["detail"]["original"]. With
+    `dry_run`, nothing is written. Returns the report, schema varve.write/1."""
+    if not os.fspath(target):
+        raise ValueError("the target must not be empty")
+    return json.loads(_varve.restore(os.fsencode(backup), os.fsencode(target), replace, dry_run))

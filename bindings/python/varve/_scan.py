@@ -16,6 +16,7 @@ from ._arguments import pairs
 
 if TYPE_CHECKING:
     import dask.dataframe
+    import pandas
     import polars
 
 _PARTITION_BYTES = 16 << 20  # compressed; about 100 MiB in a frame with `record`
@@ -264,6 +265,20 @@ class Scan:
             warnings.warn(text, _damage.DamageWarning if lost else UserWarning, stacklevel=2)
         _damage.report(self._source.path, self.findings, self._request.strict)
         return dict(report)
+
+    def to_pandas(self) -> pandas.DataFrame:
+        """Reads the rows into a pandas DataFrame, with the column types of `to_dask`: integers stay
+        exact where values are missing. Needs pandas and pyarrow."""
+        import pyarrow
+
+        from ._pandas import to_frame
+
+        try:
+            return to_frame(pyarrow.table(self))
+        except (OSError, pyarrow.ArrowException):
+            if self._request.strict:  # pyarrow has replaced varve.Error with its own exception
+                _damage.report(self._source.path, self.findings, strict=True)
+            raise
 
     def to_polars(self) -> polars.LazyFrame:
         """A lazy frame that reads only the columns, segments and blocks that its query needs."""

@@ -11,6 +11,7 @@
 #include "base/whole_number.hpp"
 #include "engine/batch_slice.hpp"
 #include "engine/forwarding_view.hpp"
+#include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup_directory.hpp"
 #include "store/change_watch.hpp"
@@ -280,6 +281,10 @@ class Follower {
       return fail(ErrorCode::invalid_argument, "tenants",
                   "this directory contains one log per tenant; follow one tenant's directory",
                   request_.path);
+    }
+    model::Snapshot held;  // the scans that find the start share what they learn about the files
+    if (!has_looked_) {
+      VARVE_ASSIGN(held, model::hold_snapshot(*view));
     }
     if (!scan_) {
       VARVE_TRY(request_.from_end ? start_at_end(*view) : start_at_time(*view));

@@ -12,6 +12,7 @@
 #include "io/same_state.hpp"
 #include "io/system_file.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/read/active_bounds.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -104,7 +105,7 @@ const Member* find_unchanged(const Archive* earlier, const io::DirectoryEntry& e
 
 }  // namespace
 
-struct Archive::Pins final : model::PinnedFiles {
+struct Archive::Pins final : model::PinnedFiles, ActiveBounds {
   std::vector<std::shared_ptr<const io::File>> files;  // by member; null if it is not pinned
   std::unique_ptr<const Archive> archive;
 };
@@ -208,7 +209,6 @@ Result<model::Snapshot> Archive::pin() {
       VARVE_TRY(open_file(at));  // notices a replacement
     }
   }
-  made->complete = count == members_.size() && !replaced_;
   made->archive = copy();
   return made;
 }

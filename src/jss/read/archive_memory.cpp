@@ -17,14 +17,6 @@ constexpr std::size_t k_most_names = 256;  // of one frame
 // Blooms are sized for a multiple of this many DIDs, so that few sizes have to be worked out.
 constexpr std::uint64_t k_bloom_step = 256;
 
-// Whether the bounds of a frame exclude a query. An empty frame holds no row.
-bool outside(const IndexEntry& b, const RowQuery& query) {
-  return b.event_count == 0 || (query.seq_first && b.max_seq < *query.seq_first) ||
-         (query.seq_last && b.min_seq > *query.seq_last) ||
-         (query.since_us && b.max_witnessed_at < *query.since_us) ||
-         (query.until_us && b.min_witnessed_at >= *query.until_us);
-}
-
 bool facts_admit(const FrameFacts& facts, const RowFilter& filter) {
   const auto kinds = static_cast<KindMask>(facts.kinds & filter.kinds());
   if (kinds == 0) {
@@ -94,8 +86,8 @@ std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery
   std::vector<std::uint32_t> out;
   for (std::uint32_t i = 0; i < frames.size(); ++i) {
     const FrameFacts& facts = *frames[i];
-    if (!facts.decodes || (!outside(facts.entry, query) && facts_admit(facts, query.filter) &&
-                           bloom_admits(facts, query.filter))) {
+    if (!facts.decodes || (skip_by_entry(facts.entry, query) == SkipReason::none &&
+                           facts_admit(facts, query.filter) && bloom_admits(facts, query.filter))) {
       out.push_back(i);
     }
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "jss/read/active_bounds.hpp"
 #include "jss/read/segment_gap.hpp"
 
 namespace varve::jss {
@@ -87,6 +88,7 @@ Result<std::optional<SegmentBlocks>> ArchiveSegments::next() {
   out.label = members[member].label;
   out.label_dictionary = members[member].label_dictionary;
   VARVE_TRY(select(member, out));
+  skip_active_blocks(archive_, member, query_, out);
   const MemberPlan& plan = out.plan;
   if (!options_.reverse && !plan.frames.empty() &&
       plan.frames.back() + 1 < plan.walk.frames.size()) {

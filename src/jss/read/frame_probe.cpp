@@ -14,17 +14,23 @@ constexpr std::uint64_t k_zstd_max_header_bytes = 18;
 constexpr std::uint64_t k_zstd_block_header_bytes = 3;
 constexpr std::uint64_t k_zstd_checksum_bytes = 4;
 constexpr std::uint32_t k_zstd_max_block_bytes = 128 * 1024;
+// The descriptors of a frame with a window of 128 KiB, and neither a size nor a checksum.
+constexpr std::uint16_t k_one_block_descriptors = 0x3800;
+constexpr std::size_t k_max_probe_bytes = 64;
+constexpr std::uint64_t k_long_step_bytes = 1024;
 
 enum : std::uint32_t { k_block_run = 1, k_block_compressed = 2 };
 
 }  // namespace
 
 Result<const std::byte*> WindowReader::read(std::uint64_t offset, std::size_t count) {
-  assert(count <= 64 && offset + count <= file_.size());
+  assert(count <= k_max_probe_bytes && offset + count <= file_.size());
   if (offset < begin_ || offset + count > begin_ + filled_) {
+    // One long step suggests another, which would waste the rest of a full window.
+    const std::size_t wanted =
+        offset > begin_ + filled_ + k_long_step_bytes ? k_max_probe_bytes : window_.size();
     filled_ = 0;
-    const auto n =
-        static_cast<std::size_t>(std::min<std::uint64_t>(window_.size(), file_.size() - offset));
+    const auto n = static_cast<std::size_t>(std::min<std::uint64_t>(wanted, file_.size() - offset));
     VARVE_TRY(file_.read(std::span(window_).first(n), offset));
     begin_ = offset;
     filled_ = n;
@@ -100,6 +106,33 @@ Result<std::optional<std::uint64_t>> agreed_frame(WindowReader& reader, std::uin
                probe_frame(reader, offset + k_length_prefix_bytes, end, budget));
   const bool agreed = extent.kind == FrameExtent::Kind::complete && extent.bytes == prefix;
   return agreed ? std::optional(prefix) : std::nullopt;
+}
+
+Result<base::Bytes> first_zstd_block(const SegmentFile& file, std::uint64_t offset,
+                                     std::uint64_t max_bytes) {
+  base::Bytes frame;
+  std::array<std::byte, k_zstd_max_header_bytes + sizeof(std::uint32_t)> start{};
+  if (max_bytes < start.size()) {
+    return frame;
+  }
+  VARVE_TRY(file.read(start, offset));
+  const auto header = base::zstd_frame_header(start);
+  if (!header) {
+    return frame;
+  }
+  const std::uint32_t block = base::u32le(start.data() + header->header_bytes) & 0xFFFFFF;
+  const std::size_t bytes = k_zstd_block_header_bytes + (block >> 3);
+  if (header->header_bytes + bytes > max_bytes) {
+    return frame;
+  }
+  base::ByteWriter writer(frame);
+  writer.u32le(k_zstd_magic);
+  writer.u16le(k_one_block_descriptors);
+  writer.zeros(bytes);
+  const auto copy = std::span(frame).last(bytes);
+  VARVE_TRY(file.read(copy, offset + header->header_bytes));
+  copy.front() |= std::byte{1};  // it is now the last block
+  return frame;
 }
 
 }  // namespace varve::jss

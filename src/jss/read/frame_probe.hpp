@@ -53,4 +53,9 @@ Result<FrameExtent> probe_frame(WindowReader& reader, std::uint64_t offset, std:
 Result<std::optional<std::uint64_t>> agreed_frame(WindowReader& reader, std::uint64_t offset,
                                                   std::uint64_t end, std::uint64_t& budget);
 
+// The first zstd block of the frame at `offset`, as a frame of its own without a checksum. Empty
+// unless it ends within `max_bytes`, which the file has.
+Result<base::Bytes> first_zstd_block(const SegmentFile& file, std::uint64_t offset,
+                                     std::uint64_t max_bytes);
+
 }  // namespace varve::jss

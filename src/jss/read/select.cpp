@@ -194,6 +194,10 @@ SkipReason skip_by_header(const Header& header, const RowQuery& query) {
   return header.block_count == 0 ? SkipReason::empty : skip_by_bounds(header, query);
 }
 
+SkipReason skip_by_entry(const IndexEntry& entry, const RowQuery& query) {
+  return skip_by_bounds(entry, query);
+}
+
 bool denies_dids(const Footer& footer, const RowQuery& query) {
   const std::vector<BloomKey>& keys = query.filter.did_keys();
   return query.filter.has_dids() && footer.did_bloom &&

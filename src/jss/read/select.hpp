@@ -49,6 +49,8 @@ std::string_view to_text(SkipReason reason);
 
 // Whether the header of a sealed segment excludes it. Valid only if Archive::bounds_verified().
 SkipReason skip_by_header(const Header& header, const RowQuery& query);
+// Whether the bounds of a block exclude it.
+SkipReason skip_by_entry(const IndexEntry& entry, const RowQuery& query);
 
 struct BlockSelection {
   std::vector<std::uint32_t> blocks;  // ascending

@@ -86,7 +86,6 @@ class JssPinned : public ::testing::Test {
 TEST_F(JssPinned, ViewsShareOneVersionUntilItIsReleased) {
   const auto first = view();
   model::Snapshot snapshot = model::hold_snapshot(*first).value();
-  EXPECT_TRUE(snapshot->complete);
   const auto log = scan_lines(*first).lines;
   const auto live = state(*first);
   maintain();
@@ -132,7 +131,6 @@ TEST_F(JssPinned, WithoutPinsNoRecordIsLostToALaterSeal) {
   allow_no_pins();
   const auto reader = view();
   const model::Snapshot snapshot = model::hold_snapshot(*reader).value();
-  EXPECT_FALSE(snapshot->complete);
   const auto log_reader = view();
   back_up_during([&] {
     update_all();

@@ -5,12 +5,20 @@
 #include <unordered_set>
 
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/dag_cbor.hpp"
 
 namespace varve::jss {
 
 namespace {
+
+// 512 KiB, which the processor's cache holds. Six hours of the network set a tenth of them.
+constexpr std::size_t k_concerned_bits = std::size_t{1} << 22;
+
+std::size_t concerned_bit(std::string_view did) {
+  return base::xxh3_64(base::as_bytes(did)) % k_concerned_bits;
+}
 
 // | collection size (1) | rkey size (1) | collection | rkey | DID |, valid until the thread's next
 // call.
@@ -49,12 +57,16 @@ void Tombstones::add(std::uint64_t seq, std::uint8_t kind, std::string_view did,
     paths_.raise(path_key(did, collection, rkey), seq);
   } else if (ends_account(kind, base::as_bytes(payload))) {
     accounts_.raise(did, seq);
+  } else {
+    return;
   }
+  concerned_.resize(k_concerned_bits);
+  concerned_[concerned_bit(did)] = true;
 }
 
 bool Tombstones::supersedes(std::uint64_t seq, std::uint8_t kind, std::string_view did,
                             std::string_view collection, std::string_view rkey) const {
-  return is_materialization(kind) &&
+  return is_materialization(kind) && size() != 0 && concerned_[concerned_bit(did)] &&
          (accounts_.find(did) > seq || paths_.find(path_key(did, collection, rkey)) > seq);
 }
 

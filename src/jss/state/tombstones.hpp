@@ -35,6 +35,8 @@ class Tombstones {
  private:
   base::HighestByKey accounts_;  // syncs and deletions, by DID
   base::HighestByKey paths_;
+  // One bit per hash of a DID in either table. It spares most rows both searches.
+  std::vector<bool> concerned_;
 };
 
 }  // namespace varve::jss

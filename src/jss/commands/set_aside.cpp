@@ -23,6 +23,7 @@
 #include "jss/read/scan_events.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
+#include "jss/write/compaction_note.hpp"
 
 namespace varve::jss {
 
@@ -31,6 +32,8 @@ namespace {
 constexpr std::size_t k_set_aside_read_bytes = std::size_t{64} << 10;
 // The event and its deletion may have been timed by different servers.
 constexpr std::int64_t k_set_aside_skew_us = 60'000'000;
+// About 5 MiB of the compaction note. Further lines count as new in every pass.
+constexpr std::size_t k_max_noted_lines = 262'144;
 
 using LineHashes = std::unordered_set<std::uint64_t>;
 
@@ -175,6 +178,55 @@ Result<std::uint64_t> remove_lines(io::Directory& directory, const LineHashes& d
   return removed;
 }
 
+// Adds the events to `doomed` that a row from `first_seq` on supersedes.
+Result<void> find_superseded(StoreView& view, std::span<const AsideEvent> events,
+                             std::optional<std::uint64_t> first_seq, FindingSink& findings,
+                             LineHashes& doomed) {
+  if (events.empty()) {
+    return {};
+  }
+  std::map<std::string, std::vector<AsideEvent>, std::less<>> by_account;
+  for (const AsideEvent& event : events) {
+    by_account[event.did].push_back(event);
+  }
+  ScanRequest request;
+  request.threads = 1;
+  request.predicate.seq_first = first_seq;
+  for (const char* kind : {"update", "delete", "account", "sync"}) {
+    request.predicate.terms.push_back({"kind", kind});
+  }
+  for (const auto& entry : by_account) {
+    request.predicate.terms.push_back({"did", entry.first});
+  }
+  LineHashes of_deleted_accounts;
+  const auto apply = [&](std::span<const Event> rows) -> Result<bool> {
+    for (const Event& row : rows) {
+      for (const AsideEvent& event : by_account[std::string(row.did)]) {
+        if (event.is_superseded_by(row)) {
+          const bool by_account_row = row.kind == static_cast<std::uint8_t>(Kind::account);
+          (by_account_row ? of_deleted_accounts : doomed).insert(event.line_hash);
+        } else if (event.follows_return(row)) {
+          of_deleted_accounts.erase(event.line_hash);
+        }
+      }
+    }
+    return true;
+  };
+  VARVE_TRY(scan_events(view, std::move(request), findings, apply));
+  doomed.merge(of_deleted_accounts);
+  return {};
+}
+
+std::uint64_t confirmed_watermark(const CompactionNote& note, const Archive& archive) {
+  std::vector<CompactedSegment> sealed;
+  for (const Member& member : archive.members()) {
+    if (member.head.state == SegmentState::sealed) {
+      sealed.push_back({member.label, member.head.header});
+    }
+  }
+  return note.watermark_for(sealed);
+}
+
 }  // namespace
 
 std::uint64_t set_aside_key(std::string_view line) {
@@ -255,47 +307,44 @@ Result<std::uint64_t> compact_set_aside(io::FileSystem& files, const std::string
   if (!place.is_archive()) {
     return 0;
   }
-  std::map<std::string, std::vector<AsideEvent>, std::less<>> by_account;
+  std::vector<AsideEvent> events;
   VARVE_TRY(read_set_aside(*place.directory, [&](std::string_view line) -> Result<void> {
     if (AsideEvent event(line); is_did(event.did)) {
-      by_account[event.did].push_back(event);
+      events.push_back(std::move(event));
     }
     return {};
   }));
-  if (by_account.empty()) {
+  if (events.empty()) {
     return 0;
   }
-  ScanRequest request;
-  request.threads = 1;
-  for (const char* kind : {"update", "delete", "account", "sync"}) {
-    request.predicate.terms.push_back({"kind", kind});
-  }
-  for (const auto& entry : by_account) {
-    request.predicate.terms.push_back({"did", entry.first});
-  }
+  VARVE_ASSIGN(CompactionNote note, read_compaction_note(*place.directory));
+  VARVE_ASSIGN(auto archive, Archive::open(files, path));
+  const std::uint64_t watermark = confirmed_watermark(note, *archive);
+  View view(std::move(archive), {});
+  const std::span<const AsideEvent> fresh = std::ranges::partition(events, [&](const auto& event) {
+    return note.rejected.seq <= watermark && note.rejected.lines.contains(event.line_hash);
+  });
+  const auto known = std::span(events).first(events.size() - fresh.size());
   LineHashes doomed;
-  LineHashes of_deleted_accounts;
-  const auto apply = [&](std::span<const Event> rows) -> Result<bool> {
-    for (const Event& row : rows) {
-      for (const AsideEvent& event : by_account[std::string(row.did)]) {
-        if (event.is_superseded_by(row)) {
-          const bool by_account_row = row.kind == static_cast<std::uint8_t>(Kind::account);
-          (by_account_row ? of_deleted_accounts : doomed).insert(event.line_hash);
-        } else if (event.follows_return(row)) {
-          of_deleted_accounts.erase(event.line_hash);
-        }
-      }
-    }
-    return true;
-  };
-  VARVE_ASSIGN(const auto view, format().open(files, path, {}));
-  FindingList ignored(0);  // the compaction of the segments reports damage
-  VARVE_TRY(scan_events(*view, std::move(request), ignored, apply));
-  doomed.merge(of_deleted_accounts);
+  FindingList findings(0);  // the compaction of the segments reports damage
+  VARVE_TRY(find_superseded(view, fresh, std::nullopt, findings, doomed));
+  VARVE_TRY(find_superseded(view, known, note.rejected.seq + 1, findings, doomed));
   if (dry_run) {
     return std::uint64_t{doomed.size()};
   }
-  return remove_lines(*place.directory, doomed);
+  VARVE_ASSIGN(const std::uint64_t removed, remove_lines(*place.directory, doomed));
+  // Once per pass, because a recorder schedules the next one by the time of the note.
+  if (watermark > note.rejected.seq && findings.verdict() <= Verdict::torn) {
+    note.rejected = {watermark, {}};
+    for (const AsideEvent& event : events) {
+      if (!doomed.contains(event.line_hash) && note.rejected.lines.size() < k_max_noted_lines) {
+        note.rejected.lines.insert(event.line_hash);
+      }
+    }
+    // A failure only makes the next search longer.
+    (void)write_compaction_note(*place.directory, note, view.archive().members().back().label);
+  }
+  return removed;
 }
 
 }  // namespace varve::jss

@@ -32,6 +32,8 @@ Result<void> append_set_aside(io::Directory& directory, std::string_view lines,
 // Removes the events from before `oldest_us`.
 Result<std::uint64_t> expire_set_aside(io::Directory& directory, std::int64_t oldest_us);
 // Removes the events that an update, delete, sync or account deletion in the archive supersedes.
+// It lists the others in the compaction note, so that later calls compare them only with
+// newer rows.
 Result<std::uint64_t> compact_set_aside(io::FileSystem& files, const std::string& path,
                                         bool dry_run);
 

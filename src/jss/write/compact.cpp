@@ -82,9 +82,9 @@ class Pass {
       VARVE_ASSIGN(next, fold_chunk(next));
     }
     if (place_.is_archive() && !options_.dry_run && report_.watermark > report_.watermark_before) {
-      VARVE_TRY(write_compaction_note(*place_.directory,
-                                      CompactionNote::of(report_.watermark, segments()),
-                                      archive_->members().back().label));
+      CompactionNote note = CompactionNote::of(report_.watermark, segments());
+      note.rejected = std::move(rejected_);
+      VARVE_TRY(write_compaction_note(*place_.directory, note, archive_->members().back().label));
     }
     return std::move(report_);
   }
@@ -144,6 +144,10 @@ class Pass {
     } else if (place_.is_archive()) {
       VARVE_ASSIGN(const CompactionNote note, read_compaction_note(*place_.directory));
       report_.watermark_before = note.watermark_for(segments());
+      // Otherwise the segments were exchanged, or no rejected events are left.
+      if (note.rejected.seq == report_.watermark_before) {
+        rejected_ = note.rejected;
+      }
     }
     find_watermark();
     return {};
@@ -441,7 +445,8 @@ class Pass {
   StorePlace place_;
   std::unique_ptr<Archive> archive_;
   Tombstones tombstones_;
-  std::vector<DropMarks> marks_;  // by member, of the earlier chunks
+  CompactionNote::Rejected rejected_;  // passed on to the new note
+  std::vector<DropMarks> marks_;       // by member, of the earlier chunks
   bool is_last_chunk_ = false;
   std::size_t kept_bytes_per_segment_ = 0;
   unsigned threads_a_segment_ = 1;

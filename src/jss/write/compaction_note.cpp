@@ -86,6 +86,15 @@ Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
       }
     }
   }
+  if (simdjson::dom::array lines;
+      json["rejected_seq"].get(note.rejected.seq) == simdjson::SUCCESS &&
+      json["rejected"].get(lines) == simdjson::SUCCESS) {
+    for (const simdjson::dom::element line : lines) {
+      if (std::uint64_t hash = 0; line.get(hash) == simdjson::SUCCESS) {
+        note.rejected.lines.insert(hash);
+      }
+    }
+  }
   return note;
 }
 
@@ -100,6 +109,13 @@ Result<void> write_compaction_note(io::Directory& directory, const CompactionNot
       .set("watermark", note.watermark)
       .set("segments_hash", note.segments_hash)
       .set("segments", std::move(segments));
+  if (!note.rejected.lines.empty()) {
+    Json lines = Json::array();
+    for (const std::uint64_t hash : note.rejected.lines) {
+      lines.push(hash);
+    }
+    json.set("rejected_seq", note.rejected.seq).set("rejected", std::move(lines));
+  }
   return write_note_file(directory, k_compaction_note_name, json.text() + '\n', segment);
 }
 

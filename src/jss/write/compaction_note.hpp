@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,6 +32,11 @@ struct CompactionNote {
   std::uint64_t segments_hash = 0;
   // The rows that the pass left in each, by a hash of what no rewrite changes.
   std::map<std::uint64_t, std::uint64_t> rows = {};
+  // The rejected events, by the hash of their line, that no row up to `seq` supersedes.
+  struct Rejected {
+    std::uint64_t seq = 0;
+    std::set<std::uint64_t> lines;
+  } rejected = {};
 
   static CompactionNote of(std::uint64_t watermark, std::span<const CompactedSegment> segments);
   // The seq up to which these sealed segments are compacted. Retention and an interrupted pass only

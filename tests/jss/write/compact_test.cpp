@@ -4,6 +4,7 @@
 #include <random>
 
 #include "jss/codec/names.hpp"
+#include "jss/commands/set_aside.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/rewrite.hpp"
@@ -352,6 +353,53 @@ TEST(JssCompact, APassReadsOldBlocksOnceAndOnlyForADeletion) {
     }
     EXPECT_LT(counted.take_count() - read_back, size * 13 / 10);
   }
+}
+
+TEST(JssCompact, ARejectedEventIsComparedWithEachRowOnce) {
+  io::SimulatedFileSystem files;
+  varve::test::CountingFileSystem counted(files);
+  ASSERT_TRUE(Writer::create(files, "/a"));
+  const auto directory = files.open_directory("/a").value();
+  std::mt19937 random(1);
+  const auto seal = [&](Kind kind, const char* key, std::size_t bytes = 0) {
+    base::Bytes noise(bytes);
+    std::ranges::generate(noise, [&] { return static_cast<std::byte>(random()); });
+    const auto writer = Writer::open(files, "/a").value();
+    EXPECT_TRUE(
+        writer->append({0, 1, 0, std::uint8_t(kind), "did:plc:a", "a.b.c", key, "2", noise}));
+    EXPECT_TRUE(writer->seal());
+  };
+  const auto reject = [&](const std::string& key) {
+    const std::string line = R"({"did":"did:plc:a","collection":"a.b.c","rev":"1","rkey":")";
+    EXPECT_TRUE(append_set_aside(*directory, line + key + "\"}\n", *segment_name(0)));
+  };
+  const auto pass = [&] {
+    EXPECT_TRUE(compact(files, "/a"));
+    counted.take_count();
+    return compact_set_aside(counted, "/a", false).value();
+  };
+  seal(Kind::create, "large", 100'000);
+  seal(Kind::remove, "early");
+  seal(Kind::remove, "hidden");
+  seal(Kind::create, "other");
+  const std::string missing = test::get(files, path_of(2));
+  reject("late");
+  reject("kept");
+  EXPECT_EQ(pass(), 0U);
+  EXPECT_GT(counted.take_count(), 100'000U);
+  seal(Kind::remove, "late");
+  EXPECT_EQ(pass(), 1U);
+  EXPECT_LT(counted.take_count(), 20'000U);
+  reject("early");
+  reject("late");
+  EXPECT_EQ(pass(), 2U) << "new lines meet the old rows";
+
+  ASSERT_TRUE(directory->remove_file(*segment_name(2)));
+  reject("hidden");
+  seal(Kind::create, "another");
+  EXPECT_EQ(pass(), 0U);
+  put(files, path_of(2), missing);
+  EXPECT_EQ(pass(), 1U) << "a segment that was put back is searched";
 }
 
 TEST(JssCompact, ACopiedBlockThatReadsBackWrongKeepsTheOldFile) {

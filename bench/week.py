@@ -185,6 +185,7 @@ class Week:
         self.note("compaction, changed blocks", 100 * share, "%")
         self.note("compaction, of libzstd's time",
                   cost.processor / (decompress + share * compress), "times")
+        self.note("compaction, all reads", cost.read / size, "archives")
         self.note("compaction, old files read", (cost.read - read_back) / size, "archives")
         self.note("compaction, new files read back", read_back / size, "archives")
 
@@ -197,11 +198,19 @@ class Week:
                   "select uri, text from posts order by seq desc limit 50")
         middle = self.next_seq - self.events // 2
         some = f"select uri from posts_log where seq between {middle} and {middle + 1000} limit 5"
-        # An account's activity decides the cost, so the slowest of several counts.
-        statements = [f"select text from posts where uri = '{uri}'"
-                      for uri in run(VARVE, "sql", "--csv", self.feed, some).output.split()[1:]]
-        slowest = max(statements, key=lambda one: run(VARVE, "sql", self.feed, one).processor)
-        self.task("one URI", "sql", self.feed, slowest)
+        # An account's activity decides the cost, so several are tried.
+        uris = run(VARVE, "sql", "--csv", self.feed, some).output.split()[1:]
+        self.lookups("one URI", uris)
+        index = ["--uri-index", self.work / "uris"]
+        self.task("building the URI index", "get", self.feed, uris[0], *index)
+        self.lookups("one URI with the index", uris, *index)
+
+    def lookups(self, name: str, uris: list[str], *more: object) -> None:
+        costs = [run(VARVE, "sql", self.feed, f"select text from posts where uri = '{uri}'", *more)
+                 for uri in uris]
+        costs.sort(key=lambda cost: cost.elapsed)
+        self.note_cost(f"{name}, median", costs[len(costs) // 2])
+        self.note_cost(f"{name}, slowest", costs[-1])
 
     def metric(self, name: str) -> float:
         with LOOPBACK.open(f"http://{self.metrics_address}/metrics") as answer:
@@ -250,6 +259,7 @@ class Week:
                 began = time.monotonic()
             with self.recording():
                 self.note("restart", time.monotonic() - began, "s")
+        self.note("active segment", max(self.feed.glob("*.jss")).stat().st_size / 1e6, "MB")
         self.note_compaction(cost, before)
         for name, read in reads.items():
             self.note_cost(f"{name} during the pass", read.result())
@@ -319,6 +329,7 @@ def main() -> None:
             first = week
             continue
         for name, cost in week.costs.items():
+            week.note(f"{name}, growth", cost.elapsed / first.costs[name].elapsed, "times")
             week.note(f"{name}, growth of processor time",
                       cost.processor / first.costs[name].processor, "times")
     report.write(arguments.json)

@@ -19,13 +19,15 @@ struct AccountCase {
 // The last row that has ended all records of the account.
 std::uint64_t account_end(const AccountFacts& f) { return std::max(f.sync_seq, f.deletion_seq); }
 bool has_revision(const AccountFacts& f) { return jss::is_commit(f.kind) || is_sync(f.kind); }
+// Whether the event says which records exist.
+bool states_records(const AccountFacts& f) {
+  return jss::is_materialization(f.kind) || is_sync(f.kind);
+}
 
 // The first case that applies decides. Any other event is stored.
 constexpr std::array k_account_cases = std::to_array<AccountCase>({
     // The account was deleted later. A delete revives nothing, so it may still be stored.
-    {[](const AccountFacts& f) {
-       return (jss::is_materialization(f.kind) || is_sync(f.kind)) && f.precedes_deletion;
-     },
+    {[](const AccountFacts& f) { return states_records(f) && f.precedes_deletion; },
      Ruling::superseded},
     // A complete resync includes every older change. An older sync is thus left together with the
     // rows that restate it, which have its revision.
@@ -49,11 +51,9 @@ constexpr std::array k_account_cases = std::to_array<AccountCase>({
      Ruling::superseded},
     // Any resync is better than one that was cut off.
     {[](const AccountFacts& f) { return is_sync(f.kind) && f.sync_was_cut; }, Ruling::store},
-    // A sync has ended the recorded copy, although the record is not older. A sync is thus taken
+    // A sync has ended the recorded copy, although the event is not older. A sync is thus taken
     // together with the rows that restate it.
-    {[](const AccountFacts& f) {
-       return jss::is_materialization(f.kind) && f.copy_seq < account_end(f);
-     },
+    {[](const AccountFacts& f) { return states_records(f) && f.copy_seq < account_end(f); },
      Ruling::store},
     {[](const AccountFacts& f) { return f.copy_seq != 0; }, Ruling::repeat},
 });

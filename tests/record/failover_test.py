@@ -144,6 +144,12 @@ class Accounts(Recording):
         self.fail_over(resync(990, 1001, 100, 200))
         self.check()
 
+    def test_a_cut_resync_is_taken_again_after_an_older_one(self) -> None:
+        rows = [post(100), post(200), post(300), *resync(300, 970, 100, 200, 300)]
+        self.begin(rows + resync(990, 1000, 100))
+        self.fail_over(rows + resync(990, 1000, 100, 200))
+        self.check()
+
     def test_a_resync_among_live_events_can_be_cut_too(self) -> None:
         rows = [post(100), post(200), post(300)]
         self.begin(rows + resync(300, 988, 100) + resync(300, 992, 200)[1:])

@@ -67,6 +67,8 @@ class FeedPosition final : private Overlap::Target {
   // The current overlap has failed, and will not be resumed.
   void give_up_overlap() { is_given_up_ = true; }
   const Overlap* overlap() const { return overlap_.get(); }
+  // Whether a rewind may still repeat events that the archive has had.
+  bool is_replaying() const { return overlap_ && !overlap_->is_past(); }
 
   // Remembers when an empty archive joined the live stream, so that a reconnection misses nothing.
   Result<void> start_live(std::int64_t time_us);

@@ -13,7 +13,6 @@
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
-#include "jss/commands/set_aside.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/server_directory.hpp"
@@ -236,9 +235,8 @@ Result<void> RecordedArchive::append(std::span<const jss::Event> events) {
   });
 }
 
-Result<std::vector<std::size_t>> RecordedArchive::set_aside(
-    std::span<const std::string_view> messages) {
-  std::vector<std::size_t> saved;
+Result<void> RecordedArchive::set_aside(std::vector<jss::RejectedMessage>& messages,
+                                        bool is_replay) {
   const auto remember = [this](std::string_view line) {
     if (set_aside_keys_->size() == k_max_set_aside_keys) {
       set_aside_keys_->clear();
@@ -253,23 +251,21 @@ Result<std::vector<std::size_t>> RecordedArchive::set_aside(
         return Result<void>();
       }));
     }
-    std::string lines;
-    for (std::size_t at = 0; at < messages.size(); ++at) {
-      std::string line(messages[at]);
-      std::ranges::replace(line, '\n', ' ');
-      if (remember(line)) {
-        lines.append(line).push_back('\n');
-        saved.push_back(at);
-      }
+    std::erase_if(messages, [&](const jss::RejectedMessage& one) { return !remember(one.line); });
+    if (is_replay && options_.compact_every && !messages.empty()) {
+      (void)jss::drop_superseded(world_.files, path_, messages);  // or the next compaction does it
     }
-    if (saved.empty()) {
+    if (messages.empty()) {
       return {};
+    }
+    std::string lines;
+    for (const jss::RejectedMessage& message : messages) {
+      lines.append(message.line).push_back('\n');
     }
     VARVE_ASSIGN(const std::string segment, last_segment());
     return jss::append_set_aside(*place_.directory, lines, segment);
   };
-  VARVE_TRY(guarded(save));
-  return saved;
+  return guarded(save);
 }
 
 Result<void> RecordedArchive::record_gap(const model::Gap& gap) {

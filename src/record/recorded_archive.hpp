@@ -11,6 +11,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "jss/commands/set_aside.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/log_extent.hpp"
@@ -40,9 +41,9 @@ class RecordedArchive {
 
   // Seqs must ascend.
   Result<void> append(std::span<const jss::Event> events);
-  // Durably saves the messages that cannot become rows, except those that are already saved.
-  // Returns the indexes of the new ones.
-  Result<std::vector<std::size_t>> set_aside(std::span<const std::string_view> messages);
+  // Durably saves the messages that cannot become rows, and leaves only the new ones in `messages`.
+  // A replay also repeats those that a compaction has removed.
+  Result<void> set_aside(std::vector<jss::RejectedMessage>& messages, bool is_replay);
   Result<void> record_gap(const model::Gap& gap);
   Result<std::vector<model::Gap>> gaps();
   // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
@@ -51,8 +52,6 @@ class RecordedArchive {
   // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
   // It ends early once `stop` is set.
   void compact_if_due(const std::atomic<bool>& stop);
-  // Removes the events that were set aside although the archive has their deletion.
-  Result<void> compact_set_aside();
   Result<void> close();
   bool failed() const { return failed_; }
 

@@ -151,10 +151,6 @@ Result<void> RecordedArchive::compact() {
   }));
   VARVE_TRY(jss::compact(world_.files, path_,
                          {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
-  return compact_set_aside();
-}
-
-Result<void> RecordedArchive::compact_set_aside() {
   VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
   return {};
 }

@@ -96,7 +96,7 @@ class Recorder {
   Flow<> take_rows(StreamChunk& chunk);
   Flow<> take_first(const jss::Event& event);
   Flow<> take_notice(const StreamChunk::Other& other);
-  Result<void> set_aside(const StreamChunk& chunk);
+  Result<void> set_aside(const StreamChunk& chunk, bool is_replay);
   Flow<> take_silence();
   Flow<> probe_longer_rewinds();
   Flow<> end_quiet_connection();

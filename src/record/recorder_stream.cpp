@@ -95,10 +95,11 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
   }
   const std::uint64_t rows_before = counters_.recorded;
   const std::optional<std::uint64_t> seq_before = position_.seq();
+  const bool is_replay = position_.is_replaying();
   const Flow<> taken = take_rows(chunk);
   // A host that is refused leaves nothing behind.
   if (taken || connection_.checked) {
-    VARVE_TRY(set_aside(chunk));
+    VARVE_TRY(set_aside(chunk, is_replay));
   }
   VARVE_TRY(position_.commit());
   if (counters_.recorded != rows_before ||
@@ -208,28 +209,22 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
   return {};
 }
 
-Result<void> Recorder::set_aside(const StreamChunk& chunk) {
-  std::vector<std::string_view> messages;
-  std::vector<std::string_view> reasons;
+Result<void> Recorder::set_aside(const StreamChunk& chunk, bool is_replay) {
+  std::vector<jss::RejectedMessage> messages;
   for (const StreamChunk::Other& other : chunk.others) {
     if (other.kind == StreamChunk::Other::Kind::rejected) {
-      messages.push_back(other.text);
-      reasons.push_back(other.name);
+      messages.push_back({other.text, other.name});
+      std::ranges::replace(messages.back().line, '\n', ' ');
     }
   }
   if (messages.empty()) {
     return {};
   }
-  VARVE_ASSIGN(const auto saved, archive_.set_aside(messages));
-  // A replay may bring back an event that a compaction has removed.
-  const Overlap* const overlap = position_.overlap();
-  if (!saved.empty() && options_.compact_every && overlap != nullptr && !overlap->is_past()) {
-    (void)archive_.compact_set_aside();  // the next compaction tries again
-  }
-  for (const std::size_t at : saved) {
+  VARVE_TRY(archive_.set_aside(messages, is_replay));
+  for (const jss::RejectedMessage& message : messages) {
     if (++counters_.rejected <= k_max_reported_rejections) {
-      options_.notify(fmt::format("warning: rejected an event: {}; it is saved in {}", reasons[at],
-                                  jss::k_set_aside_name));
+      options_.notify(fmt::format("warning: rejected an event: {}; it is saved in {}",
+                                  message.reason, jss::k_set_aside_name));
     }
   }
   return {};
@@ -337,8 +332,7 @@ Flow<> Recorder::check_lag(std::int64_t event_us) {
   }
   connection_.lag_checked_us = now_us;
   // A host that replays what the archive has is as far behind as the last row, whatever its times.
-  const bool is_merging = position_.overlap() != nullptr && !position_.overlap()->is_past();
-  const bool only_repeats = is_merging && counters_.recorded == attempt_.rows_before;
+  const bool only_repeats = position_.is_replaying() && counters_.recorded == attempt_.rows_before;
   const std::int64_t lag_us =
       world_.environment.now_us() -
       (only_repeats ? std::min(event_us, counters_.last_time_us.load()) : event_us);

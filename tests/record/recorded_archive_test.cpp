@@ -127,6 +127,37 @@ TEST(RecordNotes, ForgetWhatTheySayAboutRowsThatACrashLost) {
   EXPECT_EQ(fitted(9).source, "a");
 }
 
+TEST(RecordRejections, AReplayNeverWritesADeletedEventAgain) {
+  io::SimulatedFileSystem files;
+  RecordOptions options;
+  options.threads = 1;
+  options.compact_every = std::chrono::hours(1);
+  options.notify = [](const std::string&) {};
+  RecordCounters counters;
+  RecordWorld world(files, io::system_environment());
+  const auto archive = RecordedArchive::open(world, k_recorded_path, options, counters).value();
+  jss::Event deletion;
+  deletion.kind = static_cast<std::uint8_t>(jss::Kind::remove);
+  deletion.did = "did:plc:ada";
+  deletion.collection = "org.example.post";
+  deletion.rkey = "k";
+  deletion.rev = "5";
+  ASSERT_TRUE(archive->resume() && archive->append(std::array{deletion}) && archive->close());
+  const auto saved = [&](const std::string& rev) {
+    std::vector<jss::RejectedMessage> messages(1);
+    messages[0].line = R"({"did":"did:plc:ada","commit":{"collection":"org.example.post",)"
+                       R"("rkey":"k","rev":")" +
+                       rev + R"("}})";
+    EXPECT_TRUE(archive->set_aside(messages, true));
+    return messages.size();
+  };
+  const std::string file = k_recorded_path + "/" + std::string(jss::k_set_aside_name);
+  EXPECT_EQ(saved("4"), 0U);
+  EXPECT_FALSE(files.identity_of(file));
+  EXPECT_EQ(saved("6"), 1U);
+  EXPECT_TRUE(files.identity_of(file));
+}
+
 // A run that writes its note, appends rows 17 and 18, seals by age and removes the old segments.
 void record_and_expire(io::SimulatedFileSystem& files, varve::test::Promises& promises) {
   RecordOptions options;

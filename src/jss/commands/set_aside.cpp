@@ -238,6 +238,24 @@ std::uint64_t set_aside_key(std::string_view line) {
              : event.line_hash;
 }
 
+Result<void> drop_superseded(io::FileSystem& files, const std::string& path,
+                             std::vector<RejectedMessage>& messages) {
+  std::vector<AsideEvent> events;
+  for (const RejectedMessage& message : messages) {
+    if (AsideEvent event(message.line); is_did(event.did)) {
+      events.push_back(std::move(event));
+    }
+  }
+  VARVE_ASSIGN(const auto view, format().open(files, path, {}));
+  FindingList ignored(0);  // damage can only keep a message
+  LineHashes doomed;
+  VARVE_TRY(find_superseded(*view, events, std::nullopt, ignored, doomed));
+  std::erase_if(messages, [&](const RejectedMessage& message) {
+    return doomed.contains(hash_of_line(message.line));
+  });
+  return {};
+}
+
 Result<void> read_set_aside(const io::Directory& directory,
                             const std::function<Result<void>(std::string_view line)>& visit) {
   const auto file = directory.open_file(k_set_aside_name, io::OpenMode::read);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "varve/file_system.hpp"
 
@@ -19,6 +20,14 @@ inline constexpr std::string_view k_set_aside_name = "varve-record-rejected.json
 
 // Equal for the messages of one event, whichever server or stream sent them.
 std::uint64_t set_aside_key(std::string_view line);
+
+struct RejectedMessage {
+  std::string line;
+  std::string reason;
+};
+// Leaves out the messages that compact_set_aside() would remove if they were saved.
+Result<void> drop_superseded(io::FileSystem& files, const std::string& path,
+                             std::vector<RejectedMessage>& messages);
 
 // Visits the lines in order. A missing file has none.
 Result<void> read_set_aside(const io::Directory& directory,

@@ -63,9 +63,9 @@ class Recorder {
     std::int64_t opened_us = 0;
     std::int64_t active_us = 0;
     bool has_event = false;
-    bool checked = false;  // it continues the archive
-    bool vouched = false;  // its silence is in the note
-    bool probed = false;   // for events before its cursor
+    bool checked = false;              // it continues the archive
+    bool vouched = false;              // its silence is in the note
+    std::optional<bool> ends_earlier;  // than its cursor; absent until the host was probed
     std::int64_t lag_checked_us = 0;
     std::optional<std::int64_t> lag_us;  // at that check
   };
@@ -98,7 +98,7 @@ class Recorder {
   Flow<> take_notice(const StreamChunk::Other& other);
   Result<void> set_aside(const StreamChunk& chunk, bool is_replay);
   Flow<> take_silence();
-  Flow<> probe_longer_rewinds();
+  Flow<bool> probe_longer_rewinds();
   Flow<> end_quiet_connection();
   Flow<> check_lag(std::int64_t event_us);
 

@@ -232,20 +232,15 @@ Result<void> Recorder::set_aside(const StreamChunk& chunk, bool is_replay) {
 
 // A host whose clock is behind has no event after the cursor. Unlike one that has stalled, it
 // answers a longer rewind.
-Flow<> Recorder::probe_longer_rewinds() {
-  for (auto plan = attempt_.plans.begin(); plan != attempt_.plans.end(); ++plan) {
+Flow<bool> Recorder::probe_longer_rewinds() {
+  for (const RewindPlan& plan : attempt_.plans) {
     VARVE_ASSIGN(const auto first,
-                 host().subscriber.first_event(time_cursor(plan->cursor_us), k_anchor_wait_us));
-    if (!first) {
-      continue;
+                 host().subscriber.first_event(time_cursor(plan.cursor_us), k_anchor_wait_us));
+    if (first) {
+      return first->time_us < position_.overlap()->plan().cursor_us;
     }
-    if (first->time_us >= position_.overlap()->plan().cursor_us) {
-      break;  // the stream is only slow to start
-    }
-    attempt_.plans.erase(attempt_.plans.begin(), plan);
-    return turn(Cause::no_overlap);
   }
-  return {};
+  return false;
 }
 
 Flow<> Recorder::take_silence() {
@@ -262,9 +257,15 @@ Flow<> Recorder::take_silence() {
     if (has_answered && (is_idle || is_long || overlap->began_late())) {
       return turn(Cause::no_overlap);
     }
-    if (!has_answered && !connection_.has_event && filter_.empty() &&
-        !std::exchange(connection_.probed, true)) {
-      return probe_longer_rewinds();
+    if (!has_answered && !connection_.has_event && filter_.empty()) {
+      if (!connection_.ends_earlier) {
+        // The stream is read once more, because a stall may end during the probes.
+        VARVE_ASSIGN(connection_.ends_earlier, probe_longer_rewinds());
+        return {};
+      }
+      if (*connection_.ends_earlier) {
+        return turn(Cause::no_overlap);
+      }
     }
     // A filter may hide every event that would show the overlap. A stall looks the same.
     if (is_long && !filter_.empty() && !connection_.has_event) {

@@ -177,6 +177,25 @@ class Accounts(Recording):
         self.assertIn("rewinding to", report["log"])
         self.check()
 
+    def test_a_stall_that_ends_between_two_probes_does_not_lengthen_the_rewind(self) -> None:
+        self.begin([])
+        write(self.source, others(1020))
+        lines = varve("cat", "--as", "v2", self.source).stdout.splitlines()
+
+        def due(peer: Peer) -> Any:
+            return lines[sum(row["witnessed_at"] < peer.cursor for row in others(1020)):]
+
+        def script(peer: Peer, number: int) -> None:
+            if number == 2:
+                mock.peers[0].send(due(mock.peers[0]))
+            peer.accept(due(peer) if number >= 2 else [])
+            peer.stay()
+
+        mock = self.listen(Mock(script))
+        report = self.record(mock.url, "--switch-source", "--limit", 4, "--threads", 1)
+        self.assertEqual(report["log"].count("rewinding to"), 1)
+        self.check()
+
     def test_a_rewind_continues_after_dropped_connections_or_says_that_it_is_stuck(self) -> None:
         self.begin([])
         write(self.source, others(1020))

@@ -62,7 +62,7 @@ struct RecordOptions {
   std::chrono::microseconds rewind = std::chrono::minutes(1);
   // A rewind indexes this many rows at a time. Four times as many fit into its memory, at about
   // 100 bytes per row; more go to a scratch file.
-  std::uint64_t window_rows = 65'536;
+  std::uint64_t window_rows = 32'768;
   std::optional<std::uint64_t> limit;  // stop after this many rows
   // Stop once the live stream has delivered no event for this long.
   std::optional<std::chrono::milliseconds> idle_exit;

@@ -89,8 +89,9 @@ Result<std::unique_ptr<RecordedArchive>> RecordedArchive::open(RecordWorld& worl
 
 Result<void> RecordedArchive::lock() {
   VARVE_TRY(create_archive_if_missing(world_.files, path_));
-  VARVE_ASSIGN(place_, jss::open_place_to_write(world_.files, path_));
-  io::Directory& directory = *place_.directory;
+  VARVE_ASSIGN(jss::StorePlace place, jss::open_place_to_write(world_.files, path_));
+  place_ = std::make_shared<const jss::StorePlace>(std::move(place));
+  io::Directory& directory = *place_->directory;
   auto made = directory.open_file(k_recorder_lock_name, io::OpenMode::create_exclusive);
   if (made) {
     VARVE_ASSIGN(const std::string segment, last_segment());
@@ -111,16 +112,16 @@ Result<void> RecordedArchive::lock() {
 // Schedules continue from the files' times, so that restarts cannot defer the work.
 Result<void> RecordedArchive::read_times() {
   const std::int64_t steady_us = world_.steady_us();
-  VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
+  VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
   std::int64_t written_us = 0;
   for (const jss::NumberedSegment& segment : segments) {
     written_us = std::max(written_us, segment.identity.modified_ns / 1000);
   }
   clock_ = RetentionClock(written_us, steady_us);
-  if (const auto list = place_.directory->identity_of(jss::k_gaps_note_name)) {
+  if (const auto list = place_->directory->identity_of(jss::k_gaps_note_name)) {
     counters_.last_gap_s = whole_seconds(list->modified_ns / 1000);
   }
-  const auto compacted = place_.directory->identity_of(jss::k_compaction_note_name);
+  const auto compacted = place_->directory->identity_of(jss::k_compaction_note_name);
   const std::int64_t age_us =
       compacted ? world_.environment.now_us() - compacted->modified_ns / 1000 : -1;
   if (options_.compact_every && age_us >= 0) {
@@ -150,10 +151,10 @@ Result<void> RecordedArchive::resume() {
       remove_all_saved_tails();  // or the failed write would keep its space
     }
     // The age of a resumed segment is that of its first row.
-    VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
-    VARVE_ASSIGN(const bool active, jss::last_is_active(*place_.directory, segments));
+    VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
+    VARVE_ASSIGN(const bool active, jss::last_is_active(*place_->directory, segments));
     if (active && !active_since_us_) {
-      const std::string file = place_.directory->path() + "/" + segments.back().name;
+      const std::string file = place_->directory->path() + "/" + segments.back().name;
       VARVE_ASSIGN(const auto view, jss::format().open(world_.files, file, {}));
       VARVE_ASSIGN(const auto first, scan_marks(*view, {}, 1));
       if (!first.empty()) {
@@ -178,7 +179,7 @@ std::uint64_t RecordedArchive::seal_bytes() const {
 
 Error RecordedArchive::explain(Error error) const {
   constexpr std::uint64_t k_needed_bytes = std::uint64_t{8} << 20;  // a few blocks and a footer
-  return io::explain_full_disk(std::move(error), *place_.directory, k_needed_bytes);
+  return io::explain_full_disk(std::move(error), *place_->directory, k_needed_bytes);
 }
 
 Result<void> RecordedArchive::open_writer() {
@@ -193,7 +194,7 @@ Result<void> RecordedArchive::open_writer() {
 }
 
 Result<std::string> RecordedArchive::last_segment() const {
-  VARVE_ASSIGN(auto segments, jss::list_segments(*place_.directory));
+  VARVE_ASSIGN(auto segments, jss::list_segments(*place_->directory));
   if (segments.empty()) {
     return fail_errno(ENOENT, "open", path_);
   }
@@ -246,7 +247,7 @@ Result<void> RecordedArchive::set_aside(std::vector<jss::RejectedMessage>& messa
   const auto save = [&]() -> Result<void> {
     if (!set_aside_keys_) {
       set_aside_keys_.emplace();
-      VARVE_TRY(jss::read_set_aside(*place_.directory, [&](std::string_view line) {
+      VARVE_TRY(jss::read_set_aside(*place_->directory, [&](std::string_view line) {
         remember(line);
         return Result<void>();
       }));
@@ -263,7 +264,7 @@ Result<void> RecordedArchive::set_aside(std::vector<jss::RejectedMessage>& messa
       lines.append(message.line).push_back('\n');
     }
     VARVE_ASSIGN(const std::string segment, last_segment());
-    return jss::append_set_aside(*place_.directory, lines, segment);
+    return jss::append_set_aside(*place_->directory, lines, segment);
   };
   return guarded(save);
 }
@@ -273,18 +274,18 @@ Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
     VARVE_TRY(sync());
     VARVE_ASSIGN(const std::string segment, last_segment());
     counters_.last_gap_s = whole_seconds(world_.environment.now_us());
-    return jss::record_gap(*place_.directory, gap, segment);
+    return jss::record_gap(*place_->directory, gap, segment);
   });
 }
 
 Result<std::vector<model::Gap>> RecordedArchive::gaps() {
   const std::lock_guard lock(mutex_);
-  return jss::read_gaps(*place_.directory);
+  return jss::read_gaps(*place_->directory);
 }
 
 MaxTable RecordedArchive::make_table() const {
   constexpr std::size_t k_slots_per_window_row = 16;  // four windows, and three keys per row
-  return {*place_.directory, k_slots_per_window_row * options_.window_rows};
+  return {*place_->directory, k_slots_per_window_row * options_.window_rows};
 }
 
 Result<void> RecordedArchive::maintain() {
@@ -350,12 +351,12 @@ Result<void> RecordedArchive::seal() {
   VARVE_ASSIGN(const WriteReport report,
                retry_while_locked([&] { return jss::seal_store(world_.files, path_, request); }));
   counters_.segments_sealed += report.actions.empty() ? 0 : 1;
-  VARVE_ASSIGN(const auto segments, jss::list_segments(*place_.directory));
-  VARVE_ASSIGN(const bool active, jss::last_is_active(*place_.directory, segments));
+  VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
+  VARVE_ASSIGN(const bool active, jss::last_is_active(*place_->directory, segments));
   if (const auto name = segments.empty() || active
                             ? std::nullopt
                             : jss::segment_name(segments.back().number + 1)) {
-    VARVE_TRY(jss::ActiveSegment::create(*place_.directory, *name));
+    VARVE_TRY(jss::ActiveSegment::create(*place_->directory, *name));
   }
   VARVE_TRY(open_writer());
   if (writer_->next_seq() != next_seq) {
@@ -368,14 +369,14 @@ Result<void> RecordedArchive::seal() {
 
 Result<jss::RecordNote> RecordedArchive::note() {
   const std::lock_guard lock(mutex_);
-  return jss::read_record_note(*place_.directory);
+  return jss::read_record_note(*place_->directory);
 }
 
 Result<void> RecordedArchive::set_note(const jss::RecordNote& note) {
   return guarded([&]() -> Result<void> {
     VARVE_TRY(sync());
     VARVE_ASSIGN(const std::string segment, last_segment());
-    return jss::write_record_note(*place_.directory, note, segment);
+    return jss::write_record_note(*place_->directory, note, segment);
   });
 }
 

@@ -94,7 +94,7 @@ class RecordedArchive {
   const RecordOptions& options_;
   RecordCounters& counters_;
   std::int64_t seal_age_us_;
-  jss::StorePlace place_;
+  std::shared_ptr<const jss::StorePlace> place_;
   std::unique_ptr<io::File> lock_;  // against a second recorder, also between two segments
   std::atomic<bool> failed_ = false;
 
@@ -109,6 +109,7 @@ class RecordedArchive {
   std::size_t sealed_by_writer_ = 0;
   std::optional<std::int64_t> unsynced_since_us_;
   std::optional<std::int64_t> active_since_us_;  // when the active segment got its first row
+  std::unique_ptr<jss::Archive> snapshot_;  // of the last retention; spares the next one its reads
   RetentionClock clock_{0, 0};
   bool clock_is_off_ = false;
   std::int64_t retention_due_us_ = 0;

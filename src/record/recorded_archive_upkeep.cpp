@@ -54,7 +54,7 @@ bool RecordedArchive::free_space() {
   remove_all_saved_tails();
   writer_.reset();
   // If this fails, recovery tries again.
-  const std::uint64_t cut_bytes = cut_torn_tail(*place_.directory).value_or(0);
+  const std::uint64_t cut_bytes = cut_torn_tail(*place_->directory).value_or(0);
   // The active segment counts with the size that it would have reached.
   Retention keep = options_.keep;
   if (keep.bytes) {
@@ -65,10 +65,10 @@ bool RecordedArchive::free_space() {
 
 // The torn tails that recovery saved hold records whose events are fetched again.
 void RecordedArchive::remove_all_saved_tails() {
-  const auto segments = jss::list_segments(*place_.directory);
+  const auto segments = jss::list_segments(*place_->directory);
   for (const jss::NumberedSegment& segment :
        segments.value_or(std::vector<jss::NumberedSegment>())) {
-    (void)remove_saved_tails(*place_.directory, segment.name);
+    (void)remove_saved_tails(*place_->directory, segment.name);
   }
 }
 
@@ -94,13 +94,16 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
         std::abs(local_us - now_us) / in_us(std::chrono::hours(1)),
         local_us > now_us ? "ahead of" : "behind"));
   }
-  const auto removed = apply_retention(*place_.directory, keep, now_us);
+  const auto removed = [&]() -> Result<std::uint64_t> {
+    VARVE_ASSIGN(snapshot_, jss::Archive::list(world_.files, place_, snapshot_.get()));
+    return apply_retention(*place_->directory, *snapshot_, keep, now_us);
+  }();
   counters_.segments_removed += removed.value_or(0);
   Result<std::uint64_t> outcome = removed;
   // This reads the whole file, so it runs only as often as a segment is sealed.
   if (removed && keep.age && steady_us >= set_aside_due_us_) {
     set_aside_due_us_ = steady_us + seal_age_us_;
-    outcome = jss::expire_set_aside(*place_.directory, now_us - keep.age->count());
+    outcome = jss::expire_set_aside(*place_->directory, now_us - keep.age->count());
   }
   report_problem(retention_problem_, "retention", outcome ? nullptr : &outcome.error());
   return removed.value_or(0);

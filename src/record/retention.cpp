@@ -9,6 +9,7 @@
 
 #include "engine/safe_change.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/join.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/commands/set_aside.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -21,8 +22,11 @@ namespace {
 
 class RetentionPass {
  public:
-  RetentionPass(io::Directory& directory, const Retention& keep, std::int64_t now_us)
+  RetentionPass(io::Directory& directory, jss::Archive& archive, const Retention& keep,
+                std::int64_t now_us)
       : directory_(directory),
+        archive_(archive),
+        segments_(archive.members()),
         keep_(keep),
         now_us_(now_us),
         oldest_us_(keep.age ? now_us - keep.age->count() : INT64_MIN) {}
@@ -45,19 +49,8 @@ class RetentionPass {
   }
 
  private:
-  struct Opened {
-    std::unique_ptr<jss::SegmentFile> file;
-    jss::SegmentHead head;
-    bool is_sealed() const { return !head.fault && head.state == jss::SegmentState::sealed; }
-  };
-
-  Result<Opened> open(std::size_t at) const {
-    const std::string& name = segments_[at].name;
-    VARVE_ASSIGN(auto file, directory_.open_file(name, io::OpenMode::read));
-    Opened opened;
-    VARVE_ASSIGN(opened.file, jss::SegmentFile::adopt(std::move(file), name));
-    VARVE_ASSIGN(opened.head, jss::read_head(*opened.file));
-    return opened;
+  static bool is_sealed(const jss::SegmentHead& head) {
+    return !head.fault && head.state == jss::SegmentState::sealed;
   }
 
   // The time of a segment's last row. Its header has only the latest time, which one false
@@ -67,12 +60,12 @@ class RetentionPass {
     const std::int64_t future_us = now_us_ + RetentionClock::k_tolerance_us;
     const bool all_false = header.min_witnessed_at > future_us;
     for (std::size_t next = at + 1; next < segments_.size(); ++next) {
-      const auto later = open(next);
-      if (!later || !later->is_sealed()) {
+      const jss::SegmentHead& later = segments_[next].head;
+      if (!is_sealed(later)) {
         break;
       }
-      const std::int64_t later_us = later->head.header.max_witnessed_at;
-      if (later->head.header.max_seq != 0 && later_us <= future_us &&
+      const std::int64_t later_us = later.header.max_witnessed_at;
+      if (later.header.max_seq != 0 && later_us <= future_us &&
           (all_false || later_us >= header.min_witnessed_at)) {
         return std::min(header.max_witnessed_at, later_us);
       }
@@ -83,25 +76,24 @@ class RetentionPass {
 
   // The end of the segment if it is to be removed.
   Result<std::optional<std::int64_t>> judge(std::size_t at, bool over_size) const {
-    VARVE_ASSIGN(const Opened segment, open(at));
+    const jss::Member& segment = segments_[at];
     if (segment.head.fault) {
       return std::unexpected(to_error(*segment.head.fault));
     }
     const std::int64_t end_us = end_of(at, segment.head.header);
-    if (!segment.is_sealed() || (!over_size && end_us >= oldest_us_)) {
+    if (!is_sealed(segment.head) || (!over_size && end_us >= oldest_us_)) {
       return std::nullopt;
     }
-    VARVE_ASSIGN(const std::uint64_t checksum, jss::metadata_checksum(*segment.file, segment.head));
-    if (checksum != segment.head.header.checksum) {
+    VARVE_ASSIGN(const bool is_intact, archive_.hash_holds(at));
+    if (!is_intact) {
       return fail(ErrorCode::damaged, jss::k_checksum_mismatch,
                   "the segment is damaged, so it was not removed; run `varve verify`",
-                  segment.file->path());
+                  io::join(directory_.path(), segment.label));
     }
     return end_us;
   }
 
   Result<std::vector<model::Removal>> choose() {
-    VARVE_ASSIGN(segments_, jss::list_segments(directory_));
     std::uint64_t bytes = 0;
     std::size_t newest_with_rows = 0;
     for (std::size_t at = 0; at < segments_.size(); ++at) {
@@ -120,14 +112,14 @@ class RetentionPass {
         break;
       }
       ends_us_.push_back(**end_us);
-      removals.push_back({segments_[at].name, segments_[at].identity.size_bytes});
+      removals.push_back({segments_[at].label, segments_[at].identity.size_bytes});
       bytes -= segments_[at].identity.size_bytes;
     }
     return removals;
   }
 
   Result<void> remove_next() {
-    const std::string& name = segments_[removed_].name;
+    const std::string& name = segments_[removed_].label;
     // Without the lock, a compaction could rename its new generation into the emptied place.
     VARVE_ASSIGN(auto lock, jss::open_to_lock(directory_, name));
     VARVE_TRY(lock->lock(io::LockKind::exclusive));
@@ -135,16 +127,12 @@ class RetentionPass {
     if (!unchanged) {
       return fail(ErrorCode::locked, "locked", "a compaction has replaced the segment", name);
     }
-    std::uint64_t max_seq = 0;
-    {
-      VARVE_ASSIGN(const Opened segment, open(removed_));
-      max_seq = segment.head.header.max_seq;
-    }
+    const std::uint64_t max_seq = segments_[removed_].head.header.max_seq;
     const auto note = [&] {
       return max_seq == 0
                  ? Result<void>()
-                 : jss::record_removed_segment(directory_, {segments_[removed_].number, max_seq},
-                                               segments_.back().name);
+                 : jss::record_removed_segment(directory_, {*segments_[removed_].number, max_seq},
+                                               segments_.back().label);
     };
     // On a full disk the note comes second. A crash in between can only make a reader report a gap.
     const Result<void> noted = note();
@@ -163,10 +151,11 @@ class RetentionPass {
   }
 
   io::Directory& directory_;
+  jss::Archive& archive_;
+  const std::vector<jss::Member>& segments_;
   const Retention& keep_;
   std::int64_t now_us_;
   std::int64_t oldest_us_;
-  std::vector<jss::NumberedSegment> segments_;
   std::vector<std::int64_t> ends_us_;  // of those that are to be removed
   std::optional<Error> fault_;         // of the segment after them
   std::uint64_t removed_ = 0;
@@ -201,9 +190,9 @@ std::int64_t RetentionClock::now_us(std::int64_t local_us, std::int64_t steady_u
   return clocks[1];
 }
 
-Result<std::uint64_t> apply_retention(io::Directory& directory, const Retention& keep,
-                                      std::int64_t now_us) {
-  return RetentionPass(directory, keep, now_us).run();
+Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
+                                      const Retention& keep, std::int64_t now_us) {
+  return RetentionPass(directory, archive, keep, now_us).run();
 }
 
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment) {

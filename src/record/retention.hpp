@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "jss/read/archive.hpp"
 #include "record/record.hpp"
 
 namespace varve::serve {
@@ -39,9 +40,9 @@ class RetentionClock {
 //
 // It stops at the newest segment with rows, from which recording resumes, and at one that a
 // compaction has locked. ErrorCode::damaged for a segment whose metadata checksum does not match:
-// its times cannot be trusted.
-Result<std::uint64_t> apply_retention(io::Directory& directory, const Retention& keep,
-                                      std::int64_t now_us);
+// its times cannot be trusted. `archive` is a current snapshot of `directory`.
+Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
+                                      const Retention& keep, std::int64_t now_us);
 
 // Removes the bytes that recovery has cut off this segment, if there are any.
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment);

@@ -26,7 +26,8 @@ void make_four_segments(io::SimulatedFileSystem& files) {
 
 Result<std::uint64_t> retain(io::FileSystem& files, const Retention& keep) {
   VARVE_ASSIGN(const auto directory, files.open_directory(k_recorded_path));
-  return apply_retention(*directory, keep, k_recorded_time + 16);
+  VARVE_ASSIGN(const auto archive, jss::Archive::open(files, k_recorded_path));
+  return apply_retention(*directory, *archive, keep, k_recorded_time + 16);
 }
 
 TEST(RecordRetention, KeepsASegmentWhileItsLastRowIsYoungEnough) {

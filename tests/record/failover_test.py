@@ -289,6 +289,17 @@ class Restores(Recording):
         varve(*words, "--allow-gap")
         self.assertIn("record 3 is missing", varve("info", words[2]).stdout)
 
+    def test_append_numbers_its_rows_after_an_accepted_gap(self) -> None:
+        self.begin([post(10)])
+        self.build([post(10), post(20), post(30), post(40)], [post(50)])
+        self.expire_first_segment(4)
+        self.record(self.restart(), "--allow-gap", "--did", "did:plc:bob", "--idle-exit", "100ms")
+        self.assertEqual([(gap["first"], gap["last"]) for gap in self.detail("gaps")], [(2, 4)])
+        write(self.copy, [post(20) | {"seq": 2}])  # a lost row can be put back
+        write(self.copy, [post(60), post(70)])
+        lines = varve("cat", self.copy).stdout.splitlines()
+        self.assertEqual([json.loads(line)["seq"] for line in lines], [1, 2, 5, 6])
+
     def test_a_loss_at_the_start_is_named_once_and_only_for_its_time(self) -> None:
         self.build([post(10) | {"seq": 5}], [post(20)])
         (self.source / "varve-gaps.jsonl").write_text('{"first":1,"last":4}\n')

@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "jss/codec/footer.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/write/recovery.hpp"
 
@@ -122,6 +123,17 @@ Result<std::uint64_t> last_settled_seq(const io::Directory& directory,
     }
   }
   return last;
+}
+
+Result<std::uint64_t> seq_after_gaps(const io::Directory& directory) {
+  VARVE_ASSIGN(const auto gaps, read_gaps(directory));
+  std::uint64_t end = 0;
+  for (const model::Gap& gap : gaps) {
+    if (gap.last && *gap.last < std::uint64_t{INT64_MAX}) {
+      end = std::max(end, *gap.last + 1);
+    }
+  }
+  return end;
 }
 
 }  // namespace varve::jss

@@ -35,4 +35,8 @@ Result<void> check_ascent(const RowsBefore& before, const std::string& segment,
 Result<std::uint64_t> last_settled_seq(const io::Directory& directory,
                                        std::span<const NumberedSegment> segments);
 
+// The number after all recorded gaps whose end is known; 0 if there is none. A new row inside a gap
+// would pass for a lost one.
+Result<std::uint64_t> seq_after_gaps(const io::Directory& directory);
+
 }  // namespace varve::jss

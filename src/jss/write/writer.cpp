@@ -107,6 +107,7 @@ struct Writer::Impl {
   std::unique_ptr<ActiveSegment> active;  // null until there is something to put into a new one
   std::uint64_t next_number = 0;          // of the next segment of an archive
   std::uint64_t next_seq = 1;             // 0 once the last number is used up
+  std::uint64_t gaps_end = 0;             // a lower number is taken only by a row that brings it
   std::unique_ptr<Slot> filling = std::make_unique<Slot>();
   std::vector<std::unique_ptr<Slot>> waiting;  // full, oldest first
   std::uint64_t waiting_bytes = 0;
@@ -176,6 +177,7 @@ Result<void> Writer::Impl::open_archive() {
     VARVE_ASSIGN(last_seq, last_settled_seq(*place.directory, settled));
   }
   next_seq = next_after(last_seq, options.next_seq);
+  VARVE_ASSIGN(gaps_end, seq_after_gaps(*place.directory));
   return {};
 }
 
@@ -203,7 +205,7 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
     return refused_row("SegmentSealed", "the segment is sealed");
   }
   if (event.seq == 0) {
-    event.seq = next_seq;
+    event.seq = std::max(next_seq, gaps_end);
   }
   if (next_seq == 0 || event.seq < next_seq) {
     return refused_row("seq", "sequence number " + std::to_string(event.seq) +
@@ -379,7 +381,8 @@ Result<bool> WholeBlocks::append(Writer& writer, const PressedBlock& block) {
   Writer::Impl& impl = *writer.impl_;
   const IndexEntry& entry = block.entry;
   if (impl.poison || (!impl.active && !impl.place.is_archive()) || impl.next_seq == 0 ||
-      entry.min_seq < impl.next_seq || entry.event_count > block_rows(writer) ||
+      entry.min_seq < std::max(impl.next_seq, impl.gaps_end) ||
+      entry.event_count > block_rows(writer) ||
       entry.uncompressed_size > impl.options.block_bytes) {
     return false;
   }

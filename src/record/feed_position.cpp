@@ -58,7 +58,7 @@ void FeedPosition::reset_start() {
 
 void FeedPosition::begin_attempt(const std::string& host) {
   assert(queue_.empty());
-  if (overlap_ && !is_given_up_ && !overlap_->is_past() && overlap_->reached()) {
+  if (is_replaying() && !is_given_up_ && overlap_->reached()) {
     // Once it has new rows, a stream without seqs needs a new rewind to fill its small jumps.
     const RowMark& reached = *overlap_->reached();
     if (reached.seq != 0 || overlap_->end().seq + 1 == next_row_ ||
@@ -165,6 +165,15 @@ bool FeedPosition::resume_overlap() {
   return true;
 }
 
+bool FeedPosition::has_rejoined() const {
+  return overlap_ && overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_;
+}
+
+void FeedPosition::forget_seqs() {
+  note_.exact_from_seq.reset();
+  seq_.reset();
+}
+
 Result<void> FeedPosition::start_live(std::int64_t time_us) {
   note_.from_time_us = time_us;
   return save_note();
@@ -188,7 +197,7 @@ Flow<> FeedPosition::offer(const jss::Event& event) {
     begin_overlap({INT64_MIN / 2, false});
   }
   // While the exact cursor is valid again, the overlap lives only for the views in the queue.
-  if (overlap_ && !(overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_)) {
+  if (overlap_ && !has_rejoined()) {
     overlap_seq_ = event.seq == 0 ? overlap_seq_ : std::max(overlap_seq_.value_or(0), event.seq);
     if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
       VARVE_TRY(take_judged(event, true));
@@ -237,8 +246,7 @@ Result<void> FeedPosition::take_judged(const jss::Event& event, bool is_new) {
     has_jumped_ = has_jumped_ && !overlap_->is_past();
     contiguous_us_ = has_jumped_ ? contiguous_us_ : std::nullopt;
   }
-  note_.exact_from_seq.reset();
-  seq_.reset();
+  forget_seqs();
   if (event.seq != 0 && overlap_->is_past()) {
     note_.exact_from_seq = next_row_;
     seq_ = event.seq;
@@ -265,8 +273,7 @@ Result<void> FeedPosition::restate(const Resync& resync, std::optional<Revision>
         row.kind = static_cast<std::uint8_t>(jss::Kind::create_resync);
         row.indexed_at = record.display_time();
         row.witnessed_at = counters_.last_time_us;
-        note_.exact_from_seq.reset();
-        seq_.reset();
+        forget_seqs();
         added = ledger_.add(row);
       }
     }
@@ -300,8 +307,7 @@ Result<void> FeedPosition::abandon(const Resync& resync) {
   if (!was_cut(resync.seq)) {
     note_.incomplete.push_back({resync.did, resync.seq});
     // A host that resumed by seq would finish the resync without ending the doubt.
-    note_.exact_from_seq.reset();
-    seq_.reset();
+    forget_seqs();
     VARVE_TRY(save_note());
     options_.notify(fmt::format(
         "warning: the resync of {} may be unfinished; `varve info` lists the account as incomplete "
@@ -378,7 +384,7 @@ Result<void> FeedPosition::flush() {
 
 Result<void> FeedPosition::commit() {
   VARVE_TRY(flush());
-  if (overlap_ && overlap_->is_past() && note_.exact_from_seq && seq_ == overlap_seq_) {
+  if (has_rejoined()) {
     overlap_.reset();
   }
   // Saved with the next rows. The delay spares a stream that jumps all the time a write per jump.

@@ -86,6 +86,10 @@ class FeedPosition final : private Overlap::Target {
   Result<void> abandon(const Resync& resync) override;
   bool was_cut(std::uint64_t sync_seq) const override;
   Result<void> restate(const Resync& resync, std::optional<Revision> newer_than);
+  // Whether an overlap has made the exact cursor valid again.
+  bool has_rejoined() const;
+  // From now on the recording resumes by time.
+  void forget_seqs();
   Result<void> flush();
   void watch_for_jump(std::int64_t time_us, bool is_new);
   void enqueue(const jss::Event& event);

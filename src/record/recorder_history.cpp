@@ -29,6 +29,11 @@ Error source_error(int number, const char* reason, std::string message, const st
   return error;
 }
 
+// Whether a host's archive that could not be listed may be listed at the next attempt.
+bool may_list_later(const Error& error) {
+  return is_transient(error) && error.reason != "remote-answer";
+}
+
 std::string time_in_words(std::int64_t time_us) {
   std::string text;
   base::append_rfc3339(text, time_us);
@@ -98,8 +103,10 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   }
   const std::optional<std::int64_t> time = position_.seq() ? std::nullopt : position_.time();
   const Overlap* const overlap = position_.overlap();
-  const bool starts_later = time ? is_much_later(source.first_time_us(), *time)
-                                 : source.extent().first > position_.seq().value_or(0) + 1;
+  const bool starts_later =
+      time ? is_much_later(source.first_time_us(), *time)
+           : model::check_cursor({.last = position_.seq().value_or(0)}, source.extent()).kind ==
+                 model::Continuity::Kind::missing;
   if (starts_later && !attempt_.skips_gap && (overlap == nullptr || !overlap->is_seeking())) {
     VARVE_TRY(cross({"they were removed from the source", source.first_seq(),
                      clamped_time(source.first_time_us())}));
@@ -221,7 +228,7 @@ Flow<> Recorder::bridge(const Error& archive_error) {
   // The events may well be in the archive, so they are not given up.
   const bool is_refused =
       archive_error.system_errno == EACCES && !host().subscriber.remote().api_key.empty();
-  if (is_refused || (is_transient(archive_error) && archive_error.reason != "remote-answer")) {
+  if (is_refused || may_list_later(archive_error)) {
     return std::unexpected(archive_error);
   }
   if (rewinds) {
@@ -255,8 +262,7 @@ Flow<> Recorder::check_stream(const std::optional<RowMark>& first) {
     }
     VARVE_TRY(check_reach(first));
   }
-  if (history == History::unchecked && !source && is_transient(source.error()) &&
-      source.error().reason != "remote-answer") {
+  if (history == History::unchecked && !source && may_list_later(source.error())) {
     return std::unexpected(source.error());
   }
   return accept(history);

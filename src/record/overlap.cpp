@@ -13,6 +13,8 @@ namespace {
 constexpr std::uint64_t k_max_held_bytes = std::uint64_t{16} << 20;
 // One timestamp may lie, so a conclusion from times needs this many events in a row.
 constexpr unsigned k_time_witnesses = 2;
+// A step between two times counts for at most this part of a rewind.
+constexpr std::int64_t k_min_steps_per_rewind = 4;
 
 }  // namespace
 
@@ -24,8 +26,7 @@ Overlap::Overlap(RecordedArchive& archive, AccountLedger& ledger, Target& target
       options_(options),
       plan_(plan),
       end_(end),
-      phase_(plan.needs_proof ? Phase::seeking : Phase::merging),
-      last_us_(end.time_us) {}
+      phase_(plan.needs_proof ? Phase::seeking : Phase::merging) {}
 
 // At the first event, so that a host that is down, or has little to replay, costs few reads.
 Result<void> Overlap::load(std::int64_t time_us) {
@@ -140,14 +141,14 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
     return {};
   }
   const bool is_known = facts.copy_seq != 0 || apply_account_rule(facts) != Ruling::store;
-  met_known_ = met_known_ || (is_known && (is_repeat || mark.time_us <= last_us_));
+  met_known_ = met_known_ || (is_known && (is_repeat || mark.time_us <= end_.time_us));
   // The recording began after such an event, or --keep has removed it.
   if (facts.rev < facts.record_rev || (mark.time_us < first_row_us_ && held_.empty())) {
     VARVE_TRY(target_.take_judged(event, false));
     return {};
   }
   first_unknown_ = first_unknown_.value_or(mark);
-  const bool is_late = !is_known && mark.time_us > last_us_ + options_.rewind.count();
+  const bool is_late = !is_known && mark.time_us > end_.time_us + options_.rewind.count();
   late_events_ = is_late ? late_events_ + 1 : 0;
   if (is_repeat || late_events_ >= k_time_witnesses || held_.body_bytes() > k_max_held_bytes ||
       held_.append(event)) {
@@ -198,20 +199,17 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
   return {};
 }
 
+// A host that reads its relay again mixes new events with repeats, so the new ones must last for a
+// rewind. An outage of the host or a false time is no such evidence, hence the limit on a step.
 void Overlap::watch_for_end(const RowMark& mark, bool is_new) {
-  // The new events must last for a rewind, because a host that reads its relay again mixes them
-  // with repeats. A time in the future must not prolong the merge until then.
-  if ((!is_new || after_repeat_) && mark.time_us <= archive_.latest_plausible_us()) {
-    last_us_ = std::max(last_us_, mark.time_us);
-  }
-  after_repeat_ = !is_new;
-  // An event that overtook others is recorded, but still lies ahead of this replay.
-  const std::int64_t end_us = std::max(last_us_, latest_us_) + options_.rewind.count();
-  late_events_ = is_new && mark.time_us > end_us ? late_events_ + 1 : 0;
-  late_since_us_ = late_events_ > 1 ? std::min(late_since_us_, mark.time_us) : mark.time_us;
-  // After an outage, a host gives late times to events that precede a recorded one.
-  const bool may_repeat = awaited_ && mark.time_us <= late_since_us_ + options_.rewind.count();
-  if (late_events_ >= k_time_witnesses && !may_repeat) {
+  const std::int64_t rewind_us = options_.rewind.count();
+  const std::int64_t max_step_us = rewind_us / k_min_steps_per_rewind;
+  const std::int64_t step_us = mark.time_us - std::exchange(previous_us_, mark.time_us);
+  only_new_us_ = is_new && mark.time_us > latest_us_
+                     ? only_new_us_ + std::clamp(step_us, -max_step_us, max_step_us)
+                     : 0;
+  // The latest row may have overtaken others, and still lie ahead of this replay.
+  if (only_new_us_ > (awaited_ ? 2 : 1) * rewind_us) {
     phase_ = Phase::past;
   }
 }

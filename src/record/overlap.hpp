@@ -73,7 +73,7 @@ class Overlap {
   const std::optional<RowMark>& first_unknown() const { return first_unknown_; }
   // Whether that event is later than the last row, so that no repeat is likely to follow.
   bool began_late() const {
-    return !is_resuming_ && first_unknown_ && first_unknown_->time_us > last_us_;
+    return !is_resuming_ && first_unknown_ && first_unknown_->time_us > end_.time_us;
   }
   // Whether the archive has, or has superseded, an event that could not end the search.
   bool met_known() const { return met_known_; }
@@ -108,6 +108,7 @@ class Overlap {
   jss::BlockBuilder held_;
   std::optional<RowMark> first_unknown_;
   bool met_known_ = false;
+  unsigned late_events_ = 0;  // consecutive unknown events long after the last row
 
   std::vector<Resync> resyncs_;  // at the archive's end, until they are continued or abandoned
   std::uint64_t first_repeat_seq_ = 0;
@@ -116,12 +117,10 @@ class Overlap {
   std::unordered_map<std::uint64_t, Revision> syncs_;
   std::unordered_map<std::uint64_t, std::int64_t> deletions_;
 
-  std::int64_t last_us_;
   std::int64_t latest_us_ = 0;                 // of the archive's rows
   std::optional<std::uint64_t> awaited_ = 0U;  // the content of that row, until it is repeated
-  bool after_repeat_ = true;
-  std::int64_t late_since_us_ = 0;  // the earliest time of the late events
-  unsigned late_events_ = 0;        // consecutive new events long after the last repeat
+  std::int64_t previous_us_ = 0;
+  std::int64_t only_new_us_ = 0;  // for how long each event has been new, and later than that row
 };
 
 }  // namespace varve::serve

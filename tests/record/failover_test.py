@@ -170,6 +170,13 @@ class Accounts(Recording):
         run = varve("diff", "--content", "--did", ADA, self.copy, self.source, code=4)
         self.assertIn("1 row the same, 0 only in A, 1 only in B", run.stdout)
 
+    def test_an_outage_of_the_host_does_not_end_the_search_for_repeats(self) -> None:
+        self.begin([post(990)])
+        late = [post(2000), post(2001), post(990) | at(2002), post(2003)]
+        write(self.source, others(1005) + late)
+        self.follow(self.serve(self.source).url, late[-1], "--switch-source")
+        self.assertEqual(len(varve("cat", self.copy, "--did", ADA).stdout.splitlines()), 4)
+
     def test_finds_the_new_events_of_a_host_whose_clock_is_behind(self) -> None:
         self.begin([])
         write(self.source, [row | at(int(row["rev"]) - 200) for row in others(1020)])

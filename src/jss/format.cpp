@@ -62,9 +62,9 @@ constexpr OptionSpec k_options[] = {
      "state export sql diff",
      {}},
     {"rotation-bytes",
-     "N",
+     "SIZE",
      "seal an archive's segment and start the next after this many bytes of frames (default "
-     "268435456)",
+     "256M)",
      "append",
      {}},
     {"max-entries", "N", "maximum entries per page; 0 for no limit (default 100000)", "plan", {}},

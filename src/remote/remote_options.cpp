@@ -3,8 +3,8 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "base/whole_number.hpp"
 #include "io/secret.hpp"
+#include "model/options.hpp"
 #include "remote/remote_view.hpp"
 #include "varve/file_system.hpp"
 
@@ -57,12 +57,13 @@ Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& o
     remote.ca_file = failure ? remote.ca_file : absolute.string();
   }
   if (const char* const text = std::getenv("VARVE_MAX_WAIT"); text != nullptr && *text != '\0') {
-    const auto seconds = base::whole_number<std::uint32_t>(text);
-    if (!seconds) {
-      return fail(ErrorCode::invalid_argument, "usage", "the value must be a number of seconds",
+    const auto wait_ms = model::parse_duration_ms("max-wait", text, std::chrono::seconds(1));
+    if (!wait_ms || *wait_ms / 1000 > UINT32_MAX) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "the value must be a number of seconds, or a duration such as 10m",
                   "VARVE_MAX_WAIT");
     }
-    remote.max_wait = std::chrono::seconds(*seconds);
+    remote.max_wait = std::chrono::seconds(*wait_ms / 1000);
   }
   return remote;
 }

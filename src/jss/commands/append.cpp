@@ -138,7 +138,7 @@ Result<WriterOptions> writer_options(const WriteRequest& request) {
   }
   options.block_rows = static_cast<std::uint32_t>(rows);
   VARVE_ASSIGN(options.rotation_bytes,
-               model::number_option(request.options, "rotation-bytes", options.rotation_bytes));
+               model::size_option(request.options, "rotation-bytes", options.rotation_bytes));
   VARVE_ASSIGN(options.next_seq,
                model::number_option(request.options, "next-seq", options.next_seq));
   return options;

@@ -9,6 +9,7 @@
 
 #include "base/text_coding.hpp"
 #include "engine/salvage_output.hpp"
+#include "model/options.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/epoch_salvage.hpp"
 #include "tay/commands/salvage_choice.hpp"
@@ -353,7 +354,7 @@ Result<LogWriterOptions> options_of(const SalvageRequest& request) {
   out.environment = request.environment;
   out.durability = Durability::write;  // one sync of all of it, before it gets its name
   VARVE_ASSIGN(out.rotation_bytes,
-               number_option(request.options, "rotation-target", k_max_sealed_bytes));
+               model::size_option(request.options, "rotation-target", k_max_sealed_bytes));
   if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
     return fail(ErrorCode::invalid_argument, "rotation-target",
                 "--rotation-target must be from 16777352 to 1073741824");

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/write_steps.hpp"
 
-#include <charconv>
 #include <utility>
 
+#include "model/options.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/epoch_writer.hpp"
 
@@ -17,7 +17,7 @@ Result<LogWriterOptions> requested_options(const WriteRequest& request) {
   out.environment =
       request.environment != nullptr ? request.environment : &io::system_environment();
   VARVE_ASSIGN(out.rotation_bytes,
-               number_option(request.options, "rotation-target", out.rotation_bytes));
+               model::size_option(request.options, "rotation-target", out.rotation_bytes));
   if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
     return fail(ErrorCode::invalid_argument, "rotation-target",
                 "--rotation-target must be from 16777352 to 1073741824");
@@ -72,18 +72,20 @@ Result<std::optional<std::chrono::minutes>> requested_retention(const OptionMap&
   if (text == "infinity") {
     return k_keep_forever;
   }
-  std::int64_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, count);
-  const std::string_view unit(parsed.ptr, end);
-  const std::int64_t factor = unit == "m" ? 1 : unit == "h" ? 60 : unit == "d" ? 24 * 60 : 0;
-  if (parsed.ec != std::errc() || factor == 0 || count <= 0 ||
-      count >= k_keep_forever.count() / factor) {
-    return fail(
-        ErrorCode::invalid_argument, "retention",
-        "--retention '" + text + "': expected a duration such as 30m, 24h or 7d, or infinity");
+  // Guessing the unit of "5", or that "3M" means minutes, could remove jobs too early.
+  const bool has_clear_unit =
+      text.find_first_not_of("0123456789") != std::string::npos && !text.contains('M');
+  const std::chrono::milliseconds time(
+      has_clear_unit
+          ? model::parse_duration_ms("retention", text, std::chrono::minutes(1)).value_or(0)
+          : 0);
+  const auto retention = std::chrono::floor<std::chrono::minutes>(time);
+  if (time.count() == 0 || retention != time) {
+    return fail(ErrorCode::invalid_argument, "retention",
+                "--retention '" + text +
+                    "': expected a duration such as 30m, 24h or 7d, or infinity; the store keeps "
+                    "whole minutes");
   }
-  const std::chrono::minutes retention(count * factor);
   VARVE_TRY(check_retention(retention));
   return retention;
 }

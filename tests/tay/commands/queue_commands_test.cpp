@@ -59,7 +59,7 @@ TEST_F(QueueCommands, CompactionKeepsTheStateAndAppliesTheRetention) {
   const std::string before = varve::test::tree_snapshot(store);
   EXPECT_THAT(tool({"compact", store, "--retention", "2d", "--dry-run", "--json"}),
               HasSubstr(R"("jobs":5,"expired_jobs":3,"retention":"48h")"));
-  for (const char* bad : {"0m", "5", "1w", "-1h", "99999999999999999d"}) {
+  for (const char* bad : {"0m", "5", "3M", "90s", "-1h", "99999999999999999d"}) {
     EXPECT_EQ(run_tool({"compact", store, std::string("--retention=") + bad}).exit_code, 64) << bad;
   }
   EXPECT_EQ(varve::test::tree_snapshot(store), before);

@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <limits>
 #include <utility>
 
+#include <algorithm>
 #include "base/whole_number.hpp"
 
 namespace varve::cli {
@@ -38,28 +38,19 @@ Result<std::uint64_t> parse_count(std::string_view option, std::string_view text
   return *value;
 }
 
-Result<std::uint64_t> parse_size(std::string_view option, std::string_view text) {
-  constexpr std::string_view k_want = "expected a size such as 4096, 64K, 512M or 2G";
-  std::string_view digits = text;
-  for (const std::string_view ending : {"iB", "B"}) {
-    if (digits.ends_with(ending)) {
-      digits.remove_suffix(ending.size());
-      break;
-    }
+Result<std::chrono::milliseconds> parse_duration(std::string_view option, std::string_view text,
+                                                 std::chrono::milliseconds bare_unit) {
+  constexpr std::uint64_t k_max_ms = std::chrono::milliseconds(std::chrono::years(100)).count();
+  VARVE_ASSIGN(const std::uint64_t ms, model::parse_duration_ms(option, text, bare_unit));
+  return std::chrono::milliseconds(std::min(ms, k_max_ms));
+}
+
+Result<std::chrono::milliseconds> parse_period(std::string_view option, std::string_view text) {
+  VARVE_ASSIGN(const auto time, parse_duration(option, text));
+  if (time.count() == 0) {
+    return bad(option, text, "expected a positive duration");
   }
-  unsigned shift = 0;
-  if (!digits.empty()) {
-    const std::size_t unit = std::string_view("KkMmGgTt").find(digits.back());
-    if (unit != std::string_view::npos) {
-      shift = static_cast<unsigned>(unit / 2 + 1) * 10;
-      digits.remove_suffix(1);
-    }
-  }
-  const auto value = base::whole_number<std::uint64_t>(digits);
-  if (!value || *value > (std::numeric_limits<std::uint64_t>::max() >> shift)) {
-    return bad(option, text, k_want);
-  }
-  return *value << shift;
+  return time;
 }
 
 Result<base::TypedTime> parse_time(std::string_view option, std::string_view text,

@@ -9,7 +9,9 @@
 #include <string_view>
 #include <vector>
 
+#include <chrono>
 #include "base/time_text.hpp"
+#include "model/options.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::cli {
@@ -28,8 +30,13 @@ struct Arguments {
 // option and says what was expected.
 
 Result<std::uint64_t> parse_count(std::string_view option, std::string_view text);
-// "4096", "64K", "1G": powers of 1024; a trailing B or iB is taken too.
-Result<std::uint64_t> parse_size(std::string_view option, std::string_view text);
+using model::parse_size;
+// The forms of model::parse_duration_ms, capped at a century so that a clock can add it.
+Result<std::chrono::milliseconds> parse_duration(
+    std::string_view option, std::string_view text,
+    std::chrono::milliseconds bare_unit = std::chrono::seconds(1));
+// The same, but zero is refused.
+Result<std::chrono::milliseconds> parse_period(std::string_view option, std::string_view text);
 // The forms of base::parse_typed_time.
 Result<base::TypedTime> parse_time(std::string_view option, std::string_view text,
                                    std::int64_t now_us);

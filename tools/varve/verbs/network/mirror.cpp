@@ -28,7 +28,7 @@ using serve::MirrorReport;
 using SegmentFate = MirroredSegment::Fate;
 
 constexpr std::chrono::milliseconds k_mirror_nap{100};
-constexpr std::uint64_t k_most_watch_seconds = 31'536'000;
+constexpr std::chrono::days k_max_watch_pause{365};
 
 std::string note_of(const MirroredSegment& change, const Session& session) {
   switch (change.fate) {
@@ -151,11 +151,11 @@ Result<int> mirror(Session& session) {
   if (session.has("once") && session.has("watch")) {
     return fail(ErrorCode::invalid_argument, "usage", "mirror: --once or --watch, not both", url);
   }
-  std::uint64_t watch_seconds = 0;
+  std::optional<std::chrono::milliseconds> interval;
   if (session.has("watch")) {
-    VARVE_ASSIGN(watch_seconds, parse_count("watch", session.arguments().value("watch")));
-    if (watch_seconds == 0 || watch_seconds > k_most_watch_seconds) {
-      return fail(ErrorCode::invalid_argument, "watch", "--watch: 1 to 31536000 seconds");
+    VARVE_ASSIGN(interval, parse_period("watch", session.arguments().value("watch")));
+    if (*interval > k_max_watch_pause) {
+      return fail(ErrorCode::invalid_argument, "watch", "--watch: the maximum is 365d");
     }
   }
   serve::MirrorOptions options;
@@ -192,10 +192,10 @@ Result<int> mirror(Session& session) {
     bool broken = false;
     const int code = run_round(session, *mirror, broken);
     session.err().flush();
-    if (watch_seconds == 0 || broken || session.out().closed_by_reader()) {
+    if (!interval || broken || session.out().closed_by_reader()) {
       return code;
     }
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(watch_seconds);
+    const auto until = std::chrono::steady_clock::now() + *interval;
     while (std::chrono::steady_clock::now() < until && SignalGuard::pending() == 0) {
       std::this_thread::sleep_for(k_mirror_nap);
     }
@@ -230,10 +230,10 @@ const Registration k_mirror({
     .operands = {{"URL", "the archive's address: http://HOST[:PORT][/PATH]"},
                  {"DIR", "the directory of the copy; created if it is missing"}},
     .examples = {{"mirror http://127.0.0.1:8080/ copy", "fetch what is new"},
-                 {"mirror --watch 60 http://127.0.0.1:8080/ copy", "repeat every minute"},
+                 {"mirror --watch 1m http://127.0.0.1:8080/ copy", "repeat every minute"},
                  {"verify copy", "the copy is an archive like any other"}},
     .options = {{"once", "", "one round (the default)"},
-                {"watch", "SECONDS", "repeat, with this pause between rounds"},
+                {"watch", "DURATION", "repeat, with this pause between rounds"},
                 {"prune", "", "remove mirrored segments that the server no longer has"},
                 {"allow-gap", "", "record rows that the server has lost as a gap, and continue"},
                 {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},

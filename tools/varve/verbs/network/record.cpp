@@ -25,25 +25,11 @@ namespace varve::cli {
 
 namespace {
 
-// "90s", "1h 30m", "7d". A bare number is seconds.
-Result<std::chrono::microseconds> parse_duration(const std::string& option,
-                                                 const std::string& text) {
-  constexpr std::chrono::microseconds k_max_duration = std::chrono::years(100);
-  const bool bare = base::whole_number<std::uint64_t>(text).has_value();
-  const auto time = base::parse_typed_time("+" + text + (bare ? "s" : ""), 0);
-  if (!time || (time->microseconds == 0 && option != "idle-exit")) {
-    return fail(ErrorCode::invalid_argument, option,
-                fmt::format("--{} '{}': expected a positive duration, such as 90s, 10m, 36h or 7d",
-                            option, text));
-  }
-  return std::min(std::chrono::microseconds(time->microseconds), k_max_duration);
-}
-
 Result<serve::Retention> parse_retention(const std::vector<std::string>& values) {
   serve::Retention keep;
   for (const std::string& text : values) {
     const auto size = parse_size("keep", text);
-    const auto age = parse_duration("keep", text);
+    const auto age = parse_period("keep", text);
     // "10m" is ten minutes and "10M" ten mebibytes; a bare number could be either.
     const bool has_unit = !base::whole_number<std::uint64_t>(text);
     if (has_unit && size && *size != 0 && !text.ends_with('m') && !keep.bytes) {
@@ -73,7 +59,6 @@ Result<serve::RecordStart> parse_record_start(const Session& session) {
 }
 
 Result<serve::RecordOptions> record_options(const Session& session) {
-  using std::chrono::milliseconds;
   const Arguments& arguments = session.arguments();
   serve::RecordOptions options;
   for (const char* name : {"did", "collection", "kind"}) {
@@ -94,22 +79,20 @@ Result<serve::RecordOptions> record_options(const Session& session) {
     VARVE_ASSIGN(options.seal_bytes, parse_size("seal-size", arguments.value("seal-size")));
   }
   if (session.has("seal-age")) {
-    VARVE_ASSIGN(options.seal_age, parse_duration("seal-age", arguments.value("seal-age")));
+    VARVE_ASSIGN(options.seal_age, parse_period("seal-age", arguments.value("seal-age")));
   }
   if (session.has("compact-every")) {
     VARVE_ASSIGN(options.compact_every,
-                 parse_duration("compact-every", arguments.value("compact-every")));
+                 parse_period("compact-every", arguments.value("compact-every")));
   }
   if (session.has("did-file") && options.did_file.empty()) {
     return fail(ErrorCode::invalid_argument, "did-file", "--did-file: the path is empty");
   }
   if (session.has("timeout")) {
-    VARVE_ASSIGN(const auto time, parse_duration("timeout", arguments.value("timeout")));
-    options.silence = std::chrono::ceil<milliseconds>(time);
+    VARVE_ASSIGN(options.silence, parse_period("timeout", arguments.value("timeout")));
   }
   if (session.has("idle-exit")) {
-    VARVE_ASSIGN(const auto time, parse_duration("idle-exit", arguments.value("idle-exit")));
-    options.idle_exit = std::chrono::ceil<milliseconds>(time);
+    VARVE_ASSIGN(options.idle_exit, parse_duration("idle-exit", arguments.value("idle-exit")));
   }
   if (session.has("limit")) {
     VARVE_ASSIGN(options.limit, parse_count("limit", arguments.value("limit")));

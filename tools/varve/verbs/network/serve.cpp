@@ -24,8 +24,6 @@ namespace {
 
 constexpr std::chrono::milliseconds k_nap{50};
 constexpr std::chrono::seconds k_to_tidy_up{1};
-constexpr std::uint64_t k_hour_s = 3600;
-constexpr std::uint64_t k_longest_look_back_h = std::uint64_t{24} * 366 * 100;
 // A stream may be asked for 10,000 DIDs, which stand in the request line.
 constexpr std::size_t k_max_head_bytes = std::size_t{1} << 20;
 
@@ -34,6 +32,16 @@ Result<void> read_count(const Session& session, const std::string& option, T& ou
   if (session.has(option)) {
     VARVE_ASSIGN(const std::uint64_t value, parse_count(option, session.arguments().value(option)));
     out = static_cast<T>(value);
+  }
+  return {};
+}
+
+Result<void> read_seconds(const Session& session, const std::string& option, std::uint64_t& out,
+                          std::chrono::seconds bare_unit = std::chrono::seconds(1)) {
+  if (session.has(option)) {
+    VARVE_ASSIGN(const auto time,
+                 parse_duration(option, session.arguments().value(option), bare_unit));
+    out = static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(time).count());
   }
   return {};
 }
@@ -95,14 +103,12 @@ Result<serve::ServeSettings> settings_of(const Session& session) {
   serve::ServeSettings out;
   out.cross_origin = session.has("cross-origin");
   out.explorer = !session.has("no-explorer");
-  VARVE_TRY(read_count(session, "cache-age", out.cache_age_s));
+  VARVE_TRY(read_seconds(session, "cache-age", out.cache_age_s));
   VARVE_TRY(read_count(session, "max-dids", out.limits.max_dids));
   VARVE_TRY(read_count(session, "max-collections", out.limits.max_collections));
   VARVE_TRY(read_count(session, "max-entries", out.limits.max_entries));
   out.zstd_dictionaries = session.arguments().values("zstd-dictionary");
-  std::uint64_t look_back_h = out.look_back_s / k_hour_s;
-  VARVE_TRY(read_count(session, "look-back", look_back_h));
-  out.look_back_s = std::min(look_back_h, k_longest_look_back_h) * k_hour_s;
+  VARVE_TRY(read_seconds(session, "look-back", out.look_back_s, std::chrono::hours(1)));
   return out;
 }
 
@@ -152,7 +158,7 @@ Result<int> serve_stores(Session& session) {
   VARVE_ASSIGN(const auto archive,
                serve::choose_archive(stores, session.arguments().value("xrpc")));
   std::uint64_t grace_s = 10;
-  VARVE_TRY(read_count(session, "grace", grace_s));
+  VARVE_TRY(read_seconds(session, "grace", grace_s));
   fit_connections(session, options);
   if (const auto warning = serve::exposure_warning(options)) {
     session.message(*warning);
@@ -222,7 +228,7 @@ const Registration k_serve({
           "require the key in FILE as a bearer token, except for /healthz"},
          {"no-explorer", "", "do not serve the explorer's page and API"},
          {"xrpc", "NAME", "the archive that the endpoints serve, if there are several"},
-         {"cache-age", "SECONDS",
+         {"cache-age", "DURATION",
           "how long clients may cache segments without revalidating (default 0)"},
          {"max-connections", "N",
           "maximum concurrent connections (default 512; lower if the open file limit requires it)"},
@@ -231,10 +237,11 @@ const Registration k_serve({
           "maximum collections per plan request (default 100; 0 allows none)"},
          {"max-entries", "N",
           "maximum entries per page of a plan (default 100000; 0 for no limit)"},
-         {"look-back", "HOURS",
-          "how far back a stream cursor may reach (default 36; 0 disables replay)"},
+         {"look-back", "DURATION",
+          "how far back a stream cursor may reach (default 36h; a bare number is hours; 0 disables "
+          "replay)"},
          {"zstd-dictionary", "FILE", "a zstd dictionary for compressing streams", 0, true},
-         {"grace", "SECONDS", "how long to wait for pending responses at shutdown (default 10)"}},
+         {"grace", "DURATION", "how long to wait for pending responses at shutdown (default 10s)"}},
     .shared = k_open_options,
     .run = run_serve,
 });

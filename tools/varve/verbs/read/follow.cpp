@@ -8,7 +8,6 @@
 #include <chrono>
 #include <optional>
 
-#include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "remote/remote_http.hpp"
@@ -116,18 +115,7 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
     VARVE_TRY(take_follow_start(session, *target.format, request));
   }
   if (arguments.has("idle-exit")) {
-    const std::string text = arguments.value("idle-exit");
-    if (const auto seconds = base::whole_number<std::uint64_t>(text)) {
-      request.idle_exit = std::chrono::seconds(std::min<std::uint64_t>(*seconds, 1'000'000'000));
-    } else if (const auto time = base::parse_typed_time("+" + text, 0)) {
-      request.idle_exit = std::min<std::chrono::microseconds>(
-          std::chrono::microseconds(time->microseconds), std::chrono::years(100));
-    } else {
-      return fail(
-          ErrorCode::invalid_argument, "idle-exit",
-          fmt::format("--idle-exit '{}': expected seconds, or a duration such as 90s or 10m",
-                      text));
-    }
+    VARVE_ASSIGN(request.idle_exit, parse_duration("idle-exit", arguments.value("idle-exit")));
   }
   return request;
 }

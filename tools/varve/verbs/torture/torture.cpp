@@ -59,10 +59,8 @@ Result<TortureSettings> torture_settings(const Session& session) {
                  parse_count("rounds", session.arguments().value("rounds")));
   }
   if (session.has("time")) {
-    VARVE_ASSIGN(const std::uint64_t seconds,
-                 parse_count("time", session.arguments().value("time")));
-    settings.time = std::chrono::milliseconds(std::min<std::uint64_t>(seconds, 1'000'000'000) *
-                                              1000 / settings.formats.size());
+    VARVE_ASSIGN(const auto total, parse_duration("time", session.arguments().value("time")));
+    settings.time = total / std::ssize(settings.formats);
   }
   if (settings.request.rounds == 0 || (settings.time && settings.time->count() == 0)) {
     return fail(ErrorCode::invalid_argument, "rounds", "--rounds and --time must be at least 1");
@@ -168,9 +166,9 @@ const Registration k_torture({
         "(docs/testing.md).",
     .operands = {{"DIR", "a directory on the file system to test; created if missing"}},
     .examples = {{"torture /mnt/new-disk", "50 rounds of each format"},
-                 {"torture --format tay --time 600 scratch", "ten minutes of one format"}},
+                 {"torture --format tay --time 10m scratch", "ten minutes of one format"}},
     .options = {{"rounds", "N", "rounds per format (default 50; unlimited with --time)"},
-                {"time", "SECONDS", "total time limit for all formats"},
+                {"time", "DURATION", "total time limit for all formats"},
                 {"seed", "N", "seed for the records and operations (default: from the clock)"}},
     .shared = k_json_option | k_open_options,
     .run = run_torture,

@@ -115,7 +115,9 @@ Result<model::JobChange> job_change(const Session& session) {
     VARVE_ASSIGN(out.max_attempts, parse_count("max-attempts", arguments.value("max-attempts")));
   }
   if (arguments.has("timeout-ms")) {
-    VARVE_ASSIGN(out.timeout_ms, parse_count("timeout-ms", arguments.value("timeout-ms")));
+    VARVE_ASSIGN(out.timeout_ms,
+                 model::parse_duration_ms("timeout-ms", arguments.value("timeout-ms"),
+                                          std::chrono::milliseconds(1)));
   }
   if (arguments.has("at")) {
     VARVE_ASSIGN(const base::TypedTime time,
@@ -230,7 +232,8 @@ const Registration k_job({
          {"queue", "KEY", "add: the queue (default `default`); list, retry: only this queue"},
          {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},
          {"max-attempts", "N", "add: attempts before the job is discarded (default 10)"},
-         {"timeout-ms", "MS", "add: the time limit of one attempt (default 30000)"},
+         {"timeout-ms", "DURATION",
+          "add: the time limit of one attempt (default 30s; a bare number is milliseconds)"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
          {"state", "STATE", "list, retry: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},

@@ -63,18 +63,6 @@ class JobMonitor {
   std::unique_ptr<serve::HttpServer> server_;  // last, because its handlers use the other members
 };
 
-// A number without a unit is seconds, as in a systemd unit.
-Result<std::chrono::milliseconds> drain_time(const std::string& text) {
-  const bool has_unit = text.find_first_not_of("0123456789") != std::string::npos;
-  const auto time = base::parse_typed_time('+' + text + (has_unit ? "" : "s"), 0);
-  if (!time || std::chrono::microseconds(time->microseconds) > std::chrono::days(1)) {
-    return fail(
-        ErrorCode::invalid_argument, "drain",
-        fmt::format("--drain '{}': expected a duration up to 24h, such as 0, 30s or 5m", text));
-  }
-  return std::chrono::milliseconds(time->microseconds / 1000);
-}
-
 }  // namespace
 
 Result<int> serve_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue) {
@@ -88,7 +76,10 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.isolate_crashes = session.has("isolate-crashes");
   service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
   if (session.has("drain")) {
-    VARVE_ASSIGN(service.drain, drain_time(session.arguments().value("drain")));
+    VARVE_ASSIGN(service.drain, parse_duration("drain", session.arguments().value("drain")));
+    if (service.drain > std::chrono::days(1)) {
+      return fail(ErrorCode::invalid_argument, "drain", "--drain: the maximum is 24h");
+    }
   }
   std::mutex printing;
   service.log = [&](std::string_view sentence) {

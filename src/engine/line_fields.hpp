@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/ranges.h>
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "varve/result.hpp"
@@ -23,6 +24,12 @@ inline std::unexpected<Error> bad_line(std::string message) {
 // A key or name in quotes for a message, truncated so that hostile input cannot fill it.
 inline std::string quoted_key(std::string_view key) {
   return '"' + std::string(key.substr(0, 32)) + '"';
+}
+
+// The end of a refusal: "; accepted keys: a, b".
+template <class Names>
+std::string accepted(std::string_view what, const Names& names) {
+  return fmt::format("; accepted {}: {}", what, fmt::join(names, ", "));
 }
 
 // An integer that fits, given as a number (7 or 7.0) or as a string (`--int64 string`).

@@ -59,7 +59,8 @@ Result<base::Bytes> bytes_of(std::string_view token,
 }
 
 std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault) {
-  return "mutations" + base::json_path_at(transaction, fault.offset) + ": " + fault.what;
+  return "mutations" + base::json_path_at(transaction, fault.offset) + ": " + fault.what +
+         fault.names;
 }
 
 }  // namespace
@@ -133,7 +134,8 @@ Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
         } else if (key == "$bytes") {
           bytes = value;
         } else if (key != "encrypted") {
-          return bad_line("unknown key " + model::quoted_key(key) + " in a payload");
+          return bad_line("unknown key " + model::quoted_key(key) +
+                          " in a payload; accepted keys: mutations, txn, $bytes");
         }
         return {};
       }));
@@ -156,7 +158,7 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
       return {};
     }
     if (key != "payload" && key != "hex") {
-      return bad_line("unknown key " + model::quoted_key(key));
+      return bad_line("unknown key " + model::quoted_key(key) + "; accepted keys: payload, hex");
     }
     if (has_payload) {
       return bad_line("the line has more than one payload");

@@ -117,6 +117,7 @@ struct PayloadFault {
   const char* word = "bad-payload";
   std::uint64_t offset = 0;  // in the payload, of the value that was refused
   const char* what = "";
+  std::string names = {};  // continues `what` for the author of a line: the keys concerned
 };
 
 // Decodes a payload of form txn2, checking every rule. The tokens in `out` point into `payload`.

@@ -8,6 +8,7 @@
 #include "arena/payload/transaction.hpp"
 #include "arena/payload/value_rules.hpp"
 #include "base/text_coding.hpp"
+#include "engine/line_fields.hpp"
 
 namespace varve::arena {
 
@@ -47,6 +48,21 @@ class Decoder {
       fault_ = {word, reader_.position(), what};
     }
     return false;
+  }
+
+  bool refuse_as(const PayloadFault& inner) {
+    if (!refused_) {
+      refuse(inner.what, inner.word);
+      fault_.names = inner.names;
+    }
+    return false;
+  }
+
+  bool refuse_missing(const char* what, std::string_view key,
+                      std::span<const std::string_view> keys) {
+    return refuse_as(
+        {.what = what,
+         .names = ": " + model::quoted_key(key) + " is required" + model::accepted("keys", keys)});
   }
 
   // Takes the result of a check in value_rules.hpp.
@@ -113,7 +129,10 @@ class Decoder {
     for (std::size_t i = 0; i < spec.key_count; ++i) {
       if (out.values[i].empty() && !spec.keys[i].may_be_absent) {
         if (spec.keys[i].type != ValueType::optional_text) {
-          return refuse("a key is missing");
+          std::vector<std::string_view> keys(spec.key_count);
+          std::ranges::transform(std::span(spec.keys).first(keys.size()), keys.begin(),
+                                 &KeySpec::key);
+          return refuse_missing("a key is missing", keys[i], keys);
         }
         out.values[i] = "null";
       }
@@ -223,7 +242,11 @@ class Decoder {
       return name != "dim" && name != "indices" ? reader_.value(ignored)
                                                 : refuse("a duplicate key");
     });
-    return (good && has_dim && has_indices) || refuse("not a vector");
+    if (good && !(has_dim && has_indices)) {
+      constexpr std::array<std::string_view, 2> k_keys = {"dim", "indices"};
+      return refuse_missing("not a vector", k_keys[has_dim ? 1 : 0], k_keys);
+    }
+    return good || refuse("not a vector");
   }
 
   // The fingerprint and the vectors of an EncodeDocument.
@@ -239,7 +262,7 @@ class Decoder {
     const bool good =
         inner.reader_.array([&] { return ++count <= k_max_chunks && inner.checked_vector(); });
     return (good && count > 0) ||
-           refuse(inner.refused_ ? inner.fault_.what : "not an array of 1 to 4096 vectors");
+           (inner.refused_ ? refuse_as(inner.fault_) : refuse("not an array of 1 to 4096 vectors"));
   }
 
   bool times(const Mutation& out) {
@@ -307,7 +330,7 @@ class Decoder {
                                      : inner.refuse("more than 4096 chunks");
     });
     if (inner.refused_) {
-      return refuse(inner.fault_.what, inner.fault_.word);
+      return refuse_as(inner.fault_);
     }
     return (good && count > 0) || refuse("a document without chunks");
   }
@@ -335,7 +358,7 @@ class Decoder {
       const bool nullable = i == static_cast<std::size_t>(ChunkField::text) ||
                             i == static_cast<std::size_t>(ChunkField::embedding);
       if (tokens.values[i].empty() && !nullable) {
-        return refuse("a chunk lacks a required key");
+        return refuse_missing("a chunk lacks a required key", k_chunk_keys[i], k_chunk_keys);
       }
     }
     return require(chunk_fault(facts, vector_record, rules_));
@@ -451,8 +474,12 @@ std::optional<PayloadFault> unknown_mutation_fault(base::ByteSpan payload,
     return std::nullopt;
   }
   const auto offset = found->values[0].data() - base::as_text(payload).data();
-  return PayloadFault{"unsupported-payload", static_cast<std::uint64_t>(offset),
-                      "a mutation of an unknown kind"};
+  std::array<std::string_view, k_mutation_kinds - 1> kinds;  // the last stands for unknown ones
+  std::ranges::transform(std::span(k_mutations).first(kinds.size()), kinds.begin(),
+                         &MutationSpec::name);
+  return PayloadFault{
+      "unsupported-payload", static_cast<std::uint64_t>(offset), "a mutation of an unknown kind",
+      ": " + model::quoted_key(text_of(found->values[0])) + model::accepted("kinds", kinds)};
 }
 
 std::optional<PayloadFault> decode_transaction(base::ByteSpan payload, const PayloadRules& rules,

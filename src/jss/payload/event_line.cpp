@@ -111,7 +111,8 @@ const char* EventLineParser::take_kind(Value value) {
       return nullptr;
     }
   }
-  return "unknown kind";
+  return "unknown kind; accepted kinds: create, update, delete, identity, account, sync, "
+         "create_resync";
 }
 
 const char* EventLineParser::take_payload(Value value, Decode decode) {
@@ -153,7 +154,8 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   if (key == "payload") return take_payload(value, take_bytes);
   if (key == "hex") return take_payload(value, take_hex);
   if (key != "cid" && key != "at") {
-    return "unknown key";
+    return "unknown key; accepted keys: seq, witnessed_at, indexed_at, kind, did, collection, "
+           "rkey, rev, record, payload, hex";
   }
   from_cat_ = true;
   has_cid_ = has_cid_ || (key == "cid" && !is_null(value));

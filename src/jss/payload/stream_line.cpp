@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/stream_line.hpp"
 
+#include "base/integral_number.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/payload/cid.hpp"
@@ -148,8 +149,12 @@ const char* StreamLineParser::take_event_member(std::string_view key, Value valu
     return take_time(value, key == "time" ? seen_.time : seen_.witnessed_at);
   }
   if (!v2 && key == "time_us") {
-    return value.get_int64().get(seen_.time.emplace()) == simdjson::SUCCESS ? nullptr
-                                                                            : "not an integer";
+    if (value.get_int64().get(seen_.time.emplace()) != simdjson::SUCCESS) {
+      const std::string_view token = value.raw_json_token();
+      seen_.time = base::whole_number<std::int64_t>(
+          base::integral_digits(token.substr(0, token.find_first_of(" \t\r\n"))).value_or(""));
+    }
+    return seen_.time ? nullptr : "not an integer";
   }
   if (is_marker_name(key)) {
     if (!seen_.marker.empty()) {
@@ -219,17 +224,24 @@ const char* StreamLineParser::take_time(Value value, std::optional<std::int64_t>
 Result<Event> StreamLineParser::finish() {
   const bool commit = seen_.kind == "commit";
   if (!commit && !is_marker_name(seen_.kind)) {
-    return model::bad_line("unknown kind of event " + model::quoted_key(seen_.kind));
+    return model::bad_line("unknown kind of event " + model::quoted_key(seen_.kind) +
+                           "; accepted kinds: commit, identity, account, sync");
   }
   if (seen_.unknown_key && unknown_keys_ == UnknownKeys::refuse) {
-    return bad_stream_member(*seen_.unknown_key, "unknown key");
+    return bad_stream_member(
+        *seen_.unknown_key,
+        v2_ ? "unknown key; accepted keys: $type, payload, and in the payload $type, seq, did, "
+              "time, witnessedAt, identity, account, sync, operation, collection, rkey, rev, "
+              "record, cid"
+            : "unknown key; accepted keys: did, time_us, cursor, kind, identity, account, sync, "
+              "commit, and in the commit operation, collection, rkey, rev, record, cid");
   }
   if ((!seen_.marker.empty() && seen_.marker != seen_.kind) ||
       (!commit && seen_.has_commit_members)) {
     return model::bad_line("the event has members of another kind of event");
   }
   if (!seen_.time) {
-    return model::bad_line("the event has no time");
+    return model::bad_line("the event has no time: \"time\" is missing");
   }
   if (commit && !seen_.operation) {
     return model::bad_line(R"(the commit has no "operation")");

@@ -38,7 +38,7 @@ Result<base::Bytes> bytes_in(dom::element line) {
   } else if (line["hex"].get(text) == simdjson::SUCCESS) {
     bytes = base::from_hex(text);
   } else {
-    return bad_line("the bytes to write are missing");
+    return bad_line(R"(the bytes to write are missing; give "hex" or "bytes":{"$bytes":...})");
   }
   if (!bytes) {
     return bad_line("the bytes to write are neither base64 nor hex");
@@ -55,7 +55,8 @@ Result<void> allow_keys(dom::element element, std::initializer_list<std::string_
   for (const auto& [key, value] : object) {
     if (std::ranges::find(known, key) == known.end() && key != "txn" && key != "index" &&
         key != "at" && !value.is_null()) {
-      return bad_line("the key " + model::quoted_key(key) + " cannot be stored in this record");
+      return bad_line("the key " + model::quoted_key(key) + " cannot be stored in this record" +
+                      model::accepted("keys", known));
     }
   }
   return {};
@@ -107,7 +108,7 @@ Result<RecordLineParser::Line> RecordLineParser::parse(std::string_view json) {
 Result<void> RecordLineParser::add_record(Transaction& transaction) const {
   std::string_view op;
   if (line_["op"].get(op) != simdjson::SUCCESS) {
-    return bad_line("\"op\" is missing");
+    return bad_line("\"op\" is missing; it is free, resize, write, splice, copy or move");
   }
   const auto number = [&](const char* key) { return number_in(line_, key); };
   if (op == "copy" || op == "move") {

@@ -90,8 +90,9 @@ class LineAppender final : public Appender {
 
   Result<RecordPlace> checked_schema2(Schema2Type type, ByteSpan payload) {
     Schema2Record record;
-    if (const auto fault = decode_schema2(type, payload, budgets_.event, record)) {
-      return undecodable(*fault);
+    std::string why;
+    if (const auto fault = decode_schema2(type, payload, budgets_.event, record, &why)) {
+      return undecodable(*fault, why.empty() ? why : ": " + why);
     }
     return engine_.take(record, payload);
   }

@@ -98,11 +98,16 @@ std::string field_fault(simdjson::dom::object object, std::string_view parent,
   const auto belongs = [&](const FieldRule& rule) {
     return base::lists_word(rule.parents, parent);
   };
+  std::vector<std::string_view> keys;
+  for (const FieldRule& rule : k_field_rules) {
+    if (belongs(rule)) {
+      keys.push_back(rule.key);
+    }
+  }
   for (const auto member : object) {
-    if (std::ranges::none_of(k_field_rules, [&](const FieldRule& rule) {
-          return belongs(rule) && rule.key == member.key;
-        })) {
-      return fmt::format("{} is not a field of \"{}\"", model::quoted_key(member.key), path);
+    if (std::ranges::count(keys, member.key) == 0) {
+      return fmt::format("{} is not a field of \"{}\"", model::quoted_key(member.key), path) +
+             model::accepted("keys", keys);
     }
   }
   for (const FieldRule& rule : k_field_rules) {
@@ -112,7 +117,8 @@ std::string field_fault(simdjson::dom::object object, std::string_view parent,
     const std::string name = fmt::format("{}.{}", path, rule.key);
     simdjson::dom::element value;
     if (object[rule.key].get(value) != simdjson::SUCCESS) {
-      return fmt::format("\"{}\" is missing{}", name, rule.nullable ? " (it may be null)" : "");
+      return fmt::format("\"{}\" is missing{}", name, rule.nullable ? " (it may be null)" : "") +
+             model::accepted("keys", keys);
     }
     if (rule.nullable && value.is_null()) {
       continue;

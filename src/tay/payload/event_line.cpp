@@ -43,7 +43,13 @@ Result<std::uint8_t> type_of(element value, std::uint8_t& schema) {
   }
   const std::uint8_t type = event_type_of(name);
   if (type == 0) {
-    return bad_line("unknown event type " + model::quoted_key(name));
+    std::vector<std::string_view> names;
+    for (std::uint8_t known = 1; known != 0; ++known) {
+      names.insert(names.end(), {event_name(known), schema2_name(known)});
+    }
+    std::erase(names, "");
+    return bad_line("unknown event type " + model::quoted_key(name) +
+                    model::accepted("types", names));
   }
   return type;
 }
@@ -123,7 +129,8 @@ Result<void> EventLineParser::take(std::string_view key, element value, EventLin
     has_payload_ = true;
     VARVE_ASSIGN(payload_, key == "hex" ? hex_bytes_of(value) : bytes_of(value));
   } else if (key != "at") {
-    return bad_line("unknown key " + model::quoted_key(key));
+    return bad_line("unknown key " + model::quoted_key(key) +
+                    "; accepted keys: seq, type, schema, event, payload, hex");
   }
   return {};
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/payload/map_fields.hpp"
+#include "engine/line_fields.hpp"
 
 namespace varve::tay {
 
@@ -27,7 +28,7 @@ ByteSpan split_value(ByteSpan& rest) {
 
 }  // namespace
 
-MapFields::MapFields(ByteSpan map) {
+MapFields::MapFields(ByteSpan map, std::string* why) : why_(why) {
   if (!expect_tag(map, k_tag_map)) {
     return;
   }
@@ -61,7 +62,22 @@ bool MapFields::has(std::string_view key) const {
   return std::ranges::find(members_, key, &Member::key) != members_.end();
 }
 
+bool MapFields::complete() const {
+  const auto unread = std::ranges::find(members_, false, &Member::read);
+  const auto missing =
+      std::ranges::find_if(asked_, [&](const std::string& key) { return !has(key); });
+  if (why_ != nullptr && why_->empty() && (unread != members_.end() || missing != asked_.end())) {
+    *why_ = (unread != members_.end() ? "unknown key " + model::quoted_key(unread->key)
+                                      : model::quoted_key(*missing) + " is missing") +
+            model::accepted("keys", asked_);
+  }
+  return good_ && unread == members_.end();
+}
+
 ByteSpan MapFields::value(std::string_view key) {
+  if (why_ != nullptr && std::ranges::count(asked_, key) == 0) {
+    asked_.emplace_back(key);
+  }
   const auto found = std::ranges::find(members_, key, &Member::key);
   if (found == members_.end()) {
     good_ = false;

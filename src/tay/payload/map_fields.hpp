@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include <string>
 #include "tay/payload/value.hpp"
 
 namespace varve::tay {
@@ -16,7 +17,13 @@ namespace varve::tay {
 // returns zero or an empty value. Returned views point into the map's bytes.
 class MapFields {
  public:
-  explicit MapFields(ByteSpan map);
+  // `why`, if given, is where complete() names a missing or unknown key, unless it has text
+  // already.
+  explicit MapFields(ByteSpan map, std::string* why = nullptr);
+
+  // Whether the map is good and all its members were read.
+  bool complete() const;
+  std::string* why() const { return why_; }
 
   bool good() const { return good_; }
   void require(bool condition) { good_ = good_ && condition; }
@@ -60,6 +67,8 @@ class MapFields {
 
   std::vector<Member> members_;
   bool good_ = true;
+  std::string* why_;
+  std::vector<std::string> asked_;  // only with why_
 };
 
 }  // namespace varve::tay

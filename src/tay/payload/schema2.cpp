@@ -33,7 +33,7 @@ std::string_view read_choice(MapFields& in, std::string_view key,
 
 void read_schedule_definition(MapFields& record, Schedule& out) {
   const ByteSpan bytes = record.map("definition");
-  MapFields in(bytes);
+  MapFields in(bytes, bytes.empty() ? nullptr : record.why());
   in.map("args");
   read_choice(in, "catch_up", {"latest", "all"});
   if (read_choice(in, "kind", {"cron", "every"}) == "cron") {
@@ -48,8 +48,8 @@ void read_schedule_definition(MapFields& record, Schedule& out) {
     read_name(in, "timezone");
   }
   ValueUse use;
-  record.require(in.good() && !in.has_unread() &&
-                 !check_value(bytes, {k_u64_max, k_u64_max, k_u64_max}, &use) && !use.opaque);
+  record.require(in.complete() && !check_value(bytes, {k_u64_max, k_u64_max, k_u64_max}, &use) &&
+                 !use.opaque);
   out.definition.assign(bytes.begin(), bytes.end());
 }
 
@@ -121,13 +121,14 @@ std::uint8_t schema2_type_of(std::string_view name) {
 }
 
 std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
-                                         const EventBudget& budget, Schema2Record& out) {
+                                         const EventBudget& budget, Schema2Record& out,
+                                         std::string* why) {
   out = Schema2Record();
   out.type = type;
   if (auto fault = check_value(payload, budget)) {
     return fault;
   }
-  MapFields in(payload);
+  MapFields in(payload, why);
   out.at = in.time("at");
   out.expected_revision = in.integer("expected_revision");
   if (type == Schema2Type::result || type == Schema2Type::succeeded) {
@@ -159,7 +160,7 @@ std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
     case Schema2Type::result:
       break;
   }
-  if (!in.good() || in.has_unread()) {
+  if (!in.complete()) {
     return ValueFault{"invalid_event", false, 0};
   }
   return std::nullopt;

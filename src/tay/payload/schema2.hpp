@@ -68,8 +68,10 @@ struct Schema2Record {
 };
 
 // Fails with what is wrong with the value itself, or else with `invalid_event`.
+// `why` receives the name of a missing or unknown key.
 std::optional<ValueFault> decode_schema2(Schema2Type type, ByteSpan payload,
-                                         const EventBudget& budget, Schema2Record& out);
+                                         const EventBudget& budget, Schema2Record& out,
+                                         std::string* why = nullptr);
 
 // Append the payloads that a base segment holds for a schedule and for a result. With an
 // `execution_token`, the result is a record of the type `succeeded`.

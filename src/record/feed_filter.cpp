@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "io/text_file.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/select.hpp"
 #include "remote/remote_scan.hpp"
@@ -46,16 +47,9 @@ Result<void> FeedFilter::read_accounts(std::vector<FilterTerm>& terms) const {
   const auto invalid = [&](std::string message) {
     return fail(ErrorCode::invalid_argument, "did-file", std::move(message), options_.did_file);
   };
-  VARVE_ASSIGN(const auto file, world_.files.open_file(options_.did_file, io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-  if (identity.size_bytes > k_max_did_file_bytes) {
-    return invalid("the list of accounts exceeds 256 MiB");
-  }
-  base::Bytes bytes(identity.size_bytes);
-  VARVE_ASSIGN(const std::size_t size, file->read_at(bytes, 0));
-  std::string_view rest = base::as_text(bytes).substr(0, size);
-  constexpr std::string_view k_byte_order_mark = "\xEF\xBB\xBF";
-  rest.remove_prefix(rest.starts_with(k_byte_order_mark) ? k_byte_order_mark.size() : 0);
+  VARVE_ASSIGN(const std::string text,
+               io::read_text_file(world_.files, options_.did_file, k_max_did_file_bytes));
+  std::string_view rest = text;
   const std::size_t terms_before = terms.size();
   for (std::size_t number = 1; !rest.empty(); ++number) {
     std::string_view line = rest.substr(0, rest.find('\n'));

@@ -40,14 +40,14 @@ constexpr OptionSpec k_options[] = {
     {"passphrase-file",
      "FILE",
      "read and write an encrypted store with the passphrase in FILE",
-     "verify cat state get explain stats export sql follow diff append compact salvage",
+     "info verify cat state get explain stats map export sql follow diff serve append compact "
+     "salvage",
      {}},
     {"key-file",
      "FILE",
      "the master key of an encrypted store, if it is not the store's own master.key",
      "info verify cat state get explain stats export plan sql follow map diff append recover "
-     "compact "
-     "backup salvage",
+     "compact backup salvage serve",
      {}},
     {"from",
      "POSITION",

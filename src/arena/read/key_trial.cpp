@@ -4,6 +4,7 @@
 #include "arena/payload/transaction.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "base/text_decoder.hpp"
 #include "io/secret.hpp"
 
 namespace varve::arena {
@@ -57,6 +58,15 @@ KeyTrial try_on_checkpoint(const StoreMap& map, const Key& key) {
              : KeyTrial::fails;
 }
 
+// Without what an editor may have added: UTF-16, a byte order mark and line ends.
+std::string passphrase_as_typed(std::string_view saved) {
+  base::TextDecoder decoder;
+  decoder.feed(saved);
+  decoder.finish();
+  const std::string_view text = decoder.next().value_or(saved);
+  return std::string(text.substr(0, text.find_last_not_of("\r\n") + 1));
+}
+
 }  // namespace
 
 Result<KeyTrial> try_key(const StoreMap& map, const Key& key) {
@@ -102,8 +112,16 @@ Result<Key> passphrase_key(io::FileSystem& files, const StoreMap& map,
     return fail(ErrorCode::limit, "limit", "the file is too large to be a passphrase",
                 passphrase_file);
   }
+  const std::string typed = passphrase_as_typed(*passphrase);
   if (passphrase->ends_with('\n')) {
     passphrase->pop_back();
+  }
+  if (typed != *passphrase) {
+    VARVE_ASSIGN(const Key key, derive_key(typed, base::as_bytes(*salt)));
+    VARVE_ASSIGN(const KeyTrial trial, try_key(map, key));
+    if (trial == KeyTrial::opens) {
+      return key;
+    }
   }
   return derive_key(*passphrase, base::as_bytes(*salt));
 }

@@ -23,6 +23,7 @@ Result<KeyTrial> refuse_wrong_passphrase(const StoreMap& map, const Key& key);
 
 // Derives the key from the store's salt and the passphrase in `passphrase_file`, which may be
 // anything that io::read_secret() accepts. One final line feed is not part of the passphrase.
+// Nor are CRLF, a byte order mark or UTF-16, if the store's data opens without them.
 Result<Key> passphrase_key(io::FileSystem& files, const StoreMap& map,
                            const std::string& passphrase_file);
 

@@ -144,7 +144,7 @@ Result<std::vector<serve::ServedStore>> stores_of(const Session& session, FilesO
     out.push_back({.name = name,
                    .path = is_remote ? path : target.path,
                    .format = std::string(target.format->name()),
-                   .open = {target.threads, target.max_memory_bytes, {}},
+                   .open = serve::without_remote_options(open_options(target)),
                    .remote_files = is_remote ? remote.back().get() : nullptr});
   }
   return out;

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/json_path.hpp"
 #include "io/text_file.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/table_spec.hpp"
@@ -124,7 +125,8 @@ Result<void> add_lexicon_text(std::string_view json, std::vector<TableSpec>& tab
   const simdjson::padded_string padded(json);
   simdjson::dom::element root;
   if (const auto error = parser.parse(padded).get(root); error != simdjson::SUCCESS) {
-    return bad_lexicon(std::string("not JSON: ") + simdjson::error_message(error));
+    return bad_lexicon("not JSON: " + base::place_of_syntax_error(json) + ": " +
+                       simdjson::error_message(error));
   }
   if (simdjson::dom::array documents; root.get(documents) == simdjson::SUCCESS) {
     for (const simdjson::dom::element document : documents) {

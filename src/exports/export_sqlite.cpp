@@ -3,6 +3,7 @@
 #include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/staged_output.hpp"
+#include "model/typed_tables.hpp"
 #include "query/store_tables.hpp"
 
 namespace varve::exports {
@@ -60,6 +61,10 @@ class SqliteExport final : public Exporter {
     for (const std::size_t at : columns_) {
       request.columns.push_back(job_.view.schema(job_.face).fields[at].name);
     }
+    if (const auto table = request.options.find(model::k_table_option);
+        table != request.options.end()) {
+      typed_table_ = table->second;
+    }
     return file_ ? Result<void>() : open(false);
   }
   BatchSink& sink() override { return *file_; }
@@ -68,7 +73,7 @@ class SqliteExport final : public Exporter {
     auto notes = provenance(job_);
     notes[k_all_rows] = std::to_string(summary_.rows);
     notes["varve.verdict"] = to_text(summary_.verdict);
-    return file_->finish(notes);
+    return file_->finish(notes, typed_table_);
   }
 
  private:
@@ -95,6 +100,7 @@ class SqliteExport final : public Exporter {
   std::vector<std::size_t> columns_;
   std::unique_ptr<output::SqliteFile> file_;
   std::string identity_;
+  std::string typed_table_;
   ScanSummary summary_;
 };
 

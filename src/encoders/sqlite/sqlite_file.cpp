@@ -237,7 +237,8 @@ Result<void> SqliteFile::commit(const std::map<std::string, std::string>& notes)
   return impl_->commit();
 }
 
-Result<void> SqliteFile::finish(const std::map<std::string, std::string>& notes) {
+Result<void> SqliteFile::finish(const std::map<std::string, std::string>& notes,
+                                const std::string& view) {
   VARVE_TRY(impl_->begin());
   const SortingBeside sorting(impl_->request.path);
   for (const std::string& column : impl_->request.indexed) {
@@ -245,6 +246,11 @@ Result<void> SqliteFile::finish(const std::map<std::string, std::string>& notes)
     VARVE_TRY(impl_->execute(fmt::format("create index {} on {} ({})",
                                          base::in_quotes(table + "_" + column),
                                          base::in_quotes(table), base::in_quotes(column))));
+  }
+  if (!view.empty()) {
+    VARVE_TRY(
+        impl_->execute(fmt::format("create view if not exists {} as select * from {}",
+                                   base::in_quotes(view), base::in_quotes(impl_->request.table))));
   }
   VARVE_TRY(impl_->execute(fmt::format("delete from {}", k_notes_table)));
   VARVE_TRY(impl_->write_notes(notes));

@@ -42,7 +42,9 @@ class SqliteFile final : public BatchSink {
   // Commits the rows so far together with the notes.
   Result<void> commit(const std::map<std::string, std::string>& notes);
   // Makes the indexes, keeps these notes alone, commits and closes the file.
-  Result<void> finish(const std::map<std::string, std::string>& notes);
+  // A `view` that is not empty becomes a second name of the table.
+  Result<void> finish(const std::map<std::string, std::string>& notes,
+                      const std::string& view = {});
 
  private:
   struct Impl;

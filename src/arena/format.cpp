@@ -55,6 +55,11 @@ constexpr OptionSpec k_options[] = {
      "cat",
      {}},
     {"numbers", "", "print each record's number, which survives drops", "cat follow", {}},
+    {"sorted-edges",
+     "",
+     "list edges by source, relation and target instead of in the order of their last writing",
+     "state export sql diff",
+     {}},
     {"format-version",
      "N",
      "format of the new store: 2 (segments of 1 GiB), 3 (64 MiB) or 4 (growing to 1 GiB; the "

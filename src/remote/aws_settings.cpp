@@ -182,12 +182,21 @@ bool is_region_name(std::string_view text) {
 
 Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   AwsSettings out;
-  out.credentials = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
-                     variable("AWS_SESSION_TOKEN"), std::nullopt};
+  const std::string asked = variable("VARVE_S3_ANONYMOUS");
+  if (!asked.empty() && asked != "0" && asked != "1") {
+    return bad_aws_setting("VARVE_S3_ANONYMOUS must be 1 or 0");
+  }
+  const bool anonymous = asked == "1";
+  if (anonymous) {
+    out.why_unsigned = "VARVE_S3_ANONYMOUS is set";
+  } else {
+    out.credentials = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
+                       variable("AWS_SESSION_TOKEN"), std::nullopt};
+  }
   VARVE_TRY(check_credentials(out.credentials));
   const bool has_key = !out.credentials.key_id.empty();
   const std::string named = first_of({variable("AWS_PROFILE"), variable("AWS_DEFAULT_PROFILE")});
-  auto found = read_profile(variable, named);
+  auto found = anonymous && named.empty() ? AwsProfile() : read_profile(variable, named);
   if (!found && !has_key) {
     return std::unexpected(std::move(found).error());
   }
@@ -199,7 +208,7 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   }
   VARVE_TRY(read_endpoint(variable, profile, out));
   out.ca_file = first_of({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]});
-  if (has_key) {
+  if (has_key || anonymous) {
     return out;
   }
   out.profile = named;

@@ -53,6 +53,9 @@ enum SharedOptions : std::uint32_t {
   k_dry_run_option = 1U << 6,   // --dry-run
 };
 
+// The options that name a path to write.
+inline constexpr std::string_view k_output_options = "output html receipt cursor-file";
+
 // Where a verb stands in `varve --help`.
 enum class Group : std::uint8_t { look, read, write, other };
 
@@ -67,6 +70,8 @@ struct Command {
   std::vector<Option> options = {};
   std::uint32_t shared = k_no_options;
   int (*run)(Session&) = nullptr;  // gives the exit code
+  std::string stdout_option = {};  // the output option for which `-` is stdout; others refuse it
+  std::string no_dry_run = {};  // why a verb that writes has no --dry-run, and what to do instead
 };
 
 // Adds a verb to the table while the program starts.

@@ -20,14 +20,14 @@ bool writes_a_directory(const Session& session, const std::string& store) {
 
 Result<void> keep_outputs_outside(const Session& session, const std::string& store) {
   const Context& context = session.context();
-  for (const char* const name : {"output", "html", "receipt", "cursor-file"}) {
+  for (const std::string& name : split_words(k_output_options)) {
     const std::string output = session.arguments().value(name);
     if (output.ends_with('/') && !context.files.identity_of(output) &&
         !writes_a_directory(session, store)) {
       return fail(ErrorCode::invalid_argument, "usage",
                   "the output is a file, but this names a directory; add a file name", output);
     }
-    if (!output.empty()) {
+    if (!output.empty() && output != "-") {
       VARVE_TRY(store::keep_output_outside(context.formats, context.files, store, output));
     }
   }

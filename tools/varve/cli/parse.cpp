@@ -54,7 +54,12 @@ const std::string* option_without_value(const std::vector<std::string>& words) {
   return nullptr;
 }
 
-std::string unknown_option(const std::string& word, std::span<const Option> options) {
+std::string unknown_option(const Command& command, const std::string& word,
+                           std::span<const Option> options) {
+  if (word == "--dry-run") {
+    return "there is no --dry-run: " +
+           (command.no_dry_run.empty() ? "this command changes no store" : command.no_dry_run);
+  }
   std::string name = word.substr(0, word.find('='));
   name.erase(0, name.find_first_not_of('-'));
   constexpr std::pair<const char*, const char*> k_synonyms[] = {
@@ -107,6 +112,12 @@ Result<void> check_values(const Command& command, const Option& option,
     if (value.empty() && !option.filters) {
       return command_usage(command, fmt::format("--{} requires a value", option.name));
     }
+    if (value == "-" && lists_word(k_output_options, option.name) &&
+        option.name != command.stdout_option) {
+      return command_usage(
+          command, fmt::format("--{} cannot be standard output; give a path, or ./- for that name",
+                               option.name));
+    }
     if (!option.choices.empty() && !lists_word(option.choices, value)) {
       const bool means_output = option.name == "format" && command.name == "export";
       return command_usage(
@@ -147,7 +158,7 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
     std::transform(words.rbegin(), words.rend(), reversed.begin(), guarded);
     app.parse(std::move(reversed));
   } catch (const CLI::ExtrasError&) {
-    return command_usage(command, unknown_option(app.remaining().front(), options));
+    return command_usage(command, unknown_option(command, app.remaining().front(), options));
   } catch (const CLI::ParseError& error) {
     return command_usage(command, error.what());
   }

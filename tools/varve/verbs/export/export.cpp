@@ -64,6 +64,9 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .ca_file = arguments.value("ca-file"),
                                  .create = session.has("create"),
                                  .key = given("key")};
+  if (options.output == "-") {
+    options.output.clear();
+  }
   if (session.has("row-group")) {
     VARVE_ASSIGN(options.row_group, parse_count("row-group", arguments.value("row-group")));
   }
@@ -104,7 +107,7 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
 Result<int> export_store(Session& session, const std::string& path) {
   VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
-  if (lists_word("arrow feather parquet", form) && !session.has("output") && !session.has("plan") &&
+  if (lists_word("arrow feather parquet", form) && options.output.empty() && !session.has("plan") &&
       terminal::is_terminal(session.context().output)) {
     return fail(ErrorCode::invalid_argument, "usage",
                 "binary output is not written to a terminal; use -o FILE or a pipe");
@@ -176,7 +179,7 @@ const Registration k_export({
     .options =
         {{"to", "FORM", "what to write (default: by the ending of FILE)", 0, false,
           "arrow clickhouse csv feather jsonl parquet sqlite"},
-         {"output", "FILE", "the new file (default: stdout)", 'o', false, "", false, true},
+         {"output", "FILE", "the new file (default and -: stdout)", 'o', false, "", false, true},
          {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
          {"allow-gap", "", "dataset, clickhouse, --resume: record missing rows and continue"},
@@ -205,6 +208,8 @@ const Registration k_export({
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
               k_open_options | k_progress_option,
     .run = run_on_store<export_store>,
+    .stdout_option = "output",
+    .no_dry_run = "the store is only read; --plan shows which parts",
 });
 
 }  // namespace

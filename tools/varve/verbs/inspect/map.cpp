@@ -157,7 +157,9 @@ int run_map(Session& session) {
   if (!picture) {
     return session.report(picture.error(), path);
   }
-  if (session.has("html")) {
+  if (session.arguments().value("html") == "-") {
+    session.out().print(map_page(*picture));
+  } else if (session.has("html")) {
     const auto written = write_output_file(session.context().files, session.context().environment,
                                            session.arguments().value("html"), map_page(*picture),
                                            session.has("force"));
@@ -185,10 +187,12 @@ const Registration k_map({
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"map broken.jss", "locate the damage"},
                  {"map --html map.html archive/", "write an interactive page to view or share"}},
-    .options = {{"html", "FILE", "write a self-contained HTML page", 0, false, "", false, true},
+    .options = {{"html", "FILE", "write a self-contained HTML page (-: stdout)", 0, false, "",
+                 false, true},
                 {"force", "", "replace FILE if it exists"}},
     .shared = k_json_option | k_open_options,
     .run = run_map,
+    .stdout_option = "html",
 });
 
 }  // namespace

@@ -245,6 +245,8 @@ const Registration k_mirror({
                  false, "", false, true}},
     .shared = k_json_option | k_progress_option,
     .run = run_mirror,
+    .no_dry_run = "only a downloaded segment shows what must change; without --prune, a run lists "
+                  "the segments that --prune would remove",
 });
 
 }  // namespace

@@ -252,6 +252,8 @@ const Registration k_record({
           false, true}},
     .shared = k_json_option | k_progress_option,
     .run = run_record,
+    .no_dry_run = "what it writes depends on events that have not arrived yet; try --limit N with "
+                  "a new archive",
 });
 
 }  // namespace

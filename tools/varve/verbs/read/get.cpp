@@ -35,6 +35,16 @@ Json with_schema(const Json& document) {
 int write_result(Session& session, const GetResult& result, const std::string& file) {
   const std::string bytes =
       result.raw ? *result.raw : result.document.text(session.int64_as_string()) + '\n';
+  if (file == "-") {
+    if (result.raw && terminal::is_terminal(session.context().output)) {
+      return session.report(
+          fail(ErrorCode::invalid_argument, "usage",
+               "binary output is not written to a terminal; use -o FILE or a pipe")
+              .error());
+    }
+    session.out().print(bytes);
+    return k_done;
+  }
   const auto written = write_output_file(session.context().files, session.context().environment,
                                          file, bytes, session.has("force"));
   if (!written) {
@@ -93,10 +103,12 @@ const Registration k_get({
                  {"get heap.kladde 12 -o thing.bin", "the bytes of an allocation"},
                  {"get --root heap.kladde", "the root value, decoded using its type descriptor"},
                  {"get --root notes.kladde /lines/0", "a part of the root value"}},
-    .options = {{"output", "FILE", "write the bytes to this new file", 'o', false, "", false, true},
+    .options = {{"output", "FILE", "write the bytes to this new file (-: stdout)", 'o', false, "",
+                 false, true},
                 {"force", "", "replace FILE if it exists"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_get,
+    .stdout_option = "output",
 });
 
 }  // namespace

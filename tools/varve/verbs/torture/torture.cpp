@@ -172,6 +172,7 @@ const Registration k_torture({
                 {"seed", "N", "seed for the records and operations (default: from the clock)"}},
     .shared = k_json_option | k_open_options,
     .run = run_torture,
+    .no_dry_run = "it tests real writes, and changes only the stores that it creates",
 });
 
 }  // namespace

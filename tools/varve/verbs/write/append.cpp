@@ -200,6 +200,8 @@ const Registration k_append({
                 {"ack", "", "print {\"acknowledged\":N} after each sync"}},
     .shared = k_json_option | k_open_options,
     .run = run_append,
+    .no_dry_run = "whether a record is valid depends on those written before it; try the input on "
+                  "a copy of the store",
 });
 
 }  // namespace

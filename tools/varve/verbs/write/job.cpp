@@ -57,7 +57,9 @@ Result<void> check_job_usage(const Session& session) {
     }
   }
   if (!has_filter && session.has("dry-run")) {
-    return job_usage_error("--dry-run applies only to job retry with filters");
+    return job_usage_error(
+        "there is no --dry-run except for job retry with filters: the outcome depends on the state "
+        "of the queue at that moment, which `job show` and `job list` print");
   }
   if (has_filter && operands.size() > 2) {
     return job_usage_error("job retry takes an ID or filters, not both");

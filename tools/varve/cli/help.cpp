@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "cli/exit_codes.hpp"
+#include "terminal/stream.hpp"
 #include "terminal/table.hpp"
 
 namespace varve::cli {
@@ -16,7 +17,8 @@ namespace {
 using terminal::Style;
 using terminal::Table;
 
-std::string example_lines(std::span<const Example> examples, const Style& style) {
+std::string example_lines(std::span<const Example> examples, const Style& style,
+                          std::size_t width) {
   std::size_t widest = 0;
   for (const Example& example : examples) {
     widest = std::max(widest, example.arguments.size());
@@ -26,7 +28,12 @@ std::string example_lines(std::span<const Example> examples, const Style& style)
     out += fmt::format("  varve {:{}}  {}\n", example.arguments, widest,
                        style.dim("# " + example.says));
   }
-  return out;
+  if (style.colour()) {  // fitted() finds comments in plain text only
+    const std::string plain = example_lines(examples, Style(false), terminal::k_pipe_width);
+    const std::string narrow = terminal::fitted(plain, width);
+    return narrow == plain ? out : narrow;
+  }
+  return terminal::fitted(out, width);
 }
 
 std::string paragraphs(const std::string& text, std::size_t width) {
@@ -95,7 +102,7 @@ std::string option_text(const Option& option) {
 
 std::string program_help(std::span<const Format* const> formats, const Style& style,
                          std::size_t width) {
-  std::string out = example_lines(first_steps(), style);
+  std::string out = example_lines(first_steps(), style, width);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(
       "Varve verifies, reads, repairs, writes, queries and serves append-only stores. "
@@ -131,7 +138,7 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
 
 std::string command_help(const Command& command, std::span<const Format* const> formats,
                          const Style& style, std::size_t width) {
-  std::string out = example_lines(command.examples, style);
+  std::string out = example_lines(command.examples, style, width);
   out += '\n' + usage_line(command) + "\n\n";
   out += paragraphs(command.description, width);
   Table operands({Table::Align::left, Table::Align::left});

@@ -53,6 +53,8 @@ class Session {
   void message(std::string_view text);
   // The same for a warning, unless it was printed before.
   void warn_once(const std::string& text) const;
+  // Text for people on stdout, fitted to a terminal.
+  void print_report(std::string_view text) { out_.print(terminal::fitted(text, width())); }
   // A document on stdout: one line, or indented where a person reads it.
   void print_json(const Json& json);
   // Says what went wrong: on stderr, and with --json also as varve.error/1 on stdout. Gives the

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "terminal/stream.hpp"
 
 namespace varve::terminal {
 
@@ -165,6 +166,46 @@ std::string wrap_words(std::string_view text, std::size_t width, std::size_t ind
     column += word_width;
   }
   return out;
+}
+
+std::string wrap_strictly(std::string_view text, std::size_t width, std::size_t indent) {
+  const std::string wrapped = wrap_words(text, width, indent);
+  std::string out;
+  std::size_t column = indent;
+  for (std::string_view rest = wrapped; !rest.empty();) {
+    const std::string_view piece =
+        rest.substr(0, rest.front() == '\x1b' ? std::min(rest.find('m'), rest.size()) + 1
+                                              : first_character(rest).bytes);
+    column = piece == "\n" ? 0 : column + display_width(piece);
+    if (column > width) {
+      out.append(1, '\n').append(indent, ' ');
+      column = indent + display_width(piece);
+    }
+    out += piece;
+    rest.remove_prefix(piece.size());
+  }
+  return out;
+}
+
+std::string fitted(std::string_view text, std::size_t width) {
+  std::string out;
+  while (width != std::size_t{k_pipe_width} && text.contains('\n')) {
+    const std::string_view line = text.substr(0, text.find('\n'));
+    text.remove_prefix(line.size() + 1);
+    const std::size_t indent = std::min(line.find_first_not_of(' '), line.size());
+    const std::string_view words = line.substr(indent);
+    const bool is_command = words.starts_with("varve ");
+    const std::size_t comment = line.rfind("  # ");
+    if (display_width(line) <= width || (is_command && comment == line.npos)) {
+      out.append(line).append(1, '\n');
+    } else if (is_command) {
+      out += fitted(fmt::format("{}\n", line.substr(comment)), width);
+      out.append(line.substr(0, line.find_last_not_of(' ', comment) + 1)).append(1, '\n');
+    } else {
+      out.append(indent, ' ').append(wrap_words(words, width, indent)).append(1, '\n');
+    }
+  }
+  return out.append(text);
 }
 
 }  // namespace varve::terminal

@@ -48,4 +48,11 @@ std::string shortened(std::string_view text, std::size_t width);
 // Words of `text` in lines of at most `width`, each but the first begun with `indent` spaces.
 std::string wrap_words(std::string_view text, std::size_t width, std::size_t indent);
 
+// The same, but a word that is too long for a line is split.
+std::string wrap_strictly(std::string_view text, std::size_t width, std::size_t indent);
+
+// A report for a terminal of `width`: long lines are wrapped. A suggested command stays in one
+// piece, so that it can be copied, and its comment moves above it. A pipe gets `text` unchanged.
+std::string fitted(std::string_view text, std::size_t width);
+
 }  // namespace varve::terminal

@@ -15,46 +15,59 @@ constexpr std::size_t k_narrowest_last_column = 24;
 
 }  // namespace
 
-std::string Table::text(std::size_t width, std::size_t indent) const {
+std::string Table::text(std::size_t width, std::size_t indent, std::size_t hang) const {
   std::vector<std::size_t> widths(columns_.size(), 0);
   for (const auto& row : rows_) {
     for (std::size_t i = 0; i < row.size(); ++i) {
       widths[i] = std::max(widths[i], display_width(row[i]));
     }
   }
-  std::size_t last_start = indent;
-  for (std::size_t i = 0; i + 1 < widths.size(); ++i) {
-    last_start += widths[i] == 0 ? 0 : widths[i] + k_gap;
+  const bool is_pipe = width == std::size_t{k_pipe_width};
+  const auto is_prose = [&](std::size_t i) {
+    return i + 1 == columns_.size() && columns_[i] == Align::left;
+  };
+  struct Place {
+    std::size_t line = 0;
+    std::size_t column = 0;
+  };
+  std::vector<Place> places;
+  for (Place next{0, indent}; const std::size_t wide : widths) {
+    const std::size_t needed =
+        is_prose(places.size()) ? std::min(wide, k_narrowest_last_column) : wide;
+    if (!is_pipe && next.column > indent + hang && next.column + needed > width) {
+      next = {next.line + 1, indent + hang};
+    }
+    places.push_back(next);
+    next.column += wide == 0 ? 0 : wide + k_gap;
   }
-  // Where too little is left for the last column, a terminal gets it on a line of its own and a
-  // pipe gets longer lines.
-  if (width == std::size_t{k_pipe_width}) {
-    width = std::max(width, last_start + k_narrowest_last_column);
-  }
-  const bool stacked = last_start + std::min(widths.back(), k_narrowest_last_column) > width;
 
   std::string out;
+  const auto end_line = [&out] { out.erase(out.find_last_not_of(' ') + 1).append(1, '\n'); };
   for (const auto& row : rows_) {
-    std::string line(indent, ' ');
+    Place at;
     for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::size_t padding = widths[i] - display_width(row[i]);
-      if (i + 1 == columns_.size() && stacked && i != 0) {
-        line.erase(line.find_last_not_of(' ') + 1);
-        if (!row[i].empty()) {
-          line += '\n' + std::string(indent + 2 * k_gap, ' ');
-          line += wrap_words(row[i], width, indent + 2 * k_gap);
-        }
-      } else if (i + 1 == columns_.size()) {
-        line += columns_[i] == Align::right ? std::string(padding, ' ') + row[i]
-                                            : wrap_words(row[i], width, last_start);
-      } else if (widths[i] != 0) {
-        line += columns_[i] == Align::right ? std::string(padding, ' ') + row[i]
-                                            : row[i] + std::string(padding, ' ');
-        line.append(k_gap, ' ');
+      const std::string_view cell =
+          std::string_view(row[i]).substr(0, row[i].find_last_not_of(' ') + 1);
+      const std::size_t wide = display_width(cell);
+      if (wide == 0) {
+        continue;
       }
+      if (at.line != places[i].line && at.column != 0) {
+        end_line();
+        at.column = 0;
+      }
+      const bool fits = is_pipe || places[i].column + widths[i] <= width;
+      const std::size_t start =
+          places[i].column + (columns_[i] == Align::right && fits ? widths[i] - wide : 0);
+      out.append(start - at.column, ' ');
+      if (is_pipe && is_prose(i)) {
+        out += wrap_words(cell, std::max(width, start + k_narrowest_last_column), start);
+      } else {
+        out += fits ? std::string(cell) : wrap_strictly(cell, width, start);
+      }
+      at = {places[i].line, start + wide};
     }
-    line.erase(line.find_last_not_of(' ') + 1);
-    out += line + '\n';
+    end_line();
   }
   return out;
 }

@@ -9,6 +9,7 @@
 #include "base/text_coding.hpp"
 #include "encoders/report_json.hpp"
 #include "terminal/style.hpp"
+#include "terminal/table.hpp"
 
 namespace varve::cli {
 
@@ -57,23 +58,32 @@ void JsonRows::finish(Verdict verdict, const FindingList& findings) {
   session_.out().print(text + "}\n");
 }
 
+// The columns have fixed widths, so that rows can be printed as they come.
+std::string TextRows::line(const std::string& place, std::string raw, std::string check,
+                           std::string field, std::string value, std::string meaning) const {
+  raw = padded(std::move(raw), 18);
+  field = padded(std::move(check), 6) + padded(std::move(field), 26);
+  value = padded(std::move(value), 22);
+  if (width_ == terminal::k_pipe_width) {
+    std::string text = fmt::format("{}  {}  {}  {}  {}", place, raw, field, value, meaning);
+    return text.erase(text.find_last_not_of(' ') + 1) + '\n';
+  }
+  terminal::Table table(std::vector(5, terminal::Table::Align::left));
+  table.add({place, std::move(raw), std::move(field), std::move(value), std::move(meaning)});
+  return table.text(width_, 0, std::min(place.size() + 2, width_ / 3));
+}
+
 bool TextRows::add(ExplainRow row) {
   if (first_ || row.file != file_) {
     begin_file(row.file);
   }
   const terminal::Style& style = session_.style();
   const std::string indent(std::min(row.depth, 12U) * 2, ' ');
-  std::string text = fmt::format("{:>10} {:>9}  ", row.offset, row.length);
-  text += padded(coloured(row, raw_text(row)), 18) + "  ";
-  text += padded(check_text(row.check), 6);
   const std::string name = indent + printable(row.field);
-  text += padded(row.container ? style.bold(name) : coloured(row, name), 26) + "  ";
-  text += padded(printable(row.value), 22);
-  if (!row.meaning.empty()) {
-    text += "  " + printable(row.meaning);
-  }
-  text.erase(text.find_last_not_of(' ') + 1);
-  text += '\n';
+  std::string text =
+      line(fmt::format("{:>10} {:>9}", row.offset, row.length), coloured(row, raw_text(row)),
+           check_text(row.check), row.container ? style.bold(name) : coloured(row, name),
+           printable(row.value), printable(row.meaning));
   for (const ByteMark& mark : row.marks) {
     text += mark_line(mark, indent);
   }
@@ -134,9 +144,8 @@ std::string TextRows::mark_line(const ByteMark& mark, const std::string& indent)
       says = "stale: " + printable(mark.text);
       break;
   }
-  return session_.style().dim(fmt::format("{:>10} {:>9}  {:18}        {}{}", mark.offset,
-                                          mark.length, "~", indent, says)) +
-         '\n';
+  return session_.style().dim(
+      line(fmt::format("{:>10} {:>9}", mark.offset, mark.length), "~", "", indent + says, "", ""));
 }
 
 void TextRows::begin_file(const std::string& file) {
@@ -145,9 +154,7 @@ void TextRows::begin_file(const std::string& file) {
   if (!file.empty()) {
     head += style.bold(printable(file)) + '\n';
   }
-  head += style.dim(fmt::format("{:>10} {:>9}  {:18}  {:6}{:26}  {:22}  {}", "offset", "length",
-                                "raw", "check", "field", "value", "meaning")) +
-          '\n';
+  head += style.dim(line("    offset    length", "raw", "check", "field", "value", "meaning"));
   session_.out().print(head);
   first_ = false;
   file_ = file;

@@ -25,16 +25,19 @@ class JsonRows final : public ExplainSink {
 // A table whose columns have fixed places, since later rows are not known yet.
 class TextRows final : public ExplainSink {
  public:
-  explicit TextRows(Session& session) : session_(session) {}
+  explicit TextRows(Session& session) : session_(session), width_(session.width()) {}
   bool add(ExplainRow row) override;
 
  private:
+  std::string line(const std::string& place, std::string raw, std::string check, std::string field,
+                   std::string value, std::string meaning) const;
   std::string coloured(const ExplainRow& row, const std::string& text) const;
   std::string check_text(ExplainRow::Check check) const;
   std::string mark_line(const ByteMark& mark, const std::string& indent) const;
   void begin_file(const std::string& file);
 
   Session& session_;
+  std::size_t width_;
   bool first_ = true;
   std::string file_;
 };

@@ -145,7 +145,7 @@ Result<void> print_info(Session& session, const std::string& path) {
   if (session.json()) {
     session.print_json(output::info_json(info));
   } else {
-    session.out().print(info_text(info, session));
+    session.print_report(info_text(info, session));
   }
   return {};
 }

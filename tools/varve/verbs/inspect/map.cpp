@@ -169,7 +169,7 @@ int run_map(Session& session) {
   } else if (session.json()) {
     session.print_json(map_json(*picture));
   } else {
-    session.out().print(picture_text(session, *picture));
+    session.print_report(picture_text(session, *picture));
   }
   return exit_code(picture->verdict);
 }

@@ -120,7 +120,7 @@ Result<int> stats(Session& session, const std::string& path) {
   if (session.json()) {
     session.print_json(output::stats_json(target.path, target.format->name(), report, findings));
   } else {
-    session.out().print(stats_text(session, report));
+    session.print_report(stats_text(session, report));
     session.out().flush();
     FindingPrinter printer(session, target.path, limit);
     for (const Finding& finding : findings.findings()) {

@@ -185,8 +185,8 @@ Result<int> verify_store(Session& session, const std::string& path) {
     }
     session.print_json(json);
   } else {
-    session.out().print(verify_text(session, *target.format, outcome.report, findings, unchecked,
-                                    outcome.elapsed_s));
+    session.print_report(verify_text(session, *target.format, outcome.report, findings, unchecked,
+                                     outcome.elapsed_s));
   }
   if (session.has("receipt")) {
     if (const int failed = write_receipt(session, outcome.report); failed != k_done) {

@@ -115,7 +115,7 @@ int run_round(Session& session, serve::Mirror& mirror, bool& broken) {
   if (session.json()) {
     session.print_json(report->to_json());
   } else {
-    session.out().print(mirror_text(*report, session));
+    session.print_report(mirror_text(*report, session));
   }
   session.out().flush();
   for (const model::Gap& gap : report->gaps) {

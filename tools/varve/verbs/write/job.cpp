@@ -241,7 +241,7 @@ const Registration k_job({
           "scheduled available executing retryable completed discarded cancelled"},
          {"error", "TEXT", "retry: only jobs whose last error contains TEXT, in either case"},
          {"dry-run", "", "retry: only count the jobs that the filters select"},
-         {"long", "", "list: always one line per job, with times and errors"},
+         {"long", "", "list: always a table, with times and errors"},
          {"limit", "N", "list: at most N jobs"}},
     .shared = k_json_option | k_open_options,
     .run = run_job,

@@ -15,7 +15,10 @@ namespace varve::cli {
 
 namespace {
 
-constexpr std::size_t k_unwrapped_width = std::size_t{1} << 30;
+// A pipe gets one line per row, however long.
+std::size_t listing_width(const Session& session) {
+  return session.width() == terminal::k_pipe_width ? std::size_t{1} << 30 : session.width();
+}
 
 // Turns the rows of the state into what an owner would have listed.
 class ListedJobSink final : public BatchSink {
@@ -123,8 +126,8 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   return out;
 }
 
-// One line per job, however long. Scripts rely on the first six columns.
-std::string job_table(std::vector<model::ListedJob> jobs, bool always_long) {
+// Scripts rely on the first six columns.
+std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, std::size_t width) {
   std::vector<std::string> head = {"id", "state", "attempt", "queue", "worker", "args"};
   if (always_long || std::ranges::any_of(jobs, [](const model::ListedJob& job) {
         return job.attempted_at || !job.failure.message.empty();
@@ -149,7 +152,7 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long) {
     }
     table.add(std::move(cells));
   }
-  return table.text(k_unwrapped_width);
+  return table.text(width);
 }
 
 std::string line_with_error(const model::ListedJob& job) {
@@ -201,7 +204,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     if (as_table) {
       rows.push_back(std::move(job));
     } else {
-      session.out().print(job_block(job, session.width()));
+      session.print_report(job_block(job, session.width()));
     }
   };
   int code = k_done;
@@ -214,7 +217,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     return fail(ErrorCode::invalid_argument, "unknown_job", "the store has no job " + id);
   }
   if (as_table) {
-    session.out().print(job_table(std::move(rows), is_long));
+    session.out().print(job_table(std::move(rows), is_long, listing_width(session)));
   } else if (!found && !session.json()) {
     session.out().print("no jobs\n");
   }
@@ -234,7 +237,7 @@ Result<int> list_schedules(Session& session, const Target& target,
                one.next_at ? job_time(one.next_at) : "cancelled",
                terminal::printable(one.rule + (one.problem.empty() ? "" : "; " + one.problem))});
   }
-  session.out().print(session.json() ? lines : table.text(k_unwrapped_width));
+  session.out().print(session.json() ? lines : table.text(listing_width(session)));
   return k_done;
 }
 

@@ -229,12 +229,12 @@ int run_salvage(Session& session) {
   if (session.json()) {
     session.print_json(to_json(*report));
   } else {
-    session.out().print(report_text(session, *report));
+    session.print_report(report_text(session, *report));
     const std::string hints =
         replace ? "" : replace_hints(session, *target->format, request, *report);
     if (!hints.empty()) {
-      session.out().print((report->target.empty() ? "" : session.style().bold("next") + '\n') +
-                          hints);
+      session.print_report((report->target.empty() ? "" : session.style().bold("next") + '\n') +
+                           hints);
     }
   }
   // Nobody shall take a store that lacks something for a whole one.

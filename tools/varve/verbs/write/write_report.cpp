@@ -59,11 +59,11 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
                           ? (report.dry_run ? "nothing would be written" : "nothing to write")
                       : report.dry_run ? "would write (nothing was changed)"
                                        : "wrote";
-  session.out().print(fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
-                                  session.style().bold(state)) +
-                      actions_text(report, session.width()) +
-                      file_lists_text(report.detail, session.width()) +
-                      detail_text(report.detail, session.width()));
+  session.print_report(fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
+                                   session.style().bold(state)) +
+                       actions_text(report, session.width()) +
+                       file_lists_text(report.detail, session.width()) +
+                       detail_text(report.detail, session.width()));
 }
 
 int run_write(Session& session, const WriteCall& call) {

@@ -44,13 +44,14 @@ struct Example {
 // Options that many verbs share, declared once.
 enum SharedOptions : std::uint32_t {
   k_no_options = 0,
-  k_json_option = 1U << 0,      // --json, --int64
-  k_open_options = 1U << 1,     // --format, --threads, --max-memory
-  k_progress_option = 1U << 2,  // --progress
-  k_findings_option = 1U << 3,  // --max-findings
-  k_log_options = 1U << 4,      // --seq, --since, --until, --limit, --reverse
-  k_payload_option = 1U << 5,   // --payload
-  k_dry_run_option = 1U << 6,   // --dry-run
+  k_json_option = 1U << 0,                        // --json, --int64
+  k_open_options = 1U << 1,                       // --format, --threads, --max-memory
+  k_progress_option = 1U << 2,                    // --progress
+  k_findings_option = 1U << 3,                    // --max-findings
+  k_log_options = 1U << 4,                        // --seq, --since, --until, --limit, --reverse
+  k_payload_option = 1U << 5,                     // --payload
+  k_dry_run_option = 1U << 6,                     // --dry-run
+  k_read_progress = k_progress_option | 1U << 7,  // --progress, shown by ReadProgress
 };
 
 // The options that name a path to write.

@@ -39,6 +39,7 @@ class JsonInput {
   // Of the document returned last; after an error, of the one that was being read.
   const InputPlace& place() const { return place_; }
   const std::string& name() const { return input_.name(); }
+  std::uint64_t bytes_read() const { return input_.bytes_read(); }
 
  private:
   std::string_view unread() const { return {buffer_.data() + begin_, buffer_.size() - begin_}; }

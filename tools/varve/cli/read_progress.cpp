@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include <sys/stat.h>
 #include "base/start_thread.hpp"
 #include "io/read_meter.hpp"
 #include "store/open.hpp"
@@ -32,6 +33,23 @@ std::uint64_t readable_bytes(const io::Directory& directory, int levels) {
   return bytes;
 }
 
+// In `varve cat | jq` or `| less`, the line would land in the other program's output.
+bool feeds_a_viewer(const Session& session) {
+  struct stat output{};
+  return lists_word("cat explain", session.command().name) &&
+         session.progress_mode() == terminal::ProgressMode::line &&
+         ::fstat(session.context().output, &output) == 0 && S_ISFIFO(output.st_mode);
+}
+
+// Such a command skips an unknown share of the store.
+bool reads_a_part(const Session& session) {
+  return std::ranges::any_of(
+      options_of(session.command(), session.context().formats), [&](const Option& option) {
+        return session.has(option.name) &&
+               (option.filters || lists_word("seq since until from limit", option.name));
+      });
+}
+
 }  // namespace
 
 ReadProgress::ReadProgress(Session& session)
@@ -41,7 +59,7 @@ ReadProgress::ReadProgress(Session& session)
       passes_before_(io::read_meter().passes_expected()),
       err_(session.context().error) {
   const std::string& verb = session.command().name;
-  if (!lists_word("state diff sql stats salvage compact backup restore export", verb) ||
+  if ((session.command().shared & k_read_progress) != k_read_progress || feeds_a_viewer(session) ||
       session.progress_mode() == terminal::ProgressMode::never) {
     return;
   }
@@ -52,6 +70,9 @@ ReadProgress::ReadProgress(Session& session)
     return;
   }
   progress_.emplace(err_, session.progress_mode(), verb, stores_.front());
+  if (reads_a_part(session)) {
+    progress_->doubt_total();
+  }
   shared_.erase_line = [this] { progress_->finish(); };
   session.err().share(&shared_);
   if (terminal::is_terminal(session.context().output)) {
@@ -87,6 +108,10 @@ void ReadProgress::watch() {
   std::optional<std::uint64_t> size;
   std::uint64_t shown = 0;
   while (!wake_.wait_for(lock, k_progress_tick, [this] { return stopping_; })) {
+    if (shared_.awaits_input) {
+      progress_->restart();
+      continue;
+    }
     if (!size) {
       lock.unlock();
       size = store_bytes();
@@ -96,8 +121,11 @@ void ReadProgress::watch() {
     const std::uint64_t passes = 1 + io::read_meter().passes_expected() - passes_before_;
     const std::uint64_t total =
         *size * passes + io::read_meter().bytes_expected() - expected_before_;
-    // While nothing is read, a pager may have the terminal. An estimate that proves too low stays
-    // at 99 percent.
+    if (done > total) {
+      progress_->doubt_total();
+    }
+    // While nothing is read, a pager may have the terminal. JSON reaches 100 percent only at the
+    // end.
     if (!shared_.within_line && done != shown &&
         progress_->update(done, std::max(total, done + done / 99), shared_.rows)) {
       shown = done;

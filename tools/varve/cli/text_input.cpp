@@ -53,6 +53,7 @@ Result<bool> TextInput::receive(Deadline deadline) {
     }
     return fail_errno(errno, "read", name_);
   }
+  bytes_read_ += static_cast<std::uint64_t>(count);
   decoder_.feed({received_->bytes.data(), static_cast<std::size_t>(count)});
   if (count == 0) {
     ended_ = true;

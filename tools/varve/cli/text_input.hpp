@@ -37,6 +37,8 @@ class TextInput {
   Result<InputEvent> read(Deadline deadline);
   // The path, or "standard input".
   const std::string& name() const { return name_; }
+  // Before decompression.
+  std::uint64_t bytes_read() const { return bytes_read_; }
 
  private:
   Result<bool> receive(Deadline deadline);
@@ -50,6 +52,7 @@ class TextInput {
     std::array<char, std::size_t{64} << 10> bytes;
   };
   std::unique_ptr<Piece> received_ = std::make_unique<Piece>();
+  std::uint64_t bytes_read_ = 0;
   bool ended_ = false;
 };
 

@@ -49,15 +49,16 @@ bool Progress::due() {
 
 void Progress::show(std::string line) {
   const auto width = static_cast<std::size_t>(terminal_width(err_.descriptor()) - 1);
-  if (line.size() > width) {
-    line.resize(width);
-  }
-  err_.print("\r" + line + "\x1b[K");
+  // A long path gives way to the numbers.
+  const std::size_t for_name = width - std::min(width, line.size() + 2);
+  line =
+      shortened(verb_ + ' ' + printable(path_), std::max(for_name, verb_.size() + 1)) + ": " + line;
+  err_.print("\r" + shortened(line, width) + "\x1b[K");
   err_.flush();
   line_shown_ = true;
 }
 
-void Progress::update_rows(std::uint64_t rows) {
+void Progress::update_rows(std::uint64_t rows, std::string_view unit) {
   if (SharedProgress* const shared = err_.shared()) {
     const std::scoped_lock lock(shared->mutex);
     shared->rows = rows;
@@ -79,7 +80,7 @@ void Progress::update_rows(std::uint64_t rows) {
     err_.flush();
     return;
   }
-  show(fmt::format("{} {}: {}, {}/s", verb_, printable(path_), counted(rows, "row"),
+  show(fmt::format("{}, {}/s", counted(rows, unit),
                    grouped(static_cast<std::uint64_t>(static_cast<double>(rows) / seconds))));
 }
 
@@ -109,10 +110,10 @@ bool Progress::update(std::uint64_t done, std::uint64_t total, std::optional<std
   }
   const double seconds = elapsed_s();
   const double rate = static_cast<double>(done) / seconds;
-  std::string line =
-      fmt::format("{} {}: {} of {}", verb_, printable(path_),
-                  human_bytes(static_cast<double>(done)), human_bytes(static_cast<double>(total)));
-  if (total > 0 && done > 0) {
+  std::string line = human_bytes(static_cast<double>(done));
+  line += knows_total_ ? " of " + human_bytes(static_cast<double>(total))
+                       : " read, " + human_bytes(rate) + "/s";
+  if (knows_total_ && total > 0 && done > 0) {
     const double share = std::min(1.0, static_cast<double>(done) / static_cast<double>(total));
     const double left_s = seconds * (1 - share) / share;
     line += fmt::format(", {:.0f} %, {}/s, {} left", share * 100, human_bytes(rate),

@@ -28,10 +28,14 @@ class Progress {
 
   // Bytes done and bytes to do. From one thread at a time. False if it is too soon to show them.
   bool update(std::uint64_t done, std::uint64_t total, std::optional<std::uint64_t> rows = {});
+  // The total cannot be trusted, so the line has no percentage and no time left from now on.
+  void doubt_total() { knows_total_ = false; }
+  // The work begins only now.
+  void restart() { start_ = shown_ = Clock::now(); }
   // Removes the line, or prints a last JSON line of 100 percent.
   void complete(std::uint64_t bytes, std::optional<std::uint64_t> rows);
   // Rows done, where the total is unknown. If the stream is shared, its owner shows them.
-  void update_rows(std::uint64_t rows);
+  void update_rows(std::uint64_t rows, std::string_view unit = "row");
   // Removes the line.
   void finish();
   double elapsed_s() const;
@@ -50,6 +54,7 @@ class Progress {
   Clock::time_point start_ = Clock::now();
   Clock::time_point shown_ = start_;
   bool line_shown_ = false;
+  bool knows_total_ = true;
 };
 
 }  // namespace varve::terminal

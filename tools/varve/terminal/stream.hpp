@@ -19,7 +19,8 @@ namespace varve::terminal {
 struct SharedProgress {
   std::mutex mutex;  // guards the rest, and each write
   std::function<void()> erase_line;
-  bool within_line = false;  // the last write did not end its line
+  bool within_line = false;   // the last write did not end its line
+  bool awaits_input = false;  // the work has not begun
   std::optional<std::uint64_t> rows;
 };
 

@@ -206,7 +206,7 @@ const Registration k_export({
          {"strict", "", "stop at the first fault"},
          {"plan", "", "print what would be read, and why, instead of exporting"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
-              k_open_options | k_progress_option,
+              k_open_options | k_read_progress,
     .run = run_on_store<export_store>,
     .stdout_option = "output",
     .no_dry_run = "the store is only read; --plan shows which parts",

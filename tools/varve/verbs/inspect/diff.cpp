@@ -307,7 +307,7 @@ const Registration k_diff({
                  "compare only the live records of two archives, ignoring seqs and revisions"},
                 {"brief", "", "print only the counts"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
-              k_progress_option,
+              k_read_progress,
     .run = run_diff,
 });
 

@@ -102,7 +102,7 @@ const Registration k_explain({
                  {"explain --format tay 00000000000000000002.tay",
                   "a single segment, without format detection"},
                  {"explain --json events.jss", "everything, as JSON"}},
-    .shared = k_json_option | k_findings_option | k_open_options,
+    .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = run_explain,
 });
 

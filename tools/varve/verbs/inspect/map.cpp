@@ -6,6 +6,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "io/read_meter.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/map_page.hpp"
 #include "verbs/output_file.hpp"
@@ -127,6 +128,7 @@ std::string picture_text(const Session& session, const StoreMapPicture& picture)
 }
 
 Result<StoreMapPicture> picture_of(Session& session, const Target& target) {
+  io::read_meter().expect_passes(1);  // the store is verified, then explained
   MapCollector collector(k_most_units);
   FindingList checked;
   FindingList explained;
@@ -190,7 +192,7 @@ const Registration k_map({
     .options = {{"html", "FILE", "write a self-contained HTML page (-: stdout)", 0, false, "",
                  false, true},
                 {"force", "", "replace FILE if it exists"}},
-    .shared = k_json_option | k_open_options,
+    .shared = k_json_option | k_open_options | k_read_progress,
     .run = run_map,
     .stdout_option = "html",
 });

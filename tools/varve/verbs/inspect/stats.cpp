@@ -140,7 +140,7 @@ const Registration k_stats({
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"stats events.jss", "print histograms"},
                  {"stats --json events.jss", "the same as JSON"}},
-    .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
+    .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = run_on_store<stats>,
 });
 

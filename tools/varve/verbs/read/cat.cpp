@@ -37,7 +37,8 @@ const Registration k_cat({
                  "also print a failure as a JSON document on stdout (records are always JSON)"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the records"}},
-    .shared = k_json_option | k_log_options | k_payload_option | k_findings_option | k_open_options,
+    .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
+              k_open_options | k_read_progress,
     .run = run_on_store<cat>,
 });
 

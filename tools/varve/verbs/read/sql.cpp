@@ -10,12 +10,27 @@ namespace varve::cli {
 
 namespace {
 
-Result<std::string> statement_of(const Session& session) {
+void await_input(Session& session, bool waiting) {
+  if (terminal::SharedProgress* const progress = session.err().shared()) {
+    const std::scoped_lock lock(progress->mutex);
+    progress->erase_line();
+    progress->awaits_input = waiting;
+  }
+}
+
+Result<std::string> statement_of(Session& session) {
   const auto& operands = session.arguments().operands;
   if (operands.size() > 1 && operands[1] != "-") {
     return operands[1];
   }
-  return read_text(session.context().input, "the statement");
+  await_input(session, true);
+  if (terminal::is_terminal(session.context().input)) {
+    session.message("type one SQL statement, then Ctrl-D");
+    session.err().flush();
+  }
+  auto statement = read_text(session.context().input, "the statement");
+  await_input(session, false);
+  return statement;
 }
 
 Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
@@ -121,7 +136,7 @@ const Registration k_sql({
                  "state: replay the readable records even if the format rejects the log"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the rows"}},
-    .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
+    .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = run_on_store<sql>,
 });
 

@@ -32,7 +32,7 @@ const Registration k_state({
                 {"partial", "", "fold what can be read even if the format refuses the log"},
                 {"limit", "N", "at most N lines"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
-              k_progress_option,
+              k_read_progress,
     .run = run_on_store<print_state>,
 });
 

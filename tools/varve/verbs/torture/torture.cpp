@@ -113,10 +113,15 @@ Result<int> run_rounds(Session& session) {
   for (const Format* format : settings.formats) {
     TortureRequest request = settings.request;
     const auto end = Clock::now() + settings.time.value_or(std::chrono::milliseconds(0));
+    terminal::Progress progress(session.err(), session.progress_mode(), "torture",
+                                request.directory);
+    std::uint64_t rounds = 0;
     request.finished = [&] {
+      progress.update_rows(++rounds, "round");
       return SignalGuard::pending() != 0 || (settings.time && Clock::now() >= end);
     };
     VARVE_ASSIGN(const TortureResult result, torture(files, *format, request));
+    progress.finish();
     lost = lost || !result.failure.empty();
     if (session.json()) {
       results.push(document(settings, *format, result));
@@ -170,7 +175,7 @@ const Registration k_torture({
     .options = {{"rounds", "N", "rounds per format (default 50; unlimited with --time)"},
                 {"time", "DURATION", "total time limit for all formats"},
                 {"seed", "N", "seed for the records and operations (default: from the clock)"}},
-    .shared = k_json_option | k_open_options,
+    .shared = k_json_option | k_open_options | k_progress_option,
     .run = run_torture,
     .no_dry_run = "it tests real writes, and changes only the stores that it creates",
 });

@@ -2,6 +2,7 @@
 // `varve append`: JSON records from files or stdin into a store.
 #include <fmt/format.h>
 
+#include <sys/stat.h>
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -52,6 +53,30 @@ Result<std::vector<std::string>> input_paths(const Session& session) {
     paths.emplace_back("-");
   }
   return paths;
+}
+
+std::optional<std::uint64_t> input_bytes(const Session& session,
+                                         const std::vector<std::string>& paths) {
+  std::uint64_t bytes = 0;
+  for (const std::string& path : paths) {
+    struct stat input{};
+    if ((path == "-" ? ::fstat(session.context().input, &input) : ::stat(path.c_str(), &input)) !=
+            0 ||
+        !S_ISREG(input.st_mode)) {
+      return std::nullopt;
+    }
+    bytes += static_cast<std::uint64_t>(input.st_size);
+  }
+  return bytes;
+}
+
+// The line would overwrite typed records, or acknowledgements.
+terminal::ProgressMode append_progress_mode(const Session& session, const std::string& input) {
+  const Context& context = session.context();
+  const bool in_use = (input == "-" && terminal::is_terminal(context.input)) ||
+                      (session.has("ack") && terminal::is_terminal(context.output));
+  return terminal::progress_mode(session.arguments().value("progress"),
+                                 !in_use && terminal::is_terminal(context.error));
 }
 
 // `failed`: writing or syncing did. Then only what was made durable is known to be in the store.
@@ -112,7 +137,10 @@ Result<int> append(Session& session, const std::string& path) {
   VARVE_ASSIGN(const auto appender,
                target.format->open_appender(session.context().files, target.path,
                                             write_request(session, target)));
-  Feed feed(session, *appender, settings);
+  settings.input_bytes = input_bytes(session, inputs);
+  terminal::Progress progress(session.err(), append_progress_mode(session, inputs.back()), "append",
+                              path);
+  Feed feed(session, *appender, settings, progress);
   Result<void> read;
   for (const std::string& input : inputs) {
     read = feed.read(input);
@@ -121,6 +149,10 @@ Result<int> append(Session& session, const std::string& path) {
     }
   }
   const Result<void> closed = feed.close();
+  progress.finish();
+  if (read && closed && SignalGuard::pending() == 0) {
+    progress.complete(feed.bytes_read(), feed.appended());
+  }
   const auto unknown =
       feed.appended() != 0 ? unknown_entries(session, target) : std::vector<std::string>();
   if (!session.json()) {
@@ -198,7 +230,7 @@ const Registration k_append({
                  "each batch none"},
                 {"batch", "N", "records per batch (default 1000)"},
                 {"ack", "", "print {\"acknowledged\":N} after each sync"}},
-    .shared = k_json_option | k_open_options,
+    .shared = k_json_option | k_open_options | k_progress_option,
     .run = run_append,
     .no_dry_run = "whether a record is valid depends on those written before it; try the input on "
                   "a copy of the store",

@@ -46,7 +46,7 @@ const Registration k_backup({
     .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true},
                 {"since", "EARLIER", "link or clone the files that are unchanged since this backup",
                  0, false, "", false, true}},
-    .shared = k_json_option | k_open_options | k_dry_run_option | k_progress_option,
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_backup,
 });
 

@@ -22,7 +22,7 @@ const Registration k_compact({
     .operands = {{"STORE", "file or directory"}},
     .examples = {{"compact heap.kladde", "shrink the file"},
                  {"compact --dry-run heap.kladde", "show what would be rewritten"}},
-    .shared = k_json_option | k_open_options | k_dry_run_option | k_progress_option,
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_compact,
 });
 

@@ -26,8 +26,21 @@ std::unexpected<Error> Feed::out_of_memory() {
 
 void Feed::warn(const Origin& origin, const char* warning) {
   if (warning != nullptr && warned_.insert(warning).second) {
+    progress_.finish();
     session_.warn_once(fmt::format("{}: {}: {}; this and later such records are stored as given",
                                    origin.input_name(), origin.place.text(), warning));
+  }
+}
+
+void Feed::show_progress(const JsonInput& input) {
+  const std::uint64_t done = bytes_read_ + input.bytes_read();
+  if (std::exchange(bytes_shown_, done) == done) {
+    return;
+  }
+  if (settings_.input_bytes) {
+    progress_.update(done, std::max(*settings_.input_bytes, done), taken_);
+  } else {
+    progress_.update_rows(taken_);
   }
 }
 
@@ -109,6 +122,7 @@ Result<void> Feed::read_all(JsonInput& input) {
       case InputStatus::data:
         VARVE_TRY(take(event->text));
         ++streak_;
+        show_progress(input);
         break;
       case InputStatus::waiting:
         streak_ = 0;
@@ -140,6 +154,7 @@ Result<void> Feed::read(const std::string& path) {
       next_.place = input.place();
       outcome = out_of_memory();
     }
+    bytes_read_ += input.bytes_read();
   }
   if (outcome) {
     return {};

@@ -19,7 +19,8 @@ struct FeedSettings {
   std::uint64_t batch = 1000;
   bool batch_given = false;  // then a batch is cut short only while the input keeps it waiting
   std::uint64_t max_line_bytes = std::uint64_t{1} << 30;
-  unsigned threads = 0;  // 0: all cores
+  unsigned threads = 0;                      // 0: all cores
+  std::optional<std::uint64_t> input_bytes;  // of all inputs, if they are regular files
 };
 
 class Feed {
@@ -32,10 +33,12 @@ class Feed {
     std::string input_name() const { return *path == "-" ? "standard input" : *path; }
   };
 
-  Feed(Session& session, Appender& appender, const FeedSettings& settings)
+  Feed(Session& session, Appender& appender, const FeedSettings& settings,
+       terminal::Progress& progress)
       : session_(session),
         appender_(appender),
         settings_(settings),
+        progress_(progress),
         bulk_(appender.bulk_appender()) {}
 
   // Appends one input up to its end, a refused record or a signal. `path` outlives the feed.
@@ -46,6 +49,8 @@ class Feed {
 
   std::uint64_t appended() const { return appended_; }
   std::uint64_t durable() const { return durable_; }
+  // Of the inputs that read() has finished with.
+  std::uint64_t bytes_read() const { return bytes_read_; }
   // Lines that were accepted but are not records.
   std::uint64_t skipped() const { return skipped_; }
   // Records that may or may not be in the store after close() failed.
@@ -65,16 +70,20 @@ class Feed {
   Result<void> read_all(JsonInput& input);
   Result<void> take(std::string_view document);
   void warn(const Origin& origin, const char* warning);
+  void show_progress(const JsonInput& input);
   Result<void> settle();
   bool has_complete_records() const { return pending_ > appender_.held(); }
 
   Session& session_;
   Appender& appender_;
   FeedSettings settings_;
+  terminal::Progress& progress_;
   model::BulkAppender* bulk_;  // null if the format has none
   std::set<std::string_view> warned_;
   MemoryReserve reserve_;
   Deadline deadline_ = Deadline::max();  // of the pending records
+  std::uint64_t bytes_read_ = 0;
+  std::uint64_t bytes_shown_ = 0;
   std::uint64_t taken_ = 0;
   std::uint64_t skipped_ = 0;
   std::size_t unclocked_bytes_ = 0;

@@ -170,6 +170,7 @@ class Feed::Pipeline {
       bytes_in_flight_ -= group->text.size();
       outcome_ = guarded([&]() -> Result<void> {
         VARVE_TRY(take_group(*group));
+        feed_.show_progress(input_);
         if (group->text.size() <= k_max_reused_bytes) {
           spare_.push_back(std::move(group));
         }

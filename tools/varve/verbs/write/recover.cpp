@@ -34,7 +34,7 @@ const Registration k_recover({
     .operands = {{"STORE", "file or directory"}},
     .examples = {{"recover events.jss", "truncate or complete what a crash left unfinished"},
                  {"recover --dry-run events.jss", "show what would be written, change nothing"}},
-    .shared = k_json_option | k_open_options | k_dry_run_option,
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_recover,
 });
 

@@ -51,7 +51,7 @@ const Registration k_restore({
                   "restore one tenant"}},
     .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
                 {"replace", "", "replace an existing store, and keep it next to the new one"}},
-    .shared = k_json_option | k_dry_run_option | k_progress_option,
+    .shared = k_json_option | k_dry_run_option | k_read_progress,
     .run = run_restore,
 });
 

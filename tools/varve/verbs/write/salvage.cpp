@@ -278,7 +278,7 @@ const Registration k_salvage({
                 {"max-loss", "SIZE|N%",
                  "refuse (exit code 2) if more than this would be lost, or an unknown amount"}},
     .shared = k_json_option | k_open_options | k_findings_option | k_dry_run_option |
-              k_progress_option,
+              k_read_progress,
     .run = run_salvage,
 });
 

@@ -22,7 +22,7 @@ const Registration k_seal({
     .operands = {{"STORE", "file or directory"}},
     .examples = {{"seal events.jss", "seal an active segment"},
                  {"seal --dry-run events.jss", "show what sealing would write"}},
-    .shared = k_json_option | k_open_options | k_dry_run_option,
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_seal,
 });
 

@@ -17,6 +17,7 @@
 #include "arena/write/write_back.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "io/join.hpp"
+#include "io/read_meter.hpp"
 
 namespace varve::arena {
 
@@ -360,6 +361,7 @@ Result<void> explain_differences_in(model::ChangedBackup& backup, const std::str
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {
+  io::read_meter().expect_passes(1);  // the log is walked to its end, then copied
   BackupAttempt attempt;
   return model::retry_while_changing([&] {
     auto report = copy_once(files, path, target, request, attempt);

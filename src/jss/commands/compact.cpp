@@ -16,7 +16,8 @@ namespace varve::jss {
 
 Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
-  io::read_meter().expect_passes(1);  // one pass collects tombstones, and another rewrites
+  // One pass collects tombstones, another rewrites, and a third reads the new segments back.
+  io::read_meter().expect_passes(request.dry_run ? 1 : 2);
   CompactionOptions options;
   options.threads = request.threads;
   options.dry_run = request.dry_run;

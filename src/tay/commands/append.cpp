@@ -7,6 +7,7 @@
 
 #include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
+#include "io/read_meter.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/event_fault.hpp"
 #include "tay/payload/event_line.hpp"
@@ -220,6 +221,7 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
 
 Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request) {
+  io::read_meter().expect_passes(2);  // recovery, then the segment to seal
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, Replayed::jobs));
   WriteReport report = report_for(request);
@@ -249,6 +251,7 @@ Result<WriteReport> seal_store(io::FileSystem& files, const std::string& path,
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
+  io::read_meter().expect_passes(1);  // the log is checked, then replayed
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(Candidate candidate, recovered(files, path, options, Replayed::jobs));
   WriteReport report = report_for(request);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/join.hpp"
+#include "io/read_meter.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/queue/compactor.hpp"
@@ -12,6 +13,7 @@ namespace varve::tay {
 
 Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
+  io::read_meter().expect_passes(request.dry_run ? 2 : 5);  // three for each epoch, old and new
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(const auto retention, requested_retention(request.options));
   // Asked first, so that a large Store v1 is not replayed in vain.

@@ -8,6 +8,7 @@
 
 #include "base/text_coding.hpp"
 #include "engine/replace_whole.hpp"
+#include "io/read_meter.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/v2_records.hpp"
@@ -63,6 +64,7 @@ Result<void> fold_for_conversion(const Candidate& source, InitialJobs& out) {
 
 Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path,
                                   const std::string& target, const WriteRequest& request) {
+  io::read_meter().expect_passes(request.dry_run ? 1 : 5);  // recovery, the copy and its check
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   InitializeOptions initialize_with;
   VARVE_ASSIGN(initialize_with.retention, requested_retention(request.options));

@@ -9,6 +9,7 @@
 
 #include "base/text_coding.hpp"
 #include "engine/salvage_output.hpp"
+#include "io/read_meter.hpp"
 #include "model/options.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/epoch_salvage.hpp"
@@ -389,6 +390,8 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
                                     const SalvageRequest& request, FindingSink& findings) {
+  io::read_meter().expect_passes(request.target.empty() ? 1
+                                                        : 4);  // a replay; the copy and its check
   VARVE_ASSIGN(const LogWriterOptions options, options_of(request));
   VARVE_ASSIGN(const Snapshot snapshot,
                take_snapshot(files, path, options.budgets.directory_entries));

@@ -26,7 +26,7 @@ constexpr FilterSpec k_filters[] = {
      "ID",
      "only transactions or state rows that name this id",
      true,
-     "cat state export plan follow sql",
+     "cat state export follow sql",
      {}},
 };
 
@@ -35,7 +35,7 @@ constexpr OptionSpec k_options[] = {
      "NAME",
      "read this generation instead of the live one: gen-..., or vectors_data.bin for the segments "
      "in the arena directory itself",
-     "info verify cat state get explain stats export plan sql salvage diff",
+     "info verify cat state get explain stats export sql salvage diff",
      {}},
     {"passphrase-file",
      "FILE",
@@ -46,7 +46,7 @@ constexpr OptionSpec k_options[] = {
     {"key-file",
      "FILE",
      "the master key of an encrypted store, if it is not the store's own master.key",
-     "info verify cat state get explain stats export plan sql follow map diff append recover "
+     "info verify cat state get explain stats export sql follow map diff append recover "
      "compact backup salvage serve",
      {}},
     {"from",

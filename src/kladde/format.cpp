@@ -24,17 +24,17 @@ constexpr FilterSpec k_filters[] = {
      "ID",
      "only records or rows of this allocation",
      true,
-     "cat state export plan follow sql",
+     "cat state export follow sql",
      {}},
 };
 
 constexpr OptionSpec k_options[] = {
     {"dialect", "D", "the revision of the address table (default a); the file does not record it",
-     "info verify cat state get explain stats export plan sql init append recover compact backup "
+     "info verify cat state get explain stats export sql init append recover compact backup "
      "salvage diff follow",
      "a b"},
     {"world", "W", "read the state that the newer or the older header describes (default newer)",
-     "info verify cat state get explain stats export plan sql salvage diff follow", "newer older"},
+     "info verify cat state get explain stats export sql salvage diff follow", "newer older"},
     {"full",
      "",
      "first print the header fields and the flushed state, as transaction -1",

@@ -26,7 +26,7 @@ struct SharedOption {
 
 const std::vector<SharedOption>& shared_options() {
   static const std::vector<SharedOption> list = {
-      {k_json_option, {"json", "", "print one JSON document (JSON Lines for several stores)"}},
+      {k_json_option, {"json", "", "print results and failures as JSON"}},
       {k_json_option,
        {"int64", "FORM", "how to print 64-bit integers in JSON", 0, false, "number string"}},
       {k_log_options,

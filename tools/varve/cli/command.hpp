@@ -73,6 +73,7 @@ struct Command {
   int (*run)(Session&) = nullptr;  // gives the exit code
   std::string stdout_option = {};  // the output option for which `-` is stdout; others refuse it
   std::string no_dry_run = {};  // why a verb that writes has no --dry-run, and what to do instead
+  std::string page = {};        // of the manual
 };
 
 // Adds a verb to the table while the program starts.

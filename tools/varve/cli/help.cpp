@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include <filesystem>
 #include "cli/exit_codes.hpp"
 #include "terminal/stream.hpp"
 #include "terminal/table.hpp"
@@ -58,7 +59,27 @@ std::vector<Example> first_steps() {
   return examples;
 }
 
+// Found from the program's own path, because an installation can be moved.
+std::string manual_paragraph() {
+  std::error_code ignored;
+  const auto prefix =
+      std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
+  const auto manual = prefix / "share/doc/varve/docs";
+  return fmt::format("The manual is in {}; it begins with README.md.",
+                     std::filesystem::exists(manual / "README.md", ignored)
+                         ? terminal::printable(manual.string())
+                         : "docs/ of Varve's sources");
+}
+
 }  // namespace
+
+std::string full_description(const Command& command) {
+  std::string text = command.description;
+  if (!command.no_dry_run.empty()) {
+    text += fmt::format("\n\nThere is no dry run: {}.", command.no_dry_run);
+  }
+  return command.page.empty() ? text : fmt::format("{}\n\nSee {}.", text, command.page);
+}
 
 std::string_view group_title(Group group) {
   switch (group) {
@@ -133,14 +154,14 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
     out += style.bold("Formats") + '\n' + table.text(width, 2) + '\n';
   }
   out += "`varve VERB --help` describes a verb; `varve help exit-codes` lists the exit codes.\n";
-  return out;
+  return terminal::fitted(out + manual_paragraph() + '\n', width);
 }
 
 std::string command_help(const Command& command, std::span<const Format* const> formats,
                          const Style& style, std::size_t width) {
   std::string out = example_lines(command.examples, style, width);
   out += '\n' + usage_line(command) + "\n\n";
-  out += paragraphs(command.description, width);
+  out += paragraphs(full_description(command) + "\n\n" + manual_paragraph(), width);
   Table operands({Table::Align::left, Table::Align::left});
   for (const Operand& operand : command.operands) {
     if (!operand.help.empty()) {

@@ -29,4 +29,7 @@ std::string option_heading(const Option& option);
 std::string option_text(const Option& option);
 std::string_view group_title(Group group);
 
+// The paragraphs about a verb: its description, why it has no dry run, and its page in the manual.
+std::string full_description(const Command& command);
+
 }  // namespace varve::cli

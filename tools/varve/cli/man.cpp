@@ -106,7 +106,7 @@ std::string command_man_page(const Command& command, std::span<const Format* con
   std::string out = heading(name);
   out += fmt::format(".SH NAME\n{} \\- {}\n", roff(name), roff(command.summary));
   out += fmt::format(".SH SYNOPSIS\n.B {}\n", roff(usage_line(command)));
-  out += ".SH DESCRIPTION\n" + roff_paragraphs(command.description);
+  out += ".SH DESCRIPTION\n" + roff_paragraphs(full_description(command));
   for (const Operand& operand : command.operands) {
     out += tagged(operand.name, operand.help);
   }
@@ -115,7 +115,9 @@ std::string command_man_page(const Command& command, std::span<const Format* con
     out += tagged(trimmed(option_heading(option)), option_text(option));
   }
   out += examples_section(command.examples) + exit_status();
-  return out + ".SH SEE ALSO\n.BR varve (1)\n";
+  return out + ".SH SEE ALSO\n.BR varve (1)\n" +
+         roff_paragraphs(
+             "The manual is in share/doc/varve/docs under the prefix of the installation.");
 }
 
 }  // namespace varve::cli

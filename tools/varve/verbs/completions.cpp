@@ -37,7 +37,8 @@ const Registration k_completions({
     .description = "Prints a script that completes verbs, options, their values and file names.",
     .operands = {{"SHELL", "bash, zsh or fish"}},
     .examples = {{"completions bash > ~/.local/share/bash-completion/completions/varve",
-                  "install for the current user"}},
+                  "install for the current user"},
+                 {"completions fish > ~/.config/fish/completions/varve.fish", "the same for fish"}},
     .run = run_completions,
 });
 

@@ -156,7 +156,7 @@ const Registration k_export({
     .description =
         "Writes the rows that pass the filters as `jsonl` (the lines of `cat` and `state`), `csv` "
         "(RFC 4180), a `sqlite` database, `arrow` (Arrow's IPC stream), `feather` (Arrow's IPC "
-        "file) or `parquet`, or loads them into a ClickHouse table; see docs/export.md. Without "
+        "file) or `parquet`, or loads them into a ClickHouse table. Without "
         "--to, the ending of the output file selects the form. With -o the file appears only when "
         "it is complete and durable; without -o the rows go to stdout (`sqlite` needs a file). "
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
@@ -203,6 +203,7 @@ const Registration k_export({
          {"batch", "N",
           "clickhouse: sequence numbers per request (default 100000); dataset: rows per commit"},
          {"partial", "", "state: fold the readable records of a log that the format rejects"},
+         {"json", "", "also print a failure as a JSON document on stdout"},
          {"strict", "", "stop at the first fault"},
          {"plan", "", "print what would be read, and why, instead of exporting"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
@@ -210,6 +211,7 @@ const Registration k_export({
     .run = run_on_store<export_store>,
     .stdout_option = "output",
     .no_dry_run = "the store is only read; --plan shows which parts",
+    .page = "docs/query/export.md",
 });
 
 }  // namespace

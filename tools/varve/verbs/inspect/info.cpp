@@ -30,7 +30,10 @@ std::string scalar_text(const Json& json) {
 void add_detail(Table& table, std::size_t& lines, const std::string& prefix, const Json& json) {
   if (const Json::Object* members = json.as_object()) {
     for (const auto& [key, value] : *members) {
-      add_detail(table, lines, prefix.empty() ? key : prefix + '.' + key, value);
+      // These only say that reading changed nothing.
+      if (!lists_word("mutation activation", key)) {
+        add_detail(table, lines, prefix.empty() ? key : prefix + '.' + key, value);
+      }
     }
     return;
   }
@@ -40,7 +43,8 @@ void add_detail(Table& table, std::size_t& lines, const std::string& prefix, con
   const Json::Array* elements = json.as_array();
   const bool long_list = elements != nullptr && json.text().size() > 60;
   table.add({terminal::printable(prefix),
-             long_list ? terminal::counted(elements->size(), "element") : scalar_text(json)});
+             long_list ? terminal::grouped(elements->size()) + " (--json lists them)"
+                       : scalar_text(json)});
 }
 
 std::string info_text(const StoreInfo& info, const Session& session) {
@@ -177,6 +181,7 @@ const Registration k_info({
                  {"info --json archive/ | jq .records", "extract one value in a script"}},
     .shared = k_json_option | k_open_options,
     .run = run_info,
+    .page = "docs/start/quickstart.md",
 });
 
 }  // namespace

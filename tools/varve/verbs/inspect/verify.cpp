@@ -137,8 +137,10 @@ int write_receipt(Session& session, const VerifyReport& report) {
     session.message(written.error().error.text());
     return written.error().exit_code;
   }
-  session.message(fmt::format("wrote the receipt {}: {}", path,
-                              terminal::counted(receipt.parts.size(), "part")));
+  if (!session.has("quiet")) {
+    session.message(fmt::format("wrote the receipt {}: {}", path,
+                                terminal::counted(receipt.parts.size(), "part")));
+  }
   return k_done;
 }
 
@@ -175,7 +177,9 @@ Result<int> verify_store(Session& session, const std::string& path) {
   FindingList findings(limit);
   VARVE_ASSIGN(const Outcome outcome, check(session, target, since ? &*since : nullptr, findings));
   const std::vector<std::string> unchecked = unchecked_entries(session, target);
-  if (session.json()) {
+  const bool prints =
+      !session.has("quiet") || outcome.report.verdict != Verdict::clean || findings.warnings() != 0;
+  if (prints && session.json()) {
     Json json = output::verify_json(outcome.report, findings, outcome.elapsed_s);
     if (!unchecked.empty()) {
       json.set("not_checked", Json::Array(unchecked.begin(), unchecked.end()));
@@ -184,7 +188,7 @@ Result<int> verify_store(Session& session, const std::string& path) {
       json.set("quick", true);
     }
     session.print_json(json);
-  } else {
+  } else if (prints) {
     session.print_report(verify_text(session, *target.format, outcome.report, findings, unchecked,
                                      outcome.elapsed_s));
   }
@@ -260,7 +264,7 @@ int run_verify(Session& session) {
   }
   bool first = true;
   for (const std::string& path : stores) {
-    if (!std::exchange(first, false) && !session.json()) {
+    if (!std::exchange(first, false) && !session.json() && !session.has("quiet")) {
       session.out().print("\n");
     }
     const auto verified = verify_store(session, path);
@@ -290,12 +294,14 @@ const Registration k_verify({
         "without a receipt periodically.",
     .operands = {{"STORE", "file or directory of any format", false, true}},
     .examples = {{"verify events.jss", "check a store, and locate any damage"},
+                 {"verify --quiet archive/", "for cron: print only if something is wrong"},
                  {"verify --quick archive/", "headers, footers and tails only"},
                  {"verify --since-receipt r.json --receipt r.json archive/",
                   "check only what is new since the run that wrote r.json"},
                  {"verify --json */ | jq -r '.path + \" \" + .verdict'",
                   "many stores, one line each"}},
     .options = {{"quick", "", "headers, footers and tails only"},
+                {"quiet", "", "print nothing for a clean store without warnings", 'q'},
                 {"each", "", "print one verdict per segment instead of one for the archive"},
                 {"receipt", "FILE", "record what was verified, for a later --since-receipt", 0,
                  false, "", false, true},
@@ -305,6 +311,7 @@ const Registration k_verify({
                 {"force", "", "replace the receipt file if it exists"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
     .run = run_verify,
+    .page = "docs/safety/verify.md",
 });
 
 }  // namespace

@@ -254,6 +254,7 @@ const Registration k_record({
     .run = run_record,
     .no_dry_run = "what it writes depends on events that have not arrived yet; try --limit N with "
                   "a new archive",
+    .page = "docs/archives/record.md",
 });
 
 }  // namespace

@@ -207,14 +207,15 @@ const Registration k_serve({
     .group = Group::read,
     .order = 20,
     .summary = "serve jss archives and the web explorer over HTTP",
-    .description = "Serves until interrupted: a jss archive's download endpoints under /xrpc/ and "
-                   "its WebSocket streams, the explorer for every store at /, /healthz, and "
-                   "Prometheus metrics at /metrics. Stores are opened read-only; other processes "
-                   "may append to, seal and compact them concurrently. A STORE given as a URL is a "
-                   "remote archive (docs/remote.md), for which only the explorer is served.\n\n"
-                   "On a loopback address, requests are accepted only for loopback host names, "
-                   "numeric addresses and names given with --allow-host. SIGINT or SIGTERM shuts "
-                   "down gracefully: pending responses finish and streams are closed.",
+    .description =
+        "Serves until interrupted: a jss archive's download endpoints under /xrpc/ and "
+        "its WebSocket streams, the explorer for every store at /, /healthz, and "
+        "Prometheus metrics at /metrics. Stores are opened read-only; other processes "
+        "may append to, seal and compact them concurrently. A STORE given as a URL is a "
+        "remote archive (docs/archives/remote.md), for which only the explorer is served.\n\n"
+        "On a loopback address, requests are accepted only for loopback host names, "
+        "numeric addresses and names given with --allow-host. SIGINT or SIGTERM shuts "
+        "down gracefully: pending responses finish and streams are closed.",
     .operands = {{"STORE", "store to serve", false, true}},
     .examples = {{"serve archive/", "at http://127.0.0.1:8480/"},
                  {"serve --listen 0.0.0.0:80 --cross-origin archive/", "a public archive"},
@@ -244,6 +245,7 @@ const Registration k_serve({
          {"grace", "DURATION", "how long to wait for pending responses at shutdown (default 10s)"}},
     .shared = k_open_options,
     .run = run_serve,
+    .page = "docs/archives/serving.md",
 });
 
 }  // namespace

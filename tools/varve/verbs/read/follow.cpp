@@ -172,11 +172,14 @@ const Registration k_follow({
          {"cursor-file", "FILE",
           "keep the place in FILE; once it has one, continue there instead of at --from", 0, false,
           "", false, true},
+         {"json", "",
+          "also print a failure as a JSON document on stdout (records are always JSON)"},
          {"limit", "N", "exit after N records"},
          {"idle-exit", "DURATION", "exit after this long without a new record"},
          {"allow-gap", "", "warn and continue where records are missing"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = run_on_store<follow>,
+    .page = "docs/query/follow.md",
 });
 
 }  // namespace

@@ -55,6 +55,7 @@ const Registration k_plan({
                  "only sequence numbers A to B, inclusive; either end may be omitted"}},
     .shared = k_json_option | k_open_options,
     .run = run_on_store<plan>,
+    .page = "docs/archives/jss.md",
 });
 
 }  // namespace

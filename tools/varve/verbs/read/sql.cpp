@@ -107,10 +107,11 @@ const Registration k_sql({
     .description =
         "Runs one SQL statement over the tables `log`, `state`, `units`, `segments` and "
         "`findings`; jss stores also have `records`, `posts`, `likes`, `reposts`, `follows`, "
-        "`blocks`, `profiles` and `accounts` (docs/tables.md). `log` has the columns of `export`, "
+        "`blocks`, `profiles` and `accounts` (docs/archives/tables.md). `log` has the columns of "
+        "`export`, "
         "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, URIs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
-        "and unused columns are not decoded (docs/sql.md). varve_time('1h ago') converts any time "
+        "and unused columns are not decoded. varve_time('1h ago') converts any time "
         "that --since accepts to microseconds.\n\n"
         "On a damaged store, the query covers every record that is verified intact, each gap is "
         "reported on stderr, and the exit code is 2.",
@@ -130,6 +131,7 @@ const Registration k_sql({
                  false, "sqlite duckdb"},
                 {"allow-read", "PATH", "duckdb: let the statement read this file or directory", 0,
                  true, "", false, true},
+                {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
                 {"partial", "",
@@ -138,6 +140,7 @@ const Registration k_sql({
                 {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = run_on_store<sql>,
+    .page = "docs/query/sql.md",
 });
 
 }  // namespace

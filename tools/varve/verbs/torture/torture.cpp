@@ -168,7 +168,7 @@ const Registration k_torture({
         "kept, and a command to reproduce the run is printed. A seed fixes the records and "
         "operations but not the timing of the kills, so repeat the run a few times. Killing a "
         "process does not discard the page cache; power loss is covered by the test suite "
-        "(docs/testing.md).",
+        "(docs/internals/testing.md).",
     .operands = {{"DIR", "a directory on the file system to test; created if missing"}},
     .examples = {{"torture /mnt/new-disk", "50 rounds of each format"},
                  {"torture --format tay --time 10m scratch", "ten minutes of one format"}},
@@ -178,6 +178,7 @@ const Registration k_torture({
     .shared = k_json_option | k_open_options | k_progress_option,
     .run = run_torture,
     .no_dry_run = "it tests real writes, and changes only the stores that it creates",
+    .page = "docs/safety/inspect.md",
 });
 
 }  // namespace

@@ -220,12 +220,17 @@ const Registration k_append({
         "it. --ack prints {\"acknowledged\":N} after each sync: N records in total are durable.\n\n"
         "An invalid record ends the run with code 64, and one over a limit with 3. The complete "
         "transactions before it are kept, and the message names the first line that was not. "
-        "Ctrl-C syncs what was read, then ends with 130.",
+        "Ctrl-C syncs what was read, then ends with 130. To add a job to a tay store, use `varve "
+        "job add`.",
     .operands = {{"STORE", "an existing store"},
                  {"FILE", "input files, read in order (default and -: stdin)", true, true}},
     .examples = {{"append events.jss new.jsonl.gz", "append a file of records"},
                  {"append --sync each --ack jobs/ < new.jsonl", "sync and acknowledge each record"},
-                 {"cat a.jss | varve append b.jss", "copy a log"}},
+                 {"cat a.jss | varve append b.jss", "copy a log"},
+                 {R"(append events.jss <<< '{"kind":"identity","did":"did:plc:a"}')", "a jss row"},
+                 {R"(append log/ <<< '{"hex":"6869"}')", "a record of a bare arena"},
+                 {R"(append heap.kladde <<< '{"op":"resize","id":1,"size":8}')",
+                  "a kladde record"}},
     .options = {{"sync", "WHEN", "when records are made durable (default batch)", 0, false,
                  "each batch none"},
                 {"batch", "N", "records per batch (default 1000)"},
@@ -234,6 +239,7 @@ const Registration k_append({
     .run = run_append,
     .no_dry_run = "whether a record is valid depends on those written before it; try the input on "
                   "a copy of the store",
+    .page = "docs/reference/input.md",
 });
 
 }  // namespace

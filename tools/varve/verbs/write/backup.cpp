@@ -48,6 +48,7 @@ const Registration k_backup({
                  0, false, "", false, true}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_backup,
+    .page = "docs/safety/backup.md",
 });
 
 }  // namespace

@@ -46,6 +46,7 @@ const Registration k_convert({
     .options = {{"output", "DIR", "the new store", 'o', false, "", false, true}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_convert,
+    .page = "docs/queue/tay.md",
 });
 
 }  // namespace

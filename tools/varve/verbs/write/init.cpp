@@ -34,9 +34,14 @@ const Registration k_init({
     .description = "Creates an empty store of the format given by --format. An existing store or "
                    "file is never overwritten (exit code 73).",
     .operands = {{"STORE", "path of the new store"}},
-    .examples = {{"init --format jss events.jss", "an empty event segment"}},
+    .examples = {{"init --format jss events.jss", "an empty event segment"},
+                 {"init --format jss archive/", "an archive of many segments"},
+                 {"init --format tay --format-version 2 jobs/", "a job queue"},
+                 {"init --format arena --bare log/", "a log of arbitrary bytes"},
+                 {"init --format kladde heap.kladde", "a file for documents"}},
     .shared = k_json_option | k_open_options | k_dry_run_option,
     .run = run_init,
+    .page = "docs/reference/input.md",
 });
 
 }  // namespace

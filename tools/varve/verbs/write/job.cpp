@@ -210,7 +210,11 @@ const Registration k_job({
                  {"STORE", "a tay store"},
                  {"ID", "show, retry, cancel: the job's id; unschedule: the schedule's", true}},
     .examples = {{"job add jobs --worker mail.send", "insert a job"},
-                 {"job list jobs --state discarded", "show the jobs that failed every attempt"}},
+                 {"job list jobs --state discarded", "show the jobs that failed every attempt"},
+                 {"job serve jobs", "accept producers and workers on a socket"},
+                 {"job retry jobs --error timeout --dry-run",
+                  "count the jobs that would be retried"},
+                 {"job schedules jobs", "show when each schedule runs next"}},
     .options =
         {{"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
          {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0, false,
@@ -245,6 +249,7 @@ const Registration k_job({
          {"limit", "N", "list: at most N jobs"}},
     .shared = k_json_option | k_open_options,
     .run = run_job,
+    .page = "docs/queue/first-job.md",
 });
 
 }  // namespace

@@ -53,6 +53,7 @@ const Registration k_restore({
                 {"replace", "", "replace an existing store, and keep it next to the new one"}},
     .shared = k_json_option | k_dry_run_option | k_read_progress,
     .run = run_restore,
+    .page = "docs/safety/backup.md",
 });
 
 }  // namespace

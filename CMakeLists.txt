@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 cmake_minimum_required(VERSION 3.25)
-project(varve VERSION 0.2.0 LANGUAGES C CXX
+project(varve VERSION 0.3.0 LANGUAGES C CXX
         DESCRIPTION "Append-only stores: verify, read, recover and write four on-disk formats")
 
 option(VARVE_BUILD_SHARED "Also build the shared library" OFF)

@@ -195,7 +195,7 @@ typedef struct varve_verify_summary {
 typedef struct varve_store varve_store;   /* open for reading */
 typedef struct varve_writer varve_writer; /* open for appending */
 
-/* Such as "0.2.0". Lives as long as the library. Since 0.1. */
+/* Such as "0.3.0". Lives as long as the library. Since 0.1. */
 const char* varve_version(void);
 
 /* Frees an error; NULL is fine. Since 0.1. */
@@ -373,7 +373,7 @@ enum {
   VARVE_LOG_FILL_SEGMENTS = 4
 };
 
-/* As varve_log_open_with_key(), with a sum of these flags. Since 0.2. */
+/* As varve_log_open_with_key(), with a sum of these flags. Since 0.3. */
 varve_code varve_log_open_with_flags(const char* path, const char* key_file, uint32_t flags,
                                      varve_log** log, varve_error** error);
 
@@ -410,7 +410,7 @@ varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_e
  * `number` + 1. Since 0.2. */
 varve_code varve_log_truncate_after(varve_log* log, uint64_t number, varve_error** error);
 
-/* Removes all records atomically. The next record gets `number`. Since 0.2. */
+/* Removes all records atomically. The next record gets `number`. Since 0.3. */
 varve_code varve_log_restart_at(varve_log* log, uint64_t number, varve_error** error);
 
 /* Syncs and releases the lock. The handle is gone afterwards, also if the call fails. Since 0.2. */

@@ -44,7 +44,7 @@ for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, 
 
 
 def version():
-    """The version of the library, such as "0.2.0"."""
+    """The version of the library, such as "0.3.0"."""
     return _varve.version()
 
 

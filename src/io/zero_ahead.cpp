@@ -10,14 +10,15 @@ namespace varve::io {
 namespace {
 
 constexpr std::size_t k_zeros_bytes = std::size_t{64} << 10;
-constexpr std::array<std::byte, k_zeros_bytes> k_zeros{};
+// Never written. A constant would take its full size in every program file.
+std::array<std::byte, k_zeros_bytes> g_zeros{};
 
 }  // namespace
 
 Result<void> write_zeros(File& file, std::uint64_t offset, std::uint64_t length) {
   while (length > 0) {
     const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(length, k_zeros_bytes));
-    VARVE_TRY(file.write_at(std::span(k_zeros).first(count), offset));
+    VARVE_TRY(file.write_at(std::span(g_zeros).first(count), offset));
     offset += count;
     length -= count;
   }

@@ -72,7 +72,7 @@ def has_duckdb():
             capture_output=True,
             check=False,
         ).returncode
-        != 3
+        != 73
     )
 
 

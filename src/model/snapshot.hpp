@@ -14,7 +14,6 @@ namespace varve::model {
 // its views.
 struct PinnedFiles {
   virtual ~PinnedFiles() = default;
-  bool complete = false;  // false if some files are not pinned, being remote or too many
 
   // Called once per scan. Whether it must fail with outdated_snapshot() if files that are not
   // pinned have lost rows to newer ones. A single forward pass has nothing to disagree with.

@@ -46,8 +46,10 @@ Result<base::Bytes> bytes_in(dom::element line) {
   return std::move(*bytes);
 }
 
-// Refuses a member that would be lost. The position that `cat` prints is ignored.
-Result<void> allow_keys(dom::element element, std::initializer_list<std::string_view> known) {
+// Refuses a missing member, and one that would be lost. The position that `cat` prints is ignored.
+// The last `optional` keys need not be there.
+Result<void> allow_keys(dom::element element, std::initializer_list<std::string_view> known,
+                        std::size_t optional = 0) {
   dom::object object;
   if (element.get(object) != simdjson::SUCCESS) {
     return bad_line("\"header\" is not a JSON object");
@@ -57,6 +59,11 @@ Result<void> allow_keys(dom::element element, std::initializer_list<std::string_
         key != "at" && !value.is_null()) {
       return bad_line("the key " + model::quoted_key(key) + " cannot be stored in this record" +
                       model::accepted("keys", known));
+    }
+  }
+  for (const std::string_view key : std::span(known).first(known.size() - optional)) {
+    if (object[key].error() != simdjson::SUCCESS) {
+      return bad_line(model::quoted_key(key) + " is missing" + model::accepted("keys", known));
     }
   }
   return {};
@@ -134,14 +141,15 @@ Result<void> RecordLineParser::add_record(Transaction& transaction) const {
     VARVE_ASSIGN(const std::uint32_t size, number("size"));
     transaction.resize(id, size);
   } else if (op == "write" || op == "splice") {
+    VARVE_TRY(op == "write"
+                  ? allow_keys(line_, {"op", "id", "offset", "len", "bytes", "hex"}, 3)
+                  : allow_keys(line_, {"op", "id", "offset", "old_len", "len", "bytes", "hex"}, 3));
     VARVE_ASSIGN(const std::uint32_t offset, number("offset"));
     VARVE_ASSIGN(const base::Bytes bytes, bytes_in(line_));
     if (op == "write") {
-      VARVE_TRY(allow_keys(line_, {"op", "id", "offset", "len", "bytes", "hex"}));
       transaction.write(id, offset, bytes);
       return {};
     }
-    VARVE_TRY(allow_keys(line_, {"op", "id", "offset", "old_len", "len", "bytes", "hex"}));
     VARVE_ASSIGN(const std::uint32_t old_length, number("old_len"));
     transaction.splice(id, offset, old_length, bytes);
   } else {

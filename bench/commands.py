@@ -17,12 +17,14 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from measure import VARVE, Report, options, scratch_directory
 
 DATA = pathlib.Path(os.environ.get("VARVE_BENCH_DATA", "."))
 BARE = "libzstd, one thread"
+APPEND_LIMIT = "libzstd, compressing the appended blocks"
+LEVEL = 3  # jss::k_compression_level
 DUCKDB = "DuckDB, the fold of an Arrow table in memory"
 # The same live records in the same order. Reading the table is not timed, and nothing is rendered.
 DUCKDB_FOLD = """
@@ -53,6 +55,15 @@ class Usage:
     scratch_bytes: int = 0
 
 
+def frames(archive: pathlib.Path) -> Iterator[bytes]:
+    """The compressed blocks of the sealed segments."""
+    for segment in sorted(archive.glob("*.jss")):
+        with segment.open("rb") as file:
+            (blocks,) = struct.unpack_from("<I", file.read(256), 14)
+            for _ in range(blocks):
+                yield file.read(struct.unpack("<Q", file.read(8))[0])
+
+
 def bare_zstd(archive: pathlib.Path, clock: Callable[[], float] = time.perf_counter) -> Usage:
     """Decompresses every block of the sealed segments into one buffer. Reading is not timed."""
     zstd = ctypes.CDLL("libzstd.so.1")
@@ -60,19 +71,37 @@ def bare_zstd(archive: pathlib.Path, clock: Callable[[], float] = time.perf_coun
     context = ctypes.c_void_p(zstd.ZSTD_createDCtx())
     body = ctypes.create_string_buffer(8 << 20)
     seconds = 0.0
-    for segment in sorted(archive.glob("*.jss")):
-        with segment.open("rb") as file:
-            (blocks,) = struct.unpack_from("<I", file.read(256), 14)
-            for _ in range(blocks):
-                frame = file.read(struct.unpack("<Q", file.read(8))[0])
-                begin = clock()
-                size = zstd.ZSTD_decompressDCtx(context, body, ctypes.c_size_t(len(body)), frame,
-                                                ctypes.c_size_t(len(frame)))
-                seconds += clock() - begin
-                if size < 0:
-                    sys.exit(f"{segment}: a block does not decompress")
+    for frame in frames(archive):
+        begin = clock()
+        size = zstd.ZSTD_decompressDCtx(context, body, ctypes.c_size_t(len(body)), frame,
+                                        ctypes.c_size_t(len(frame)))
+        seconds += clock() - begin
+        if size < 0:
+            sys.exit(f"{archive}: a block does not decompress")
     zstd.ZSTD_freeDCtx(context)
     return Usage(seconds)
+
+
+def bare_compression(archive: pathlib.Path) -> Usage:
+    """Compresses the archive's blocks again as Varve does. Only that processor time counts."""
+    varve("seal", archive)
+    zstd = ctypes.CDLL("libzstd.so.1")
+    zstd.ZSTD_createCCtx.restype = ctypes.c_void_p
+    context = ctypes.c_void_p(zstd.ZSTD_createCCtx())
+    zstd.ZSTD_CCtx_setParameter(context, 100, LEVEL)  # ZSTD_c_compressionLevel
+    zstd.ZSTD_CCtx_setParameter(context, 201, 1)  # ZSTD_c_checksumFlag
+    room = ctypes.c_size_t(8 << 20)
+    body, again = (ctypes.create_string_buffer(room.value) for _ in range(2))
+    seconds = 0.0
+    for frame in frames(archive):
+        size = zstd.ZSTD_decompress(body, room, frame, ctypes.c_size_t(len(frame)))
+        begin = time.process_time()
+        size = zstd.ZSTD_compress2(context, again, room, body, ctypes.c_size_t(max(size, 0)))
+        seconds += time.process_time() - begin
+        if again[:size] != frame:
+            sys.exit(f"{archive}: libzstd does not produce the blocks that Varve wrote")
+    zstd.ZSTD_freeCCtx(context)
+    return Usage(seconds, seconds)
 
 
 def scratch_bytes(pid: int) -> int:
@@ -143,6 +172,8 @@ def contenders(archive: pathlib.Path, scratch: pathlib.Path,
     }
     chosen: dict[str, Callable[[], Usage]] = {BARE: lambda: bare_zstd(archive)}
     chosen.update({name: run for name, run in every.items() if only in name})
+    if "append" in chosen:
+        chosen[APPEND_LIMIT] = lambda: bare_compression(scratch / "appended")
     if "state" in chosen:
         chosen[DUCKDB] = duckdb_fold(archive, scratch)
     return chosen
@@ -185,6 +216,10 @@ def main() -> None:
         report.notes += [{"name": name, "value": statistics.median(ratios), "unit": "times"},
                          {"name": f"{name}, peak memory", "value": peak, "unit": "MiB"}]
     print()
+    if APPEND_LIMIT in chosen:
+        report.note("append, of libzstd's processor time",
+                    statistics.median(one["append"].cpu / one[APPEND_LIMIT].cpu for one in rounds),
+                    "times")
     if DUCKDB in chosen:
         report.note("state, of DuckDB's time",
                     statistics.median(one["state"].wall / one[DUCKDB].wall for one in rounds),

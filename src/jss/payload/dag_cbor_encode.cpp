@@ -4,16 +4,17 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
-#include <iterator>
 #include <limits>
 #include <span>
 #include <vector>
 
+#include <functional>
 #include "base/integral_number.hpp"
 #include "base/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"
+#include "jss/payload/json_strings.hpp"
 
 namespace varve::jss {
 
@@ -22,6 +23,7 @@ namespace {
 namespace ondemand = simdjson::ondemand;
 
 constexpr const char* k_malformed = "malformed JSON";
+constexpr std::size_t k_usual_pairs = 24;
 
 enum Major : std::uint8_t {
   unsigned_integer,
@@ -64,19 +66,30 @@ struct Head {
 
 void put_head(base::Bytes& out, Major major, std::uint64_t value) {
   const Head head(major, value);
-  std::copy_n(head.bytes.begin(), head.size, std::back_inserter(out));
+  for (std::size_t i = 0; i < head.size; ++i) {
+    out.push_back(head.bytes[i]);
+  }
 }
 
-void put_string(base::Bytes& out, Major major, base::ByteSpan content) {
+[[gnu::flatten]] void put_string(base::Bytes& out, Major major, base::ByteSpan content) {
   put_head(out, major, content.size());
   out.insert(out.end(), content.begin(), content.end());
 }
 
-// Puts the head of a container in front of its items, whose number was not known before.
-void put_head_before(base::Bytes& out, std::size_t from, Major major, std::uint64_t count) {
+// Keeps one byte for the head of a container, which is enough for most. Returns where its items
+// begin.
+std::size_t begin_container(base::Bytes& out) {
+  out.emplace_back();
+  return out.size();
+}
+
+void end_container(base::Bytes& out, std::size_t from, Major major, std::uint64_t count) {
   const Head head(major, count);
-  out.insert(out.begin() + static_cast<std::ptrdiff_t>(from), head.bytes.begin(),
-             head.bytes.begin() + head.size);
+  out[from - 1] = head.bytes[0];
+  if (head.size > 1) {
+    out.insert(out.begin() + static_cast<std::ptrdiff_t>(from), head.bytes.begin() + 1,
+               head.bytes.begin() + head.size);
+  }
 }
 
 // One pair of a map, encoded at [from, to) of the output.
@@ -89,7 +102,9 @@ struct Pair {
 
 class Encoder {
  public:
-  explicit Encoder(base::Bytes& out, OddValues odd = OddValues::refuse) : out_(out), odd_(odd) {}
+  explicit Encoder(base::Bytes& out, OddValues odd = OddValues::refuse) : out_(out), odd_(odd) {
+    pairs_.reserve(k_usual_pairs);
+  }
 
   // The first breach of the atproto data model that could be encoded all the same, or nullptr.
   const char* breach() const { return breach_; }
@@ -134,7 +149,8 @@ class Encoder {
 
   const char* encode_text(ondemand::value value) {
     std::string_view content;
-    if (value.get_string().get(content) != simdjson::SUCCESS) {
+    if (!take_plain_string(value, content) &&
+        value.get_string().get(content) != simdjson::SUCCESS) {
       return k_malformed;
     }
     put_string(out_, text, base::as_bytes(content));
@@ -189,7 +205,7 @@ class Encoder {
   }
 
   const char* encode_array(ondemand::value value, std::size_t depth) {
-    const std::size_t from = out_.size();
+    const std::size_t from = begin_container(out_);
     ondemand::array elements;
     if (value.get_array().get(elements) != simdjson::SUCCESS) {
       return k_malformed;
@@ -206,12 +222,12 @@ class Encoder {
       }
       ++count;
     }
-    put_head_before(out_, from, array, count);
+    end_container(out_, from, array, count);
     return nullptr;
   }
 
   const char* encode_object(ondemand::value value, std::size_t depth) {
-    const std::size_t from = out_.size();
+    const std::size_t from = begin_container(out_);
     const std::size_t first_pair = pairs_.size();
     ondemand::object members;
     if (value.get_object().get(members) != simdjson::SUCCESS) {
@@ -221,8 +237,7 @@ class Encoder {
     for (auto member : members) {
       std::string_view key;
       ondemand::value item;
-      if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
-          member.value().get(item) != simdjson::SUCCESS) {
+      if (!take_member(member, key, item)) {
         return k_malformed;
       }
       Pair pair;
@@ -242,7 +257,7 @@ class Encoder {
     }
     const std::size_t count = pairs_.size() - first_pair;
     if (marker && count == 1 && odd_ != OddValues::store_literally) {
-      const char* wrong = become_marker(from, pairs_.back());
+      const char* wrong = become_marker(from - 1, pairs_.back());
       if (wrong == nullptr || odd_ == OddValues::refuse) {
         pairs_.pop_back();
         return wrong;
@@ -255,7 +270,7 @@ class Encoder {
       return wrong;
     }
     pairs_.resize(first_pair);
-    put_head_before(out_, from, map, count);
+    end_container(out_, from, map, count);
     return nullptr;
   }
 
@@ -335,19 +350,20 @@ class Encoder {
       return a.key_bytes != b.key_bytes ? a.key_bytes < b.key_bytes : key_of(a) < key_of(b);
     };
     const auto first = pairs_.begin() + static_cast<std::ptrdiff_t>(first_pair);
-    if (!std::is_sorted(first, pairs_.end(), before)) {
-      std::sort(first, pairs_.end(), before);
-      base::Bytes sorted;
-      sorted.reserve(out_.size() - from);
-      for (auto pair = first; pair != pairs_.end(); ++pair) {
-        const std::size_t key_in_pair = pair->key - pair->from;
-        const std::size_t at = from + sorted.size();
-        sorted.insert(sorted.end(), out_.begin() + static_cast<std::ptrdiff_t>(pair->from),
-                      out_.begin() + static_cast<std::ptrdiff_t>(pair->to));
-        *pair = {at + key_in_pair, pair->key_bytes, at, from + sorted.size()};
-      }
-      std::copy(sorted.begin(), sorted.end(), out_.begin() + static_cast<std::ptrdiff_t>(from));
+    if (std::adjacent_find(first, pairs_.end(), std::not_fn(before)) == pairs_.end()) {
+      return nullptr;
     }
+    std::sort(first, pairs_.end(), before);
+    base::Bytes sorted;
+    sorted.reserve(out_.size() - from);
+    for (auto pair = first; pair != pairs_.end(); ++pair) {
+      const std::size_t key_in_pair = pair->key - pair->from;
+      const std::size_t at = from + sorted.size();
+      sorted.insert(sorted.end(), out_.begin() + static_cast<std::ptrdiff_t>(pair->from),
+                    out_.begin() + static_cast<std::ptrdiff_t>(pair->to));
+      *pair = {at + key_in_pair, pair->key_bytes, at, from + sorted.size()};
+    }
+    std::copy(sorted.begin(), sorted.end(), out_.begin() + static_cast<std::ptrdiff_t>(from));
     const auto repeated = std::adjacent_find(
         first, pairs_.end(), [&](const Pair& a, const Pair& b) { return key_of(a) == key_of(b); });
     return repeated == pairs_.end() ? nullptr : "duplicate key";

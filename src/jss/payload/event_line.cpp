@@ -9,6 +9,7 @@
 #include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/dag_cbor_encode.hpp"
+#include "jss/payload/json_strings.hpp"
 
 namespace varve::jss {
 
@@ -85,6 +86,9 @@ bool is_null(ondemand::value value) {
 
 // Text, or bytes where it is not UTF-8.
 const char* EventLineParser::take_text(Value value, std::string& memory, std::string_view& out) {
+  if (take_plain_string(value, out)) {
+    return nullptr;
+  }
   std::string_view text;
   if (value.get_string().get(text) == simdjson::SUCCESS) {
     memory = text;
@@ -102,7 +106,7 @@ const char* EventLineParser::take_text(Value value, std::string& memory, std::st
 const char* EventLineParser::take_kind(Value value) {
   has_kind_ = true;
   std::string_view name;
-  if (value.get_string().get(name) != simdjson::SUCCESS) {
+  if (!take_plain_string(value, name) && value.get_string().get(name) != simdjson::SUCCESS) {
     return take_integer(value, event_.kind);
   }
   for (std::uint8_t kind = k_min_kind; kind <= k_max_kind; ++kind) {
@@ -184,8 +188,7 @@ Result<Event> EventLineParser::parse(std::string_view line, std::int64_t default
   for (auto member : members) {
     std::string_view key;
     Value value;
-    if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
-        member.value().get(value) != simdjson::SUCCESS) {
+    if (!take_member(member, key, value)) {
       return model::bad_line(k_malformed_line);
     }
     if (const char* wrong = take(key, value)) {

@@ -5,6 +5,7 @@
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/payload/cid.hpp"
+#include "jss/payload/json_strings.hpp"
 
 namespace varve::jss {
 
@@ -93,8 +94,7 @@ Result<void> StreamLineParser::take_members(Object members, Level level) {
   for (auto member : members) {
     std::string_view key;
     Value value;
-    if (member.unescaped_key().get(key) != simdjson::SUCCESS ||
-        member.value().get(value) != simdjson::SUCCESS) {
+    if (!take_member(member, key, value)) {
       return model::bad_line(k_malformed_stream_line);
     }
     const bool is_frame = level == Level::v2_frame;

@@ -58,7 +58,7 @@ constexpr OptionSpec k_options[] = {
     {"sorted-edges",
      "",
      "list edges by source, relation and target instead of in the order of their last writing",
-     "state export sql diff",
+     "state export sql",
      {}},
     {"format-version",
      "N",

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What reaches a terminal or a spreadsheet, and the warnings and refusals that protect them.
 #include <gmock/gmock.h>
-#include <sys/ioctl.h>
 
 #include "terminal/style.hpp"
 #include "tests/cli/fake_format.hpp"
+#include "tests/cli/on_terminal.hpp"
 
 namespace varve::test {
 namespace {
@@ -23,22 +23,6 @@ class UserOutput : public testing::Test {
                                                R"("-a,\u202eb","record":{"text":"\u6f22\u5b57"}})")
                   .exit_code,
               0);
-  }
-
-  // Runs the program with stdout on a terminal of `columns`; `out` is what the terminal received.
-  static RunResult on_terminal(unsigned short columns, std::vector<std::string> words) {
-    const int master = ::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
-    EXPECT_TRUE(master >= 0 && ::grantpt(master) == 0 && ::unlockpt(master) == 0);
-    const winsize size{50, columns, 0, 0};
-    EXPECT_EQ(::ioctl(master, TIOCSWINSZ, &size), 0);
-    words.insert(words.begin(),
-                 {"/bin/sh", "-c", "exec \"$@\" > \"$0\"", ::ptsname(master), VARVE_TEST_TOOL});
-    RunResult result = run_command(words);
-    for (int end = master; end >= 0;) {
-      detail::drain(end, result.out);
-    }
-    std::erase(result.out, '\r');
-    return result;
   }
 
   ScratchDirectory scratch_;

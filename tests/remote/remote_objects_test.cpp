@@ -174,6 +174,19 @@ Result<BucketAccess> access_with(const std::string& bucket,
   return access;
 }
 
+TEST(RemoteBucket, AnonymousAccessIgnoresTheDefaultProfile) {
+  const varve::test::ScratchDirectory scratch;
+  std::map<std::string, std::string> variables = {{"AWS_CONFIG_FILE", scratch / "config"}};
+  varve::test::write_file(
+      scratch / "config",
+      "[default]\naws_access_key_id = a\naws_secret_access_key = b\nregion = eu-west-1");
+  EXPECT_TRUE(access_with("logs", variables)->options.signer);
+  variables["VARVE_S3_ANONYMOUS"] = "1";
+  const BucketAccess access = access_with("logs", variables).value();
+  EXPECT_FALSE(access.options.signer);
+  EXPECT_EQ(access.endpoint.archive_url(), "https://logs.s3.us-east-1.amazonaws.com");
+}
+
 TEST(RemoteBucket, TheVariablesChooseEndpointAndSignature) {
   const BucketAccess anonymous = access_with("logs", {}).value();
   EXPECT_EQ(anonymous.endpoint.archive_url(), "https://logs.s3.us-east-1.amazonaws.com");

@@ -196,7 +196,8 @@ std::vector<Option> listed_options_of(const Command& command,
   std::vector<Option> options = options_of(command, formats);
   std::erase_if(options, [&](const Option& option) {
     return (local_only && lists_word("api-key-file ca-file", option.name)) ||
-           (is_init && lists_word("threads max-memory", option.name));
+           (lists_word("init torture", command.name) &&
+            lists_word("api-key-file ca-file threads max-memory", option.name));
   });
   for (Option& option : options) {
     option.rare = lists_word(

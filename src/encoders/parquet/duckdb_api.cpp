@@ -55,7 +55,7 @@ Result<void> check_duckdb_address_space() {
 }
 
 Result<void> load_duckdb(const std::vector<std::string>& candidates) {
-  if (duckdb().execute_prepared_streaming != nullptr) {
+  if (duckdb().pending_prepared_streaming != nullptr) {
     return {};
   }
   VARVE_TRY(check_duckdb_address_space());
@@ -79,7 +79,11 @@ Result<void> load_duckdb(const std::vector<std::string>& candidates) {
     return missing("its library is too old and lacks duckdb_" #name); \
   }
   VARVE_DUCKDB_FUNCTIONS(VARVE_DUCKDB_FIND)
-  VARVE_DUCKDB_FIND(0, int, execute_prepared_streaming, )
+  VARVE_DUCKDB_FIND(0, , pending_prepared_streaming, )
+  VARVE_DUCKDB_FIND(0, , pending_execute_task, )
+  VARVE_DUCKDB_FIND(0, , pending_error, )
+  VARVE_DUCKDB_FIND(0, , execute_pending, )
+  VARVE_DUCKDB_FIND(0, , destroy_pending, )
 #undef VARVE_DUCKDB_FIND
   find(library, "duckdb_unsafe_vector_assign_string_element_len",
        api.unsafe_vector_assign_string_element_len);

@@ -49,6 +49,9 @@ enum DuckdbType : std::uint32_t {
   k_duckdb_array = 33,
 };
 
+// duckdb_pending_state
+enum class DuckdbPendingState : std::uint32_t { ready, not_ready, error, no_task };
+
 // duckdb_string_t: the text itself if it fits, else a prefix and a pointer to all of it.
 struct alignas(void*) DuckdbText {
   static constexpr std::size_t k_prefix_bytes = 4;
@@ -137,8 +140,13 @@ struct DuckdbApi {
   VARVE_DUCKDB_FUNCTIONS(VARVE_DUCKDB_MEMBER)
 #undef VARVE_DUCKDB_MEMBER
   // Not in the stable table, so an extension lacks it.
-  int (*execute_prepared_streaming)(DuckdbHandle statement, DuckdbResult* out) = nullptr;
-  // Nor is this, which does not check the text; null if the library lacks it.
+  int (*pending_prepared_streaming)(DuckdbHandle statement, DuckdbHandle* out) = nullptr;
+  // An extension does not need these.
+  DuckdbPendingState (*pending_execute_task)(DuckdbHandle pending) = nullptr;
+  const char* (*pending_error)(DuckdbHandle pending) = nullptr;
+  int (*execute_pending)(DuckdbHandle pending, DuckdbResult* out) = nullptr;
+  void (*destroy_pending)(DuckdbHandle* pending) = nullptr;
+  // Not in the stable table either. It does not check the text; null if the library lacks it.
   decltype(vector_assign_string_element_len) unsafe_vector_assign_string_element_len = nullptr;
 };
 

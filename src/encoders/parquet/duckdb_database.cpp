@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "encoders/parquet/duckdb_database.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <cstring>
+#include <thread>
 
 namespace varve::output {
 
@@ -10,6 +13,21 @@ namespace {
 std::unexpected<Error> duckdb_failure(const char* said) {
   return fail(ErrorCode::io, "duckdb",
               std::string("DuckDB: ") + (said != nullptr ? said : "unknown error"));
+}
+
+// Works on a statement until it has its first rows; false if it fails. DuckDB's own wait for its
+// other threads spins, which takes a core from the scans.
+bool await_first_rows(DuckdbHandle pending) {
+  constexpr std::chrono::microseconds k_max_pause(2000);
+  for (std::chrono::microseconds pause(10);;) {
+    const DuckdbPendingState state = duckdb().pending_execute_task(pending);
+    if (state == DuckdbPendingState::no_task) {
+      std::this_thread::sleep_for(pause);
+      pause = std::min(2 * pause, k_max_pause);
+    } else if (state != DuckdbPendingState::not_ready) {
+      return state == DuckdbPendingState::ready;
+    }
+  }
 }
 
 }  // namespace
@@ -90,12 +108,17 @@ Result<void> DuckdbDatabase::run_all(const std::string& sql) {
 
 Result<void> DuckdbDatabase::start(const std::string& sql, DuckdbRows& rows) {
   DuckdbHandle statement = nullptr;
+  DuckdbHandle pending = nullptr;
   Result<void> started;
   if (duckdb().prepare(connection_, sql.c_str(), &statement) != 0) {
     started = duckdb_failure(duckdb().prepare_error(statement));
-  } else if (duckdb().execute_prepared_streaming(statement, rows.result()) != 0) {
+  } else if (duckdb().pending_prepared_streaming(statement, &pending) != 0 ||
+             !await_first_rows(pending)) {
+    started = duckdb_failure(duckdb().pending_error(pending));
+  } else if (duckdb().execute_pending(pending, rows.result()) != 0) {
     started = duckdb_failure(duckdb().result_error(rows.result()));
   }
+  duckdb().destroy_pending(&pending);
   duckdb().destroy_prepare(&statement);
   return started;
 }

@@ -176,6 +176,8 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
   query::DuckdbTable table;
   table.open = [from = named.source] { return StoreTables::open(from); };
   table.kind = named.kind;
+  // DuckDB 1 does not show whether two scans belong to one run of a prepared statement.
+  table.copies_rows = !std::string_view(duckdb().library_version()).starts_with("v1.");
   table.json_type = integer(info, k_json).value_or(1) != 0;
   table.found = [skip_damage](const Finding& finding) {
     return skip_damage ? Result<void>() : refuse_damage(finding);

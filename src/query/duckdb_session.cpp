@@ -5,12 +5,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "base/pipeline.hpp"
-#include "io/publish.hpp"
+#include "io/unnamed_file.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
@@ -90,8 +89,7 @@ Result<void> DuckdbSession::configure() {
   };
   const ScanRequest& request = source_.request;
   const auto named = request.options.find("scratch-dir");
-  const char* const usual = std::getenv("TMPDIR");
-  std::string scratch = usual != nullptr && *usual != '\0' ? usual : "/var/tmp";
+  std::string scratch = io::default_scratch_directory();
   if (named != request.options.end()) {
     scratch = named->second;
     VARVE_TRY(io::posix_file_system().open_directory(scratch));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "encoders/parquet/duckdb_rows.hpp"
+#include "query/kept_batches.hpp"
 
 namespace varve::query {
 
@@ -17,9 +18,17 @@ using output::duckdb;
 using output::DuckdbHandle;
 using output::DuckdbIndex;
 
+// What the scans of a recursive query share. DuckDB 2 starts each of them before it destroys the
+// previous one, so this lives for one run of the statement.
+struct RepeatedScans {
+  base::Mutex mutex;
+  std::shared_ptr<const KeptBatches> copy VARVE_GUARDED_BY(mutex);  // of a complete scan
+};
+
 struct BoundTable {
   DuckdbTable table;
-  std::mutex mutex;  // guards table.opened
+  std::mutex mutex;  // guards table.opened and repeats
+  std::weak_ptr<RepeatedScans> repeats;
 };
 
 // One scan in progress.
@@ -27,6 +36,10 @@ struct DuckdbScan {
   const DuckdbTable* table = nullptr;
   std::shared_ptr<StoreTables> tables;  // before the stream, which refers to them
   std::unique_ptr<TableStream> stream;
+  std::shared_ptr<RepeatedScans> repeats;
+  std::shared_ptr<KeptBatches> new_copy;    // of the stream so far; may be null
+  std::shared_ptr<const KeptBatches> copy;  // if set, there is no stream
+  std::size_t copy_position = 0;
   const Schema* schema = nullptr;
   std::vector<std::size_t> outputs;  // of the schema; its size and more: a column nobody reads
   std::optional<Batch> batch;
@@ -67,6 +80,23 @@ void bind_duckdb_table(DuckdbHandle info) {
   });
 }
 
+// Most scans are not repeated, so the first one copies only what fits in memory.
+void choose_copy(BoundTable& bound, const std::vector<bool>& columns, DuckdbScan& scan) {
+  const std::scoped_lock lock(bound.mutex);
+  scan.repeats = bound.repeats.lock();
+  const bool repeated = scan.repeats != nullptr;
+  if (!repeated) {
+    bound.repeats = scan.repeats = std::make_shared<RepeatedScans>();
+  }
+  RepeatedScans& shared = *scan.repeats;
+  const base::MutexLock copy_lock(shared.mutex);
+  if (shared.copy && shared.copy->columns() == columns) {
+    scan.copy = shared.copy;
+  } else {
+    scan.new_copy = std::make_shared<KeptBatches>(*scan.schema, columns, repeated);
+  }
+}
+
 void start_duckdb_scan(DuckdbHandle info) {
   report_failure(info, duckdb().init_set_error, [&]() -> Result<void> {
     auto& bound = *static_cast<BoundTable*>(duckdb().init_get_bind_data(info));
@@ -94,8 +124,13 @@ void start_duckdb_scan(DuckdbHandle info) {
         request.columns[at] = true;
       }
     }
-    VARVE_ASSIGN(auto view, scan->tables->view());
-    VARVE_ASSIGN(scan->stream, scan->tables->start(std::move(view), bound.table.kind, request));
+    if (bound.table.copies_rows) {
+      choose_copy(bound, request.columns, *scan);
+    }
+    if (!scan->copy) {
+      VARVE_ASSIGN(auto view, scan->tables->view());
+      VARVE_ASSIGN(scan->stream, scan->tables->start(std::move(view), bound.table.kind, request));
+    }
     duckdb().init_set_init_data(info, scan.release(), destroy_for_duckdb<DuckdbScan>);
     return {};
   });
@@ -116,13 +151,26 @@ class JudgedFindings final : public FindingSink {
   const DuckdbTable& table_;
 };
 
+Result<std::optional<Batch>> next_of_stream(DuckdbScan& scan) {
+  JudgedFindings findings(*scan.table);
+  VARVE_ASSIGN(auto batch, scan.stream->next(findings));
+  VARVE_TRY(findings.outcome);
+  if (scan.new_copy && !batch) {
+    RepeatedScans& shared = *scan.repeats;
+    const base::MutexLock lock(shared.mutex);
+    shared.copy = std::move(scan.new_copy);
+  } else if (scan.new_copy && !scan.new_copy->add(*batch)) {
+    scan.new_copy.reset();
+  }
+  return batch;
+}
+
 // False at the end of the scan.
 Result<bool> advance_duckdb_scan(DuckdbScan& scan) {
   while (!scan.batch || scan.next_row == scan.batch->rows) {
-    JudgedFindings findings(*scan.table);
-    VARVE_ASSIGN(scan.batch, scan.stream->next(findings));
+    VARVE_ASSIGN(scan.batch,
+                 scan.copy ? scan.copy->at(scan.copy_position++) : next_of_stream(scan));
     scan.next_row = 0;
-    VARVE_TRY(findings.outcome);
     if (!scan.batch) {
       return false;
     }
@@ -141,7 +189,7 @@ void fill_duckdb_chunk(DuckdbHandle info, DuckdbHandle chunk) {
     }
     const Result<bool> more = advance_duckdb_scan(scan);
     if (!more.value_or(false)) {
-      if (scan.table->ended) {
+      if (scan.table->ended && scan.stream) {
         scan.table->ended(more ? Result<Verdict>(scan.stream->verdict())
                                : std::unexpected(more.error()));
       }

@@ -2,14 +2,13 @@
 #include "jss/state/scratch_file.hpp"
 
 #include <cerrno>
-#include <cstdlib>
 #include <system_error>
 #include <tuple>
 #include <utility>
 #include <vector>
 
-#include "io/publish.hpp"
 #include "io/read_meter.hpp"
+#include "io/unnamed_file.hpp"
 
 namespace varve::jss {
 
@@ -28,14 +27,6 @@ std::unexpected<Error> scratch_error(int system_errno, const std::string& direct
                     .error();
   error.system_errno = system_errno;
   return std::unexpected(std::move(error));
-}
-
-Result<std::unique_ptr<io::File>> create_unnamed(io::FileSystem& files, const std::string& path) {
-  VARVE_ASSIGN(const auto directory, files.open_directory(path));
-  const std::string name = io::staging_name(io::system_environment(), ".varve-scratch-");
-  VARVE_ASSIGN(auto file, directory->open_file(name, io::OpenMode::create_exclusive));
-  VARVE_TRY(directory->remove_file(name));
-  return file;
 }
 
 }  // namespace
@@ -72,14 +63,11 @@ Result<std::unique_ptr<ScratchFile>> ScratchFile::create(io::FileSystem& files,
                                                          const std::string& directory) {
   std::vector<std::string> candidates{directory};
   if (directory.empty()) {
-    candidates = {"/var/tmp", "/tmp"};
-    if (const char* const chosen = std::getenv("TMPDIR"); chosen != nullptr && *chosen != '\0') {
-      candidates.insert(candidates.begin(), chosen);
-    }
+    candidates = {io::default_scratch_directory(), "/var/tmp", "/tmp"};
   }
   int first_errno = 0;
   for (const std::string& candidate : candidates) {
-    auto file = create_unnamed(files, candidate);
+    auto file = io::create_unnamed(files, candidate);
     if (file) {
       return std::unique_ptr<ScratchFile>(new ScratchFile(*std::move(file), candidate));
     }

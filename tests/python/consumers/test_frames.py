@@ -173,6 +173,35 @@ class TypedTables(ArchiveTest):
         )
 
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_a_recursive_query_does_not_read_the_store_for_each_step(self):
+        counters, database = pathlib.Path("/proc/self/io"), extended()
+        post = {"kind": "create", "did": "did:plc:a", "collection": "app.bsky.feed.post"}
+        for length in (0, 500_000):  # the copy stays in memory, or spills
+            path = self.scratch / str(length)
+            varve.create(path, "jss")
+            database.execute(
+                "PREPARE walk AS WITH RECURSIVE t(n, text, langs) AS ("
+                "SELECT 0::UBIGINT, '', ['x'] UNION ALL SELECT seq, p.text, p.langs "
+                f"FROM varve_table('{path}', 'posts') p JOIN t ON seq = n + 1) FROM t ORDER BY n"
+            )
+            wanted = [(0, "", ["x"])]
+            for _ in range(2):  # each run sees the new rows
+                with varve.writer(path) as writer:
+                    for n in range(len(wanted), len(wanted) + 10):
+                        text, langs = str(n % 9) * length, ["de"] if n % 2 else None
+                        record = {"text": text, "langs": langs, "unused": os.urandom(9000).hex()}
+                        writer.append(post | {"rkey": str(n), "record": record})
+                        wanted.append((n, text, langs))
+                before = int(counters.read_text().split()[1])
+                self.assertTrue(database.execute("EXECUTE walk").fetchall() == wanted)
+                read = int(counters.read_text().split()[1]) - before
+            size = sum(file.stat().st_size for file in path.iterdir())
+            if length:
+                self.assertGreater(read, 15 * 2**23)  # of the scratch file
+            else:
+                self.assertLess(read, 3 * size)
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_null_parameter_counts_as_not_given(self):
         database = extended()
         for name in ("since", "until_us", "seq_first", "skip_damage", "filters", "lexicon", "json"):

@@ -285,6 +285,8 @@ if(TARGET varve_tool AND VARVE_BUILD_PYTHON)
     set_tests_properties(python.${name} PROPERTIES
       ENVIRONMENT "PYTHONPATH=${package};VARVE=$<TARGET_FILE:varve_tool>")
   endforeach()
+  set_property(TEST python.options APPEND PROPERTY
+    ENVIRONMENT "VARVE_PRINT_SCAN=$<TARGET_FILE:capi_print_scan>")
   foreach(name process scans jobs follow)
     add_test(NAME python.${name}
              COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/python/test_${name}.py")

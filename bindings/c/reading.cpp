@@ -9,6 +9,7 @@
 #include "store/backup_directory.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"
+#include "store/scan_settings.hpp"
 #include "varve/arrow.hpp"
 #include "varve/salvage.hpp"
 
@@ -104,7 +105,7 @@ Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_opti
   // What the store was opened with counts for its scans, unless they say otherwise.
   VARVE_ASSIGN(request.options,
                c::read_settings(*store.at.format, options.settings, options.setting_count));
-  request.options.insert(store.options.options.begin(), store.options.options.end());
+  VARVE_TRY(store::settle_scan_options(*store.at.format, store.options, request));
   return request;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "encoders/report_json.hpp"
+#include "store/scan_settings.hpp"
 
 namespace varve::python {
 
@@ -71,9 +72,6 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   if ((arguments.since_us || arguments.until_us) && !format.has_time()) {
     refuse("time", std::string(format.name()) + " records have no times");
   }
-  if (arguments.reverse && request.face == Face::state && !options.options.contains("table")) {
-    refuse("reverse", "reverse applies only to a log or a typed table");
-  }
   request.predicate.seq_first = arguments.seq_first;
   request.predicate.seq_last = arguments.seq_last;
   request.predicate.since_us = arguments.since_us;
@@ -101,7 +99,7 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   }
   // What the store was opened with counts for its scans, unless they say otherwise.
   request.options = options_of(format, settings);
-  request.options.insert(options.options.begin(), options.options.end());
+  unwrap(store::settle_scan_options(format, options, request));
   return request;
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The C interface, used from C11, and the names that it exports.
-foreach(name jobs round_trip writers hurt held log)
+foreach(name jobs round_trip writers hurt held log print_scan)
   set(target capi_${name})
   add_executable(${target} ${name}.c)
   set_target_properties(${target} PROPERTIES
@@ -9,6 +9,9 @@ foreach(name jobs round_trip writers hurt held log)
   target_link_libraries(${target} PRIVATE varve)
   if(VARVE_SANITIZE)
     target_link_options(${target} PRIVATE -fsanitize=${VARVE_SANITIZE})
+  endif()
+  if(name STREQUAL print_scan)
+    continue()  # python.options runs it
   endif()
   set(scratch "${CMAKE_CURRENT_BINARY_DIR}/scratch-${name}")
   add_test(NAME capi.${name}

@@ -8,34 +8,56 @@ VARVE_QUERY_SEEDS set, all three are crossed.
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import functools
 import itertools
+import json
 import os
+import pathlib
 import re
+import runpy
 import sqlite3
+import subprocess
+import sys
 import unittest
 import warnings
 from collections.abc import Callable
 from typing import Any
 
 import varve
-from query_support import ENGINES, SMALL, START, archive, commit, did, marker, run, scratch
+from query_support import ENGINES, SMALL, START, VARVE, archive, commit, did, marker, run, scratch
 from table_model import COLLECTIONS
 
-# For each option a value that must change every table, on the command line and in Python.
-SELECTING: dict[str, tuple[object, Any]] = {
-    "active-only": (None, True),
-    "collection": ("org.example.other", "org.example.other"),
-    "did": (did(0), did(0)),
-    "kind": ("update", "update"),
-    "limit": (1, 1),
-    "partition": ("0/97", "0/97"),
-    "reverse": (None, True),
-    "seq": ("10..", (10, None)),
-    "since": (START + 10**7, START + 10**7),
-    "until": (START + 10**7, START + 10**7),
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+PRINT_SCAN = os.environ.get("VARVE_PRINT_SCAN")
+# For each option a value that must change every table; None for a flag.
+ANY_FORMAT: dict[str, object] = {
+    "limit": 1,
+    "reverse": None,
+    "seq": "10..",
+    "since": 4 * 10**15,
+    "until": START + 10**7,
 }
+SELECTING = ANY_FORMAT | {
+    "active-only": None,
+    "collection": "org.example.other",
+    "did": did(0),
+    "kind": "update",
+    "partition": "0/97",
+}
+FORMAT_OPTIONS: dict[str, dict[str, object]] = {
+    "arena": {"id": "2", "from": "2", "numbers": None, "generation": "gen-1"},
+    "kladde": {"id": "2", "world": "older", "full": None},
+    "tay": {
+        "type": "started",
+        "job": "1" * 32,
+        "state": "completed",
+        "queue": "q2",
+        "schedules": None,
+    },
+}
+SETTINGS = {"active-only", "from", "numbers", "generation", "world", "full", "schedules"}
 SHAPING = {
     "columns": "seq",
     "int64": "string",
@@ -50,10 +72,13 @@ SHAPING = {
     "key": "seq",
     "url": "unused",
 }
+VALUES = SELECTING | SHAPING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
 # These choose the reader, the table or resources, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
-color help ca-file api-key-file""".split()
+color help ca-file api-key-file passphrase-file key-file dialect payload-budget
+directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
+retained-nodes""".split()
 EVENTS = [
     event
     for n in range(3)
@@ -67,24 +92,55 @@ KINDS = ["log", "state", "posts", "posts_log", "accounts"]
 TOLD = object()  # the outcome of an option that was refused or warned of
 
 
+def store_of(name: str) -> pathlib.Path:
+    """Three records, of which FORMAT_OPTIONS selects some."""
+    path = scratch() / name
+    run("init", "--format", name, path)
+    for n in (1, 2, 3):
+        if name == "tay":
+            run("job", "add", path, "--worker", "mail", "--queue", f"q{n}")
+        elif name == "arena":
+            atom = {"id": str(n), "vector": {"dim": 4096, "indices": [n]}}
+            run("append", path, text=json.dumps({"payload": {"mutations": [{"Atom": atom}]}}))
+    if name == "kladde":  # `append` would leave no journal
+        path.unlink()
+        subprocess.run(
+            [
+                sys.executable,
+                "-B",
+                TESTS / "oracle/make_kladde.py",
+                "--out",
+                path,
+                "--journal",
+                "9",
+            ],
+            check=True,
+            capture_output=True,
+        )
+    return path
+
+
 def words_of(option: str) -> list[str]:
-    value = SELECTING[option][0] if option in SELECTING else SHAPING.get(option)
+    value = VALUES.get(option)
     return [f"--{option}" + ("" if value is None else f"={value}")] if option else []
 
 
-def program(option: str, *words: object) -> object:
-    done = run(*words, *words_of(option), code=None)
-    if option and option in done.stderr and done.returncode in (0, 64):
+def outcome_of(done: subprocess.CompletedProcess[str], option: str) -> object:
+    if option and (done.returncode == 64 or option in done.stderr):
         return TOLD
     if done.returncode != 0:
         raise AssertionError(done.stderr)
     return done.stdout
 
 
-def exported(form: str, table: str, option: str) -> object:
+def program(option: str, *words: object) -> object:
+    return outcome_of(run(*words, *words_of(option), code=None), option)
+
+
+def exported(form: str, store: pathlib.Path, table: str, option: str) -> object:
     path = scratch() / "out"
     target = ["--partition-by", "did"] if form == "dataset" else ["--to", form]
-    if program(option, "export", STORE, "--table", table, *target, "-o", path) is TOLD:
+    if program(option, "export", store, "--table", table, *target, "-o", path) is TOLD:
         return TOLD
     if form == "dataset":
         return sorted(file.read_bytes() for file in path.rglob("*.parquet"))
@@ -94,18 +150,33 @@ def exported(form: str, table: str, option: str) -> object:
     return path.read_bytes()
 
 
-def queried(engine: str, table: str, option: str) -> object:
-    return program(option, "sql", STORE, "--engine", engine, "--csv", f"select * from {table}")
+def loaded(server: Any, store: pathlib.Path, table: str, option: str) -> object:
+    done = server.load(VARVE, store, "--source-table", table, "--key=seq", *words_of(option))
+    return TOLD if outcome_of(done, option) is TOLD else [body for _, body in server.taken]
 
 
-def scanned(read: Callable[[varve.Scan], object], table: str, option: str) -> object:
-    keywords = {option.replace("-", "_"): SELECTING[option][1]} if option else {}
+def queried(engine: str, store: pathlib.Path, table: str, option: str) -> object:
+    return program(option, "sql", store, "--engine", engine, "--csv", f"select * from {table}")
+
+
+def scanned_in_c(printer: str, store: pathlib.Path, table: str, option: str) -> object:
+    sort = "member" if option in ANY_FORMAT else "setting" if option in SETTINGS else "filter"
+    given = [sort, option, str(VALUES[option] or 1)] if option else []
+    command = [printer, str(store), table, *given]
+    return outcome_of(subprocess.run(command, capture_output=True, text=True, check=False), option)
+
+
+def scanned(
+    read: Callable[[varve.Scan], object], store: pathlib.Path, table: str, option: str
+) -> object:
+    value: Any = (10, None) if option == "seq" else VALUES.get(option) or True
+    keywords = {option.replace("-", "_"): value} if option else {}
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         try:
-            return read(varve.open(STORE).table(table, **keywords))
+            return read(varve.open(store).table(table, **keywords))
         except (varve.Error, UserWarning) as told:
-            if option and option in str(told):
+            if option and (getattr(told, "exit_code", 0) == 64 or option in str(told)):
                 return TOLD
             raise
 
@@ -115,17 +186,19 @@ def in_parts(scan: varve.Scan) -> object:
 
 
 class Options(unittest.TestCase):
-    def expect_effects(self, read: Any, form: object, tables: list[str], options: Any) -> None:
-        reader = functools.partial(read, form)
+    def expect_effects(
+        self, read: Any, form: object, tables: list[str], options: Any, store: pathlib.Path = STORE
+    ) -> None:
+        reader = functools.partial(read, form, store)
         if os.environ.get("VARVE_QUERY_SEEDS"):
-            tables = [t for t in varve.open(STORE).tables() if form != "dataset" or "log" in t]
+            tables = [t for t in varve.open(store).tables() if form != "dataset" or "log" in t]
         for table in tables[: 1 if SMALL else None]:
             plain = reader(table, "")
             self.assertEqual(reader(table, ""), plain, "any option would seem to have an effect")
             for option in options:
                 if option == "spreadsheet" and form == "csv" and "posts" not in table:
                     continue  # only a post has a formula
-                with self.subTest(option, form=form, table=table):
+                with self.subTest(option, form=form, table=table, store=store.name):
                     outcome = reader(table, option)
                     self.assertNotEqual(outcome, plain)
                     if option in ("did", "active-only") and table != "segments":
@@ -138,6 +211,7 @@ class Options(unittest.TestCase):
             )
             self.assertGreater(len(offered), 10)
             for option, value in offered:
+                self.assertIn(option, {*VALUES, *OTHERS})
                 if option not in {*SELECTING, *SHAPING, *OTHERS}:  # it is another format's
                     with self.subTest(option, verb=verb):
                         run(verb, STORE, *rest, f"--{option}{'=1' if value else ''}", code=64)
@@ -152,6 +226,36 @@ class Options(unittest.TestCase):
         if "duckdb" in ENGINES:
             self.expect_effects(exported, "parquet", ["posts"], SELECTING)
             self.expect_effects(exported, "dataset", ["posts_log"], SELECTING)
+
+    def test_clickhouse(self) -> None:
+        server = runpy.run_path(str(TESTS / "handing_on/clickhouse_fake.py"))["Server"]()
+        self.addCleanup(server.http.server_close)
+        self.addCleanup(server.http.shutdown)
+        self.expect_effects(loaded, server, KINDS, SELECTING)
+        self.expect_effects(loaded, server, ["log"], SHAPING.keys() - {"url", "key", "allow-gap"})
+
+    @unittest.skipUnless(PRINT_SCAN, "VARVE_PRINT_SCAN does not name the C program")
+    def test_c(self) -> None:
+        self.expect_effects(scanned_in_c, PRINT_SCAN, KINDS, SELECTING)
+
+    def test_the_other_formats(self) -> None:
+        readers: list[tuple[Any, object]] = [
+            (scanned, list),
+            (exported, "csv"),
+            (queried, "sqlite"),
+        ]
+        readers += [(scanned_in_c, PRINT_SCAN)] if PRINT_SCAN else []
+        if os.environ.get("VARVE_QUERY_SEEDS"):
+            readers += [(exported, form) for form in ("jsonl", "sqlite", "arrow")]
+            readers += [(exported, "parquet"), (queried, "duckdb")] if "duckdb" in ENGINES else []
+        for name, options in FORMAT_OPTIONS.items():
+            store = store_of(name)
+            for read, form in readers:
+                self.expect_effects(read, form, ["log", "state"], ANY_FORMAT | options, store)
+
+    def test_the_jobs_of_tay_can_be_reversed(self) -> None:
+        jobs = varve.open(store_of("tay"))
+        self.assertEqual(list(jobs.state(reverse=True)), list(jobs.state())[::-1])
 
     def test_sql(self) -> None:
         for engine in ENGINES:

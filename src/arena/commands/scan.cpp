@@ -18,6 +18,7 @@
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
+#include "engine/state_order.hpp"
 
 namespace varve::arena {
 
@@ -443,6 +444,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
 
 Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                                     FindingSink& findings) {
+  VARVE_TRY(model::refuse_reversed_state(request));
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(log_extent(map_.live_name));
   }

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/state_order.hpp"
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
@@ -182,6 +183,7 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
 Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink,
                                      FindingSink& findings) {
   VARVE_ASSIGN(const RowQuery query, RowQuery::compile(request.predicate));
+  VARVE_TRY(model::refuse_reversed_state(request));
   VARVE_TRY(model::check_columns(state_schema(), request.columns, "state"));
   VARVE_ASSIGN(FoldSettings settings, fold_settings(request));
   if (auto overlap = archive_->overlap(); overlap && !request.partial) {

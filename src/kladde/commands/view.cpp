@@ -4,6 +4,7 @@
 #include "kladde/read/live.hpp"
 
 #include "base/text_coding.hpp"
+#include "engine/state_order.hpp"
 
 namespace varve::kladde {
 
@@ -111,6 +112,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   });
 }
 Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, FindingSink& findings) {
+  VARVE_TRY(model::refuse_reversed_state(request));
   VARVE_ASSIGN(const bool spans, reads_spans());
   return read_settled(
       *file_, findings,

@@ -64,12 +64,15 @@ class UnitTracer {
   explicit UnitTracer(const TableShapes& tables) : tables_(tables) {}
 
   void execute(const Instruction& now) {
-    // coalesce(TIME, 0) is a time, although the constant is written last.
-    if (std::exchange(coalesced_, 0) == now.p2 && now.is({"Integer", "Int64"})) {
+    const int loaded = std::exchange(loaded_, now.is({"Column", "VColumn"}) ? now.p3 : 0);
+    // coalesce(TIME, 0) and CASE ... THEN TIME END are times, although a constant is written last.
+    if (std::exchange(coalesced_, 0) == now.p2 && now.is({"Integer", "Int64", "Null"})) {
       return;
     }
     if (now.opcode == "NotNull" && values_[now.p1].of_column) {
       coalesced_ = now.p1;
+    } else if (now.opcode == "Goto" && values_[loaded].of_column) {
+      coalesced_ = loaded;
     } else if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"})) {
       compare(values_[now.p1], values_[now.p3]);
       const bool converts_text = (now.p5 & k_affinity_bits) >= k_numeric_affinity;
@@ -93,7 +96,8 @@ class UnitTracer {
         values_[now.p2 + i] = values_[now.p1 + i];
       }
     } else if (now.opcode == "AggStep") {
-      const bool keeps = now.p4 == "min(1)" || now.p4 == "max(1)" || now.p4 == "avg(1)";
+      const bool keeps = now.p4 == "min(1)" || now.p4 == "max(1)" || now.p4 == "avg(1)" ||
+                         now.p4 == "last_value(1)";
       values_[now.p3] = keeps ? values_[now.p2] : TracedValue();
     } else if (now.opcode == "AggValue") {
       values_[now.p3] = values_[now.p1];
@@ -149,18 +153,22 @@ class UnitTracer {
     return row;
   }
 
+  TracedRow& row_of(int cursor) {
+    return cursors_[duplicates_.contains(cursor) ? duplicates_[cursor] : cursor];
+  }
+
   void move_rows(const Instruction& now) {
     if (now.opcode == "VOpen") {
       cursors_[now.p1] = table_row(now.p4);
     } else if (now.is({"Column", "VColumn"})) {
-      const TracedRow& row = cursors_[duplicates_.contains(now.p1) ? duplicates_[now.p1] : now.p1];
+      const TracedRow& row = row_of(now.p1);
       values_[now.p3] =
           now.p2 < std::ssize(row) ? row[static_cast<std::size_t>(now.p2)] : TracedValue();
     } else if (now.opcode == "MakeRecord") {
       records_.push_back(registers(now.p1, now.p2));
       values_[now.p3] = {.record = records_.size() - 1};
     } else if (now.is({"Insert", "IdxInsert", "SorterInsert"})) {
-      merge_traced(cursors_[now.p1], records_[values_[now.p2].record]);
+      merge_traced(row_of(now.p1), records_[values_[now.p2].record]);
     } else if (now.opcode == "SorterData") {
       duplicates_[now.p3] = now.p1;
     } else if (now.opcode == "OpenDup") {
@@ -239,6 +247,12 @@ class UnitTracer {
     if (name.starts_with("substr") && values_[first].of_column) {
       return {.text = values_[first].text, .digits = true};
     }
+    if (name == "min" || name == "max" || name == "nullif") {
+      compare(values_[first], values_[first + 1]);
+      const bool takes_first = values_[first].of_column || name == "nullif";
+      const TracedValue& chosen = values_[takes_first ? first : first + 1];
+      return chosen.of_column ? chosen : TracedValue();
+    }
     const bool formats = name == "strftime";
     if (!formats && name != "date" && name != "time" && name != "datetime" && name != "julianday" &&
         name != "unixepoch") {
@@ -250,6 +264,10 @@ class UnitTracer {
       refusal_ = fmt::format(
           "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",
           time.text, unit_name(time.per_second), name, formats ? "FORMAT, " : "", time.per_second);
+    } else if (time.of_column && !time.shifted && same_unit(time.per_second, k_ms_per_second)) {
+      refusal_ = fmt::format(
+          "{0}() needs seconds, but {1} as converted is in milliseconds; write {1} / 1000000", name,
+          time.text);
     } else if (time.of_column && !time.shifted &&
                (!same_unit(time.per_second, 1) ||
                 (sqlite3_stricmp(given[1].text.c_str(), "unixepoch") != 0 &&
@@ -276,7 +294,8 @@ class UnitTracer {
   std::map<int, TracedRow> cursors_;
   std::map<int, int> duplicates_;  // cursors that read the rows of another
   TracedRow result_;
-  int coalesced_ = 0;  // the register that the previous instruction tested for null
+  int loaded_ = 0;     // the register that the previous instruction read a column into
+  int coalesced_ = 0;  // the register of a time that the previous instruction may have jumped with
   bool converts_ = false;
   std::string refusal_;
   std::string mismatch_;

@@ -232,7 +232,7 @@ class Compiler {
     if (op == Operator::glob && !is_plain_prefix(values.front())) {
       return true;
     }
-    add_terms(column, std::move(values));
+    push_values(column, values, predicate_);
     return true;
   }
 
@@ -241,21 +241,8 @@ class Compiler {
     if (!values_of(column, Operator::one_of, value, values)) {
       return true;
     }
-    add_terms(column, std::move(values));
+    push_values(column, values, predicate_);
     return true;
-  }
-
-  // Terms of one name are alternatives: of two conditions on one column the first is pushed.
-  void add_terms(const TableColumn& column, std::vector<std::string> values) {
-    for (const FilterTerm& term : predicate_.terms) {
-      if (term.name == column.filter->name) {
-        return;
-      }
-    }
-    for (std::string& value : values) {
-      predicate_.terms.push_back(
-          {std::string(column.filter->name), filter_value(column, std::move(value))});
-    }
   }
 
   bool finish_range(const TableColumn& column, const Range& range) {
@@ -305,7 +292,7 @@ class Compiler {
         break;
       }
     }
-    add_terms(column, std::move(ids));
+    push_values(column, ids, predicate_);
   }
 
   const TableShape& shape_;

@@ -278,9 +278,7 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, const TableShape& 
 void push_down(const TableColumn& column, const Accepted& accepted, Predicate& predicate) {
   const bool has_last = accepted.last != PlanLimits::max();
   if (column.filter != nullptr && accepted.terms) {
-    for (const std::string& term : *accepted.terms) {
-      predicate.terms.push_back({std::string(column.filter->name), filter_value(column, term)});
-    }
+    push_values(column, {accepted.terms->begin(), accepted.terms->end()}, predicate);
   } else if (accepted.first > accepted.last) {
     return;  // a scan takes no empty range
   } else if (column.pushdown == Pushdown::seq) {

@@ -167,9 +167,9 @@ std::uint64_t limit_of([[maybe_unused]] sqlite3_index_info* info) {
 }
 
 // Takes an ORDER BY that the direction of the scan can serve. SQLite also asks so for min() and
-// max(), and stops reading once it has its rows.
+// max(), and stops reading once it has its rows. No two rows tie, so further terms do not matter.
 bool orders_rows(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
-  if (info->nOrderBy == 1 &&
+  if (info->nOrderBy != 0 &&
       table.shape().order == static_cast<std::size_t>(info->aOrderBy[0].iColumn) &&
       table.tables().size().in_order) {
     plan.direction = info->aOrderBy[0].desc != 0 ? -1 : 1;

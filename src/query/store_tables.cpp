@@ -2,13 +2,16 @@
 #include "query/store_tables.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
+#include "engine/row_batcher.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
+#include "model/uri_option.hpp"
 #include "query/report_rows.hpp"
 
 namespace varve::query {
@@ -62,6 +65,16 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
     }
   }
   return key;
+}
+
+// Not a filter of any format: it becomes the hint of model/uri_option.hpp.
+constexpr std::string_view k_uri_term = "uri";
+
+std::string account_in_uri(const std::string& uri) {
+  constexpr std::string_view k_scheme = "at://";
+  return uri.starts_with(k_scheme)
+             ? uri.substr(k_scheme.size(), uri.find('/', k_scheme.size()) - k_scheme.size())
+             : uri;
 }
 
 bool has_term(const Predicate& predicate, std::string_view name) {
@@ -127,12 +140,19 @@ std::string_view to_text(TableKind kind) {
   return "";
 }
 
-std::string filter_value(const TableColumn& column, std::string value) {
-  constexpr std::string_view k_scheme = "at://";
-  if (column.pushdown == Pushdown::uri && value.starts_with(k_scheme)) {
-    return value.substr(k_scheme.size(), value.find('/', k_scheme.size()) - k_scheme.size());
+void push_values(const TableColumn& column, const std::vector<std::string>& values,
+                 Predicate& predicate) {
+  const auto push = [&](std::string_view name, const auto& convert) {
+    if (!has_term(predicate, name)) {
+      for (const std::string& value : values) {
+        predicate.terms.push_back({std::string(name), convert(value)});
+      }
+    }
+  };
+  if (column.pushdown == Pushdown::uri) {
+    push(column.filter->name, account_in_uri);
   }
-  return value;
+  push(column.pushdown == Pushdown::uri ? k_uri_term : column.filter->name, std::identity());
 }
 
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {
@@ -315,6 +335,11 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
   const Predicate own = own_predicate(out.face);
   VARVE_TRY(check_arguments(table, own, request.predicate));
   out.predicate = both(own, request.predicate);
+  for (const std::string& uri : model::filter_values(out.predicate, k_uri_term)) {
+    model::want_uri(out, uri);
+  }
+  std::erase_if(out.predicate.terms,
+                [](const FilterTerm& term) { return term.name == k_uri_term; });
   out.mapper = request.mapper;
   out.reverse = request.reverse;
   if (request.expected_rows != 0 && source_.open.options.contains(model::k_table_option)) {

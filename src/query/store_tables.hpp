@@ -50,8 +50,10 @@ struct TableShape {
   std::optional<std::size_t> order = {};  // the column that ascends in a scan
 };
 
-// The value of the column's filter that passes the rows in which the column has `value`.
-std::string filter_value(const TableColumn& column, std::string value);
+// Adds the terms that pass the rows in which the column has one of `values`. Terms of one name are
+// alternatives, so of two conditions on one filter only the first is pushed down.
+void push_values(const TableColumn& column, const std::vector<std::string>& values,
+                 Predicate& predicate);
 
 // The version of a store that all tables of one statement read.
 struct StatementSnapshot {

@@ -56,6 +56,12 @@ def bytes_read() -> int:
     return int(pathlib.Path("/proc/self/io").read_text(encoding="ascii").split()[1])
 
 
+def cost(path: pathlib.Path, engine: str, *words: str) -> tuple[object, int]:
+    """The answer, and the bytes read for it."""
+    before = bytes_read()
+    return sql(path, engine, "--threads", 2, *words), bytes_read() - before
+
+
 class Cost(unittest.TestCase):
     def test_the_bytes_read_follow_the_question(self) -> None:
         chance = random.Random(1)
@@ -73,7 +79,7 @@ class Cost(unittest.TestCase):
             ]
             path, recent = archive(events, 30, 1 << 20), count - count // 100
             size = sum(file.stat().st_size for file in path.iterdir())
-            newest = [(count - 1 - 2 * n,) for n in range(25)]
+            newest = [(count - 1 - 2 * n,) for n in range(50)]
             posts = "select count(*) from posts"
             questions = [
                 (f"{posts} where seq > {recent}", [(count // 200,)], 0.05),
@@ -82,12 +88,14 @@ class Cost(unittest.TestCase):
                     [(count // 200,)],
                     0.05,
                 ),
-                ("select seq from posts order by seq desc limit 25", newest, 0.05),
-                ("select seq from posts where text > '' order by seq desc limit 25", newest, 0.1),
+                ("select seq from posts order by seq desc limit 50", newest, 0.05),
+                ("select seq from posts where text > '' order by seq desc limit 50", newest, 0.1),
+                ("select seq from posts order by seq desc, uri limit 5", newest[:5], 0.05),
                 ("select max(seq) from posts", newest[:1], 0.05),
                 ("select max(seq) from log", [(count,)], 0.05),
                 (f"select seq from posts where uri = '{uri(500, 2000)}'", [(2001,)], 0.2),
                 ("select seq from posts limit 3", [(1,), (3,), (5,)], 0.5),
+                ("select seq from posts limit 1 offset 99", [(199,)], 0.5),
                 (f"{posts} join likes on subject_uri = posts.uri", [(count // 2,)], 5),
                 (
                     f"{posts} where exists (select 1 from likes where subject_uri = posts.uri)",
@@ -97,15 +105,31 @@ class Cost(unittest.TestCase):
                 (THREAD.format(1), [(30,)], 5),
             ]
             for engine in engines:
-                before = bytes_read()
-                sql(path, engine, "select 1")
-                idle = bytes_read() - before
+                idle = cost(path, engine, "select 1")[1]
                 for statement, answer, archives in questions:
                     with self.subTest(statement, engine=engine, events=count):
-                        before = bytes_read()
-                        rows = sql(path, engine, "--threads", 2, in_dialect(statement, engine))
+                        rows, read = cost(path, engine, in_dialect(statement, engine))
                         self.assertEqual(rows, answer)
-                        self.assertLessEqual((bytes_read() - before - idle) / size, archives)
+                        self.assertLessEqual((read - idle) / size, archives)
+
+    def test_a_busy_account_costs_only_the_blocks_after_its_record(self) -> None:
+        noise = random.Random(1).randbytes
+        for count, engines in ((600, ENGINES[:1]), (1800, ENGINES)):
+            posts = [commit(0, n, text=noise(900).hex()) for n in range(count)]
+            deletes = [commit(0, n, kind="delete") for n in range(20)]
+            path = archive(posts + deletes, 10, 200_000)
+            size = sum(file.stat().st_size for file in path.iterdir())
+            for engine in engines:
+                idle = cost(path, engine, "select 1")[1]
+                for rest, answer, max_bytes in (
+                    (f"where uri = '{uri(0, count - 15)}'", [(count - 14,)], 100_000),
+                    (f"where uri = '{uri(0, 5)}'", [], 100_000),
+                    ("limit 3", [(21,), (22,), (23,)], size + 200_000),
+                ):
+                    with self.subTest(rest, engine=engine, events=count):
+                        rows, read = cost(path, engine, f"select seq from posts {rest}")
+                        self.assertEqual(rows, answer)
+                        self.assertLess(read - idle, max_bytes)
 
 
 def random_condition(chance: random.Random, alias: str) -> str:
@@ -141,7 +165,7 @@ def random_statement(chance: random.Random) -> str:
             "(b.did = a.did or b.subject_uri = a.uri)",
         ]
     )
-    order = f"order by {chance.choice(['seq', 'seq desc', 'seq desc', 'witnessed_at desc, seq'])}"
+    order = f"order by {chance.choice(['seq', 'seq desc', 'seq desc, 1', 'witnessed_at, seq'])}"
     limit = f"limit {chance.choice([1, 3, 20, 70])} offset {chance.choice([0, 0, 4])}"
     rows, join = f"from {a} a where {of_a}", chance.choice(["join", "left join"])
     extreme = chance.choice(["min", "max"])
@@ -285,6 +309,10 @@ class Times(unittest.TestCase):
                 "select count(*) from # where datetime(@, 'unixepoch') > '2026'",
                 "select strftime('%H', max(@)) from #",
                 "select date(coalesce(@, 0)) from #",
+                "select date(min(@, @ + 1)) from #",
+                "select date(nullif(@, 0)) from #",
+                "select date(case when @ > 0 then @ end) from #",
+                "select date(lag(@) over (order by @)) from #",
                 "select julianday(@ + 5), count(*) from # group by @",
                 "with c as materialized (select @ as t from # order by 1) select date(t) from c",
             ):
@@ -316,6 +344,8 @@ class Times(unittest.TestCase):
             ):
                 done = run("sql", "--csv", path, count + right)
                 self.assertEqual((done.stdout.split()[-1], done.stderr), ("1", ""), right)
+        short = "select date(created_at / 1000, 'unixepoch') from posts"
+        self.assertIn("/ 1000000", run("sql", self.posts, short, code=64).stderr)
         old = "select 1 from state where inserted_at < varve_time('30 days ago')"
         self.assertIn("/ 1000", run("sql", self.jobs, old, code=64).stderr)
         self.assertEqual(sql(self.jobs, "sqlite", old + " / 1000"), [])

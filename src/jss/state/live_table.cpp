@@ -19,6 +19,7 @@
 #include "jss/state/state.hpp"
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
+#include "model/uri_option.hpp"
 
 namespace varve::jss {
 
@@ -27,7 +28,7 @@ namespace {
 // The backward pass runs on one thread, so beyond this size the two passes are faster.
 constexpr std::uint64_t k_max_backward_bytes = std::uint64_t{32} << 20;
 // More accounts than this occur in most blocks.
-constexpr std::uint64_t k_max_rows_by_accounts = 32;
+constexpr std::uint64_t k_max_rows_by_accounts = 128;
 constexpr unsigned k_max_rounds_by_accounts = 3;
 
 // A set of seqs in about two bytes each.
@@ -104,6 +105,31 @@ class EndedPaths {
   std::uint64_t bytes_ = 0;
 };
 
+// Replaces the content of `out`, and returns it.
+const std::string& record_uri(const FoldFields& row, std::string& out) {
+  out.assign("at://").append(row.did).append("/");
+  return out.append(row.collection).append("/").append(row.rkey);
+}
+
+// The records that a scan asks for by URI, if it does. Takes rows from the newest on.
+class SoughtRecords {
+ public:
+  explicit SoughtRecords(const ScanRequest& request)
+      : undecided_(model::wanted_uris(request)), all_(undecided_.empty()) {}
+
+  // False if the row cannot matter.
+  bool add(const FoldFields& row) {
+    return all_ || row.role == FoldRole::account_end ||
+           undecided_.erase(record_uri(row, uri_)) != 0;
+  }
+  bool are_decided() const { return !all_ && undecided_.empty(); }
+
+ private:
+  std::set<std::string> undecided_;
+  bool all_;
+  std::string uri_;
+};
+
 // Its scans overlap, so it passes each of their findings on once.
 class LiveTableScan final : private FindingSink {
  public:
@@ -175,6 +201,7 @@ class LiveTableScan final : private FindingSink {
     log.reverse = true;
     FoldWatch watch(*this);
     hidden.report_damage(watch, summary_);
+    SoughtRecords sought(rest);
     EndedPaths ended;
     std::vector<Batch> held;
     std::uint64_t held_bytes = 0;
@@ -198,7 +225,8 @@ class LiveTableScan final : private FindingSink {
       std::vector<std::uint32_t> rows;
       for (const std::size_t row : newest_first) {
         const auto key = fold_key_of(batch, row);
-        if (key && ended.add(*key) && maker_.is_version(batch, row) && !hidden.contains(key->did) &&
+        if (key && sought.add(*key) && ended.add(*key) && maker_.is_version(batch, row) &&
+            !hidden.contains(key->did) &&
             query.wants(key->seq, c[k_log_witnessed_at].value<std::int64_t>(row),
                         c[k_log_kind].value<std::uint8_t>(row), key->did, key->collection)) {
           rows.push_back(static_cast<std::uint32_t>(row));
@@ -206,7 +234,7 @@ class LiveTableScan final : private FindingSink {
         }
       }
       if (rows.empty()) {
-        return true;
+        return !sought.are_decided();
       }
       std::ranges::sort(rows);
       if (rest.reverse) {
@@ -217,7 +245,7 @@ class LiveTableScan final : private FindingSink {
         held.push_back(maker_.make(batch, rows));
         held_bytes += k_batch_bytes;
       }
-      return wants_more_;
+      return wants_more_ && !sought.are_decided();
     };
     VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, log, watch, take));
     if (watch.refusal() && !rest.partial) {
@@ -248,15 +276,17 @@ class LiveTableScan final : private FindingSink {
 
   // Delivers the first rows and advances `rest` past them. True if no row remains.
   Result<bool> read_by_accounts(ScanRequest& rest, std::uint64_t rows) {
+    std::uint64_t spare = 0;
     for (unsigned round = 0;
          round < k_max_rounds_by_accounts && wants_more_ && summary_.rows < rows; ++round) {
-      std::uint64_t wanted = (rows - summary_.rows) << round;  // some are no longer live
+      std::uint64_t wanted = ((rows - summary_.rows) << round) + spare;  // some are no longer live
       ScanRequest window = rest;
       ScanRequest probe = rest;
       probe.options.erase(model::k_active_only_option);
-      probe.columns = {"seq", "kind", "did", "collection"};
+      probe.columns = fold_request(rest).columns;
       probe.threads = 1;  // more would read ahead
       bool can_filter = true;
+      std::string uri;
       FindingList met(0);
       VARVE_TRY(scan_batches(archive_, probe, met, [&](const Batch& batch) {
         for (const std::size_t row : rows_by_seq(batch)) {
@@ -265,6 +295,7 @@ class LiveTableScan final : private FindingSink {
             const std::string_view did = batch.columns[k_log_did].bytes(row);
             can_filter = can_filter && is_did(did);
             window.predicate.terms.push_back({"did", std::string(did)});
+            model::want_uri(window, record_uri(*fold_key_of(batch, row), uri));
             window.predicate.seq_last = batch.columns[k_log_seq].value<std::uint64_t>(row);
           }
         }
@@ -276,8 +307,9 @@ class LiveTableScan final : private FindingSink {
       if (window.predicate.terms.size() == rest.predicate.terms.size()) {
         return true;
       }
-      if (wanted == 0 && reads_most_blocks(fold_request(window))) {
-        return false;  // each further round would cost another pass
+      if (wanted == 0 && spare == 0 && reads_most_blocks(fold_request(window))) {
+        spare = k_max_rows_by_accounts;  // each round costs a pass, so the next one is the last
+        continue;
       }
       VARVE_ASSIGN(const bool delivered, read_backwards(window));
       if (!delivered || wanted != 0 ||
@@ -285,6 +317,9 @@ class LiveTableScan final : private FindingSink {
         return delivered;
       }
       rest.predicate.seq_first = *window.predicate.seq_last + 1;
+      if (spare != 0) {
+        break;
+      }
     }
     return false;
   }

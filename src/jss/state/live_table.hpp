@@ -2,7 +2,8 @@
 // The live rows of a typed table, in log order or against it. Only a later row of the same account
 // can end a record, which allows three ways to read:
 //
-//   backwards     one pass from the newest row, which remembers the paths that it has seen
+//   backwards     one pass from the newest row, which remembers the paths that it has seen; a
+//                 lookup by URI ends at that record's newest row
 //   by accounts   for the first few rows: finds their accounts, and reads only those backwards
 //   two passes    folds the keys by an external sort, then reads the rows whose seqs survived
 //

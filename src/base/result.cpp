@@ -7,6 +7,8 @@
 #include <cstring>
 #include <system_error>
 
+#include "base/reasons.hpp"
+
 namespace varve {
 
 std::string to_text(Number number) {
@@ -89,10 +91,10 @@ namespace {
 
 // Most refusals mean that nobody can tell what the store says; these two are about the question.
 int exit_code_of_refusal(std::string_view reason) {
-  if (reason == "not_offered") {
+  if (reason == reasons::k_not_offered) {
     return 64;
   }
-  return reason == "duckdb_missing" ? 73 : 3;
+  return reason == reasons::k_duckdb_missing ? 73 : 3;
 }
 
 int exit_code_of_errno(int system_errno) {

@@ -9,6 +9,7 @@
 
 #include "base/bytes.hpp"
 #include "base/json_parsed.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/tree_copy.hpp"
@@ -140,7 +141,7 @@ Result<std::optional<Difference>> compare_listed(io::FileSystem& files, const st
   if (!file) {
     const int number = file.error().system_errno;
     if (number == ENOENT || number == ENOTDIR || number == ELOOP ||
-        file.error().reason == "file_type") {
+        file.error().reason == reasons::k_file_type) {
       return Difference{listed, Difference::missing};
     }
     return std::unexpected(file.error());

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/earlier_backup.hpp"
 #include "engine/staging_directory.hpp"
 #include "io/access.hpp"
@@ -262,7 +263,7 @@ std::function<Result<void>()> confirm_idle(io::FileSystem& files, const CopyRequ
           }
           VARVE_ASSIGN(const auto now, files.identity_of(io::join(directory, member.path)));
           if (!io::same_state(*member.identity, now)) {
-            return fail(ErrorCode::locked, "changed",
+            return fail(ErrorCode::locked, reasons::k_changed,
                         "a writer started while the store was being copied", directory);
           }
         }

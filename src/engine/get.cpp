@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::model {
@@ -60,7 +61,7 @@ Json json_value(simdjson::ondemand::value value, JsonNumbers numbers) {
 }  // namespace
 
 std::unexpected<Error> nothing_under(const std::string& key, const std::string& path) {
-  return fail(ErrorCode::invalid_argument, "not_found", "no entry found for " + key, path);
+  return fail(ErrorCode::invalid_argument, reasons::k_not_found, "no entry found for " + key, path);
 }
 
 Result<std::uint64_t> offset_key(const std::string& key) {

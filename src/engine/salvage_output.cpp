@@ -8,6 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/long_holes.hpp"
 #include "engine/piece.hpp"
@@ -93,8 +94,8 @@ ReadAt reader_of(const io::File& file) {
   return [&file](std::span<std::byte> out, std::uint64_t offset) -> Result<void> {
     VARVE_ASSIGN(const std::size_t got, file.read_at(out, offset));
     if (got != out.size()) {
-      return fail(ErrorCode::locked, "changed", "the file was truncated while it was being read",
-                  file.path());
+      return fail(ErrorCode::locked, reasons::k_changed,
+                  "the file was truncated while it was being read", file.path());
     }
     return {};
   };

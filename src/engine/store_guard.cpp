@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "io/join.hpp"
 #include "io/range_lock.hpp"
 #include "io/take_after.hpp"
@@ -264,7 +265,7 @@ Result<void> StoreGuard::confirm_unchanged() {
   }
   VARVE_ASSIGN(const auto now, list_with_root(*parent_, name_));
   if (!std::ranges::equal(entries_, now, is_unchanged_entry)) {
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "the store changed while its replacement was being written; stop its writer and "
                 "try again",
                 path_);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/piece.hpp"
 #include "io/same_state.hpp"
@@ -16,8 +17,8 @@ namespace varve::model {
 namespace {
 
 std::unexpected<Error> became_shorter(const io::File& file) {
-  return fail(ErrorCode::locked, "changed", "the file was truncated while it was being copied",
-              file.path());
+  return fail(ErrorCode::locked, reasons::k_changed,
+              "the file was truncated while it was being copied", file.path());
 }
 
 // Hashes [at, length) of `from`, holes as the zeros they read as, and writes its data to `to`
@@ -174,7 +175,7 @@ Result<std::optional<CopiedFile>> TreeCopy::copy(
   }
   VARVE_ASSIGN(const io::FileIdentity now, file.identity());
   if (member.identity && !member.identity->same_object(now)) {
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "the file was replaced while the store was being copied", file.path());
   }
   return copy_file(file, member, to);

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "encoders/report_json.hpp"
 
 namespace varve::serve {
@@ -13,7 +14,7 @@ namespace {
 int status_of(const Error& error) {
   switch (error.code) {
     case ErrorCode::invalid_argument:
-      return error.reason == "not_found" ? 404 : 400;
+      return error.reason == reasons::k_not_found ? 404 : 400;
     case ErrorCode::io:
     case ErrorCode::poisoned:
       return 500;

@@ -16,6 +16,7 @@
 #include "base/bytes.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "encoders/parquet/duckdb_database.hpp"
 #include "encoders/parquet/memory_file.hpp"
 #include "encoders/parquet/parquet_file.hpp"
@@ -151,7 +152,7 @@ Result<std::string> without_rows(output::DuckdbDatabase& database, const std::st
   output::ParquetFile file(out);
   VARVE_TRY(file.add(encoded));
   if (file.rows() != rows.all - rows.deleted.size()) {
-    return fail(ErrorCode::io, "duckdb",
+    return fail(ErrorCode::io, reasons::k_duckdb,
                 "the rewritten file has the wrong number of rows, so the old one was kept");
   }
   VARVE_TRY(file.finish(layout.metadata));

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/tree_copy.hpp"
 #include "io/disk_reserve.hpp"
@@ -278,7 +279,8 @@ Result<void> DatasetDirectory::lock() {
   VARVE_TRY(lock_->lock(io::LockKind::exclusive));
   VARVE_ASSIGN(const bool in_place, lock_->is_at_path());
   if (!in_place) {
-    return fail(ErrorCode::locked, "changed", "the dataset was just rebuilt; try again", path_);
+    return fail(ErrorCode::locked, reasons::k_changed, "the dataset was just rebuilt; try again",
+                path_);
   }
   return {};
 }

@@ -10,6 +10,7 @@
 #include <limits>
 
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "io/fallbacks.hpp"
 #include "io/fork.hpp"
 #include "io/posix_calls.hpp"
@@ -305,7 +306,7 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
                                            int extra_flags, std::string path,
                                            const std::string& origin) {
   const auto refuse = [&] {
-    return fail(ErrorCode::invalid_argument, "file_type", "not a regular file", path);
+    return fail(ErrorCode::invalid_argument, reasons::k_file_type, "not a regular file", path);
   };
   // Opening a device can do things (rewind a tape, start a watchdog): look before.
   struct stat before{};

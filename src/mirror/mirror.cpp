@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "engine/safe_change.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
@@ -32,7 +33,7 @@ constexpr unsigned k_most_failed_downloads = 3;
 constexpr std::size_t k_most_segment_findings = 100;  // of a segment
 constexpr int k_most_listings = 10;                   // until one is as new as what came
 
-bool is_interruption(const Error& error) { return error.reason == "interrupted"; }
+bool is_interruption(const Error& error) { return error.reason == reasons::k_interrupted; }
 
 // A segment on its way.
 struct Fetch {
@@ -225,7 +226,7 @@ Result<std::vector<Fetch>> Mirror::Impl::add_what_is_new(std::vector<Fetch> fetc
     }
     if (lists == k_most_listings) {
       return std::unexpected(
-          archive->at(fail(ErrorCode::locked, "changed-while-reading",
+          archive->at(fail(ErrorCode::locked, reasons::k_changed_while_reading,
                            "the server compacts faster than the mirror can follow; try again")
                           .error(),
                       "", 0));
@@ -332,7 +333,7 @@ Result<void> Mirror::Impl::verify(Fetch& fetch) {
 
 Error Mirror::Impl::other_generation(const Fetch& fetch) const {
   return archive->at(
-      fail(ErrorCode::locked, "changed-while-reading",
+      fail(ErrorCode::locked, reasons::k_changed_while_reading,
            "the server sent a different version of the segment than it lists; try again")
           .error(),
       fetch.segment.name, 0);

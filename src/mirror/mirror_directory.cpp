@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
@@ -151,7 +152,7 @@ Result<std::optional<MirrorDirectory::Local>> MirrorDirectory::look(const std::s
     return std::nullopt;
   }
   if (!file) {
-    if (file.error().reason == "file_type" || file.error().system_errno == ELOOP) {
+    if (file.error().reason == reasons::k_file_type || file.error().system_errno == ELOOP) {
       return Local{};  // a link or a directory of that name
     }
     return std::unexpected(file.error());

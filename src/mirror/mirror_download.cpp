@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "base/start_thread.hpp"
 #include "jss/codec/layout.hpp"
 #include "mirror/mirror_parts.hpp"
@@ -26,7 +27,8 @@ constexpr unsigned k_most_new_downloads = 2;
 constexpr std::size_t k_download_piece_bytes = std::size_t{128} << 10;
 
 Error interrupted_error() {
-  return fail(ErrorCode::io, "interrupted", "interrupted; the partial download is kept").error();
+  return fail(ErrorCode::io, reasons::k_interrupted, "interrupted; the partial download is kept")
+      .error();
 }
 
 // Collects an answer's body into pieces and appends them to a part.
@@ -106,7 +108,7 @@ class Download {
     std::string header;
     if (file_ == nullptr) {
       auto start = archive_.probe(segment_, jss::k_header_bytes, 0);
-      if (!start && start.error().reason != "remote-answer") {
+      if (!start && start.error().reason != reasons::k_remote_answer) {
         return std::unexpected(std::move(start).error());
       }
       if (!start || start->whole || start->generation.etag.empty()) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "model/column_types.hpp"
 #include "model/continuity.hpp"
 #include "model/descriptor.hpp"
@@ -115,7 +116,7 @@ Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_v
   // A view of one file sees each flush at once, so the record may just have left the log.
   VARVE_ASSIGN(const LogExtent now, read_extent(view));
   if (now.epoch != extent.epoch || now.first != extent.first) {
-    return fail(ErrorCode::locked, "changed-while-reading",
+    return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "the log was rewritten while it was read; try again");
   }
   const std::string number = is_shown_number(last) ? fmt::format(" ({})", last) : "";

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "model/descriptor.hpp"
 #include "varve/store.hpp"
 
@@ -154,7 +155,7 @@ inline Result<const JobQueueFormat*> as_job_queue(const Format& format) {
     return queue;
   }
   return fail(
-      ErrorCode::unsupported, "not_offered",
+      ErrorCode::unsupported, reasons::k_not_offered,
       "this command is for job stores, and the store has the format " + std::string(format.name()));
 }
 

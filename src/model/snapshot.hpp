@@ -6,6 +6,7 @@
 #include <atomic>
 #include <memory>
 
+#include "base/reasons.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -27,7 +28,7 @@ struct PinnedFiles {
 using Snapshot = std::shared_ptr<const PinnedFiles>;
 
 inline std::unexpected<Error> outdated_snapshot(const std::string& path) {
-  return fail(ErrorCode::locked, "changed-while-reading",
+  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "a compaction or retention removed records during the read; run the command again",
               path);
 }

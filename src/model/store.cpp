@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "base/reasons.hpp"
 #include "model/descriptor.hpp"
 #include "varve/salvage.hpp"
 
@@ -12,7 +13,7 @@ namespace varve {
 namespace {
 
 std::unexpected<Error> not_offered(std::string_view what) {
-  return fail(ErrorCode::unsupported, "not_offered",
+  return fail(ErrorCode::unsupported, reasons::k_not_offered,
               "this format does not support " + std::string(what));
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "io/unnamed_file.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
@@ -334,7 +335,7 @@ Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
   if (outcome) {
     return observer_.verdict();
   }
-  if (observer_.error() || outcome.error().reason != "duckdb") {
+  if (observer_.error() || outcome.error().reason != reasons::k_duckdb) {
     return std::unexpected(observer_.error().value_or(outcome.error()));
   }
   // On one line, and without DuckDB's quotation of the statement's wrapper.

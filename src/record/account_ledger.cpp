@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "base/reasons.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/state/tombstones.hpp"
@@ -81,7 +82,7 @@ Result<void> AccountLedger::add(const jss::Event& row) {
 Result<void> AccountLedger::index_rows(const Predicate& rows, std::uint64_t limit,
                                        const std::function<void(const jss::Event&)>& visit) {
   if (stop_()) {
-    return fail(ErrorCode::io, "interrupted", "interrupted");
+    return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
   }
   plausible_us_ = archive_.latest_plausible_us();
   Result<void> done;

@@ -7,6 +7,7 @@
 #include <cassert>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
@@ -280,7 +281,7 @@ Result<void> FeedPosition::restate(const Resync& resync, std::optional<Revision>
     VARVE_TRY(flush());
     VARVE_TRY(Result<void>(added));
     if (stop_()) {
-      return fail(ErrorCode::io, "interrupted", "interrupted");
+      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
     }
     return true;
   };

@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/reasons.hpp"
+
 namespace varve::serve {
 
 namespace {
@@ -25,7 +27,8 @@ constexpr unsigned k_max_idle_steps = 48;
 constexpr unsigned k_max_broken_messages = 2;
 
 bool is_key_refusal(const Error& error, const RemoteOptions& remote) {
-  return error.system_errno == EACCES && (error.reason == "http-401" || !remote.api_key.empty());
+  return error.system_errno == EACCES &&
+         (error.reason == reasons::k_http_401 || !remote.api_key.empty());
 }
 
 }  // namespace

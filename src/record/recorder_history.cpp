@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "base/reasons.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -31,7 +32,7 @@ Error source_error(int number, const char* reason, std::string message, const st
 
 // Whether a host's archive that could not be listed may be listed at the next attempt.
 bool may_list_later(const Error& error) {
-  return is_transient(error) && error.reason != "remote-answer";
+  return is_transient(error) && error.reason != reasons::k_remote_answer;
 }
 
 std::string time_in_words(std::int64_t time_us) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::serve {
@@ -24,11 +25,11 @@ bool is_too_old(const UpgradeFailure& failure) {
 bool is_transient(const Error& error) {
   const std::string& reason = error.reason;
   if (reason.starts_with("http-")) {
-    return reason == "http-408" || reason == "http-429" ||
-           (reason.starts_with("http-5") && reason != "http-501");
+    return reason == reasons::k_http_408 || reason == reasons::k_http_429 ||
+           (reason.starts_with("http-5") && reason != reasons::k_http_501);
   }
   return (error.code == ErrorCode::io || error.code == ErrorCode::locked) &&
-         reason != "certificate";
+         reason != reasons::k_certificate;
 }
 
 Subscriber::Subscriber(RecordWorld& world, StreamAddress address, RemoteOptions remote,
@@ -200,7 +201,7 @@ Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64
     if (!chunk.rows.empty()) {
       mark = RowMark::of(jss::event_at(chunk.rows.columns(), 0));
     } else if (remote_.interrupted()) {
-      return fail(ErrorCode::io, "interrupted", "interrupted");
+      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
     } else if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
                  return other.name == k_cursor_too_old;
                })) {

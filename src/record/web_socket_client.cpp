@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
@@ -120,7 +121,7 @@ class UpgradeReader {
 
   Result<void> read_more() {
     if (options_.interrupted && options_.interrupted()) {
-      return fail(ErrorCode::io, "interrupted", "interrupted");
+      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
     }
     if (std::chrono::steady_clock::now() > deadline_) {
       return socket_fault("the server did not answer the WebSocket request in time");
@@ -183,7 +184,7 @@ std::expected<std::unique_ptr<WebSocketClient>, UpgradeFailure> WebSocketClient:
     return std::unexpected(UpgradeFailure{std::move(error), answer.status, answer.body});
   };
   if (options.pacer && !options.pacer->wait(options.interrupted)) {
-    return failure(fail(ErrorCode::io, "interrupted", "interrupted").error());
+    return failure(fail(ErrorCode::io, reasons::k_interrupted, "interrupted").error());
   }
   auto socket = RemoteSocket::connect(address.origin, options);
   if (!socket) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -169,7 +170,7 @@ Result<bool> RemoteArchive::responds(const std::string& segment) {
     }
     error = std::move(answer).error();
   }
-  if (error.reason == "remote-answer" || error.reason == "http-501" ||
+  if (error.reason == reasons::k_remote_answer || error.reason == reasons::k_http_501 ||
       (error.reason.starts_with("http-4") && error.code != ErrorCode::locked)) {
     return false;
   }
@@ -187,7 +188,7 @@ Result<jss::SnapshotPlan> RemoteArchive::plan(const jss::SnapshotRequest& wanted
   auto answer = http().send(request);
   if (!answer) {
     Error error = at(std::move(answer).error(), "", 0);
-    if (error.reason == "http-400") {
+    if (error.reason == reasons::k_http_400) {
       error.code = ErrorCode::invalid_argument;  // what was asked for is the user's
     }
     return std::unexpected(std::move(error));

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "remote/no_pipe_signal.hpp"
 
 namespace varve::serve {
@@ -176,14 +177,14 @@ RemoteFailure CurlHandle::failure(CURLcode code) const {
   switch (code) {
     case CURLE_PEER_FAILED_VERIFICATION:
       return transport_failure(
-          "certificate",
+          reasons::k_certificate,
           "cannot verify the server's certificate: " +
               (detail_.front() != '\0' ? std::string(detail_.data()) : text) +
               "; check the host name, or name a private authority with --ca-file",
           false);
     case CURLE_SSL_CACERT_BADFILE:
       return transport_failure(
-          "certificate",
+          reasons::k_certificate,
           "cannot read the trusted certificates; check --ca-file, SSL_CERT_FILE and CURL_CA_BUNDLE",
           false);
     case CURLE_URL_MALFORMAT:

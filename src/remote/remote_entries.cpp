@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
+
 namespace varve::serve {
 
 Result<std::optional<RemoteEntry>> ListedEntries::next() {
@@ -69,7 +71,7 @@ Result<void> PlannedEntries::next_page() {
 Result<jss::SnapshotPlan> PlannedEntries::ask() {
   auto page = archive_.plan(request_);
   for (std::vector<std::string>* const filter : {&request_.dids, &request_.collections}) {
-    if (!page && page.error().reason == "http-400" && !filter->empty()) {
+    if (!page && page.error().reason == reasons::k_http_400 && !filter->empty()) {
       filter->clear();
       page = archive_.plan(request_);
     }

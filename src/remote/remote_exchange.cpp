@@ -7,6 +7,7 @@
 #include <new>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "remote/aws_signature.hpp"
 
@@ -271,7 +272,7 @@ std::optional<RemoteFailure> given_up(const RemoteOptions& options,
     return transport_failure("cancelled", "the request was cancelled", false);
   }
   if (options.interrupted && options.interrupted()) {
-    return transport_failure("interrupted", "interrupted", false);
+    return transport_failure(reasons::k_interrupted, "interrupted", false);
   }
   return std::nullopt;
 }
@@ -296,7 +297,7 @@ std::expected<RemoteAnswer, RemoteFailure> run_exchange(CurlHandle& curl, const 
     const bool secure = origin_of(url).starts_with("https://");
     if (!next.starts_with("https://") && (secure || !next.starts_with("http://"))) {
       return std::unexpected(transport_failure(
-          "remote-answer",
+          reasons::k_remote_answer,
           secure ? "the server redirects from https to an insecure address"
                  : "the server redirects to an address that is neither http nor https",
           false));
@@ -304,8 +305,8 @@ std::expected<RemoteAnswer, RemoteFailure> run_exchange(CurlHandle& curl, const 
     elsewhere = elsewhere || next != origin_of(origin);
     url = location;
   }
-  return std::unexpected(
-      transport_failure("remote-answer", "the server redirects more than five times", false));
+  return std::unexpected(transport_failure(reasons::k_remote_answer,
+                                           "the server redirects more than five times", false));
 }
 
 }  // namespace varve::serve

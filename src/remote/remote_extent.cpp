@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "model/cursor.hpp"
@@ -79,7 +80,7 @@ Result<void> check_still_listed(RemoteArchive& archive, std::span<const RemoteSe
     const model::Gap rows{.first = segment.bounds.min_seq, .last = segment.bounds.max_seq};
     if (rows.may_hold(predicate) &&
         !std::ranges::binary_search(now, segment.index, {}, &RemoteSegment::index)) {
-      return fail(ErrorCode::locked, "changed-while-reading",
+      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "the server removed " + segment.name + " during the read; run the command again",
                   archive.url());
     }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "remote/bucket_route.hpp"
 #include "remote/remote_exchange.hpp"
@@ -59,7 +60,7 @@ class Resumption {
 
  private:
   static std::unexpected<RemoteFailure> again(const char* message) {
-    return std::unexpected(transport_failure("remote-answer", message, true));
+    return std::unexpected(transport_failure(reasons::k_remote_answer, message, true));
   }
 
   RemoteRequest next_request() {
@@ -85,7 +86,7 @@ class Resumption {
                   range->first != first_ + received_ ||
                   range->last + 1 != (length_ ? first_ + *length_ : range->size);
       if (mismatch_) {
-        return fail(ErrorCode::io, "remote-answer", "not the missing bytes");
+        return fail(ErrorCode::io, reasons::k_remote_answer, "not the missing bytes");
       }
       length_ = range->last + 1 - first_;
       return {};
@@ -111,7 +112,8 @@ class Resumption {
   Result<void> take(std::string_view piece) {
     received_ += piece.size();
     if (received_ > request_.max_bytes) {
-      return fail(ErrorCode::io, "remote-answer", "the server's reply is longer than allowed");
+      return fail(ErrorCode::io, reasons::k_remote_answer,
+                  "the server's reply is longer than allowed");
     }
     if (receiver_ != nullptr) {
       return receiver_->take(piece);

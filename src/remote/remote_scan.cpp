@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "jss/read/displaced_rows.hpp"
 #include "jss/read/log_scan.hpp"
 #include "model/cursor.hpp"
@@ -327,7 +328,7 @@ Result<ScanSummary> scan_remote_log_to_tip(RemoteScanSource source, ScanRequest 
     }
     request.predicate.seq_first = planned.tip() + 1;
   }
-  return fail(ErrorCode::locked, "changed-while-reading",
+  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "the server seals segments faster than they can be read; try again",
               source.archive->url());
 }

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "jss/read/scan_plan.hpp"
 
 namespace varve::serve {
@@ -76,7 +77,7 @@ Result<std::shared_ptr<const OpenGeneration>> RemoteSegmentReader::renew(
   }
   const auto give_up = [&](const char* why) {
     return std::unexpected(files_.source().at(
-        fail(ErrorCode::locked, "changed-while-reading", why).error(), name_, 0));
+        fail(ErrorCode::locked, reasons::k_changed_while_reading, why).error(), name_, 0));
   };
   while (renewals_++ < k_most_renewals) {
     auto next = open_generation();

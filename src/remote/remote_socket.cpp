@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "remote/no_pipe_signal.hpp"
 #include "remote/remote_curl.hpp"
 
@@ -43,7 +44,7 @@ std::expected<std::unique_ptr<RemoteSocket>, RemoteFailure> RemoteSocket::connec
   const CURLcode code = handle.run([&] { return options.interrupted && options.interrupted(); });
   if (code != CURLE_OK) {
     return std::unexpected(code == CURLE_ABORTED_BY_CALLBACK
-                               ? transport_failure("interrupted", "interrupted", false)
+                               ? transport_failure(reasons::k_interrupted, "interrupted", false)
                                : handle.failure(code));
   }
   const auto socket = handle.get<curl_socket_t>(CURLINFO_ACTIVESOCKET);

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "base/reasons.hpp"
+
 namespace varve::serve {
 
 namespace {
@@ -14,11 +16,11 @@ constexpr const char* k_other_range = "it holds a different range than the reque
 }  // namespace
 
 bool is_changed_generation(const Error& error) {
-  return error.code == ErrorCode::locked && error.reason == "changed-while-reading";
+  return error.code == ErrorCode::locked && error.reason == reasons::k_changed_while_reading;
 }
 
 std::unexpected<Error> invalid_reply(const std::string& why) {
-  return fail(ErrorCode::io, "remote-answer", "the server's reply is invalid: " + why);
+  return fail(ErrorCode::io, reasons::k_remote_answer, "the server's reply is invalid: " + why);
 }
 
 io::FileIdentity remote_file_identity(std::uint64_t inode, std::uint64_t size_bytes,
@@ -83,7 +85,7 @@ Result<void> RemoteSource::check_range(const RemoteAnswer& answer, const std::st
   const bool resized =
       range && range->size != generation.size_bytes && answer.strong_etag().empty();
   if (answer.status != 206 || validator(answer) != generation.etag || resized) {
-    return std::unexpected(at(fail(ErrorCode::locked, "changed-while-reading",
+    return std::unexpected(at(fail(ErrorCode::locked, reasons::k_changed_while_reading,
                                    "the file was replaced on the server during the read; try again")
                                   .error(),
                               name, offset));

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "remote/remote_http.hpp"
 #include "varve/file_system.hpp"
 
@@ -97,7 +98,7 @@ class RemoteSource {
   std::unique_ptr<HttpClient> http_;
 };
 
-// The error of a reply that breaks a rule of the protocol: ErrorCode::io, "remote-answer".
+// The error of a reply that breaks a rule of the protocol: ErrorCode::io, reasons::k_remote_answer.
 std::unexpected<Error> invalid_reply(const std::string& why);
 
 // The identity of a read-only file whose `version` changes with its content.

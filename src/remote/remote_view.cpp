@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -309,7 +310,8 @@ class ArchiveView final : public GuardedView {
   }
 
   static bool lacks_planner(const Error& error) {
-    return error.reason == "http-404" || error.reason == "http-405" || error.reason == "http-501";
+    return error.reason == reasons::k_http_404 || error.reason == reasons::k_http_405 ||
+           error.reason == reasons::k_http_501;
   }
 
   RemoteScanSource source_;
@@ -351,7 +353,7 @@ RemoteFormat::RemoteFormat(const Format& local) : local_(local), descriptor_(loc
 }
 
 std::unexpected<Error> RemoteFormat::refuse_to_write(const std::string& path) {
-  return fail(ErrorCode::unsupported, "not_offered",
+  return fail(ErrorCode::unsupported, reasons::k_not_offered,
               path.starts_with("s3://")
                   ? "a store in a bucket can only be read; copy it to a local directory first"
                   : "a remote archive can only be read; `varve mirror` makes a local copy of it",
@@ -399,7 +401,7 @@ Result<std::unique_ptr<StoreView>> open_guarded(std::unique_ptr<RemoteFileSystem
     FindingList ignored(0);
     const auto report = opened ? view->verify({}, ignored) : std::unexpected(opened.error());
     if (!report || report->verdict != Verdict::clean) {
-      return fail(ErrorCode::io, "remote-answer",
+      return fail(ErrorCode::io, reasons::k_remote_answer,
                   "the file does not verify, and the server states no length, so the download may "
                   "have been cut; try again, or verify a local copy",
                   remote.source().url());

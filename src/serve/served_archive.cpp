@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "base/start_thread.hpp"
 #include "io/same_state.hpp"
 #include "jss/codec/names.hpp"
@@ -30,8 +31,8 @@ Result<jss::SegmentHead> head_of(const io::File& file, const io::FileIdentity& i
 }
 
 std::unexpected<Error> not_sealed(const std::string& name) {
-  return fail(ErrorCode::not_a_store, "SegmentNotFound", "there is no sealed segment " + name,
-              name);
+  return fail(ErrorCode::not_a_store, reasons::k_segment_not_found,
+              "there is no sealed segment " + name, name);
 }
 
 }  // namespace

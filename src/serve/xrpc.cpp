@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "http/answers.hpp"
 #include "jss/codec/names.hpp"
@@ -20,10 +21,10 @@ constexpr std::uint64_t k_default_limit = 100;
 constexpr std::uint64_t k_max_limit = 1000;
 
 HttpResponse answer_of(const Error& error) {
-  if (error.reason == "InvalidRequest") {
+  if (error.reason == reasons::k_invalid_request) {
     return error_answer(400, error.message);
   }
-  if (error.reason == "SegmentNotFound") {
+  if (error.reason == reasons::k_segment_not_found) {
     return error_answer(404, "SegmentNotFound", error.message);
   }
   Error told = error;

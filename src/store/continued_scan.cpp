@@ -7,6 +7,7 @@
 #include <cassert>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/resumable_sink.hpp"
 
@@ -298,7 +299,7 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   Pass pass(*this, maker, rest, sink, true);
   VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, findings));
   if (!pass.applies()) {
-    return fail(ErrorCode::locked, "changed-while-reading",
+    return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "the log was rewritten while it was read; try again");
   }
   VARVE_TRY(pass.finish(summary, end));

@@ -9,6 +9,7 @@
 #include "arena/payload/json_text.hpp"
 #include "base/checksum.hpp"
 #include "base/json_writer.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::arena {
@@ -83,7 +84,8 @@ Result<Manifest> parse_manifest(std::string_view text, const std::optional<Geome
     return bad_manifest(fmt::format("format.json names the magic \"{}\"", magic));
   }
   if (*version > k_newest_version) {
-    auto error = fail(ErrorCode::unsupported, "unsupported-format", "newer than supported");
+    auto error =
+        fail(ErrorCode::unsupported, reasons::k_unsupported_format, "newer than supported");
     error.error().expected = Number::decimal(k_newest_version);
     error.error().actual = Number::decimal(*version);
     return error;

@@ -15,6 +15,7 @@
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/write/write_back.hpp"
+#include "base/reasons.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "io/join.hpp"
 #include "io/read_meter.hpp"
@@ -165,8 +166,8 @@ Result<void> watch_idle_store(io::FileSystem& files, const StoreMap& map, unsign
       VARVE_ASSIGN(same, ends_at(now, *end));
     }
     if (!same) {
-      return fail(ErrorCode::locked, "changed", "a writer started while the store was being copied",
-                  path);
+      return fail(ErrorCode::locked, reasons::k_changed,
+                  "a writer started while the store was being copied", path);
     }
     return {};
   };

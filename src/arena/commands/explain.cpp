@@ -9,6 +9,7 @@
 #include "arena/commands/explain_checkpoint.hpp"
 #include "arena/commands/explain_member.hpp"
 #include "arena/commands/view.hpp"
+#include "base/reasons.hpp"
 
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
@@ -364,8 +365,8 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
     VARVE_TRY(explain_generations(request, sink, findings, summary, wanted));
   }
   if (!longest) {
-    return fail(ErrorCode::invalid_argument, "not_found", "the store has no file " + request.file,
-                map_.path);
+    return fail(ErrorCode::invalid_argument, reasons::k_not_found,
+                "the store has no file " + request.file, map_.path);
   }
   VARVE_TRY(model::check_offset(request, *longest, map_.path));
   return summary;

@@ -15,6 +15,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/read/position.hpp"
 #include "arena/read/record_index.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
@@ -389,9 +390,9 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
         return;
       }
       if (!*more) {  // the frames were there in the first pass
-        item.error =
-            fail(ErrorCode::locked, "changing", "the log changed while it was read", segment.path())
-                .error();
+        item.error = fail(ErrorCode::locked, reasons::k_changing,
+                          "the log changed while it was read", segment.path())
+                         .error();
         return;
       }
       for (const PlannedFrame& frame : chunk.frames) {
@@ -450,7 +451,7 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
   }
   const Verdict structure = report_structure(findings);
   const bool unreadable =
-      !map_.live || (map_.refusal && map_.refusal->reason == "unsupported-format");
+      !map_.live || (map_.refusal && map_.refusal->reason == reasons::k_unsupported_format);
   if (request.face == Face::state && unreadable && !request.partial) {
     return std::unexpected(*map_.refusal);
   }
@@ -463,7 +464,7 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
   if (summary) {
     summary->verdict = worse(summary->verdict, structure);
   } else if (is_missing(summary.error())) {
-    return fail(ErrorCode::locked, "changing",
+    return fail(ErrorCode::locked, reasons::k_changing,
                 "a segment was removed while the log was read, as a compaction does; try again",
                 summary.error().path);
   }

@@ -13,6 +13,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "base/reasons.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
@@ -351,7 +352,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     findings.add(std::move(finding));
   }
   const IndexedEnd indexed{indexed_log_end(map_)};
-  if (!map_.live || (map_.refusal && map_.refusal->reason == "unsupported-format")) {
+  if (!map_.live || (map_.refusal && map_.refusal->reason == reasons::k_unsupported_format)) {
     return report;
   }
   WalkOptions options = walk_options(Policy::report, request.threads);

@@ -8,6 +8,7 @@
 #include "arena/read/header_walk.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/log_walk.hpp"
+#include "base/reasons.hpp"
 #include "engine/verdict_sink.hpp"
 
 namespace varve::arena {
@@ -42,7 +43,8 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
   std::unique_ptr<ArenaView> view(new ArenaView(files.anchored(), std::move(map), options));
   const std::string passphrase_file = option(options, "passphrase-file");
   // Without its salt the store is damaged, and no passphrase is to blame.
-  const bool lacks_salt = view->map_.refusal && view->map_.refusal->reason == "key-missing";
+  const bool lacks_salt =
+      view->map_.refusal && view->map_.refusal->reason == reasons::k_key_missing;
   if (!passphrase_file.empty() && !view->payloads_.key && !lacks_salt) {
     VARVE_ASSIGN(const Key key, passphrase_key(files, view->map_, passphrase_file));
     view->payloads_.key = key;

@@ -12,6 +12,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/position.hpp"
 #include "arena/read/record_index.hpp"
+#include "base/reasons.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::arena {
@@ -101,9 +102,9 @@ class LogReader::Impl {
     }
     for (int attempt = 1;; ++attempt) {
       auto found = try_number(number, attempt > 1);
-      const bool replaced =
-          !found && (is_missing(found.error()) || found.error().reason == "stale-position" ||
-                     found.error().reason == "changing");
+      const bool replaced = !found && (is_missing(found.error()) ||
+                                       found.error().reason == reasons::k_stale_position ||
+                                       found.error().reason == reasons::k_changing);
       if (!replaced || attempt == k_attempts) {
         return found;
       }
@@ -171,7 +172,7 @@ class LogReader::Impl {
     // A restore, or another log at this path, shows only in the record itself.
     if (crc_before && number > first_number()) {
       const auto before = position_of(number - 1);
-      if (!before && before.error().reason != "number-ahead") {
+      if (!before && before.error().reason != reasons::k_number_ahead) {
         return std::unexpected(before.error());
       }
       VARVE_ASSIGN(const auto record, before ? find(*before, true) : std::optional<Record>());
@@ -188,8 +189,8 @@ class LogReader::Impl {
   }
 
   std::unexpected<Error> replaced_meanwhile() const {
-    return fail(ErrorCode::locked, "changing", "the log was replaced while it was read; try again",
-                path_);
+    return fail(ErrorCode::locked, reasons::k_changing,
+                "the log was replaced while it was read; try again", path_);
   }
 
   Result<RecordMark> count_to(std::uint64_t number) {

@@ -10,6 +10,7 @@
 
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
+#include "base/reasons.hpp"
 #include "varve/finding.hpp"
 
 namespace varve::arena {
@@ -28,12 +29,14 @@ struct SegmentContext {
   }
 };
 
-// Opens a segment; one that is gone was removed by a compaction (ErrorCode::locked, "changing").
+// Opens a segment; one that is gone was removed by a compaction (ErrorCode::locked,
+// reasons::k_changing).
 inline Result<std::unique_ptr<SegmentImage>> open_for_walk(const StoreMap& map,
                                                            std::size_t position) {
   auto image = map.open_segment(position);
   if (!image && is_missing(image.error())) {
-    return fail(ErrorCode::locked, "changing", "a compaction removed the segment meanwhile",
+    return fail(ErrorCode::locked, reasons::k_changing,
+                "a compaction removed the segment meanwhile",
                 map.segment_path(map.segments[position]));
   }
   if (image && map.is_final(position)) {

@@ -7,6 +7,7 @@
 
 #include "arena/read/log_frames.hpp"
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 
 namespace varve::arena {
@@ -39,7 +40,7 @@ std::uint64_t generation_id(std::string_view name) { return base::xxh3_64(base::
 Result<LogPlace> place_of(Position position, std::string_view generation, const Geometry& geometry,
                           const std::string& path) {
   if (position.generation != generation_id(generation)) {
-    return fail(ErrorCode::invalid_argument, "stale-position",
+    return fail(ErrorCode::invalid_argument, reasons::k_stale_position,
                 fmt::format("position {} does not belong to the live generation {}: the log was "
                             "compacted or trimmed since; restart from its first record",
                             position.text(), generation),

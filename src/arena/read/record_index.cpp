@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "arena/read/log_frames.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::arena {
 
@@ -198,7 +199,7 @@ std::unexpected<Error> number_dropped(std::uint64_t number, std::uint64_t first,
 std::unexpected<Error> number_ahead(std::uint64_t number, std::uint64_t end,
                                     const std::string& path) {
   auto error =
-      fail(ErrorCode::invalid_argument, "number-ahead",
+      fail(ErrorCode::invalid_argument, reasons::k_number_ahead,
            fmt::format("the log has no record {}: the next one to be appended is {}", number, end),
            path);
   if (number != end) {

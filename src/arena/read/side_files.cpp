@@ -9,6 +9,7 @@
 #include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
 #include "io/secret.hpp"
 
@@ -95,7 +96,7 @@ Result<void> check_salt(io::FileSystem& files, StoreMap& map) {
     return std::unexpected(std::move(salt).error());
   }
   if (!salt || salt->size_bytes != k_salt_bytes) {
-    map.add(damaged_file("key-missing", map.store_file(k_salt_name),
+    map.add(damaged_file(reasons::k_key_missing, map.store_file(k_salt_name),
                          "the salt is missing or not 16 bytes long, so no passphrase can open the "
                          "store; restore it from a backup"));
   }
@@ -127,11 +128,11 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
                          ", but the key decrypts the records; `varve salvage` writes a new one"));
   } else if (!check) {
     map.add(damaged_file(
-        "key-missing", map.store_file(k_key_check_name),
+        reasons::k_key_missing, map.store_file(k_key_check_name),
         "the engine does not open the store without this file; restore it from a backup"));
   }
   if (!bytes) {
-    map.add(damaged_file("key-missing", map.store_file(k_master_key_name),
+    map.add(damaged_file(reasons::k_key_missing, map.store_file(k_master_key_name),
                          "the payloads cannot be decrypted without this key; restore it, or pass "
                          "--key-file if it is kept elsewhere"));
   }

@@ -10,6 +10,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "engine/inner_swap.hpp"
 
 namespace varve::arena {
@@ -488,7 +489,7 @@ Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
       return map;
     }
     if (attempt == k_attempts) {
-      return fail(ErrorCode::locked, "changing",
+      return fail(ErrorCode::locked, reasons::k_changing,
                   "compactions keep replacing the generation; try again later", path);
     }
   }

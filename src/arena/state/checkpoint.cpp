@@ -11,6 +11,7 @@
 #include "arena/state/checkpoint_parts.hpp"
 #include "base/checksum.hpp"
 #include "base/json_writer.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::arena {
 
@@ -424,7 +425,7 @@ Result<base::Bytes> read_checkpoint_file(const StoreMap& map, std::uint64_t max_
   auto file = map.live->open_file(k_document_checkpoint_name, io::OpenMode::read);
   if (!file) {
     return is_missing(file.error())
-               ? fail(ErrorCode::locked, "changing",
+               ? fail(ErrorCode::locked, reasons::k_changing,
                       "a compaction removed the checkpoint meanwhile", map.path)
                : std::unexpected(std::move(file).error());
   }

@@ -6,6 +6,7 @@
 #include "arena/state/fold.hpp"
 #include "arena/state/snapshot.hpp"
 #include "arena/write/journal.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::arena {
 
@@ -55,7 +56,7 @@ Result<void> StateSource::fold(LiveState& state) const {
     return std::unexpected(std::move(*refusal));
   }
   if (map.live_name != end_.generation || map.segments.size() <= end_.segment) {
-    return fail(ErrorCode::locked, "changing", "the log was replaced meanwhile", path_);
+    return fail(ErrorCode::locked, reasons::k_changing, "the log was replaced meanwhile", path_);
   }
   map.committed_end.reset();
   map.segments.resize(end_.segment + 1);

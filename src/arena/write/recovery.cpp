@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "arena/read/prove_run.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::arena {
 
@@ -57,7 +58,7 @@ Error refusal(const SegmentImage& image, const Damage& damage) {
       break;
     case Damage::Kind::in_progress:  // only without the lock
       error.code = ErrorCode::locked;
-      error.reason = "changing";
+      error.reason = reasons::k_changing;
       break;
     default:
       error.code = ErrorCode::limit;

@@ -6,6 +6,8 @@
 
 #include <cerrno>
 
+#include "base/reasons.hpp"
+
 namespace varve::output {
 
 namespace {
@@ -15,7 +17,7 @@ constexpr std::size_t k_duckdb_start_bytes = std::size_t{256} << 20;
 
 std::unexpected<Error> missing(const std::string& why) {
   return fail(
-      ErrorCode::unsupported, "duckdb_missing",
+      ErrorCode::unsupported, reasons::k_duckdb_missing,
       "Parquet output and `sql --engine duckdb` need DuckDB's library, which was not found (" +
           why +
           "); set VARVE_DUCKDB to the path of libduckdb.so 1.5 or later, or install npm and "

@@ -6,12 +6,14 @@
 #include <cstring>
 #include <thread>
 
+#include "base/reasons.hpp"
+
 namespace varve::output {
 
 namespace {
 
 std::unexpected<Error> duckdb_failure(const char* said) {
-  return fail(ErrorCode::io, "duckdb",
+  return fail(ErrorCode::io, reasons::k_duckdb,
               std::string("DuckDB: ") + (said != nullptr ? said : "unknown error"));
 }
 
@@ -68,7 +70,7 @@ Result<std::unique_ptr<DuckdbDatabase>> DuckdbDatabase::open(unsigned threads) {
       duckdb().connect(out->database_, &out->connection_) != 0) {
     const std::string error = why != nullptr ? why : "no connection";
     duckdb().free(why);
-    return fail(ErrorCode::io, "duckdb", "DuckDB failed to start: " + error);
+    return fail(ErrorCode::io, reasons::k_duckdb, "DuckDB failed to start: " + error);
   }
   for (const char* setting : {"SET autoinstall_known_extensions = false",
                               "SET autoload_known_extensions = false", "SET temp_directory = ''"}) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::output {
 
@@ -30,7 +31,7 @@ enum ColumnField { k_data_page = 9, k_index_page = 10, k_dictionary_page = 11, k
 enum StateField { k_state_written = 1, k_state_rows, k_state_groups, k_state_list, k_state_head };
 
 std::unexpected<Error> not_parquet() {
-  return fail(ErrorCode::io, "duckdb", "DuckDB produced an invalid Parquet file");
+  return fail(ErrorCode::io, reasons::k_duckdb, "DuckDB produced an invalid Parquet file");
 }
 
 ThriftField integer_field(int id, std::int64_t value) {

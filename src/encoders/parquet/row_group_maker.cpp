@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "base/reasons.hpp"
 #include "encoders/parquet/duckdb_rows.hpp"
 
 namespace varve::output {
@@ -76,7 +77,7 @@ Result<void> RowGroupMaker::set_up() {
   const bool failed = duckdb().register_table_function(database_->connection(), function) != 0;
   duckdb().destroy_table_function(&function);
   if (failed) {
-    return fail(ErrorCode::io, "duckdb", "DuckDB rejected the table function");
+    return fail(ErrorCode::io, reasons::k_duckdb, "DuckDB rejected the table function");
   }
   return {};
 }

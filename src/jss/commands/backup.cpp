@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "io/join.hpp"
 #include "jss/codec/encode.hpp"
@@ -120,7 +121,7 @@ Result<std::shared_ptr<const io::File>> open_to_copy(Archive& log, std::size_t i
   VARVE_ASSIGN(const auto segment, log.open_file(index));
   if (log.replaced()) {
     // Rows may be gone for newer ones that this snapshot does not have.
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "segments were rewritten during the backup; try again", log.path());
   }
   if (segment->head.state == SegmentState::sealed) {
@@ -182,7 +183,7 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
     if (!before.empty()) {
       VARVE_ASSIGN(const auto now, survey_now());
       if (database_files(now) != before) {
-        return fail(ErrorCode::locked, "changed",
+        return fail(ErrorCode::locked, reasons::k_changed,
                     "the server reorganised its database during the backup; try again, or stop "
                     "the server",
                     rest.source_path);

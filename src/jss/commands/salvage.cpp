@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
 #include "jss/codec/names.hpp"
@@ -448,7 +449,7 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
                  archive.open_segment(i, {.max_memory_bytes = request.max_memory_bytes}));
     if (archive.replaced()) {
       // Rows may be gone for newer ones that this look at the archive does not have.
-      return fail(ErrorCode::locked, "changed-while-reading",
+      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "a compaction rewrote segments during the salvage; try again after it finishes",
                   archive.path());
     }

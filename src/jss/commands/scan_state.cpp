@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/state_order.hpp"
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
@@ -112,7 +113,7 @@ class MarkedRowsSink final : public BatchSink {
 };
 
 std::unexpected<Error> changed_between_scans(const Archive& archive) {
-  return fail(ErrorCode::locked, "changed-while-reading",
+  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "segments changed while the unordered state was read; try again, or omit --unordered",
               archive.path());
 }
@@ -162,7 +163,7 @@ Result<void> View::fold_what_came(ScanRequest log, Fold& fold, FindingSink& find
   const Archive* seen = archive_.get();
   for (int pass = 1; seen->replaced(); ++pass) {
     if (pass == k_most_passes) {
-      return fail(ErrorCode::locked, "changed-while-reading",
+      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "segments are being rewritten faster than they can be read; try again",
                   archive_->path());
     }

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/descriptor_limit.hpp"
@@ -43,7 +44,7 @@ Result<void> unless_removed(const Result<T>& result) {
   if (result.error().system_errno != ENOENT) {
     return std::unexpected(result.error());
   }
-  return fail(ErrorCode::locked, "changed-while-reading",
+  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
               "the segment was removed while the archive was read, as retention does; run the "
               "command again",
               result.error().path);
@@ -392,7 +393,7 @@ std::optional<Error> Archive::overlap() const {
       Error error;
       error.code = ErrorCode::damaged;
       error.path = member.name;
-      error.reason = "segment-overlap";
+      error.reason = reasons::k_segment_overlap;
       error.message = "the segment begins at or below the last seq of " + last->label;
       error.expected = Number::decimal(last->head.header.max_seq);
       error.actual = Number::decimal(header.min_seq);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
+
 namespace varve::jss {
 
 SegmentFile::SegmentFile(std::shared_ptr<const io::File> file, std::string name,
@@ -25,7 +27,7 @@ std::unexpected<Error> SegmentFile::changed(std::uint64_t offset) const {
   error.code = ErrorCode::locked;
   error.path = file_->path();
   error.offset = offset;
-  error.reason = "changed-while-reading";
+  error.reason = reasons::k_changed_while_reading;
   error.message = "the file was truncated while it was being read; try again";
   return std::unexpected(std::move(error));
 }

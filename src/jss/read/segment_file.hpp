@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/bytes.hpp"
+#include "base/reasons.hpp"
 #include "jss/codec/layout.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -33,8 +34,8 @@ class SegmentFile {
   const io::FileIdentity& identity() const { return identity_; }
 
   // Reads exactly buffer.size() bytes, which the caller knows to end at or before size(). If the
-  // file ends before, it was cut by another process: ErrorCode::locked, "changed-while-reading".
-  // Thread-safe.
+  // file ends before, it was cut by another process: ErrorCode::locked,
+  // reasons::k_changed_while_reading. Thread-safe.
   Result<void> read(std::span<std::byte> buffer, std::uint64_t offset) const;
   // An error as above if the file is now shorter than it was; checked before damage is reported,
   // so that a file cut under the reader is not called damaged.

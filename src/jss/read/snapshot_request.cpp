@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdint>
 
+#include "base/reasons.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
 #include "model/options.hpp"
@@ -85,7 +86,7 @@ Json planned_runs_json(const std::vector<SnapshotPlan::Blocks>& runs) {
 }  // namespace
 
 std::unexpected<Error> invalid_request(std::string message) {
-  return fail(ErrorCode::invalid_argument, "InvalidRequest", std::move(message));
+  return fail(ErrorCode::invalid_argument, reasons::k_invalid_request, std::move(message));
 }
 
 Result<SnapshotRequest> SnapshotRequest::parse(std::string_view body) {

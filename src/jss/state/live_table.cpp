@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "io/read_meter.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -180,7 +181,7 @@ class LiveTableScan final : private FindingSink {
       return true;
     }
     const auto whole = check_foldable(archive_, state, *this);
-    return !request_.strict && (whole || whole.error().reason != "segment-overlap");
+    return !request_.strict && (whole || whole.error().reason != reasons::k_segment_overlap);
   }
 
   Result<void> deliver(Batch batch) {
@@ -353,7 +354,7 @@ class LiveTableScan final : private FindingSink {
     VARVE_TRY(archive_.scan(log, conversion, repeated));
     if (conversion.wants_more() && summary_.rows < total &&
         !(request_.strict && summary_.verdict != Verdict::clean)) {
-      return fail(ErrorCode::locked, "changed-while-reading",
+      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "a compaction or retention removed records while the table was read; run the "
                   "command again");
     }

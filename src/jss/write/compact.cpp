@@ -20,6 +20,7 @@
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
@@ -346,7 +347,7 @@ class Pass {
     VARVE_ASSIGN(const StorePlace home, open_place(files_, path_));
     VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *home.directory, writes));
     if (marks.any() && marks.checksum != held.header().checksum) {
-      return fail(ErrorCode::locked, "changed",
+      return fail(ErrorCode::locked, reasons::k_changed,
                   "another process has rewritten this segment; try again later",
                   held.segment->file->path());
     }

@@ -8,6 +8,7 @@
 
 #include "base/checksum.hpp"
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
@@ -135,7 +136,7 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
     // Another rewriter may have put a new file there between the two openings.
     VARVE_ASSIGN(const io::FileIdentity locked, held.lock->identity());
     if (!locked.same_object(file.identity())) {
-      return fail(ErrorCode::locked, "changed",
+      return fail(ErrorCode::locked, reasons::k_changed,
                   "another process is rewriting this segment; try again later", file.path());
     }
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/reasons.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_file.hpp"
@@ -88,7 +89,7 @@ Result<void> check_ascent(const RowsBefore& before, const std::string& segment,
   Error error;
   error.code = ErrorCode::damaged;
   error.path = segment;
-  error.reason = "segment-overlap";
+  error.reason = reasons::k_segment_overlap;
   error.message = "the segment begins at or below the last seq of " + before.segment;
   error.expected = Number::decimal(before.max_seq + 1);
   error.actual = Number::decimal(min_seq);

@@ -2,6 +2,7 @@
 // `explain`: the file page by page with the owner of each, every byte field by field.
 #include <algorithm>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/explain_rows.hpp"
 #include "engine/verdict_sink.hpp"
@@ -364,8 +365,8 @@ Result<ScanSummary> View::explain_spans(const ExplainRequest& request, ExplainSi
 Result<ScanSummary> View::explain_once(const ExplainRequest& request, ExplainSink& sink,
                                        FindingSink& out) {
   if (!request.file.empty()) {
-    return fail(ErrorCode::invalid_argument, "not_found", "a kladde store is one file: use @OFFSET",
-                path_);
+    return fail(ErrorCode::invalid_argument, reasons::k_not_found,
+                "a kladde store is one file: use @OFFSET", path_);
   }
   model::VerdictSink findings(&out);
   const Policy policy = Policy::report(findings);

@@ -2,6 +2,7 @@
 // `get`: an allocation, the root value by its descriptor, or whatever owns a byte.
 
 #include "engine/get.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "engine/json_line.hpp"
@@ -61,7 +62,7 @@ Json owner_json(const DataOwner& owner) {
 }
 
 std::unexpected<Error> no_root_type(const std::string& store) {
-  return fail(ErrorCode::invalid_argument, "not_found",
+  return fail(ErrorCode::invalid_argument, reasons::k_not_found,
               "a path needs a schema table that matches the root's fingerprint; see `get --root`",
               store);
 }
@@ -110,8 +111,8 @@ Result<GetResult> View::get_root(const Snapshot& snapshot, const std::string& pa
                                  const RenderOptions& options, FindingSink& findings) const {
   const Header& header = snapshot.world.header;
   if (header.root_allocation == 0) {
-    return fail(ErrorCode::invalid_argument, "not_found", "the header names no root allocation",
-                path_);
+    return fail(ErrorCode::invalid_argument, reasons::k_not_found,
+                "the header names no root allocation", path_);
   }
   if (const auto dangling = dangling_roots(snapshot.world, snapshot.state); !dangling.empty()) {
     Error error = to_error(dangling.front());

@@ -6,6 +6,7 @@
 #include <span>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "kladde/codec/layout.hpp"
@@ -323,7 +324,7 @@ std::string step_of_key(const Json& key) {
 }
 
 Result<Json> nothing_at(std::string_view path) {
-  return fail(ErrorCode::invalid_argument, "not_found",
+  return fail(ErrorCode::invalid_argument, reasons::k_not_found,
               "the root value has nothing at " + std::string(path));
 }
 

@@ -5,6 +5,7 @@
 #include <cassert>
 
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 
 namespace varve::kladde {
 
@@ -17,7 +18,7 @@ std::unexpected<Error> changed_while_read(const io::File& file, std::uint64_t of
   error.code = ErrorCode::locked;
   error.path = file.path();
   error.offset = offset;
-  error.reason = "changed";
+  error.reason = reasons::k_changed;
   error.message = "the store keeps changing while it is read; try again later";
   return std::unexpected(std::move(error));
 }

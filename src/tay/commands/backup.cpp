@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/read/examine.hpp"
@@ -62,7 +63,7 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
                                model::CopyRequest& out) {
   VARVE_ASSIGN(Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
-    return fail(ErrorCode::locked, "store_busy",
+    return fail(ErrorCode::locked, reasons::k_store_busy,
                 "another process owns the store, and the store has problems that prevent a live "
                 "copy; stop the owner and try again",
                 path);

@@ -2,6 +2,7 @@
 // `compact` of a closed Store v2.
 #include <algorithm>
 
+#include "base/reasons.hpp"
 #include "io/join.hpp"
 #include "io/read_meter.hpp"
 #include "tay/commands/append.hpp"
@@ -22,7 +23,7 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return needs_store_v2(path);
   }
   auto opened = recovered(files, path, options, Replayed::jobs);
-  if (!opened && opened.error().reason == "store_busy") {
+  if (!opened && opened.error().reason == reasons::k_store_busy) {
     opened.error().message +=
         "; stop that process first. A job server or JobStore compacts by itself if the store has a "
         "finite retention";

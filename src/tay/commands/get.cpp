@@ -2,6 +2,7 @@
 // `get`: one record by sequence or place, or one job with its history.
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/get.hpp"
 #include "tay/commands/scan.hpp"
@@ -15,7 +16,8 @@ namespace varve::tay {
 namespace {
 
 std::unexpected<Error> nothing(const std::string& key, const char* what) {
-  return fail(ErrorCode::invalid_argument, "not_found", std::string(what) + " '" + key + "'");
+  return fail(ErrorCode::invalid_argument, reasons::k_not_found,
+              std::string(what) + " '" + key + "'");
 }
 
 // "@OFFSET" in a store of one segment, "@SEGMENT:OFFSET", "FILE@OFFSET".

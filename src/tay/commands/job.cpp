@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "io/range_lock.hpp"
 #include "tay/commands/append.hpp"
@@ -83,7 +84,7 @@ Result<WriteReport> change_by_requests(
     auto reply = ask("retry_jobs", page_request(change.filter, after)
                                        .set("error", change.error_text)
                                        .set("dry_run", change.only_count));
-    if (!reply && reply.error().reason == "unknown_type") {
+    if (!reply && reply.error().reason == reasons::k_unknown_type) {
       reply.error().message =
           "the running server is from an earlier release, which cannot retry by a filter; restart "
           "it";
@@ -173,7 +174,7 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
       if (is_given(job, "scheduled_at")) {
         definition.scheduled_at_ms = job.time("scheduled_at");
       }
-    } else if (first.error().reason != "unknown_job") {
+    } else if (first.error().reason != reasons::k_unknown_job) {
       return std::unexpected(first.error());
     }
   }
@@ -184,7 +185,7 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
                            : change.action == JobAction::retry ? "retry"
                                                                : "cancel";
   auto reply = ask_owner(files, path, type, std::move(fields), k_owner_reply_timeout);
-  if (!reply && reply.error().reason == "unknown_outcome") {
+  if (!reply && reply.error().reason == reasons::k_unknown_outcome) {
     reply.error().message += ", " + base::to_hex(id);
   }
   VARVE_TRY(reply);
@@ -328,11 +329,11 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
     const bool denied =
         !direct && direct.error().path.ends_with(k_lock_name) &&
         (direct.error().system_errno == EACCES || direct.error().system_errno == EROFS);
-    if (direct || (!denied && direct.error().reason != "store_busy")) {
+    if (direct || (!denied && direct.error().reason != reasons::k_store_busy)) {
       return direct;
     }
     auto asked = change_through_owner(files, path, change, id);
-    if (asked || asked.error().reason != "no_listener") {
+    if (asked || asked.error().reason != reasons::k_no_listener) {
       return asked;
     }
     if (!wait.again()) {
@@ -360,7 +361,8 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
   LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
   auto store = JobStore::open(files, path, options);
-  while (!store && store.error().reason == "store_busy" && !service.stop() && wait.again()) {
+  while (!store && store.error().reason == reasons::k_store_busy && !service.stop() &&
+         wait.again()) {
     store = JobStore::open(files, path, options);
   }
   VARVE_TRY(store);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
+#include "base/reasons.hpp"
 #include "tay/queue/job_socket.hpp"
 #include "tay/queue/job_wire.hpp"
 
@@ -76,7 +77,7 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
   std::string_view frame = request;
   VARVE_TRY(decode_message(take_frame(frame, k_max_frame_bytes).value().value()));
   const auto no_listener = [&store_path](const std::string& detail) {
-    return fail(ErrorCode::locked, "no_listener",
+    return fail(ErrorCode::locked, reasons::k_no_listener,
                 "no process serves this store" + detail +
                     "; run `varve job serve`, or call listen() in the process that has it open",
                 store_path);
@@ -105,7 +106,7 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
   }
   const auto reply = owner.exchange(request);
   if (!reply) {
-    return fail(ErrorCode::io, "unknown_outcome",
+    return fail(ErrorCode::io, reasons::k_unknown_outcome,
                 "the store's owner did not reply, so a change may or may not be stored; check the "
                 "job, or repeat the request with the same id",
                 store_path);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/v2_records.hpp"
 
@@ -85,7 +86,8 @@ Result<void> JobEngine::before_change(Index index) {
     return {};
   }
   if (std::ranges::binary_search(frozen_->expired, index)) {
-    return bad_call("unknown_job", "the job " + base::to_hex(job(index).id) + " has expired");
+    return bad_call(reasons::k_unknown_job,
+                    "the job " + base::to_hex(job(index).id) + " has expired");
   }
   if (index < frozen_->jobs) {
     frozen_->changed.try_emplace(index, job(index));
@@ -178,7 +180,7 @@ Result<std::optional<JobEngine::Index>> JobEngine::find(const Id& id) const {
 Result<JobEngine::Index> JobEngine::require(const Id& id) const {
   VARVE_ASSIGN(const auto index, find(id));
   if (!index) {
-    return bad_call("unknown_job", "the store has no job " + base::to_hex(id));
+    return bad_call(reasons::k_unknown_job, "the store has no job " + base::to_hex(id));
   }
   return *index;
 }
@@ -196,7 +198,7 @@ Result<void> JobEngine::require_store_v2(std::string_view what) const {
   if (writer_.manifest()) {
     return {};
   }
-  return fail(ErrorCode::unsupported, "not_offered",
+  return fail(ErrorCode::unsupported, reasons::k_not_offered,
               "a Store v1 cannot store " + std::string(what) +
                   "; `varve convert` copies it into a Store v2",
               writer_.owner().path());

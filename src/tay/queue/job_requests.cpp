@@ -5,6 +5,7 @@
 #include <array>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
@@ -122,7 +123,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   peer.heard_at_ms = engine_.elapsed_ms();
   Result<Json> reply;
   if (route == k_routes.end()) {
-    reply = bad_request("unknown_type", "this type of message is not known");
+    reply = bad_request(reasons::k_unknown_type, "this type of message is not known");
   } else if (peer.greeted == (message.type == "hello")) {
     reply = bad_request("handshake", "`hello` must be the first request, and only the first");
   } else if (message.has_huge_integer && route->reply != "accepted") {

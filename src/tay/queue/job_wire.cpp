@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 
@@ -34,7 +35,7 @@ std::string without_long_numbers(std::string_view text) {
 }
 
 std::string_view wire_code(const Error& error) {
-  if (error.reason == "unknown_job" || error.reason == "unknown_schedule") {
+  if (error.reason == reasons::k_unknown_job || error.reason == reasons::k_unknown_schedule) {
     return "not_found";
   }
   switch (error.code) {

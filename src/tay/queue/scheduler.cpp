@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
@@ -72,7 +73,7 @@ ScheduleInfo Scheduler::info(const std::string& id) const {
 
 Result<ScheduleInfo> Scheduler::find(const std::string& id) const {
   if (!entries_.contains(id)) {
-    return fail(ErrorCode::invalid_argument, "unknown_schedule",
+    return fail(ErrorCode::invalid_argument, reasons::k_unknown_schedule,
                 "the store has no schedule '" + id + "'");
   }
   return info(id);

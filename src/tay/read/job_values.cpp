@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/read/window.hpp"
@@ -95,7 +96,7 @@ Result<void> for_each_job(
       const ByteSpan result = rest.subspan(job.definition_length, found.epoch.result(index).length);
       rest = rest.subspan(job.definition_length + result.size());
       if (!definition || (!result.empty() && check_value(result, k_reread_budget))) {
-        return fail(ErrorCode::locked, "changed",
+        return fail(ErrorCode::locked, reasons::k_changed,
                     "a job's definition or result changed while the store was being read",
                     snapshot.path);
       }

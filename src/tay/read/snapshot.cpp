@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
@@ -126,8 +127,8 @@ Result<void> refresh_earlier(const io::Directory& directory, std::vector<Segment
       if (!now && now.error().system_errno != ENOENT) {
         return std::unexpected(std::move(now).error());
       }
-      return fail(ErrorCode::locked, "changed", "a segment was replaced while it was listed",
-                  directory.path());
+      return fail(ErrorCode::locked, reasons::k_changed,
+                  "a segment was replaced while it was listed", directory.path());
     }
     segments[i].identity = *now;
   }
@@ -185,7 +186,7 @@ Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
   constexpr int k_max_tries = 3;
   for (int tries = 1;; ++tries) {
     auto snapshot = take_snapshot_once(files, path, entry_limit);
-    if (snapshot || snapshot.error().reason != "changed" || tries == k_max_tries) {
+    if (snapshot || snapshot.error().reason != reasons::k_changed || tries == k_max_tries) {
       return snapshot;
     }
   }

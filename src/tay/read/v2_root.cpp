@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/read/refusal.hpp"
 
@@ -346,7 +347,7 @@ Result<void> check_still_current(const Snapshot& snapshot) {
   Snapshot now;
   VARVE_TRY(read_marker(*snapshot.root, k_current_name, k_current_name, k_current_bytes, now));
   if (now.markers.front().bytes != before->bytes) {
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "the store was compacted while it was being opened; try again", snapshot.path);
   }
   return {};

@@ -6,6 +6,8 @@
 #include <cstring>
 #include <utility>
 
+#include "base/reasons.hpp"
+
 namespace varve::tay {
 
 namespace {
@@ -33,7 +35,7 @@ Result<std::unique_ptr<io::File>> open_listed(const io::Directory& directory,
                                               std::string_view path) {
   auto file = open_below(directory, path);
   if (!file && file.error().system_errno == ENOENT) {
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "the file was removed while the store was being read, as a compaction does; try "
                 "again",
                 file.error().path);
@@ -44,7 +46,7 @@ Result<std::unique_ptr<io::File>> open_listed(const io::Directory& directory,
 Result<void> read_exactly(const io::File& file, std::uint64_t offset, std::span<std::byte> out) {
   VARVE_ASSIGN(const std::size_t got, file.read_at(out, offset));
   if (got != out.size()) {
-    return fail(ErrorCode::locked, "changed", "the file became shorter while it was read",
+    return fail(ErrorCode::locked, reasons::k_changed, "the file became shorter while it was read",
                 file.path());
   }
   return {};
@@ -55,7 +57,7 @@ Result<void> check_same(const io::File& file, const io::FileIdentity& listed, bo
   const bool same_size =
       may_grow ? now.size_bytes >= listed.size_bytes : now.size_bytes == listed.size_bytes;
   if (!now.same_object(listed) || now.links != listed.links || !same_size) {
-    return fail(ErrorCode::locked, "changed",
+    return fail(ErrorCode::locked, reasons::k_changed,
                 "the file was replaced or changed after it was listed", file.path());
   }
   return {};

@@ -7,6 +7,7 @@
 
 #include "base/checksum.hpp"
 #include "base/pipeline.hpp"
+#include "base/reasons.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/window.hpp"
 #include "tay/state/v2_judge.hpp"
@@ -235,7 +236,8 @@ Result<void> read_run(const io::File& file, const LogRun& run, Bytes& out) {
     crc = base::crc32c(block, crc);
   }
   if (crc != run.crc) {
-    return fail(ErrorCode::locked, "changed", "the file changed between two reads", file.path());
+    return fail(ErrorCode::locked, reasons::k_changed, "the file changed between two reads",
+                file.path());
   }
   return {};
 }

@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/reasons.hpp"
 #include "engine/tree_walk.hpp"
 #include "tay/write/log_writer.hpp"
 
 namespace varve::tay {
 
 std::unexpected<Error> needs_store_v2(const std::string& path) {
-  return fail(ErrorCode::unsupported, "not_offered",
+  return fail(ErrorCode::unsupported, reasons::k_not_offered,
               "a Store v1 cannot be compacted; `varve convert` copies it into a Store v2", path);
 }
 

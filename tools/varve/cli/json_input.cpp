@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "terminal/numbers.hpp"
 
 namespace varve::cli {
@@ -157,7 +158,7 @@ Result<InputEvent> JsonInput::next(Deadline deadline) {
         return max_bytes_ == longest_parsable_bytes()
                    ? fail(ErrorCode::limit, "address_space", what + "; `ulimit -v` raises it",
                           name())
-                   : fail(ErrorCode::limit, "line_length", what, name());
+                   : fail(ErrorCode::limit, reasons::k_line_length, what, name());
       }
       if (end || ended_) {
         return InputEvent{InputStatus::data, take(length)};

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <optional>
 
+#include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "remote/remote_http.hpp"
@@ -124,7 +125,7 @@ Result<int> follow(Session& session, const std::string& path) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   if (serve::is_remote(path)) {
     return fail(
-        ErrorCode::unsupported, "not_offered",
+        ErrorCode::unsupported, reasons::k_not_offered,
         "a remote archive cannot be followed; keep a local copy with `varve mirror --watch` "
         "and follow that",
         path);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -38,7 +39,8 @@ Result<std::vector<const Format*>> formats_of(const Session& session) {
     }
   }
   if (out.empty()) {
-    return fail(ErrorCode::unsupported, "not_offered", "no format in this build supports torture");
+    return fail(ErrorCode::unsupported, reasons::k_not_offered,
+                "no format in this build supports torture");
   }
   return out;
 }

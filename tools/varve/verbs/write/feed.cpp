@@ -7,6 +7,7 @@
 #include <new>
 #include <utility>
 
+#include "base/reasons.hpp"
 #include "cli/interrupt.hpp"
 
 namespace varve::cli {
@@ -162,9 +163,9 @@ Result<void> Feed::read(const std::string& path) {
   Error& error = outcome.error();
   if (error.code == ErrorCode::invalid_argument || error.code == ErrorCode::limit) {
     error.path = next_.input_name();
-    error.message = fmt::format("{}: {}{}", next_.place.text(),
-                                error.message.empty() ? error.reason : error.message,
-                                error.reason == "line_length" ? "; --max-memory raises it" : "");
+    error.message = fmt::format(
+        "{}: {}{}", next_.place.text(), error.message.empty() ? error.reason : error.message,
+        error.reason == reasons::k_line_length ? "; --max-memory raises it" : "");
   }
   return outcome;
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
@@ -214,7 +215,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     VARVE_ASSIGN(code, scan_jobs(session, target, queue, std::move(request), listing));
   }
   if (shows && !found) {
-    return fail(ErrorCode::invalid_argument, "unknown_job", "the store has no job " + id);
+    return fail(ErrorCode::invalid_argument, reasons::k_unknown_job, "the store has no job " + id);
   }
   if (as_table) {
     session.out().print(job_table(std::move(rows), is_long, listing_width(session)));

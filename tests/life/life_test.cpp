@@ -55,7 +55,9 @@ void expect_current(store::ViewPool& views, const LifeLog& log) {
             std::ranges::count(log.records, LifeRecord::Fate::present, &LifeRecord::fate));
 }
 
-void live(const std::string& kind, std::uint64_t seed, LifeTally& tally) {
+// The reader named `idle` never reads, which gives the seed another life.
+void live(const std::string& kind, std::uint64_t seed, LifeTally& tally,
+          std::string_view idle = {}) {
   constexpr int k_steps = 60;
   LifeStore store(kind, seed);
   LifeServer server(store);
@@ -74,7 +76,7 @@ void live(const std::string& kind, std::uint64_t seed, LifeTally& tally) {
       if (!slot.reader || slot.reader->oracle.lost_its_witness()) {
         slot.reader = slot.make({store, server, tally, slot.name, slot.filtered});
       }
-      if (!slot.reader->catch_up()) {
+      if (slot.name != idle && !slot.reader->catch_up()) {
         slot.reader.reset();
       }
     }
@@ -96,6 +98,7 @@ TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
   LifeTally tally;
   live("jss", 131, tally);
+  live("feed", 51, tally, "dataset");
 }
 
 TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {

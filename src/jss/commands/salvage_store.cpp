@@ -22,15 +22,23 @@ namespace varve::jss {
 namespace {
 
 // Narrows a gap to the bounds of the blocks in a lost range, if their segment's index is intact.
-// Returns false if that shows that the range had no rows.
+// Otherwise it begins past the bounds of the previous segment, whose last rows may be gone.
+// Returns false if the index shows that the range had no rows.
 Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap& gap) {
   const auto member = std::ranges::find(log.members(), range.file, &Member::name);
   if (member == log.members().end()) {
     return true;
   }
-  VARVE_ASSIGN(const auto segment,
-               log.open_segment(static_cast<std::size_t>(member - log.members().begin()), {}));
+  const auto at = static_cast<std::size_t>(member - log.members().begin());
+  VARVE_ASSIGN(const auto segment, log.open_segment(at, {}));
   if (!segment->trusted()) {
+    const std::uint64_t end = at == 0 ? 0 : log.members()[at - 1].head.header.max_seq;
+    if (end != 0 && gap.first <= end && end < gap.last) {
+      VARVE_ASSIGN(const auto previous, log.open_segment(at - 1, {}));
+      if (previous->trusted()) {
+        gap.first = end + 1;
+      }
+    }
     return true;
   }
   std::uint64_t first = UINT64_MAX;

@@ -8,7 +8,8 @@ if(VARVE_FETCH_DUCKDB AND VARVE_BUILD_TOOL AND NOT CMAKE_CROSSCOMPILING)
                           -P "${CMAKE_CURRENT_LIST_DIR}/FetchDuckdb.cmake"
                   RESULT_VARIABLE varve_duckdb_failed ERROR_VARIABLE varve_duckdb_problem)
   if(varve_duckdb_failed)
-    string(REGEX REPLACE "^[^\n]*\n *|\n+$" "" varve_duckdb_problem "${varve_duckdb_problem}")
+    string(REGEX REPLACE "^CMake Error[^\n]*\n *|\n+$" "" varve_duckdb_problem
+           "${varve_duckdb_problem}")
     message(WARNING "${varve_duckdb_problem} Varve is built without it; Parquet export will work "
                     "only where VARVE_DUCKDB names a libduckdb.so.")
   endif()

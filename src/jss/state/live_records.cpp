@@ -21,6 +21,8 @@ constexpr std::uint64_t k_fold_mib = std::uint64_t{1} << 20;
 constexpr int k_scratch_level = -3;
 // One thread copies all rows and writes all output, so more threads than this only cost memory.
 constexpr unsigned k_max_default_fold_threads = 8;
+// Each key range searches every run, so their number must stay well below that of its rows.
+constexpr std::uint64_t k_max_merged_runs = 1024;
 
 // Merges all ranges. prepare(range, worker) runs on any thread; take(range, what prepare()
 // returned) runs on the calling thread, in key order.
@@ -104,7 +106,8 @@ LiveRecords::LiveRecords(FoldSettings settings) : settings_(std::move(settings))
   chunk_bytes_ = share(64, 256, k_fold_mib / 8);
   slab_bytes_ = share(64, 256, 2 * k_fold_mib);
   part_rows_ = share(256 * sizeof(FoldRow), 64, 16 * k_fold_mib);
-  max_runs_ = share(4 * chunk_bytes_, 2, 128);
+  // As many as the memory allows, because a further level writes and reads every row again.
+  max_runs_ = share(4 * chunk_bytes_, 2, k_max_merged_runs);
   // Several times what is wanted, so that ordinary deletions leave enough.
   max_records_ =
       settings_.wanted_records

@@ -200,17 +200,11 @@ class Week:
         some = f"select uri from posts_log where seq between {middle} and {middle + 1000} limit 5"
         # An account's activity decides the cost, so several are tried.
         uris = run(VARVE, "sql", "--csv", self.feed, some).output.split()[1:]
-        self.lookups("one URI", uris)
-        index = ["--uri-index", self.work / "uris"]
-        self.task("building the URI index", "get", self.feed, uris[0], *index)
-        self.lookups("one URI with the index", uris, *index)
-
-    def lookups(self, name: str, uris: list[str], *more: object) -> None:
-        costs = [run(VARVE, "sql", self.feed, f"select text from posts where uri = '{uri}'", *more)
+        costs = [run(VARVE, "sql", self.feed, f"select text from posts where uri = '{uri}'")
                  for uri in uris]
         costs.sort(key=lambda cost: cost.elapsed)
-        self.note_cost(f"{name}, median", costs[len(costs) // 2])
-        self.note_cost(f"{name}, slowest", costs[-1])
+        self.note_cost("one URI, median", costs[len(costs) // 2])
+        self.note_cost("one URI, slowest", costs[-1])
 
     def metric(self, name: str) -> float:
         with LOOPBACK.open(f"http://{self.metrics_address}/metrics") as answer:
@@ -230,7 +224,7 @@ class Week:
                 time.sleep(0.02)
             raise SystemExit("the recorder has ended")
 
-    def service(self) -> None:
+    def service(self, seconds: float) -> None:
         run(VARVE, "seal", self.feed)
         before = block_rows(self.feed)
         os.utime(self.feed / "varve-compaction.json", (time.time() - STEP,) * 2)  # a pass is due
@@ -256,6 +250,7 @@ class Week:
                     time.sleep(0.1)
                 self.note("service, longest lag", lag, "s")
                 self.note_cost("compaction", cost)
+                time.sleep(max(0, began + seconds - time.monotonic()))
                 began = time.monotonic()
             with self.recording():
                 self.note("restart", time.monotonic() - began, "s")
@@ -278,7 +273,7 @@ class Week:
         shutil.rmtree(first)
         shutil.rmtree(second)
 
-    def measure(self, parts: list[str]) -> None:
+    def measure(self, parts: list[str], record_seconds: float) -> None:
         for _ in range(self.steps):
             self.step()
             run(VARVE, "compact", self.feed)
@@ -286,7 +281,7 @@ class Week:
             self.dataset("first dataset of posts")
         self.step()
         if "service" in parts:
-            self.service()
+            self.service(record_seconds)
         if "backup" in parts:
             self.backups()
         if "dataset" in parts:
@@ -309,6 +304,9 @@ def main() -> None:
     parser.add_argument("--steps", type=int, default=0, help="steps before the measured one")
     parser.add_argument("--keep", type=pathlib.Path,
                         help="keep the generated archives in this directory, and use them again")
+    parser.add_argument("--record-for", type=float, default=0, metavar="SECONDS",
+                        help="record at least this long, so that all sizes restart with an equally "
+                             "large active segment")
     arguments = parser.parse_args()
     parts = [part for part in PARTS if any(text in part for text in arguments.only.split(","))]
     report = Report("week")
@@ -324,7 +322,7 @@ def main() -> None:
                              "--look-back", 1) as server:
                     assert server.stdout
                     server.stdout.readline()
-                    week.measure(parts)
+                    week.measure(parts, arguments.record_for)
         if first is None:
             first = week
             continue

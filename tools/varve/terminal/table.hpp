@@ -18,8 +18,7 @@ class Table {
   void add(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
   bool empty() const { return rows_.empty(); }
   // Lines begun with `indent` spaces. On a terminal none is longer than `width`: columns that do
-  // not
-  // fit continue on the next line, `hang` spaces further in. A pipe gets longer lines instead.
+  // not fit continue on the next line, `hang` spaces further in. A pipe gets longer lines instead.
   std::string text(std::size_t width, std::size_t indent = 0, std::size_t hang = 4) const;
 
  private:

@@ -116,7 +116,7 @@ class Cost(unittest.TestCase):
         noise = random.Random(1).randbytes
         for count, engines in ((600, ENGINES[:1]), (1800, ENGINES)):
             posts = [commit(0, n, text=noise(900).hex()) for n in range(count)]
-            deletes = [commit(0, n, kind="delete") for n in range(20)]
+            deletes = [commit(0, n, kind="delete") for n in range(200)]
             path = archive(posts + deletes, 10, 200_000)
             size = sum(file.stat().st_size for file in path.iterdir())
             for engine in engines:
@@ -124,7 +124,7 @@ class Cost(unittest.TestCase):
                 for rest, answer, max_bytes in (
                     (f"where uri = '{uri(0, count - 15)}'", [(count - 14,)], 100_000),
                     (f"where uri = '{uri(0, 5)}'", [], 100_000),
-                    ("limit 3", [(21,), (22,), (23,)], size + 200_000),
+                    ("limit 3", [(201,), (202,), (203,)], size + 200_000),
                 ):
                     with self.subTest(rest, engine=engine, events=count):
                         rows, read = cost(path, engine, f"select seq from posts {rest}")

@@ -277,10 +277,9 @@ class LiveTableScan final : private FindingSink {
 
   // Delivers the first rows and advances `rest` past them. True if no row remains.
   Result<bool> read_by_accounts(ScanRequest& rest, std::uint64_t rows) {
-    std::uint64_t spare = 0;
     for (unsigned round = 0;
          round < k_max_rounds_by_accounts && wants_more_ && summary_.rows < rows; ++round) {
-      std::uint64_t wanted = ((rows - summary_.rows) << round) + spare;  // some are no longer live
+      std::uint64_t wanted = (rows - summary_.rows) << round;  // some are no longer live
       ScanRequest window = rest;
       ScanRequest probe = rest;
       probe.options.erase(model::k_active_only_option);
@@ -308,9 +307,8 @@ class LiveTableScan final : private FindingSink {
       if (window.predicate.terms.size() == rest.predicate.terms.size()) {
         return true;
       }
-      if (wanted == 0 && spare == 0 && reads_most_blocks(fold_request(window))) {
-        spare = k_max_rows_by_accounts;  // each round costs a pass, so the next one is the last
-        continue;
+      if (wanted == 0 && reads_most_blocks(fold_request(window))) {
+        return false;  // each further round would cost another pass
       }
       VARVE_ASSIGN(const bool delivered, read_backwards(window));
       if (!delivered || wanted != 0 ||
@@ -318,9 +316,6 @@ class LiveTableScan final : private FindingSink {
         return delivered;
       }
       rest.predicate.seq_first = *window.predicate.seq_last + 1;
-      if (spare != 0) {
-        break;
-      }
     }
     return false;
   }

@@ -48,8 +48,9 @@ class Habits : public testing::Test {
     const auto has = [&](const char* word) { return std::ranges::count(more, word) != 0; };
     Words words = {verb, store(format)};
     if (verb == "job") {
-      words = has("--drain") ? Words{verb, "serve", store("tay"), "--socket", fresh}
-                             : Words{verb, "add", store("tay"), "--worker", "w"};
+      words = has("--drain") || has("--retention")
+                  ? Words{verb, "serve", store("tay"), "--socket", fresh}
+                  : Words{verb, "add", store("tay"), "--worker", "w"};
     } else if (verb == "init" || verb == "torture") {
       words = {verb, fresh, "--format", std::string(format)};
     } else if (verb == "record" || verb == "mirror") {

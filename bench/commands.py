@@ -98,7 +98,7 @@ def bare_compression(archive: pathlib.Path) -> Usage:
         begin = time.process_time()
         size = zstd.ZSTD_compress2(context, again, room, body, ctypes.c_size_t(max(size, 0)))
         seconds += time.process_time() - begin
-        if again[:size] != frame:
+        if ctypes.string_at(again, max(size, 0)) != frame:
             sys.exit(f"{archive}: libzstd does not produce the blocks that Varve wrote")
     zstd.ZSTD_freeCCtx(context)
     return Usage(seconds, seconds)

@@ -29,6 +29,7 @@ struct TracedValue {
   std::size_t record = 0;  // not 0: a whole row, by its number among the tracer's records
   bool formatted = false;  // text from a date function
   bool digits = false;     // text from the digits of a time
+  bool bare_date = false;  // a year minus a month or day
 };
 using TracedRow = std::vector<TracedValue>;
 
@@ -195,6 +196,11 @@ class UnitTracer {
     if (other.per_second != 0 && !same_unit(time.per_second, other.per_second)) {
       mismatch_ = advice(other.text + (other.scaled ? " as converted" : ""), other.per_second);
     }
+    if (other.bare_date && !other.scaled && !time.scaled) {
+      doubt_ = time.text +
+               " is compared with a date without quotes, which is a subtraction; write "
+               "varve_time('YYYY-MM-DD')";
+    }
     // A number that is a time of the years 2001 to 2096 only in another unit.
     for (const double unit : {1.0, k_ms_per_second, k_us_per_second}) {
       if (!time.shifted && other.number >= 1e9 * unit && other.number < 4e9 * unit &&
@@ -225,6 +231,11 @@ class UnitTracer {
       if (right.per_second != 0) {
         compare(left, right);
         return {};
+      }
+      if (now.opcode == "Subtract" && left.number >= 1970 && left.number < 2100 &&
+          right.number >= 1 && right.number <= 31) {
+        left.bare_date = true;
+        return left;
       }
       left.shifted = true;
       return left.per_second != 0 ? left : TracedValue();

@@ -333,6 +333,7 @@ class Times(unittest.TestCase):
                 self.assertIn("varve_time(", run("sql", path, count + with_text, code=64).stderr)
             for doubted in (f"{column} > 1783123200", f"date({column} / {unit}) > '2026'"):
                 self.assertIn("seconds", run("sql", path, count + doubted).stderr)
+            self.assertIn("quotes", run("sql", path, f"{count} {column} > 2026-07-04").stderr)
             for right in (
                 f"date({column} / {unit}, 'unixepoch') > '2020'",
                 f"date({column} / {unit * 86400}.0 + 2440587.5) > '2020'",

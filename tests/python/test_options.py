@@ -73,12 +73,12 @@ SHAPING = {
     "url": "unused",
 }
 VALUES = SELECTING | SHAPING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
-# These choose the reader, the table or resources, or matter only for damage.
+# These choose the reader, the table, resources or the order of a state, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
 color help ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
-retained-nodes""".split()
+retained-nodes sorted-edges""".split()
 EVENTS = [
     event
     for n in range(3)

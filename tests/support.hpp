@@ -35,6 +35,11 @@
     }                                                                                            \
   } while (false)
 
+// Only a build has the generated stores; clang-tidy reads the tests without one.
+#ifndef VARVE_TEST_STAND_INS_DIR
+#define VARVE_TEST_STAND_INS_DIR ""
+#endif
+
 namespace varve::test {
 
 namespace fs = std::filesystem;

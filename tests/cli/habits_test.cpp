@@ -95,11 +95,22 @@ class Habits : public testing::Test {
     }
   }
 
+  // Names, sizes and times. Reading an arena's sparse segment each time would take minutes.
+  std::map<std::string, std::string> files() const {
+    std::map<std::string, std::string> out;
+    for (const fs::directory_entry& entry : fs::recursive_directory_iterator(scratch_.path())) {
+      out[entry.path().string()] =
+          std::to_string(entry.last_write_time().time_since_epoch().count()) + ' ' +
+          std::to_string(entry.is_regular_file() ? entry.file_size() : 0);
+    }
+    return out;
+  }
+
   void check_dry_run(const cli::Command& command, std::string_view format) {
     const Words words = line(command.name, format, {"--dry-run"});
-    const auto before = tree_snapshot(scratch_.path());
+    const auto before = files();
     const RunResult result = run_real(words);
-    EXPECT_EQ(tree_snapshot(scratch_.path()), before);
+    EXPECT_EQ(files(), before);
     if ((command.shared & cli::k_dry_run_option) == 0) {
       EXPECT_THAT(result.err,
                   AllOf(HasSubstr("there is no --dry-run"), Not(HasSubstr("changes no store"))));

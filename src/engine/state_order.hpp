@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// For a format that can produce its state in only one order.
+// Checks of a request against the orders and forms in which a format can produce its state.
 #pragma once
 
 #include "varve/scan.hpp"
@@ -12,6 +12,17 @@ inline Result<void> refuse_reversed_state(const ScanRequest& request) {
                 "reverse applies only to a log or a typed table");
   }
   return {};
+}
+
+inline void warn_of_state_option(const ScanRequest& request, const std::string& name,
+                                 FindingSink& findings) {
+  if (request.face == Face::log && request.options.contains(name)) {
+    Finding unused;
+    unused.severity = Severity::warning;
+    unused.code = "unused-option";
+    unused.message = "--" + name + " applies only to the state; this is the log";
+    findings.add(std::move(unused));
+  }
 }
 
 }  // namespace varve::model

@@ -47,7 +47,7 @@ SELECTING = ANY_FORMAT | {
     "partition": "0/97",
 }
 FORMAT_OPTIONS: dict[str, dict[str, object]] = {
-    "arena": {"id": "2", "from": "2", "numbers": None, "generation": "gen-1"},
+    "arena": {"id": "2", "from": "2", "numbers": None, "generation": "gen-1", "sorted-edges": None},
     "kladde": {"id": "2", "world": "older", "full": None},
     "tay": {
         "type": "started",
@@ -57,7 +57,7 @@ FORMAT_OPTIONS: dict[str, dict[str, object]] = {
         "schedules": None,
     },
 }
-SETTINGS = {"active-only", "from", "numbers", "generation", "world", "full", "schedules"}
+SETTINGS = "active-only from numbers generation sorted-edges world full schedules".split()
 SHAPING = {
     "columns": "seq",
     "int64": "string",
@@ -78,7 +78,7 @@ OTHERS = """to output force resume face table source-table partition-by engine c
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
 color help ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
-retained-nodes sorted-edges""".split()
+retained-nodes""".split()
 EVENTS = [
     event
     for n in range(3)
@@ -101,7 +101,9 @@ def store_of(name: str) -> pathlib.Path:
             run("job", "add", path, "--worker", "mail", "--queue", f"q{n}")
         elif name == "arena":
             atom = {"id": str(n), "vector": {"dim": 4096, "indices": [n]}}
-            run("append", path, text=json.dumps({"payload": {"mutations": [{"Atom": atom}]}}))
+            edge = {"sourceId": str(4 - n), "relationType": "r", "targetId": "t"}
+            mutations = [{"Atom": atom}, {"Relation": edge | {"validFrom": 0, "validTo": 0}}]
+            run("append", path, text=json.dumps({"payload": {"mutations": mutations}}))
     if name == "kladde":  # `append` would leave no journal
         path.unlink()
         subprocess.run(

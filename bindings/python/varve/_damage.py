@@ -43,16 +43,26 @@ def first_loss(path: str | bytes, findings: Iterable[dict[str, Any]]) -> _varve.
     return None
 
 
-def report(path: str | bytes, findings: Iterable[dict[str, Any]], strict: bool) -> bool:
-    """Raises the first loss if `strict`, else warns about it. Returns whether there was one."""
+def _warn_caller(text: str, category: type[Warning]) -> None:
+    level = 1
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_globals.get("__package__") == __package__:
+        level, frame = level + 1, frame.f_back
+    warnings.warn(text, category, stacklevel=level)
+
+
+def report(path: str | bytes, findings: list[dict[str, Any]], strict: bool) -> bool:
+    """Raises the first loss if `strict`, else warns about it. Returns whether there was one.
+
+    An option that had no effect always gives a warning.
+    """
+    for finding in findings:
+        if finding["code"] == "unused-option":
+            _warn_caller(finding["message"], UserWarning)
     error = first_loss(path, findings)
     if error is None:
         return False
     if strict:
         raise error
-    level = 1
-    frame: FrameType | None = sys._getframe()
-    while frame is not None and frame.f_globals.get("__package__") == __package__:
-        level, frame = level + 1, frame.f_back
-    warnings.warn(str(error), DamageWarning, stacklevel=level)
+    _warn_caller(str(error), DamageWarning)
     return True

@@ -446,6 +446,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
 Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                                     FindingSink& findings) {
   VARVE_TRY(model::refuse_reversed_state(request));
+  model::warn_of_state_option(request, "sorted-edges", findings);
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(log_extent(map_.live_name));
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/state_order.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/commands/scan_state.hpp"
 #include "tay/read/examine.hpp"
@@ -32,13 +33,7 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   if (request.face == Face::state && shows_schedules()) {
     return scan_schedules(snapshot_, request, examine_request(request.threads), sink, findings);
   }
-  if (request.face == Face::log && request.options.contains("schedules")) {
-    Finding unused;
-    unused.severity = Severity::warning;
-    unused.code = "unused-option";
-    unused.message = "--schedules applies only to the state; this is the log";
-    findings.add(std::move(unused));
-  }
+  model::warn_of_state_option(request, "schedules", findings);
   if (request.face == Face::state && request.options.contains("schedules")) {
     return fail(ErrorCode::invalid_argument, "schedules",
                 "the option `schedules` changes the columns; give it when opening the store");

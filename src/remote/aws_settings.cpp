@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdio>
 #include <map>
 #include <utility>
@@ -39,6 +40,10 @@ std::string aws_file_text(const std::string& path) {
 // configuration file may omit the prefix for the default profile.
 bool read_section(std::string_view text, std::string_view prefix, const std::string& name,
                   AwsProfile& profile) {
+  const auto is_name = [&](std::string_view word) {
+    word = without_blanks(word);
+    return word == name || word == '"' + name + '"' || word == '\'' + name + '\'';
+  };
   bool found = false;
   bool inside = false;
   std::string parent;  // indented lines after `parent =` become "parent.key"
@@ -50,9 +55,8 @@ bool read_section(std::string_view text, std::string_view prefix, const std::str
     const std::size_t equals = line.find_first_of("=:");
     if (line.starts_with('[')) {
       const std::string_view heading = without_blanks(line.substr(1, line.find(']') - 1));
-      inside =
-          (heading.starts_with(prefix) && without_blanks(heading.substr(prefix.size())) == name) ||
-          (prefix == "profile " && name == "default" && heading == name);
+      inside = (heading.starts_with(prefix) && is_name(heading.substr(prefix.size()))) ||
+               (prefix == "profile " && name == "default" && heading == name);
       found = found || inside;
       parent.clear();
     } else if (inside && equals != line.npos && line[0] != '#' && line[0] != ';') {
@@ -140,6 +144,19 @@ Result<void> read_endpoint(const VariableLookup& variable, AwsProfile& profile, 
   return {};
 }
 
+Result<std::optional<unsigned>> parse_attempts(const std::string& text) {
+  if (text.empty()) {
+    return std::nullopt;
+  }
+  unsigned attempts = 0;
+  const char* const end = text.data() + text.size();
+  if (std::from_chars(text.data(), end, attempts).ptr != end || attempts == 0) {
+    return bad_aws_setting(
+        "AWS_MAX_ATTEMPTS, or max_attempts in a profile, must be a positive number");
+  }
+  return attempts;
+}
+
 std::string why_no_credentials(const VariableLookup& variable) {
   const std::string remedy =
       "run `eval \"$(aws configure export-credentials --format env)\"` first";
@@ -191,7 +208,8 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
     out.why_unsigned = "VARVE_S3_ANONYMOUS is set";
   } else {
     out.credentials = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
-                       variable("AWS_SESSION_TOKEN"), std::nullopt};
+                       first_of({variable("AWS_SESSION_TOKEN"), variable("AWS_SECURITY_TOKEN")}),
+                       std::nullopt};
   }
   VARVE_TRY(check_credentials(out.credentials));
   const bool has_key = !out.credentials.key_id.empty();
@@ -208,13 +226,16 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   }
   VARVE_TRY(read_endpoint(variable, profile, out));
   out.ca_file = first_of({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]});
+  VARVE_ASSIGN(out.attempts,
+               parse_attempts(first_of({variable("AWS_MAX_ATTEMPTS"), profile["max_attempts"]})));
   if (has_key || anonymous) {
     return out;
   }
   out.profile = named;
   out.unasked = named.empty();
   out.credentials = {profile["aws_access_key_id"], profile["aws_secret_access_key"],
-                     profile["aws_session_token"], std::nullopt};
+                     first_of({profile["aws_session_token"], profile["aws_security_token"]}),
+                     std::nullopt};
   const bool has_own_key = !out.credentials.key_id.empty();
   out.credential_process = has_own_key ? "" : profile["credential_process"];
   Result<void> usable = check_credentials(out.credentials);

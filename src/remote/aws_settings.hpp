@@ -22,6 +22,7 @@ struct AwsSettings {
   std::string region;
   std::string endpoint_url;  // empty for AWS itself
   std::string ca_file;
+  std::optional<unsigned> attempts;  // of one request
   AwsCredentials credentials;
   std::string credential_process;  // if set, it supplies the credentials
   std::string profile;             // empty for the default

@@ -247,6 +247,7 @@ Result<BucketAccess> bucket_access(const std::string& bucket, RemoteOptions opti
   if (options.ca_file.empty()) {
     options.ca_file = settings.ca_file;
   }
+  options.attempts = settings.attempts.value_or(options.attempts);
   VARVE_ASSIGN(options.bucket, BucketRoute::create(bucket, std::move(settings)));
   return BucketAccess{options.bucket->endpoint(), options};
 }

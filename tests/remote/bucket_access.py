@@ -69,6 +69,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 return self.refuse(403, "SignatureDoesNotMatch")
         elif not bucket.public:
             return self.refuse(403, "AccessDenied")
+        if bucket.failing:
+            return self.refuse(500, "InternalError")
         url = urllib.parse.urlsplit(self.path)
         file = bucket.root / urllib.parse.unquote(url.path).removeprefix("/logs").lstrip("/")
         if file.is_file():
@@ -107,7 +109,7 @@ class BucketAccess(unittest.TestCase):
         (self.home / ".aws").mkdir()
         bucket = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         vars(bucket).update(root=self.home / "logs", region="us-east-1", encoding="identity")
-        vars(bucket).update(public=False, listable=True, keys=[])
+        vars(bucket).update(public=False, listable=True, failing=False, keys=[])
         threading.Thread(target=bucket.serve_forever, args=(0.01,), daemon=True).start()
         self.addCleanup(bucket.shutdown)
         self.bucket, self.url = bucket, f"http://127.0.0.1:{bucket.server_port}"
@@ -140,6 +142,21 @@ class BucketAccess(unittest.TestCase):
         self.write(
             "credentials", f"[default]\naws_access_key_id=first\naws_secret_access_key={secret}"
         )
+
+    def test_a_quoted_profile_with_the_older_name_of_the_token(self):
+        self.write(
+            "config",
+            f'[profile "my lake"]\naws_access_key_id = first\n'
+            f"aws_secret_access_key = {SECRETS['first']}\naws_security_token = {TOKEN}\n",
+        )
+        self.assertEqual(self.keys_used(AWS_PROFILE="my lake"), {("first", TOKEN)})
+
+    def test_the_number_of_attempts_is_followed(self):
+        self.default_key()
+        self.bucket.failing = True
+        self.verify(code=74, AWS_MAX_ATTEMPTS="2")
+        self.assertEqual(len(self.bucket.keys), 2)
+        self.assertIn("positive", self.verify(code=64, AWS_MAX_ATTEMPTS="many"))
 
     def test_variables_win_over_a_named_profile_and_that_over_the_default(self):
         self.default_key()

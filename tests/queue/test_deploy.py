@@ -13,6 +13,7 @@ import subprocess
 import unittest
 import zoneinfo
 from typing import Any
+from unittest import mock
 
 from served import PATIENCE_S, VARVE, Peer, Served, until
 
@@ -187,6 +188,14 @@ class Deploy(Served):
                     self.assertIn("zic -b fat", reply["error"]["message"])
                 else:
                     self.assertEqual(reply.get("schedule", {}).get("next_at"), due, (zone, reply))
+
+    @unittest.skipUnless(os.path.exists(TZDATA), "needs tzdata")
+    def test_a_closed_store_lists_a_schedule_whose_zone_is_unusable(self) -> None:
+        Peer(self).ask("schedule", task="t", cron="0 12 * * *", timezone="Europe/Berlin")
+        self.stop()
+        self.assertIn('"problem":null', self.job("schedules", "--json"))
+        with mock.patch.dict(os.environ, TZDIR=str(self.directory)):
+            self.assertRegex(self.job("schedules", "--json"), '"problem":"[^"]*Europe/Berlin')
 
     def test_errors_survive_a_restart_and_select_the_jobs_to_retry(self) -> None:
         client, worker = Peer(self), Peer(self, 1, ["w"])

@@ -12,6 +12,7 @@
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "tay/read/examine.hpp"
+#include "tay/state/recurrence.hpp"
 
 namespace varve::tay {
 
@@ -61,7 +62,11 @@ Result<Bytes> replayed_schedules(io::FileSystem& files, const std::string& path,
   }
   Json all = Json::array();
   for (const auto& [id, schedule] : found.epoch.schedules()) {
-    all.push(schedule_json(stored_schedule_info(id, schedule)));
+    ScheduleInfo info = stored_schedule_info(id, schedule);
+    if (const auto rule = Recurrence::of(info.definition); !rule && info.problem.empty()) {
+      info.problem = rule.error().message;
+    }
+    all.push(schedule_json(info));
   }
   Bytes out;
   VARVE_TRY(encode_json(Json::object().set("schedules", std::move(all)).text(), false, out));

@@ -78,8 +78,12 @@ std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s
   if (report.unknown_records != 0) {
     out += fmt::format(", {} unknown", grouped(report.unknown_records));
   }
-  return out + fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
-                           terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
+  out += fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
+                     terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
+  if (report.unknown_records != 0 && report.verdict == Verdict::damaged) {
+    out += "An unreadable range counts as one unknown record, but may have held many.\n";
+  }
+  return out;
 }
 
 std::string segments_text(const Session& session, const VerifyReport& report) {

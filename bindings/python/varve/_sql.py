@@ -25,8 +25,9 @@ _PANDAS_TYPES: dict[type, str] = {int: "Int64", float: "Float64", str: "string"}
 @dataclasses.dataclass(frozen=True, repr=False)
 class SqlResult:
     """The result of `Store.sql`. Iterate for dicts. `rows` has the same values as tuples, in the
-    order of `columns`, where a repeated name has a number ("seq:2"). A value is None, an int, a
-    float, a str or bytes, with either engine. `findings` lists what the scans found, as dicts."""
+    order of `columns`, where a repeated name has a number ("seq:2", or "seq_1" with DuckDB). A
+    value is None, an int, a float, a str or bytes. DuckDB gives times, and integers beyond 64
+    signed bits, as text. `findings` lists what the scans found, as dicts."""
 
     columns: list[str]
     rows: list[tuple[Any, ...]]

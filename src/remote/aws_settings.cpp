@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <map>
 #include <utility>
 
 #include "base/time_text.hpp"
+#include "base/whole_number.hpp"
 #include "io/text_file.hpp"
 #include "remote/remote_http.hpp"
 
@@ -144,19 +144,6 @@ Result<void> read_endpoint(const VariableLookup& variable, AwsProfile& profile, 
   return {};
 }
 
-Result<std::optional<unsigned>> parse_attempts(const std::string& text) {
-  if (text.empty()) {
-    return std::nullopt;
-  }
-  unsigned attempts = 0;
-  const char* const end = text.data() + text.size();
-  if (std::from_chars(text.data(), end, attempts).ptr != end || attempts == 0) {
-    return bad_aws_setting(
-        "AWS_MAX_ATTEMPTS, or max_attempts in a profile, must be a positive number");
-  }
-  return attempts;
-}
-
 std::string why_no_credentials(const VariableLookup& variable) {
   const std::string remedy =
       "run `eval \"$(aws configure export-credentials --format env)\"` first";
@@ -226,8 +213,11 @@ Result<AwsSettings> read_aws_settings(const VariableLookup& variable) {
   }
   VARVE_TRY(read_endpoint(variable, profile, out));
   out.ca_file = first_of({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]});
-  VARVE_ASSIGN(out.attempts,
-               parse_attempts(first_of({variable("AWS_MAX_ATTEMPTS"), profile["max_attempts"]})));
+  const std::string attempts = first_of({variable("AWS_MAX_ATTEMPTS"), profile["max_attempts"]});
+  out.attempts = base::whole_number<unsigned>(attempts);
+  if (!attempts.empty() && out.attempts.value_or(0) == 0) {
+    return bad_aws_setting("AWS_MAX_ATTEMPTS or max_attempts must be a positive number");
+  }
   if (has_key || anonymous) {
     return out;
   }

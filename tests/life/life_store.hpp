@@ -189,6 +189,13 @@ class LifeStore {
     }
     log = std::move(next);
     observe();
+    // After a restore, an arena can be rewritten to the same records under the same numbers again.
+    if (kind == "arena") {
+      const auto first = model::read_extent(*format.open(files, path, {}).value()).value().first;
+      const LifeLog& same = rewrites_.try_emplace({first, read(path)}, log).first->second;
+      log.numbering = same.numbering;
+      log.records = same.records;
+    }
   }
 
   std::uint64_t epoch() const {
@@ -368,8 +375,8 @@ class LifeStore {
     EXPECT_LE(salvaged.exit_code, 2) << salvaged.err;
     if (is_jss()) {
       observe_absent(Fate::lost);
-    } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena") {
-      rewritten(false);
+    } else if (std::exchange(epoch_, epoch()) != epoch() || format.name() != "tay") {
+      rewritten(false);  // a new kladde file can have the old one's epoch by chance
     } else {
       // The log was cut before the corrupt record, as a restore would cut it.
       log.records.resize(std::min(log.records.size(), read(path).size()));
@@ -407,6 +414,7 @@ class LifeStore {
 
   std::unique_ptr<Appender> appender_;
   std::optional<LifeLog> saved_;
+  std::map<std::pair<std::uint64_t, std::vector<std::string>>, LifeLog> rewrites_;
   std::map<std::string, int> done_;
   std::uint64_t ids_ = 0;
   std::uint64_t probes_ = 0;

@@ -307,9 +307,12 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
     return same ? Continuity{.next = *finder.found}
                 : without_record(Answer::went_back, last, "has changed", extent, view);
   }
+  // A compaction keeps bounds. Only a restore lets an earlier segment grow past the record.
+  const SegmentBounds* const closed = segment_from(last, extent);
+  const bool is_overgrown = closed != nullptr && closed->id < cursor.segment;
   // The reader's own scan reports damage that hides the record.
   if (findings.verdict() > Verdict::torn ||
-      (format.descriptor().log.sparse &&
+      (format.descriptor().log.sparse && !is_overgrown &&
        witness_of_absent(last, cursor.time_us, extent) == Witness::gone)) {
     return by_extent;
   }

@@ -107,6 +107,11 @@ TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
   live("feed", 749, tally);
 }
 
+TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
+  LifeTally tally;
+  live("feed", 193, tally, "dataset");
+}
+
 class Life : public testing::TestWithParam<std::string> {};
 
 TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {

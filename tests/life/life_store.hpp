@@ -375,8 +375,9 @@ class LifeStore {
     EXPECT_LE(salvaged.exit_code, 2) << salvaged.err;
     if (is_jss()) {
       observe_absent(Fate::lost);
-    } else if (std::exchange(epoch_, epoch()) != epoch() || format.name() != "tay") {
-      rewritten(false);  // a new kladde file can have the old one's epoch by chance
+    } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena" ||
+               records.size() != log.records.size()) {
+      rewritten(false);  // a new kladde file forgets the folded records, even in an equal epoch
     } else {
       // The log was cut before the corrupt record, as a restore would cut it.
       log.records.resize(std::min(log.records.size(), read(path).size()));

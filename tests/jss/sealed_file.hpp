@@ -3,13 +3,16 @@
 #pragma once
 
 #include <gtest/gtest.h>
+#include <zstd.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "fixture_rows.hpp"
 #include "jss/codec/block.hpp"
 #include "jss/codec/block_builder.hpp"
+#include "jss/codec/encode.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/codec/layout.hpp"
 #include "tests/sim/simulated.hpp"
@@ -57,6 +60,22 @@ struct SealedFile {
       EXPECT_EQ(FrameDecoder().decompress(rest, k_max_body_bytes, out), std::nullopt);
     }
     return std::string(base::as_text(out.span()));
+  }
+  // The bytes of a fixture, had the installed libzstd compressed its collection index.
+  std::string with_local_compressor() const {
+    constexpr unsigned k_zstd_of_fixtures = 10504;
+    const std::string body = collection_body();
+    if (ZSTD_versionNumber() == k_zstd_of_fixtures || body.empty()) {
+      return bytes;
+    }
+    const auto kept = part(0, header.collection_index_offset + k_collection_header_bytes);
+    base::Bytes out(kept.begin(), kept.end());
+    base::ZstdEncoder().encode(base::as_bytes(body), out);
+    Header changed = header;
+    changed.checksum =
+        metadata_checksum(encode_header(header), std::span(out).subspan(header.footer_offset));
+    std::ranges::copy(encode_header(changed), out.begin());
+    return std::string(base::as_text(out));
   }
   std::vector<Row> rows() const {
     std::vector<Row> out;

@@ -166,9 +166,10 @@ TEST_P(SealedFixture, FooterIsMadeAgainFromTheRows) {
   if (std::string_view(GetParam()) == "zero_blocks_no_frame.jss") {
     return;  // accepted, but no writer makes it
   }
-  EXPECT_EQ(again == file.bytes, same_frame);
+  const SealedFile expected(same_frame ? file.with_local_compressor() : file.bytes);
+  EXPECT_EQ(again == expected.bytes, same_frame);
   if (same_frame) {
-    EXPECT_EQ(header.checksum, file.header.checksum);
+    EXPECT_EQ(header.checksum, expected.header.checksum);
   }
 }
 

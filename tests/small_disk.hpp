@@ -28,9 +28,11 @@ inline fs::path small_disk() {
 
 inline RunResult rerun_on_small_disk(std::uint64_t bytes) {
   const auto& test = *::testing::UnitTest::GetInstance()->current_test_info();
+  const char* const emulator = std::getenv("VARVE_TEST_EMULATOR");
   return run_command({"env", "-u", "GTEST_TOTAL_SHARDS", "-u", "GTEST_SHARD_INDEX",
                       std::string(VARVE_TEST_SOURCE_DIR) + "/tests/on-small-disk",
-                      std::to_string(bytes), fs::read_symlink("/proc/self/exe").string(),
+                      std::to_string(bytes), emulator != nullptr ? emulator : "env",
+                      fs::read_symlink("/proc/self/exe").string(),
                       std::string("--gtest_filter=") + test.test_suite_name() + '.' + test.name()});
 }
 

@@ -131,6 +131,12 @@ class PosixFile final : public SystemFile {
   }
   Result<void> reserve(std::uint64_t offset, std::uint64_t length) override {
     auto reserved = reserve_or_free("reserve", FALLOC_FL_KEEP_SIZE, offset, length);
+    // A log has finished the bytes before its reservation. Writing them back now shortens the sync
+    // at the end of its segment, which still reports any error.
+    constexpr std::uint64_t k_write_back_bytes = std::uint64_t{1} << 20;
+    if (const std::uint64_t finished = offset - offset % k_write_back_bytes; finished != 0) {
+      ::sync_file_range(fd(), 0, static_cast<off_t>(finished), SYNC_FILE_RANGE_WRITE);
+    }
     if (!is_unsupported(reserved)) {
       return reserved;
     }

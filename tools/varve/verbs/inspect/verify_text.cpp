@@ -80,10 +80,7 @@ std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s
   }
   out += fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
                      terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
-  if (report.unknown_records != 0 && report.verdict == Verdict::damaged) {
-    out += "An unreadable range counts as one unknown record, but may have held many.\n";
-  }
-  return out;
+  return out + unknown_records_note(report.verdict, report.unknown_records);
 }
 
 std::string segments_text(const Session& session, const VerifyReport& report) {
@@ -311,6 +308,12 @@ std::string verify_text(const Session& session, const Format& format, const Veri
     out += '\n' + next;
   }
   return out;
+}
+
+std::string unknown_records_note(Verdict verdict, std::uint64_t unknown_records) {
+  return unknown_records != 0 && verdict == Verdict::damaged
+             ? "An unreadable range counts as one unknown record, but may have held many.\n"
+             : "";
 }
 
 }  // namespace varve::cli

@@ -154,9 +154,7 @@ std::string report_text(const Session& session, const SalvageReport& report) {
     out += fmt::format("; {} cut off", counted(report.absent_bytes, "byte"));
   }
   out += '\n';
-  if (report.unknown_records != 0 && report.verdict == Verdict::damaged) {
-    out += "An unreadable range counts as one unknown record, but may have held many.\n";
-  }
+  out += unknown_records_note(report.verdict, report.unknown_records);
   if (const std::uint64_t zeroed = zeroed_allocations(report); zeroed != 0) {
     out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
   }

@@ -58,7 +58,7 @@ def _next(following: _varve.Following, scan: Scan) -> Batch | None:
     findings = json.loads(found.json())
     _damage.report(scan._source.path, findings, scan._request.strict)
     for finding in findings:
-        if finding["severity"] == "warning":
+        if finding["severity"] == "warning" and finding["code"] != "unused-option":
             category = _damage.DamageWarning if finding["code"] == "gap" else UserWarning
             text = f"{scan._source.shown_path()}: {finding['message']}"
             warnings.warn(text, category, stacklevel=3)

@@ -5,7 +5,7 @@
 
 #include "base/bytes.hpp"
 #include "io/publish.hpp"
-#include "tests/sim/crash.hpp"
+#include "tests/exhaustive/every_crash.hpp"
 
 namespace varve::model {
 namespace {
@@ -36,7 +36,7 @@ TEST(InnerSwap, AfterAnyCrashTheStoreIsRefusedUntilBothVersionsAreComplete) {
     files.settle();
     ASSERT_TRUE(finish_inner_swap(files, "/s").value());
     int refused = 0;
-    io::for_each_crash(files.recording(), {}, [&](const auto& state) {
+    const auto report = io::for_each_crash(files.recording(), {}, [&](const auto& state) {
       SCOPED_TRACE(to_text(state.selection));
       const auto after = state.restart();
       if (!refuse_inner_swap(*after, "/s")) {
@@ -49,6 +49,7 @@ TEST(InnerSwap, AfterAnyCrashTheStoreIsRefusedUntilBothVersionsAreComplete) {
       return !::testing::Test::HasFailure();
     });
     EXPECT_GT(refused, 10);
+    varve::test::publish_crashes("all formats: repair inside a mount point", kept, report);
   }
 }
 

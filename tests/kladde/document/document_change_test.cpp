@@ -56,6 +56,9 @@ void expect_crash_safe(io::SimulatedFileSystem& before, Run run, Check check) {
   call_options.crash_candidates = 0;
   const auto calls = varve::test::every_call(before.image(), run, check, call_options);
   EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  const std::string operation = ::testing::UnitTest::GetInstance()->current_test_info()->name();
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", operation, crashes));
+  EXPECT_TRUE(varve::test::publish_row("kladde: documents", operation, calls));
 }
 
 class DocumentChange : public ::testing::Test {

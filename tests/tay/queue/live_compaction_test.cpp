@@ -291,6 +291,8 @@ TEST_F(LiveCompaction, SurvivesEveryCrashAndEveryFailingCall) {
       varve::test::every_call(files.image(), run, WorkDuringCompaction::check, calls);
   EXPECT_EQ(failed.problems, 0U) << failed.first_problem;
   EXPECT_GT(failed.calls, 30U);
+  EXPECT_TRUE(varve::test::publish_row("tay: compaction while jobs run", "compact", crashed));
+  EXPECT_TRUE(varve::test::publish_row("tay: compaction while jobs run", "compact", failed));
 }
 
 TEST(LiveCompactionOnDisk, ThreadsRunEveryJobOnceDuringBackgroundCompactions) {

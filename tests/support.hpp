@@ -143,18 +143,21 @@ class ScratchDirectory {
 // Copies a file or a directory tree to `to` (which must not exist) and makes the copy writable.
 inline fs::path copy_tree(const fs::path& from, const fs::path& to) {
   fs::create_directories(to.parent_path());
-  fs::copy(from, to, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
-  const auto allow_writing = [](const fs::path& path) {
-    if (!fs::is_symlink(path)) {
-      fs::permissions(path, fs::perms::owner_write | fs::perms::owner_read, fs::perm_options::add);
-    }
-  };
-  allow_writing(to);
-  if (fs::is_directory(to)) {
-    for (const auto& entry : fs::recursive_directory_iterator(to)) {
-      allow_writing(entry.path());
-    }
+  if (fs::is_symlink(from)) {
+    fs::copy_symlink(from, to);
+    return to;
   }
+  // A recursive fs::copy could not fill its copy of a read-only directory, except for root.
+  if (fs::is_directory(from)) {
+    fs::create_directory(to);
+    for (const auto& entry : fs::directory_iterator(from)) {
+      copy_tree(entry.path(), to / entry.path().filename());
+    }
+  } else {
+    fs::copy_file(from, to);
+  }
+  fs::permissions(to,
+                  fs::status(from).permissions() | fs::perms::owner_read | fs::perms::owner_write);
   return to;
 }
 

@@ -175,7 +175,7 @@ TEST_F(SqliteExtension, AStatementSeesWhatWasWrittenBeforeIt) {
   const std::string line = (scratch / "line").string();
   ASSERT_EQ(run_tool({"init", "--format", "jss", jss}).exit_code, 0);
   write_file(line, "{\"kind\":\"sync\",\"did\":\"did:plc:a\"}\n");
-  fs::copy(fixture("arena/b-txn2-format2"), arena, fs::copy_options::recursive);
+  varve::test::copy_tree(fixture("arena/b-txn2-format2"), arena);
   const std::string look = "select count(*) from j;\nselect count(*) > 0 from a;\n";
   const std::string tool = ".shell " VARVE_TEST_TOOL " ";
   const RunResult result = shell(
@@ -190,7 +190,7 @@ TEST_F(SqliteExtension, AStatementSeesWhatWasWrittenBeforeIt) {
 TEST_F(SqliteExtension, AnUnfinishedStatementHoldsNoOtherBack) {
   const ScratchDirectory scratch;
   const std::string arena = (scratch / "arena").string();
-  fs::copy(fixture("arena/b-txn2-format2"), arena, fs::copy_options::recursive);
+  varve::test::copy_tree(fixture("arena/b-txn2-format2"), arena);
   sqlite3* host = nullptr;
   ASSERT_EQ(sqlite3_open(":memory:", &host), SQLITE_OK);
   sqlite3_db_config(host, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, nullptr);

@@ -6,6 +6,8 @@ if(NOT Python_EXECUTABLE AND PROJECT_IS_TOP_LEVEL AND EXISTS /usr/bin/python3)
 endif()
 set(PYBIND11_FINDPYTHON ON)
 find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module)
+# With /bin before /usr/bin in PATH, pybind11 is found through the link /lib and misses its headers.
+list(APPEND CMAKE_IGNORE_PREFIX_PATH /)
 find_package(pybind11 2.10 REQUIRED CONFIG)
 
 file(GLOB module_sources CONFIGURE_DEPENDS *.cpp)

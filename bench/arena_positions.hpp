@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "arena/codec/layout.hpp"
+#include "arena/codec/manifest.hpp"
 #include "arena/payload/txn3.hpp"
 #include "bench/arena_logs.hpp"
 #include "bench/harness.hpp"
@@ -21,7 +23,7 @@ namespace varve::bench {
 
 inline void read_at_positions(Runner& runner, const std::string& directory, std::uint64_t records) {
   constexpr std::size_t k_reads = 10'000;
-  constexpr std::size_t k_payload_bytes = 80;  // ten million fit in one segment
+  constexpr std::size_t k_payload_bytes = 100;
   const Measurement measurement{fmt::format("read at a position among {} records", records),
                                 "reads", k_reads, Timing::cpu};
   if (!runner.wants(measurement.name)) {
@@ -29,6 +31,7 @@ inline void read_at_positions(Runner& runner, const std::string& directory, std:
   }
   const std::string path = directory + "/positions";
   std::vector<std::pair<arena::Position, std::size_t>> frames;  // with their lengths
+  std::vector<int> files;
   {
     const auto journal = new_journal(path, false, 256 << 10);
     const std::string payload = payload_of(k_payload_bytes, 1);
@@ -40,16 +43,21 @@ inline void read_at_positions(Runner& runner, const std::string& directory, std:
                             journal->end().global_offset - appended->global_offset);
       }
     }
-    must(journal->end().segment == 0 && journal->close().has_value(), "close");
+    for (std::uint32_t i = 0; i <= journal->end().segment; ++i) {
+      files.push_back(::open((path + "/" + arena::segment_name(i)).c_str(), O_RDONLY | O_CLOEXEC));
+      must(files.back() >= 0, "open");
+    }
+    must(journal->close().has_value(), "close");
   }
   std::ranges::shuffle(frames, std::mt19937(1));
-  const int file = ::open((path + "/seg_0.bin").c_str(), O_RDONLY | O_CLOEXEC);
   const auto reader = arena::LogReader::open(io::posix_file_system(), path);
-  must(file >= 0 && reader.has_value(), "open");
+  must(reader.has_value(), "open");
   const auto bare = [&] {
     std::byte frame[2 * k_payload_bytes];
     for (const auto& [position, bytes] : frames) {
-      must(::pread(file, frame, bytes, static_cast<off_t>(position.offset)) > 0, "pread");
+      const int file = files[position.offset / arena::k_large_segment_bytes];
+      const auto offset = static_cast<off_t>(position.offset % arena::k_large_segment_bytes);
+      must(::pread(file, frame, bytes, offset) > 0, "pread");
     }
   };
   const auto ours = [&] {
@@ -59,7 +67,7 @@ inline void read_at_positions(Runner& runner, const std::string& directory, std:
   };
   runner.compare(measurement,
                  {{"pread of the frame", k_limit, bare}, {"LogReader::read", k_ours, ours}});
-  ::close(file);
+  std::ranges::for_each(files, ::close);
   std::filesystem::remove_all(path);
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <deque>
 #include <filesystem>
 #include <span>
 #include <string>
@@ -37,6 +38,7 @@ class BareFrames {
       if (arena::decode_header(header).raw_len == 0) {
         break;
       }
+      ++frames_;
       if (at - cuts_.back() >= (256 << 10)) {
         cuts_.push_back(at);
       }
@@ -46,6 +48,8 @@ class BareFrames {
   ~BareFrames() { ::close(file_); }
   BareFrames(const BareFrames&) = delete;
   BareFrames& operator=(const BareFrames&) = delete;
+
+  std::size_t frames() const { return frames_; }
 
   void check(unsigned threads) const {
     const std::size_t pieces = cuts_.size() - 1;
@@ -85,6 +89,7 @@ class BareFrames {
   }
 
   int file_;
+  std::size_t frames_ = 0;
   std::vector<std::uint64_t> cuts_;
 };
 
@@ -95,16 +100,28 @@ inline void verify(Runner& runner, const std::string& directory) {
     return;
   }
   const std::string path = directory + "/verify";
+  std::uint32_t last_segment = 0;
   {
     const auto journal = new_journal(path, false, 256 << 10);
     for (std::uint64_t i = 0; i < k_frames; ++i) {
       must(journal->append(base::as_bytes(payload_of(4096, i))).has_value(), "append");
     }
+    last_segment = journal->end().segment;
     must(journal->close().has_value(), "close");
   }
   // A file that was written to a moment ago is taken for a live one, whose end is looked for first.
   std::this_thread::sleep_for(std::chrono::seconds(3));
-  const BareFrames bare(path + "/seg_0.bin");
+  std::deque<BareFrames> segments;
+  std::size_t frames = 0;
+  for (std::uint32_t i = 0; i <= last_segment; ++i) {
+    frames += segments.emplace_back(path + "/" + arena::segment_name(i)).frames();
+  }
+  must(frames == k_frames, "the limit reads every frame");
+  const auto bare = [&](unsigned threads) {
+    for (const BareFrames& segment : segments) {
+      segment.check(threads);
+    }
+  };
   const auto ours = [&](unsigned threads) {
     auto view = arena::ArenaView::open(io::posix_file_system(), path, {});
     FindingList findings;
@@ -113,12 +130,12 @@ inline void verify(Runner& runner, const std::string& directory) {
     must((*view)->verify(request, findings).has_value() && findings.errors() == 0, "verify");
   };
   runner.compare({name + ", 1 thread", "bytes", k_frames * 4096, Timing::cpu},
-                 {{"pread + LZ4 + CRC", k_limit, [&] { bare.check(1); }},
+                 {{"pread + LZ4 + CRC", k_limit, [&] { bare(1); }},
                   {"varve verify", k_ours, [&] { ours(1); }}});
   runner.compare({name + ", 2 threads", "bytes", k_frames * 4096},
-                 {{"pread + LZ4 + CRC", k_limit, [&] { bare.check(2); }},
+                 {{"pread + LZ4 + CRC", k_limit, [&] { bare(2); }},
                   {"varve verify", k_ours, [&] { ours(2); }},
-                  {"pread + LZ4 + CRC, 1 thread", k_peer, [&] { bare.check(1); }},
+                  {"pread + LZ4 + CRC, 1 thread", k_peer, [&] { bare(1); }},
                   {"varve verify, 1 thread", k_ours, [&] { ours(1); }}});
 }
 
@@ -140,13 +157,15 @@ inline void open_ten_gib(Runner& runner, const std::string& directory) {
     ::close(file);
   }
   {
-    auto journal = arena::Journal::open(io::posix_file_system(), path, {.sync_each = false});
+    auto journal = arena::Journal::open(io::posix_file_system(), path,
+                                        {.sync_each = false, .segment_bytes = 0});
     must(journal.has_value(), "open");
     const std::string payload = payload_of(1 << 16, 1);
     while ((*journal)->end().segment == 9 &&
            (*journal)->end().offset < (std::uint64_t{900} << 20)) {
       must((*journal)->append(base::as_bytes(payload)).has_value(), "append");
     }
+    must((*journal)->end().segment == 9, "the last segment holds all frames");
     must((*journal)->close().has_value(), "close");
   }
   const BareFrames bare(path + "/" + arena::segment_name(9));
@@ -172,23 +191,30 @@ class Crashed {
  public:
   template <class Write>
   Crashed(const std::string& path, Write write) : left_(path + "-left"), path_(path) {
-    const pid_t child = ::fork();
-    must(child >= 0, "fork");
-    if (child == 0) {
-      write(left_);
-      ::_exit(0);  // nothing is closed, and no destructor runs
-    }
-    int status = 0;
-    must(::waitpid(child, &status, 0) == child && status == 0, "the writer");
+    in_child([&] { write(left_); });
   }
   void restore() const {
     std::filesystem::remove_all(path_);
-    std::filesystem::copy(left_, path_, std::filesystem::copy_options::recursive);
+    in_child([&] {  // std::filesystem::copy would fill the holes of a log
+      must(::execlp("cp", "cp", "-R", left_.c_str(), path_.c_str(), nullptr) != -1, "cp");
+    });
     ::sync();
   }
   const std::string& path() const { return path_; }
 
  private:
+  template <class Work>
+  static void in_child(Work work) {
+    const pid_t child = ::fork();
+    must(child >= 0, "fork");
+    if (child == 0) {
+      work();
+      ::_exit(0);  // nothing is closed, and no destructor runs
+    }
+    int status = 0;
+    must(::waitpid(child, &status, 0) == child && status == 0, "the child process");
+  }
+
   std::string left_;
   std::string path_;
 };

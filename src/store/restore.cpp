@@ -257,7 +257,7 @@ class Restorer {
     }
     if (!request_.replace) {
       return target_in_the_way(
-          "a store is already here; --replace puts the backup in its place and keeps it");
+          "a store is already here; --replace moves it aside and restores in its place");
     }
     const auto named = parent_->identity_of(io::split_path(target).name);
     if (!named || !named->same_object(*old)) {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "base/crc32_shift.hpp"
 
-#include <cassert>
-
+#include "base/assert.hpp"
 #include "base/crc_math.hpp"
 #include "base/endian.hpp"
 
@@ -84,7 +83,7 @@ std::uint32_t crc32_short(ByteSpan bytes, std::uint32_t previous) {
 }
 
 std::uint32_t Crc32Shift::shift(std::uint32_t crc, std::uint64_t length) {
-  assert(length < k_max_length);
+  VARVE_ASSERT(length < k_max_length);
   Cached& cached = cache_[(length ^ (length >> 6)) % cache_.size()];
   if (cached.length != length || cached.uses == 0) {
     if (!cached.tables || ++cached.misses > k_misses_to_lose_a_table) {

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cassert>
 #include <condition_variable>
 #include <deque>
 #include <exception>
@@ -17,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "base/cores.hpp"
 #include "base/interrupt.hpp"
 #include "base/start_thread.hpp"
@@ -81,12 +81,12 @@ class PipelineWindow {
   // work on that item threw.
   std::unique_ptr<Slot> take_oldest() {
     std::unique_lock lock(mutex_);
-    assert(!slots_.empty());
+    VARVE_ASSERT(!slots_.empty());
     while (!slots_.front()->done) {
       if (has_work()) {
         work_on_next(lock, 0);
       } else {
-        assert(taken_ > 0);
+        VARVE_ASSERT(taken_ > 0);
         slot_done_.wait(lock, [this] { return slots_.front()->done; });
       }
     }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/batch_slice.hpp"
 
-#include <cassert>
 #include <cstdint>
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "model/column_types.hpp"
 
 namespace varve::model {
@@ -37,7 +37,7 @@ std::size_t stored_width(const Column& column, ColumnType type) {
 }  // namespace
 
 Batch slice_batch(const Batch& batch, std::size_t first, std::size_t count) {
-  assert(first + count <= batch.rows);
+  VARVE_ASSERT(first + count <= batch.rows);
   Batch slice;
   slice.schema = batch.schema;
   slice.rows = count;

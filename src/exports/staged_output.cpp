@@ -5,11 +5,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cassert>
 #include <cerrno>
 #include <charconv>
 #include <span>
 
+#include "base/assert.hpp"
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
 #include "io/disk_reserve.hpp"
@@ -214,7 +214,7 @@ Error StagedOutput::explain(Error error, const std::string& output) {
 }
 
 Result<void> StagedOutput::publish() {
-  assert(buffer_.empty() && !full_disk_);
+  VARVE_ASSERT(buffer_.empty() && !full_disk_);
   VARVE_TRY(file_.publish(name_, force_ ? io::Replace::yes : io::Replace::no));
   // A mark without its file is of no use to anybody.
   return taken_up_ ? remove_mark() : Result<void>();

@@ -8,10 +8,10 @@
 
 #include <array>
 #include <atomic>
-#include <cassert>
 #include <cstdio>
 #include <mutex>
 
+#include "base/assert.hpp"
 #include "io/posix_calls.hpp"
 
 namespace varve::io {
@@ -97,7 +97,7 @@ LockOwner::~LockOwner() {
   }
   const std::lock_guard guard(g_lock_owners_mutex);
   LockOwner*& link = previous_ != nullptr ? previous_->next_ : g_lock_owners;
-  assert(link == this);
+  VARVE_ASSERT(link == this);
   link = next_;
   if (next_ != nullptr) {
     next_->previous_ = previous_;

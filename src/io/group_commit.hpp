@@ -4,7 +4,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cassert>
 #include <chrono>
 #include <cstddef>
 #include <deque>
@@ -16,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "io/wake_flag.hpp"
 #include "varve/file_system.hpp"
 
@@ -168,7 +168,7 @@ class GroupCommit {
 
   // Commits the batch at the front.
   void lead(std::unique_lock<std::mutex>& lock, Batch& batch) {
-    assert(is_next(batch) && !batch.taken && waiting_ >= batch.callers);
+    VARVE_ASSERT(is_next(batch) && !batch.taken && waiting_ >= batch.callers);
     batch.taken = true;
     open_.pop_front();
     waiting_ -= batch.callers;
@@ -186,7 +186,7 @@ class GroupCommit {
   // Returns what `commit_` threw, if anything.
   std::exception_ptr commit(std::unique_lock<std::mutex>& lock, std::span<Item* const> items,
                             std::size_t callers, Result<void>& outcome) {
-    assert(!committing_ && !poisoned_);
+    VARVE_ASSERT(!committing_ && !poisoned_);
     committing_ = true;
     lock.unlock();
     std::exception_ptr thrown;

@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "jss/state/tombstones.hpp"
 
@@ -58,7 +58,7 @@ void FeedPosition::reset_start() {
 }
 
 void FeedPosition::begin_attempt(const std::string& host) {
-  assert(queue_.empty());
+  VARVE_ASSERT(queue_.empty());
   if (is_replaying() && !is_given_up_ && overlap_->reached()) {
     // Once it has new rows, a stream without seqs needs a new rewind to fill its small jumps.
     const RowMark& reached = *overlap_->reached();
@@ -142,7 +142,7 @@ std::int64_t FeedPosition::complete_us() const {
 }
 
 void FeedPosition::begin_overlap(RewindPlan plan) {
-  assert(queue_.empty());
+  VARVE_ASSERT(queue_.empty());
   overlap_seq_.reset();
   replayed_us_ = INT64_MIN;
   is_given_up_ = false;

@@ -4,10 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cassert>
 #include <cerrno>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::serve {
@@ -65,7 +65,7 @@ Result<void> Recorder::run() {
       last.cause = Cause::key_refused;
     }
     const std::optional<RecordStep> next = next_step(step, last.cause);
-    assert(next);
+    VARVE_ASSERT(next);
     step = next.value_or(RecordStep::wait);
   }
   return step == RecordStep::failed ? std::unexpected(std::move(last.error)) : Result<void>();

@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/resumable_sink.hpp"
@@ -257,7 +257,7 @@ ScanRequest ContinuedScan::after_cursor(ScanRequest request,
 
 Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, BatchSink& sink,
                                        FindingSink& findings) {
-  assert(request.face == Face::log && !request.reverse);
+  VARVE_ASSERT(request.face == Face::log && !request.reverse);
   if (cursor_.last == UINT64_MAX) {
     return ScanSummary{};  // no record can follow
   }

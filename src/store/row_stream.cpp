@@ -2,12 +2,12 @@
 #include "store/row_stream.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <chrono>
 #include <exception>
 #include <tuple>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/interrupt.hpp"
 #include "base/start_thread.hpp"
 
@@ -149,7 +149,7 @@ RowQueue::Item RowQueue::take() {
     wait_interruptibly(changed_, lock, enough);
   }
   if (items_.empty()) {
-    assert(last_);
+    VARVE_ASSERT(last_);
     return *std::move(last_);
   }
   Item item = std::move(items_.front());

@@ -2,10 +2,10 @@
 #include "arena/codec/codec.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cstring>
 
 #include "arena/codec/zero_extended_block.hpp"
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/compression.hpp"
 #include "base/endian.hpp"
@@ -22,7 +22,7 @@ HeaderCheck invalid(const FrameHeader& header, const char* word, std::uint64_t f
 }  // namespace
 
 HeaderCheck check_header(const FrameHeader& header, std::uint64_t room) {
-  assert(room >= k_header_bytes);
+  VARVE_ASSERT(room >= k_header_bytes);
   if (header.raw_len == 0 && header.comp_len == 0) {
     if (header.crc32 == 0 && header.seq == k_marker_seq) {
       return {UnitKind::marker, header, {}};
@@ -118,7 +118,7 @@ bool decode_block(base::ByteSpan block, std::span<std::byte> out) {
 
 std::optional<Fault> check_data(const FrameHeader& header, base::ByteSpan data, std::byte* room,
                                 base::ByteSpan& payload) {
-  assert(data.size() == header.comp_len);
+  VARVE_ASSERT(data.size() == header.comp_len);
   if (header.compressed()) {
     if (!decode_block(data, {room, header.raw_len})) {
       return Fault{reason::k_lz4, k_header_bytes, {}, {}};
@@ -146,7 +146,7 @@ void encode_header(const FrameHeader& header, std::byte* to) {
 }  // namespace
 
 FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes& out) {
-  assert(!payload.empty() && payload.size() <= k_max_payload_bytes);
+  VARVE_ASSERT(!payload.empty() && payload.size() <= k_max_payload_bytes);
   const std::size_t at = out.size();
   out.resize(at + k_header_bytes + payload.size());
   std::byte* data = out.data() + at + k_header_bytes;
@@ -164,7 +164,7 @@ FrameHeader append_frame(base::ByteSpan payload, std::uint32_t seq, base::Bytes&
 }
 
 void append_stored_frame(const FrameHeader& header, base::ByteSpan data, base::Bytes& out) {
-  assert(data.size() == header.comp_len);
+  VARVE_ASSERT(data.size() == header.comp_len);
   const std::size_t at = out.size();
   out.resize(at + k_header_bytes);
   encode_header(header, out.data() + at);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/read/walker.hpp"
 
-#include <cassert>
 #include <chrono>
 #include <cstdlib>
 #include <thread>
 
 #include "arena/read/header_walk.hpp"
+#include "base/assert.hpp"
 
 namespace varve::arena {
 
@@ -14,7 +14,7 @@ namespace {
 
 // What the header at `offset` says, for a frame that ends at `end` at the latest.
 Result<HeaderCheck> header_at(const SegmentImage& image, std::uint64_t offset, std::uint64_t end) {
-  assert(end >= k_header_bytes);
+  VARVE_ASSERT(end >= k_header_bytes);
   if (offset > end - k_header_bytes) {
     return HeaderCheck();
   }

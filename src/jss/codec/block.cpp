@@ -3,8 +3,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <cassert>
 #include <cstring>
+
+#include "base/assert.hpp"
 
 namespace varve::jss {
 
@@ -43,7 +44,7 @@ std::uint32_t first_bad_kind(const std::uint8_t* kinds, std::uint32_t rows) {
 // The columns of 64-bit values in the machine's own byte order.
 template <class T>
 const T* wide_column(std::byte* at, std::uint32_t rows) {
-  assert(reinterpret_cast<std::uintptr_t>(at) % alignof(T) == 0);
+  VARVE_ASSERT(reinterpret_cast<std::uintptr_t>(at) % alignof(T) == 0);
   if constexpr (std::endian::native == std::endian::big) {
     for (std::uint32_t i = 0; i < rows; ++i) {
       const std::uint64_t value = base::u64le(at + std::size_t{i} * 8);

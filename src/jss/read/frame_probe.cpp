@@ -2,8 +2,8 @@
 #include "jss/read/frame_probe.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "base/assert.hpp"
 #include "base/compression.hpp"
 
 namespace varve::jss {
@@ -24,7 +24,7 @@ enum : std::uint32_t { k_block_run = 1, k_block_compressed = 2 };
 }  // namespace
 
 Result<const std::byte*> WindowReader::read(std::uint64_t offset, std::size_t count) {
-  assert(count <= k_max_probe_bytes && offset + count <= file_.size());
+  VARVE_ASSERT(count <= k_max_probe_bytes && offset + count <= file_.size());
   if (offset < begin_ || offset + count > begin_ + filled_) {
     // One long step suggests another, which would waste the rest of a full window.
     const std::size_t wanted =

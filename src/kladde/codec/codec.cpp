@@ -2,9 +2,9 @@
 #include "kladde/codec/codec.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cstring>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 
@@ -40,7 +40,7 @@ Header decode_header(const std::byte* block) {
 }  // namespace
 
 std::expected<PageView, Fault> decode_page(base::ByteSpan page) {
-  assert(page.size() == k_page_bytes);
+  VARVE_ASSERT(page.size() == k_page_bytes);
   PageView view;
   view.kind = base::u8(page[k_kind_offset]);
   view.epoch = base::u64le(page.data() + k_epoch_offset);
@@ -80,7 +80,7 @@ std::expected<PageView, Fault> expect_page(base::ByteSpan page, std::uint8_t kin
 
 void seal_page(std::span<std::byte, k_page_bytes> page, std::uint8_t kind, std::uint64_t epoch,
                std::size_t content_bytes) {
-  assert(content_bytes <= k_max_page_content);
+  VARVE_ASSERT(content_bytes <= k_max_page_content);
   page[k_kind_offset] = static_cast<std::byte>(kind);
   base::store_le(page.data() + k_epoch_offset, epoch);
   base::store_le(page.data() + k_content_size_offset, static_cast<std::uint16_t>(content_bytes));
@@ -153,7 +153,7 @@ Slot decode_slot(unsigned index, base::ByteSpan bytes) {
 
 void encode_slot(std::span<std::byte, k_page_bytes> page, const Header& header,
                  base::ByteSpan content) {
-  assert(content.size() <= k_max_header_content);
+  VARVE_ASSERT(content.size() <= k_max_header_content);
   std::memset(page.data(), 0, page.size());
   std::byte* block = page.data();
   std::memcpy(block, k_magic.data(), k_magic.size());

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/codec/statement.hpp"
 
-#include <cassert>
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -160,7 +160,7 @@ std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
 }
 
 bool TableEncoder::add_child(PageNumber page) {
-  assert(page > last_child_ && page >= k_first_free_page);
+  VARVE_ASSERT(page > last_child_ && page >= k_first_free_page);
   const std::uint32_t delta = page - last_child_;
   if (content_.size() + varint_bytes(delta) + 1 > max_) {
     return false;
@@ -173,8 +173,8 @@ bool TableEncoder::add_child(PageNumber page) {
 void TableEncoder::end_children() { base::ByteWriter(content_).u8(0); }
 
 bool TableEncoder::add(const Statement& statement, base::ByteSpan payload) {
-  assert(statement.id > last_id_ ||
-         (statement.id == last_id_ && statement.offset >= offset_cursor_));
+  VARVE_ASSERT(statement.id > last_id_ ||
+               (statement.id == last_id_ && statement.offset >= offset_cursor_));
   const std::size_t before = content_.size();
   base::ByteWriter out(content_);
   const Id id_delta = statement.id - last_id_;
@@ -196,8 +196,8 @@ bool TableEncoder::add(const Statement& statement, base::ByteSpan payload) {
       out.varint(statement.size);
       break;
     case StatementKind::in_line:
-      assert(payload.size() == statement.size && !payload.empty());
-      assert(payload.size() <= max_inline_bytes(dialect_));
+      VARVE_ASSERT(payload.size() == statement.size && !payload.empty());
+      VARVE_ASSERT(payload.size() <= max_inline_bytes(dialect_));
       out.u8(static_cast<std::uint8_t>(is_a ? k_a_tag_inline + payload.size()
                                             : k_b_tag_inline + 2 * payload.size() + sizing));
       out.varint(offset_delta);

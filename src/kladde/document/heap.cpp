@@ -2,9 +2,9 @@
 #include "kladde/document/heap.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cstring>
 
+#include "base/assert.hpp"
 #include "kladde/codec/layout.hpp"
 
 namespace varve::kladde::detail {
@@ -107,7 +107,7 @@ void Heap::prepare_log(std::size_t bytes) {
 
 void Heap::log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
                base::ByteSpan inserted) {
-  assert(open_scopes_ > 0 || !store_);
+  VARVE_ASSERT(open_scopes_ > 0 || !store_);
   prepare_log(removed.size() + inserted.size());
   edits_.emplace_back() = {kind,
                            Cut::anywhere,

@@ -2,8 +2,9 @@
 #include "kladde/document/images.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde::detail {
 
@@ -98,7 +99,7 @@ Images::Handle Images::make_image(std::size_t size) {
 
 std::span<std::byte> Images::add(Id id, std::size_t size) {
   Handle& handle = cell(id);
-  assert(handle == 0);
+  VARVE_ASSERT(handle == 0);
   handle = size <= k_max_short_bytes ? make_short(size) : make_image(size);
   ++count_;
   return bytes_of(handle);
@@ -121,7 +122,7 @@ void Images::remove(Id id) noexcept {
 }
 
 void Images::detach(Id id) {
-  assert(contains(id));
+  VARVE_ASSERT(contains(id));
   detached_.push_back(handle_of(id));
   cell(id) = 0;
   --count_;

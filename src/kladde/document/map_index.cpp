@@ -3,9 +3,9 @@
 
 #include <array>
 #include <bit>
-#include <cassert>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 #include "kladde/document/images.hpp"
@@ -122,7 +122,7 @@ void MapIndex::place(std::uint64_t hash, std::uint32_t slot) {
 }
 
 void MapIndex::insert(std::uint32_t slot) noexcept {
-  assert(fits(slot));
+  VARVE_ASSERT(fits(slot));
   const base::ByteSpan key = key_in(slot);
   place(hash_of_key(key), slot);
   if (is_word(key)) {
@@ -136,7 +136,7 @@ void MapIndex::erase(std::uint32_t slot) {
   note_dead(slot);
   std::uint32_t gap = home(hash_in(slot));
   while (slot_at(gap) != slot) {
-    assert(cells_[gap] != 0);
+    VARVE_ASSERT(cells_[gap] != 0);
     gap = (gap + 1) & mask_;
   }
   // Moves back every following cell that the gap would cut off from its home.

@@ -2,8 +2,8 @@
 #include "kladde/read/checked_pages.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 
 namespace varve::kladde {
@@ -23,7 +23,7 @@ CheckedPages::CheckedPages(const io::File& file, const World& world,
 }
 
 void CheckedPages::reset(base::ByteSpan slot_page) {
-  assert(slot_page.size() == k_page_bytes);
+  VARVE_ASSERT(slot_page.size() == k_page_bytes);
   slot_.assign(slot_page.begin(), slot_page.end());
   epoch_ = base::u64le(slot_.data() + k_slot_epoch_offset);
   journal_.clear();
@@ -64,7 +64,7 @@ Result<base::ByteSpan> CheckedPages::page(std::uint64_t number) {
 }
 
 Result<void> CheckedPages::read(std::uint64_t address, std::span<std::byte> out) {
-  assert(address % k_page_bytes + out.size() <= k_page_bytes);
+  VARVE_ASSERT(address % k_page_bytes + out.size() <= k_page_bytes);
   VARVE_ASSIGN(const base::ByteSpan bytes, page(address / k_page_bytes));
   base::copy_bytes(out.data(), bytes.data() + address % k_page_bytes, out.size());
   return {};

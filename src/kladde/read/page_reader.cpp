@@ -2,8 +2,8 @@
 #include "kladde/read/page_reader.hpp"
 
 #include <algorithm>
-#include <cassert>
 
+#include "base/assert.hpp"
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
 
@@ -63,7 +63,7 @@ Result<void> PageReader::read(std::uint64_t number) {
 }
 
 Result<base::ByteSpan> PageReader::page(std::uint64_t number) {
-  assert(number < page_count_);
+  VARVE_ASSERT(number < page_count_);
   if (number < window_->first || number >= window_->first + window_->count) {
     VARVE_TRY(read(number));
   }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/read/page_set.hpp"
 
-#include <cassert>
 #include <iterator>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -25,14 +26,14 @@ void PageSet::insert_run(std::uint64_t first, std::uint64_t end) {
   }
   count_ += end - first;
   auto after = runs_.lower_bound(first);
-  assert(after == runs_.end() || after->first >= end);
+  VARVE_ASSERT(after == runs_.end() || after->first >= end);
   if (after != runs_.end() && after->first == end) {
     end = after->second;
     after = runs_.erase(after);
   }
   if (after != runs_.begin()) {
     const auto before = std::prev(after);
-    assert(before->second <= first);
+    VARVE_ASSERT(before->second <= first);
     if (before->second == first) {
       before->second = end;
       return;

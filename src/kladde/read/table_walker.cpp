@@ -2,7 +2,8 @@
 #include "kladde/read/table_walker.hpp"
 
 #include <algorithm>
-#include <cassert>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -242,7 +243,7 @@ Result<std::optional<unsigned>> choose_slot(const Slots& slots, std::uint64_t fi
 
 Result<std::optional<TableTree>> walk_tables(PageReader& reader, const Slots& slots, unsigned root,
                                              const TableLimits& limits, const Policy& policy) {
-  assert(slots.slot[root].valid());
+  VARVE_ASSERT(slots.slot[root].valid());
   return TreeWalk(reader, slots, root, limits, policy).run();
 }
 

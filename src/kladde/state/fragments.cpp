@@ -2,7 +2,8 @@
 #include "kladde/state/fragments.hpp"
 
 #include <algorithm>
-#include <cassert>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -14,7 +15,7 @@ Fragment Fragment::clipped(std::uint64_t from, std::uint64_t to) const {
   Fragment out = *this;
   const std::uint64_t first = std::max<std::uint64_t>(from, start);
   const std::uint64_t last = std::min(to, end());
-  assert(first < last);
+  VARVE_ASSERT(first < last);
   out.start = static_cast<std::uint32_t>(first);
   out.size = static_cast<std::uint32_t>(last - first);
   if (has_bytes()) {
@@ -31,7 +32,7 @@ std::span<const Fragment> FragmentList::chunk(std::size_t i) const {
 }
 
 void FragmentList::assign(std::span<const Fragment> fragments) {
-  assert(empty());
+  VARVE_ASSERT(empty());
   if (fragments.size() == 1) {
     one_ = fragments.front();
   } else {

@@ -4,13 +4,13 @@
 #pragma once
 
 #include <algorithm>
-#include <cassert>
 #include <cstddef>
 #include <iterator>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "varve/kladde.hpp"
 
 namespace varve::kladde {
@@ -73,11 +73,11 @@ class IdMap {
   bool contains(Id id) const { return find(id) != end(); }
   // The entry, which must be there.
   T& at(Id id) {
-    assert(contains(id));
+    VARVE_ASSERT(contains(id));
     return find(id)->second;
   }
   const T& at(Id id) const {
-    assert(contains(id));
+    VARVE_ASSERT(contains(id));
     return find(id)->second;
   }
   // The first entry whose id is not below.

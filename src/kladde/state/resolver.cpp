@@ -2,9 +2,9 @@
 #include "kladde/state/resolver.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <queue>
 
+#include "base/assert.hpp"
 #include "kladde/state/id_order.hpp"
 
 namespace varve::kladde {
@@ -283,7 +283,7 @@ class OneId {
 
 Resolution resolve(std::span<const Statement> statements, std::span<const TablePage> pages,
                    Dialect dialect) {
-  assert(!statements.empty());
+  VARVE_ASSERT(!statements.empty());
   return OneId(statements, pages, dialect).run();
 }
 

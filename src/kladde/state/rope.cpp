@@ -4,7 +4,8 @@
 #include "kladde/state/rope.hpp"
 
 #include <algorithm>
-#include <cassert>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -110,7 +111,7 @@ std::pair<RopePool::Root, RopePool::Root> RopePool::split(Root root, std::uint32
   if (root == 0) {
     return {0, 0};
   }
-  assert(at <= nodes_[root].total);
+  VARVE_ASSERT(at <= nodes_[root].total);
   const Root left = nodes_[root].left;
   const Root right = nodes_[root].right;
   const std::uint32_t begin = nodes_[left].total;

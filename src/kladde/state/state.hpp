@@ -4,12 +4,12 @@
 #pragma once
 
 #include <algorithm>
-#include <cassert>
 #include <cstdint>
 #include <expected>
 #include <span>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "kladde/codec/record.hpp"
 #include "kladde/read/walker.hpp"
 #include "kladde/state/allocation.hpp"
@@ -78,7 +78,7 @@ class State {
   // Every id that exists, ascending.
   std::vector<Id> ids() const;
   const IdMap<Touched>& touched() const {
-    assert(noted_.empty());
+    VARVE_ASSERT(noted_.empty());
     return touched_;
   }
   // No more pieces than this exist after settle(): a change splits one, adds one, and may first

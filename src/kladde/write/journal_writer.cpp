@@ -2,9 +2,9 @@
 #include "kladde/write/journal_writer.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <cstring>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 #include "kladde/codec/statement.hpp"
@@ -50,7 +50,7 @@ void JournalWriter::enter(PageNumber page) {
 }
 
 void JournalWriter::cross() {
-  assert(!fresh_.empty());
+  VARVE_ASSERT(!fresh_.empty());
   std::byte* trailer = images_.back()->data() + k_next_offset;
   base::store_le(trailer, fresh_.front());
   chain_ = base::crc32c({trailer, 4}, chain_);
@@ -117,7 +117,7 @@ Result<void> JournalWriter::write_out(io::File& file, std::size_t first_image, s
 Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
                                    std::span<const PageNumber> fresh,
                                    std::vector<Extent>& extents) {
-  assert(fresh.size() == pages_needed(records.size()));
+  VARVE_ASSERT(fresh.size() == pages_needed(records.size()));
   fresh_ = fresh;
   extents.clear();
   evicted_.clear();

@@ -2,7 +2,8 @@
 #include "kladde/write/ledger.hpp"
 
 #include <algorithm>
-#include <cassert>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
@@ -78,7 +79,7 @@ void Ledger::rest_no_more(PageNumber table) {
     return;
   }
   TableUse& use = changed_table(table);
-  assert(use.live > 0);
+  VARVE_ASSERT(use.live > 0);
   if (--use.live == 0) {
     count_dead(table, use);
   }
@@ -112,7 +113,7 @@ void Ledger::remove(Id id, const Fragment& fragment) {
   }
   const PageNumber page = page_of(fragment);
   DataPageUse& use = data_.at(page);
-  assert(use.live >= fragment.size);
+  VARVE_ASSERT(use.live >= fragment.size);
   use.live -= fragment.size;
   live_bytes_ -= fragment.size;
   if (changed_data_.empty() || changed_data_.back() != page) {
@@ -121,7 +122,7 @@ void Ledger::remove(Id id, const Fragment& fragment) {
   if (!use.fixed) {
     // At most a page's worth of them.
     const auto gone = std::ranges::find(use.uses, PageUse{id, fragment.start});
-    assert(gone != use.uses.end());
+    VARVE_ASSERT(gone != use.uses.end());
     *gone = use.uses.back();
     use.uses.pop_back();
   }

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/write/page_space.hpp"
 
-#include <cassert>
 #include <cerrno>
+
+#include "base/assert.hpp"
 
 namespace varve::kladde {
 
 void PageSpace::start(std::uint64_t page_count, const PageSet& live, std::uint64_t epoch) {
-  assert(page_count >= k_slot_count);
+  VARVE_ASSERT(page_count >= k_slot_count);
   page_count_ = page_count;
   ready_ = {};
   punched_ = {};
@@ -113,7 +114,7 @@ void PageSpace::give_back(const std::vector<PageNumber>& pages) { release(pages)
 void PageSpace::release(const std::vector<PageNumber>& pages) {
   for (const PageNumber page : pages) {
     [[maybe_unused]] const bool fresh = ready_.insert(page);
-    assert(fresh);
+    VARVE_ASSERT(fresh);
   }
 }
 

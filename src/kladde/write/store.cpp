@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store's calls: creating, recovery, transactions, reading, closing. Flushing is in flush.cpp.
 #include <algorithm>
-#include <cassert>
 #include <cerrno>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "io/create_or_undo.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -223,7 +223,7 @@ Result<void> StoreCore::check_writer() const {
 
 const State& StoreCore::settled() {
   [[maybe_unused]] const auto done = state.settle();
-  assert(done);  // records are checked before they are applied, and pieces are not limited
+  VARVE_ASSERT(done);  // records are checked before they are applied, and pieces are not limited
   return state;
 }
 

@@ -2,9 +2,9 @@
 #include "kladde/write/table_layout.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <optional>
 
+#include "base/assert.hpp"
 #include "kladde/codec/record_count.hpp"
 
 namespace varve::kladde {
@@ -79,7 +79,7 @@ class Layouter {
         encoder.emplace(request_.dialect, k_max_page_content);
         encoder->end_children();
         [[maybe_unused]] const bool fits = encoder->add(statement.statement, payload_of(statement));
-        assert(fits);
+        VARVE_ASSERT(fits);
         groups.emplace_back();
       }
       groups.back().push_back(index);
@@ -91,7 +91,7 @@ class Layouter {
     for (const std::uint32_t index : list) {
       NewStatement& statement = statements_[index];
       [[maybe_unused]] const bool fits = encoder.add(statement.statement, payload_of(statement));
-      assert(fits);
+      VARVE_ASSERT(fits);
       statement.table = page;
       statement.in_content = static_cast<std::uint16_t>(encoder.payload_position());
     }
@@ -166,7 +166,7 @@ class Layouter {
         const std::size_t end = std::min((i + 1) * k_most_children, below.size());
         for (std::size_t child = i * k_most_children; child < end; ++child) {
           [[maybe_unused]] const bool fits = encoder.add_child(below[child]);
-          assert(fits);
+          VARVE_ASSERT(fits);
         }
         encoder.end_children();
         out_.pages.push_back(
@@ -182,7 +182,7 @@ class Layouter {
     TableEncoder encoder(request_.dialect, k_max_header_content);
     for (const PageNumber page : out_.shape.header_names) {
       [[maybe_unused]] const bool fits = encoder.add_child(page);
-      assert(fits);
+      VARVE_ASSERT(fits);
     }
     encoder.end_children();
     encode(encoder, header_, request_.slot);

@@ -2,7 +2,6 @@
 #include "tay/payload/event.hpp"
 
 #include <array>
-#include <cassert>
 
 #include "base/text_coding.hpp"
 #include "tay/payload/event_matcher.hpp"

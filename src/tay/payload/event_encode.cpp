@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Fields to canonical payload bytes; the keys of each map stand in ascending order.
-#include <cassert>
 
+#include "base/assert.hpp"
 #include "tay/payload/event.hpp"
 
 namespace varve::tay {
 
 namespace {
+
+bool decodes_again(const Event& event, ByteSpan payload) {
+  Event again;
+  const EventBudget unlimited{k_u64_max, k_u64_max, k_u64_max};
+  return !decode_event(event.type, payload, unlimited, again);
+}
 
 void time_or_nil(ValueWriter& out, std::uint64_t time) {
   time == k_nil ? out.nil() : out.integer(time);
@@ -101,11 +107,7 @@ void encode_event(const Event& event, Bytes& bytes) {
       out.integer(event.due_at);
       break;
   }
-#ifndef NDEBUG
-  Event again;
-  const EventBudget unlimited{k_u64_max, k_u64_max, k_u64_max};
-  assert(!decode_event(event.type, ByteSpan(bytes).subspan(begin), unlimited, again));
-#endif
+  VARVE_ASSERT(decodes_again(event, ByteSpan(bytes).subspan(begin)));
 }
 
 void encode_definition(const DefinitionFields& fields, Bytes& bytes) {

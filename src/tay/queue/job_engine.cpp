@@ -2,10 +2,10 @@
 #include "tay/queue/job_engine.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <string>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/ensure.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
@@ -261,12 +261,12 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
   epoch_.set_last_order(std::max(epoch_.last_order(), place.order));
   auto added = writer_.add(is_v2 ? k_type_mutation : static_cast<std::uint8_t>(event.type),
                            k_event_schema, payload);
-  assert(added && added->sequence == planned.sequence);
+  VARVE_ASSERT(added && added->sequence == planned.sequence);
   return added;
 }
 
 Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payload) {
-  assert(writer_.manifest());
+  VARVE_ASSERT(writer_.manifest());
   VARVE_ASSIGN(const RecordPlace planned, writer_.plan(payload.size()));
   if (!has_valid_members(record.schedule)) {
     return bad_call("invalid_event",

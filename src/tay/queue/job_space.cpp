@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The budgets of a JobEngine: memory for its live jobs, and disk space.
 #include <algorithm>
-#include <cassert>
 #include <tuple>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "io/disk_reserve.hpp"
 #include "tay/queue/job_engine.hpp"
 
@@ -142,7 +142,7 @@ Result<void> JobEngine::claim_space(const RecordPlace& place, bool is_new_job) {
   if (place.segment_id != writer_.segment_id()) {
     VARVE_TRY(rotate());
   }
-  assert(place.segment_id == writer_.segment_id());
+  VARVE_ASSERT(place.segment_id == writer_.segment_id());
   if (!is_new_job) {
     return writer_.claim(place, 0);
   }

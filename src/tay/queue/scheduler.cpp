@@ -2,10 +2,10 @@
 #include "tay/queue/scheduler.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <tuple>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "tay/payload/job_options.hpp"
@@ -59,7 +59,7 @@ Result<void> Scheduler::prepare(Entry& entry) {
 
 const Schedule& Scheduler::stored(const std::string& id) const {
   const auto found = engine_.epoch().schedules().find(id);
-  assert(found != engine_.epoch().schedules().end());
+  VARVE_ASSERT(found != engine_.epoch().schedules().end());
   return found->second;
 }
 

@@ -2,10 +2,10 @@
 #include "tay/write/epoch_writer.hpp"
 
 #include <algorithm>
-#include <cassert>
 #include <tuple>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "io/group_commit.hpp"
@@ -158,7 +158,7 @@ EpochBuilder::EpochBuilder(io::Directory& epochs, Manifest manifest, std::uint64
       manifest_(std::move(manifest)),
       options_(options),
       access_(std::move(access)) {
-  assert(options.environment != nullptr);
+  VARVE_ASSERT(options.environment != nullptr);
   io::Environment& environment = *options.environment;
   // A failure removes the directory of this name, so the name must be free.
   do {

@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "io/hard_link.hpp"
+
 namespace varve::serve {
 
 namespace {
@@ -16,29 +18,16 @@ std::unexpected<Error> stopped(const std::string& path) {
   return fail(ErrorCode::io, "stopped", "the request was cancelled", path);
 }
 
-class ReadingFile final : public io::File {
+class ReadingFile final : public io::ForwardingFile {
  public:
   ReadingFile(std::unique_ptr<io::File> file, std::shared_ptr<const StopSign> sign)
-      : file_(std::move(file)), sign_(std::move(sign)) {}
+      : ForwardingFile(std::move(file)), sign_(std::move(sign)) {}
 
-  const std::string& path() const override { return file_->path(); }
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
     if (sign_->raised()) {
       return stopped(path());
     }
-    return file_->read_at(buffer, offset);
-  }
-  Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {
-    return file_->next_data(offset);
-  }
-  Result<std::uint64_t> next_hole(std::uint64_t offset) const override {
-    return file_->next_hole(offset);
-  }
-  Result<io::FileIdentity> identity() const override { return file_->identity(); }
-  bool locked_elsewhere() const override { return file_->locked_elsewhere(); }
-  bool poisoned() const override { return file_->poisoned(); }
-  void read_ahead(std::uint64_t offset, std::uint64_t length) const override {
-    file_->read_ahead(offset, length);
+    return inner().read_at(buffer, offset);
   }
 
   Result<void> write_at(std::span<const std::byte>, std::uint64_t) override {
@@ -46,6 +35,7 @@ class ReadingFile final : public io::File {
   }
   Result<void> truncate(std::uint64_t) override { return only_reads(path()); }
   Result<void> allocate(std::uint64_t, std::uint64_t) override { return only_reads(path()); }
+  Result<void> reserve(std::uint64_t, std::uint64_t) override { return only_reads(path()); }
   Result<void> punch_hole(std::uint64_t, std::uint64_t) override { return only_reads(path()); }
   Result<void> sync() override { return only_reads(path()); }
   Result<void> data_sync() override { return only_reads(path()); }
@@ -53,36 +43,30 @@ class ReadingFile final : public io::File {
   Result<void> unlock() override { return only_reads(path()); }
 
  private:
-  std::unique_ptr<io::File> file_;
   std::shared_ptr<const StopSign> sign_;
 };
 
-class ReadingDirectory final : public io::Directory {
+class ReadingDirectory final : public io::ForwardingDirectory, public io::HardLinks {
  public:
   ReadingDirectory(std::unique_ptr<io::Directory> directory, std::shared_ptr<const StopSign> sign)
-      : directory_(std::move(directory)), sign_(std::move(sign)) {}
+      : ForwardingDirectory(std::move(directory)), sign_(std::move(sign)) {}
 
-  const std::string& path() const override { return directory_->path(); }
   Result<std::vector<io::DirectoryEntry>> list() const override {
     if (sign_->raised()) {
       return stopped(path());
     }
-    return directory_->list();
-  }
-  Result<io::FileIdentity> identity() const override { return directory_->identity(); }
-  Result<io::FileIdentity> identity_of(std::string_view name) const override {
-    return directory_->identity_of(name);
+    return inner().list();
   }
   Result<std::unique_ptr<io::File>> open_file(std::string_view name,
                                               io::OpenMode mode) const override {
     if (mode != io::OpenMode::read) {
       return only_reads(path());
     }
-    VARVE_ASSIGN(auto file, directory_->open_file(name, mode));
+    VARVE_ASSIGN(auto file, inner().open_file(name, mode));
     return std::make_unique<ReadingFile>(std::move(file), sign_);
   }
   Result<std::unique_ptr<io::Directory>> open_directory(std::string_view name) const override {
-    VARVE_ASSIGN(auto directory, directory_->open_directory(name));
+    VARVE_ASSIGN(auto directory, inner().open_directory(name));
     return std::make_unique<ReadingDirectory>(std::move(directory), sign_);
   }
 
@@ -95,23 +79,25 @@ class ReadingDirectory final : public io::Directory {
   Result<void> rename_no_replace(std::string_view, io::Directory&, std::string_view) override {
     return only_reads(path());
   }
+  Result<void> rename_under_lock(std::string_view, std::string_view) override {
+    return only_reads(path());
+  }
+  Result<void> exchange(std::string_view, std::string_view) override { return only_reads(path()); }
+  Result<void> link(std::string_view, io::Directory&, std::string_view) override {
+    return only_reads(path());
+  }
   Result<void> remove_file(std::string_view) override { return only_reads(path()); }
   Result<void> remove_directory(std::string_view) override { return only_reads(path()); }
   Result<void> sync() override { return only_reads(path()); }
 
  private:
-  std::unique_ptr<io::Directory> directory_;
   std::shared_ptr<const StopSign> sign_;
 };
 
 }  // namespace
 
-Result<io::FileIdentity> ReadingFiles::identity_of(const std::string& path) {
-  return files_.identity_of(path);
-}
-
 Result<std::unique_ptr<io::Directory>> ReadingFiles::open_directory(const std::string& path) {
-  VARVE_ASSIGN(auto directory, files_.open_directory(path));
+  VARVE_ASSIGN(auto directory, inner().open_directory(path));
   return std::make_unique<ReadingDirectory>(std::move(directory), sign_);
 }
 
@@ -120,7 +106,7 @@ Result<std::unique_ptr<io::File>> ReadingFiles::open_file(const std::string& pat
   if (mode != io::OpenMode::read) {
     return only_reads(path);
   }
-  VARVE_ASSIGN(auto file, files_.open_file(path, mode));
+  VARVE_ASSIGN(auto file, inner().open_file(path, mode));
   return std::make_unique<ReadingFile>(std::move(file), sign_);
 }
 

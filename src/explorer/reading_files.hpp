@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "varve/file_system.hpp"
+#include "io/forwarding.hpp"
 
 namespace varve::serve {
 
@@ -25,18 +25,16 @@ class StopSign {
 // Reading goes through to `files`; anything that writes, locks or makes is ErrorCode::unsupported
 // with the reason "read_only". After the sign is raised every read is ErrorCode::io with the reason
 // "stopped". Thread-safe as `files` is, which outlives this and what was opened through it.
-class ReadingFiles final : public io::FileSystem {
+class ReadingFiles final : public io::ForwardingFileSystem {
  public:
   ReadingFiles(io::FileSystem& files, std::shared_ptr<const StopSign> sign)
-      : files_(files), sign_(std::move(sign)) {}
+      : ForwardingFileSystem(files), sign_(std::move(sign)) {}
 
-  Result<io::FileIdentity> identity_of(const std::string& path) override;
   Result<std::unique_ptr<io::Directory>> open_directory(const std::string& path) override;
   Result<std::unique_ptr<io::File>> open_file(const std::string& path, io::OpenMode mode) override;
   Result<std::unique_ptr<io::Directory>> make_directories(const std::string& path) override;
 
  private:
-  io::FileSystem& files_;
   std::shared_ptr<const StopSign> sign_;
 };
 

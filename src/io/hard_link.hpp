@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <string_view>
 
+#include "io/ability.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::io {
@@ -20,7 +21,7 @@ class HardLinks {
 
 inline Result<void> hard_link(Directory& from_directory, std::string_view from,
                               Directory& to_directory, std::string_view to) {
-  auto* const links = dynamic_cast<HardLinks*>(&from_directory);
+  auto* const links = ability<HardLinks>(from_directory);
   if (links == nullptr) {
     return fail_errno(ENOTSUP, "link", from_directory.path());
   }

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "io/ability.hpp"
 #include "io/fallbacks.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
@@ -195,7 +196,7 @@ class PosixDirectory final : public SystemDirectory, public HardLinks {
   Result<void> rename_with(std::string_view from, Directory& to_directory, std::string_view to,
                            unsigned flags) {
     VARVE_TRY(check_name(to, to_directory.path()));
-    const auto* target = dynamic_cast<PosixDirectory*>(&to_directory);
+    const auto* target = ability<PosixDirectory>(to_directory);
     if (target == nullptr) {
       return fail(ErrorCode::invalid_argument, "rename",
                   "the directories are on different file systems", path_);

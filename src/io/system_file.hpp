@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "io/ability.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::io {
@@ -24,15 +25,15 @@ class SystemDirectory : public Directory {
 
 // The descriptor of a file or directory of the system's; nothing for any other.
 inline std::optional<int> descriptor_of(const File& file) {
-  const auto* known = dynamic_cast<const SystemFile*>(&file);
+  const auto* known = ability<SystemFile>(file);
   return known != nullptr ? std::optional(known->descriptor()) : std::nullopt;
 }
 inline std::optional<int> descriptor_to_lock(const File& file) {
-  const auto* known = dynamic_cast<const SystemFile*>(&file);
+  const auto* known = ability<SystemFile>(file);
   return known != nullptr ? std::optional(known->descriptor_to_lock()) : std::nullopt;
 }
 inline std::optional<int> descriptor_of(const Directory& directory) {
-  const auto* known = dynamic_cast<const SystemDirectory*>(&directory);
+  const auto* known = ability<SystemDirectory>(directory);
   return known != nullptr ? std::optional(known->descriptor()) : std::nullopt;
 }
 

@@ -5,18 +5,20 @@
 #include <array>
 #include <utility>
 
+#include "io/forwarding.hpp"
+
 namespace varve::io {
 
 namespace {
 
-class WatchedFile final : public File {
+class WatchedFile final : public ForwardingFile {
  public:
   WatchedFile(std::unique_ptr<File> file, std::uint64_t size_bytes)
-      : file_(std::move(file)), opened_bytes_(size_bytes) {}
+      : ForwardingFile(std::move(file)), opened_bytes_(size_bytes) {}
 
   Result<void> write_at(std::span<const std::byte> bytes, std::uint64_t offset) override {
     VARVE_TRY(before_change());
-    VARVE_TRY(file_->write_at(bytes, offset));
+    VARVE_TRY(inner().write_at(bytes, offset));
     sample_offset_ = offset;
     sample_bytes_ = std::min(bytes.size(), sample_.size());
     std::copy_n(bytes.begin(), sample_bytes_, sample_.begin());
@@ -27,52 +29,30 @@ class WatchedFile final : public File {
     if (size_bytes < sample_offset_ + sample_bytes_) {
       sample_bytes_ = 0;
     }
-    return file_->truncate(size_bytes);
+    return inner().truncate(size_bytes);
   }
   Result<void> allocate(std::uint64_t offset, std::uint64_t length) override {
     VARVE_TRY(before_change());
-    return file_->allocate(offset, length);
+    return inner().allocate(offset, length);
   }
   Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) override {
     VARVE_TRY(before_change());
     if (offset < sample_offset_ + sample_bytes_ && sample_offset_ < offset + length) {
       sample_bytes_ = 0;
     }
-    return file_->punch_hole(offset, length);
+    return inner().punch_hole(offset, length);
   }
   Result<void> sync() override {
     VARVE_TRY(refuse_if_replaced());
-    VARVE_TRY(file_->sync());
+    VARVE_TRY(inner().sync());
     return after_sync();
   }
   Result<void> data_sync() override {
     VARVE_TRY(refuse_if_replaced());
-    VARVE_TRY(file_->data_sync());
+    VARVE_TRY(inner().data_sync());
     return after_sync();
   }
-  bool poisoned() const override { return replaced_ || file_->poisoned(); }
-
-  const std::string& path() const override { return file_->path(); }
-  Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
-    return file_->read_at(buffer, offset);
-  }
-  Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {
-    return file_->next_data(offset);
-  }
-  Result<std::uint64_t> next_hole(std::uint64_t offset) const override {
-    return file_->next_hole(offset);
-  }
-  Result<FileIdentity> identity() const override { return file_->identity(); }
-  Result<void> lock(LockKind kind) override { return file_->lock(kind); }
-  Result<void> unlock() override { return file_->unlock(); }
-  bool locked_elsewhere() const override { return file_->locked_elsewhere(); }
-  void read_ahead(std::uint64_t offset, std::uint64_t length) const override {
-    file_->read_ahead(offset, length);
-  }
-  Result<void> reserve(std::uint64_t offset, std::uint64_t length) override {
-    return file_->reserve(offset, length);
-  }
-  Result<bool> is_at_path() const override { return file_->is_at_path(); }
+  bool poisoned() const override { return replaced_ || inner().poisoned(); }
 
  private:
   Result<void> refuse_if_replaced() const {
@@ -98,18 +78,18 @@ class WatchedFile final : public File {
   // Before the first change, only the size is known.
   Result<bool> has_own_content() const {
     if (opened_bytes_) {
-      VARVE_ASSIGN(const FileIdentity now, file_->identity());
+      VARVE_ASSIGN(const FileIdentity now, inner().identity());
       return now.size_bytes == *opened_bytes_;
     }
     Sample stored{};
     VARVE_ASSIGN(const std::size_t count,
-                 file_->read_at(std::span(stored).first(sample_bytes_), sample_offset_));
+                 inner().read_at(std::span(stored).first(sample_bytes_), sample_offset_));
     return std::ranges::equal(std::span(stored).first(count),
                               std::span(sample_).first(sample_bytes_));
   }
 
   Result<void> after_sync() {
-    VARVE_ASSIGN(const bool at_path, file_->is_at_path());
+    VARVE_ASSIGN(const bool at_path, inner().is_at_path());
     replaced_ = !at_path;
     changed_since_sync_ = false;
     return refuse_if_replaced();
@@ -117,7 +97,6 @@ class WatchedFile final : public File {
 
   using Sample = std::array<std::byte, 64>;
 
-  std::unique_ptr<File> file_;
   std::optional<std::uint64_t> opened_bytes_;
   Sample sample_{};  // the start of the last write
   std::size_t sample_bytes_ = 0;

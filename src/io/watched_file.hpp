@@ -13,8 +13,7 @@ namespace varve::io {
 //
 // A file overwritten in place (`cp backup store`) keeps its inode. So the first change after each
 // sync checks that the last bytes written are still there, and fails before it touches the copy.
-// The cost is one stat and one small read per sync. The wrapper has no system descriptor: call
-// take_after() first.
+// The cost is one stat and one small read per sync.
 Result<std::unique_ptr<File>> watch_for_replacement(std::unique_ptr<File> file);
 
 }  // namespace varve::io

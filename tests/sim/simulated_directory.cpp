@@ -2,6 +2,7 @@
 // Open directories of the simulated file system.
 #include <cerrno>
 
+#include "io/ability.hpp"
 #include "io/fallbacks.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
@@ -169,7 +170,7 @@ class SimulatedDirectory final : public Directory, public HardLinks {
     return {};
   }
   Result<void> link(std::string_view from, Directory& to_directory, std::string_view to) override {
-    const auto* target = dynamic_cast<SimulatedDirectory*>(&to_directory);
+    const auto* target = ability<SimulatedDirectory>(to_directory);
     if (core_->mount() == Mount::fuse || target == nullptr || target->core_ != core_) {
       return fail_errno(EPERM, "link", join(path_, from));
     }
@@ -189,7 +190,7 @@ class SimulatedDirectory final : public Directory, public HardLinks {
   Result<void> rename_with(std::string_view from, Directory& to_directory, std::string_view to,
                            bool replace) {
     VARVE_TRY(check_name(to));
-    const auto* target = dynamic_cast<SimulatedDirectory*>(&to_directory);
+    const auto* target = ability<SimulatedDirectory>(to_directory);
     if (target == nullptr || target->core_ != core_) {
       return fail(ErrorCode::invalid_argument, "rename",
                   "the directories are on different file systems", path_);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "io/ability.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/displaced_rows.hpp"
@@ -110,7 +111,7 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
   // A fold catches up with what replaced its rows, and a remote read is documented to continue.
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&
                                !archive_->replaced() &&
-                               dynamic_cast<const UnpinnableFiles*>(&archive_->files()) == nullptr;
+                               io::ability<UnpinnableFiles>(archive_->files()) == nullptr;
   auto summary = request.face == Face::log ? scan_log(request, sink, findings, true)
                                            : scan_state(request, sink, findings);
   if (summary && (needs_same_rows || keeps_live_rows) && archive_->replaced()) {

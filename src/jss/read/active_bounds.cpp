@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "io/ability.hpp"
 #include "jss/read/frame_probe.hpp"
 #include "jss/read/tail.hpp"
 
@@ -144,8 +145,7 @@ void skip_active_blocks(const Archive& archive, std::size_t member, const RowQue
   // A server's memory has selected the frames already, and a remote file pays for each request.
   if (!has_range || frames.empty() || plan.segment->head.state != SegmentState::active ||
       frames.back().end() - frames.front().offset < k_min_skipping_bytes ||
-      archive.memory() != nullptr ||
-      dynamic_cast<const UnpinnableFiles*>(&archive.files()) != nullptr) {
+      archive.memory() != nullptr || io::ability<UnpinnableFiles>(archive.files()) != nullptr) {
     return;
   }
   auto known = std::dynamic_pointer_cast<const ActiveBounds>(archive.pins());

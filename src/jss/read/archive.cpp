@@ -8,6 +8,7 @@
 #include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
 #include "engine/tree_walk.hpp"
+#include "io/ability.hpp"
 #include "io/descriptor_limit.hpp"
 #include "io/join.hpp"
 #include "io/same_state.hpp"
@@ -60,7 +61,7 @@ constexpr int k_max_pin_attempts = 10;
 constexpr std::uint64_t k_small_footer_bytes = std::uint64_t{64} << 10;
 
 bool is_remote(const io::FileSystem& files) {
-  return dynamic_cast<const UnpinnableFiles*>(&files) != nullptr;
+  return io::ability<UnpinnableFiles>(files) != nullptr;
 }
 
 // A compaction keeps a segment's bounds.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/event_line.hpp"
 
+#include <cstring>
 #include <type_traits>
 
 #include "base/integral_number.hpp"
@@ -77,6 +78,11 @@ const char* take_hex(ondemand::value value, base::Bytes& out) {
   return nullptr;
 }
 
+// With ==, g++ calls memcmp for each comparison.
+[[gnu::always_inline]] inline bool is_key(std::string_view key, const char* name) {
+  return key.size() == std::strlen(name) && std::memcmp(key.data(), name, std::strlen(name)) == 0;
+}
+
 bool is_null(ondemand::value value) {
   bool null = false;
   return value.is_null().get(null) == simdjson::SUCCESS && null;
@@ -135,34 +141,33 @@ const char* EventLineParser::take_payload(Value value, Decode decode) {
   return wrong;
 }
 
-// Flattened, or g++ calls memcmp for each comparison.
-[[gnu::flatten]] const char* EventLineParser::take(std::string_view key, Value value) {
-  if (key == "seq") {
+const char* EventLineParser::take(std::string_view key, Value value) {
+  if (is_key(key, "seq")) {
     if (is_null(value)) {
       return nullptr;
     }
     const char* wrong = take_integer(value, event_.seq);
     return wrong == nullptr && event_.seq == 0 ? "must be at least 1" : wrong;
   }
-  if (key == "witnessed_at") return take_integer(value, witnessed_at_.emplace());
-  if (key == "indexed_at") return take_integer(value, event_.indexed_at);
-  if (key == "kind") return take_kind(value);
-  if (key == "did") {
+  if (is_key(key, "witnessed_at")) return take_integer(value, witnessed_at_.emplace());
+  if (is_key(key, "indexed_at")) return take_integer(value, event_.indexed_at);
+  if (is_key(key, "kind")) return take_kind(value);
+  if (is_key(key, "did")) {
     has_did_ = true;
     return take_text(value, did_, event_.did);
   }
-  if (key == "collection") return take_text(value, collection_, event_.collection);
-  if (key == "rkey") return take_text(value, rkey_, event_.rkey);
-  if (key == "rev") return take_text(value, rev_, event_.rev);
-  if (key == "record") return take_payload(value, nullptr);
-  if (key == "payload") return take_payload(value, take_bytes);
-  if (key == "hex") return take_payload(value, take_hex);
-  if (key != "cid" && key != "at") {
+  if (is_key(key, "collection")) return take_text(value, collection_, event_.collection);
+  if (is_key(key, "rkey")) return take_text(value, rkey_, event_.rkey);
+  if (is_key(key, "rev")) return take_text(value, rev_, event_.rev);
+  if (is_key(key, "record")) return take_payload(value, nullptr);
+  if (is_key(key, "payload")) return take_payload(value, take_bytes);
+  if (is_key(key, "hex")) return take_payload(value, take_hex);
+  if (!is_key(key, "cid") && !is_key(key, "at")) {
     return "unknown key; accepted keys: seq, witnessed_at, indexed_at, kind, did, collection, "
            "rkey, rev, record, payload, hex";
   }
   from_cat_ = true;
-  has_cid_ = has_cid_ || (key == "cid" && !is_null(value));
+  has_cid_ = has_cid_ || (is_key(key, "cid") && !is_null(value));
   return nullptr;
 }
 

@@ -1,5 +1,15 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 cmake_minimum_required(VERSION 3.25)
+# pip calls the default compiler by another name, and the name is part of the compiler cache's key.
+if(SKBUILD AND "$ENV{CXX}" MATCHES "^([^ ]+)( -pthread)?$")
+  find_program(varve_named_compiler "${CMAKE_MATCH_1}" NO_CACHE)
+  find_program(varve_default_compiler c++ NO_CACHE)
+  file(REAL_PATH "${varve_named_compiler}" varve_named_compiler)
+  file(REAL_PATH "${varve_default_compiler}" varve_default_compiler)
+  if(varve_named_compiler STREQUAL varve_default_compiler)
+    set(ENV{CXX} c++)
+  endif()
+endif()
 project(varve VERSION 0.3.0 LANGUAGES C CXX
         DESCRIPTION "Append-only stores: verify, read, recover and write four on-disk formats")
 

@@ -21,11 +21,15 @@ if(SKBUILD)
 endif()
 
 if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # The sloppiness lets ccache work beside precompiled headers. Without -Werror and the name of the
-  # build directory in the key, builds with the same flags share their objects.
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env
-      CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_IGNOREOPTIONS=-Werror
-      "CCACHE_BASEDIR=${CMAKE_BINARY_DIR}" "${VARVE_CCACHE}")
+  # The sloppiness lets ccache work beside precompiled headers. Without -Werror, the locale and the
+  # name of the build directory in the key, builds with the same flags share their objects.
+  set(varve_cache_settings CCACHE_SLOPPINESS=pch_defines,time_macros,locale
+      CCACHE_IGNOREOPTIONS=-Werror "CCACHE_BASEDIR=${CMAKE_BINARY_DIR}")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # Spares a first build the extra run of the preprocessor, and lets g++ use huge pages.
+    list(APPEND varve_cache_settings CCACHE_DEPEND=1 GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+  endif()
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env ${varve_cache_settings} "${VARVE_CCACHE}")
   set(CMAKE_C_COMPILER_LAUNCHER "${VARVE_CCACHE}")
 endif()
 
@@ -59,6 +63,8 @@ endif()
 # The linker keeps the first copy of each template. With these options, that is the library's optimised
 # copy and not one from an unoptimised program.
 set(varve_library_first "LINKER:--whole-archive,$<TARGET_FILE:varve>,--no-whole-archive")
+# For code that does little work per record, and compiles about a fifth sooner so.
+set(varve_lightly_optimised "$<$<CONFIG:Release>:-O1>")
 # Under the sanitizers, optimising doubles the time to compile. It pays only for the library.
 function(varve_unoptimised_when_sanitized target)
   if(VARVE_SANITIZE AND VARVE_BUILD_TESTS)

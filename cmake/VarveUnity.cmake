@@ -6,8 +6,9 @@ option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
 # Larger batches save a fifth of a full build, but cost memory and time after a change to one file.
 set(VARVE_BATCH_FILES 26 CACHE STRING "The most sources of the library that are compiled together")
+set(VARVE_LARGE_BATCH_FACTOR 3 CACHE STRING "How many times as many for the tests and the program")
 
-# Puts the sources of a target into batches of even size, component by component. LARGE triples
+# Puts the sources of a target into batches of even size, component by component. LARGE multiplies
 # their size, for code that is quick to compile.
 function(varve_batch target)
   if(NOT VARVE_UNITY)
@@ -15,7 +16,7 @@ function(varve_batch target)
   endif()
   set(most ${VARVE_BATCH_FILES})
   if("LARGE" IN_LIST ARGN)
-    math(EXPR most "3 * ${most}")
+    math(EXPR most "${VARVE_LARGE_BATCH_FACTOR} * ${most}")
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # g++ takes an included source for a header, in which private types would be a mistake.

@@ -2,7 +2,6 @@
 # The folders mirror src/. A test program, test_<folder>, takes one of them with its sub-folders and
 # those listed in also_in_<folder>; each test case is a ctest entry of its own.
 find_package(GTest REQUIRED)
-find_library(VARVE_RAPIDCHECK rapidcheck REQUIRED)
 include(GoogleTest)
 
 # Tests that read the shared specification data find it through VARVE_SHARED_DIR, or beside the
@@ -32,8 +31,7 @@ endif()
 add_library(test_settings INTERFACE)
 target_include_directories(test_settings INTERFACE
   "${PROJECT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
-target_link_libraries(test_settings INTERFACE varve_sim varve_settings GTest::gmock GTest::gtest_main
-                      ${VARVE_RAPIDCHECK})
+target_link_libraries(test_settings INTERFACE varve_sim varve_settings GTest::gmock GTest::gtest_main)
 target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}"
   VARVE_TEST_STAND_INS_DIR="${stand_ins}"
@@ -311,3 +309,9 @@ endif()
 add_test(NAME oracle.selftest
          COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/oracle/selftest.py" --quiet
                  ${oracle_shared})
+
+# A folder can register its own script tests.
+file(GLOB registrations CONFIGURE_DEPENDS */tests.cmake)
+foreach(registration ${registrations})
+  include("${registration}")
+endforeach()

@@ -42,7 +42,7 @@ set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
                             query/time_comparison.cpp query/time_function.cpp
-                            query/table_copy.cpp query/time_units.cpp
+                            query/table_copy.cpp query/time_units.cpp query/bytecode.cpp
                             PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp
                             PROPERTIES UNITY_GROUP query_program)

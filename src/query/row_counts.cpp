@@ -8,6 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
+#include "query/bytecode.hpp"
 
 namespace varve::query {
 
@@ -249,29 +250,18 @@ std::optional<std::vector<std::size_t>> counted_columns(const TableShape& shape,
 }
 
 bool only_counts(sqlite3* connection, std::string_view statement) {
-  const std::string text = "explain " + std::string(statement);
-  sqlite3_stmt* raw = nullptr;
-  if (sqlite3_prepare_v2(connection, text.c_str(), static_cast<int>(text.size()), &raw, nullptr) !=
-      SQLITE_OK) {
-    return false;
-  }
-  const Statement explained(raw);
-  const auto column = [&](int at) {
-    const auto* value = reinterpret_cast<const char*>(sqlite3_column_text(raw, at));
-    return std::string(value == nullptr ? "" : value);
-  };
   int loops = 0;  // begun: 1 within the one, 2 behind it
   int steps = 0;
   int tables = 0;
-  while (sqlite3_step(raw) == SQLITE_ROW) {
-    const std::string opcode = column(1);
+  for (const Instruction& now : program_of(connection, statement)) {
+    const std::string& opcode = now.opcode;
     if (opcode == "VFilter" && ++loops != 1) {
       return false;
     }
     if (opcode == "VOpen" && ++tables != 1) {
       return false;
     }
-    if (opcode == "AggStep" && (loops != 1 || column(5) != "count(0)" || ++steps == 0)) {
+    if (opcode == "AggStep" && (loops != 1 || now.p4 != "count(0)" || ++steps == 0)) {
       return false;
     }
     if (opcode == "OpenRead" || opcode == "OpenWrite" || opcode == "InitCoroutine" ||

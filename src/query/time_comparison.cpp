@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "query/bytecode.hpp"
 #include "query/constraint.hpp"
 
 namespace varve::query {
@@ -38,6 +39,8 @@ std::unexpected<Error> refuse_date(const std::string& column, const std::string&
 
 std::string date_in_quotes(const std::string& text) { return "'" + text.substr(0, 64) + "'"; }
 
+bool has_time_collation(const Instruction& now) { return now.p4.starts_with(k_time_collation); }
+
 // Tracks which registers hold dates as text. SQLite attaches a column's collation to every
 // comparison with it, also through views and subqueries, which identifies the other operand.
 class DateTracker {
@@ -48,7 +51,7 @@ class DateTracker {
     constexpr int k_text_affinity = 0x42;
     if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"}) &&
         (now.p5 & k_affinity_mask) != k_text_affinity &&
-        (now.has_time_collation() || extremes_.contains(now.p1) || extremes_.contains(now.p3))) {
+        (has_time_collation(now) || extremes_.contains(now.p1) || extremes_.contains(now.p3))) {
       return date_in(now.p1) != nullptr ? date_in(now.p1) : date_in(now.p3);
     }
     return now.opcode == "IdxInsert" && lists_.contains(now.p1) ? date_in(now.p2) : nullptr;
@@ -68,7 +71,7 @@ class DateTracker {
     } else if (now.opcode == "OpenEphemeral" &&
                now.p4 == "k(1," + std::string(k_time_collation) + ")") {
       lists_.insert(now.p1);
-    } else if (now.opcode == "AggStep" && previous.has_time_collation() &&
+    } else if (now.opcode == "AggStep" && has_time_collation(previous) &&
                (now.p4 == "min(1)" || now.p4 == "max(1)")) {
       extremes_.insert(now.p3);
     } else if (now.opcode == "Cast") {
@@ -102,25 +105,6 @@ class DateTracker {
 };
 
 }  // namespace
-
-std::vector<Instruction> program_of(sqlite3* connection, std::string_view statement) {
-  const std::string text = "explain " + std::string(statement);
-  sqlite3_stmt* explained = nullptr;
-  std::vector<Instruction> program;
-  if (sqlite3_prepare_v2(connection, text.c_str(), -1, &explained, nullptr) != SQLITE_OK) {
-    return program;
-  }
-  while (sqlite3_step(explained) == SQLITE_ROW) {
-    const auto number = [&](int at) { return sqlite3_column_int(explained, at); };
-    const auto word = [&](int at) { return text_of(sqlite3_column_value(explained, at)); };
-    program.push_back({word(1), number(2), number(3), number(4), word(5), number(6)});
-  }
-  sqlite3_finalize(explained);
-  if (!program.empty() && program[0].p2 > 0 && program[0].p2 < std::ssize(program)) {
-    std::rotate(program.begin(), program.begin() + program[0].p2, program.end());
-  }
-  return program;
-}
 
 int add_time_collation(sqlite3* connection) {
   return sqlite3_create_collation(

@@ -3,7 +3,6 @@
 // date in quotes would match all rows or none, so such a comparison is refused.
 #pragma once
 
-#include <algorithm>
 #include <string_view>
 
 #include "query/sqlite_api.hpp"
@@ -16,25 +15,6 @@ inline constexpr const char* k_time_collation = "varve_time";
 
 // Registers that collation. Returns SQLite's result code.
 int add_time_collation(sqlite3* connection);
-
-// One line of EXPLAIN; see https://sqlite.org/opcode.html.
-struct Instruction {
-  std::string opcode;
-  int p1 = 0;
-  int p2 = 0;
-  int p3 = 0;
-  std::string p4;
-  int p5 = 0;
-
-  bool is(std::initializer_list<std::string_view> opcodes) const {
-    return std::ranges::find(opcodes, opcode) != opcodes.end();
-  }
-  bool has_time_collation() const { return p4.starts_with(k_time_collation); }
-};
-
-// The program, beginning with its last part, which runs first and computes the constants.
-// Empty if the statement does not compile.
-std::vector<Instruction> program_of(sqlite3* connection, std::string_view statement);
 
 bool is_time_column(const TableColumn& column);
 

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "query/bytecode.hpp"
 #include "query/time_comparison.hpp"
 
 namespace varve::query {
@@ -30,6 +31,9 @@ struct TracedValue {
   bool formatted = false;  // text from a date function
   bool digits = false;     // text from the digits of a time
   bool bare_date = false;  // a year minus a month or day
+  bool constant = false;
+  bool optional = false;  // a time only in some branches
+  int date_call = 0;      // not 0: the address of the date function that made this of a time
 };
 using TracedRow = std::vector<TracedValue>;
 
@@ -59,21 +63,44 @@ void merge_traced(TracedRow& into, const TracedRow& row) {
   }
 }
 
-// Executes the program once from top to bottom, ignoring jumps.
+// The register in which an instruction leaves the value of an expression, or 0.
+int result_register(const Instruction& now) {
+  if (now.is(
+          {"Column", "VColumn", "Function", "PureFunc", "Add", "Subtract", "Multiply", "Divide"})) {
+    return now.p3;
+  }
+  if (now.loads_number() || now.is({"Null", "Copy", "SCopy"})) {
+    return now.p2;
+  }
+  return now.opcode == "Cast" ? now.p1 : 0;
+}
+
+// The value of a CASE or coalesce(). A constant beside a time stands for a missing time. Branches
+// that differ in unit or factor are the statement's own choice of a unit, and have none.
+TracedValue either_of(const TracedRow& branches) {
+  const auto time = std::ranges::find_if(branches, &TracedValue::of_column);
+  TracedValue value = time == branches.end() ? branches.back() : *time;
+  for (const TracedValue& other : branches) {
+    if (other.per_second != 0 && !same_unit(value.per_second, other.per_second)) {
+      return {};
+    }
+    value.optional |= other.optional || (other.per_second == 0 && !other.constant);
+    value.number = other.number == value.number ? value.number : 0;
+  }
+  return value;
+}
+
+// Executes the program once from top to bottom. Jumps matter only at the end of a branch.
 class UnitTracer {
  public:
   explicit UnitTracer(const TableShapes& tables) : tables_(tables) {}
 
   void execute(const Instruction& now) {
-    const int loaded = std::exchange(loaded_, now.is({"Column", "VColumn"}) ? now.p3 : 0);
-    // coalesce(TIME, 0) and CASE ... THEN TIME END are times, although a constant is written last.
-    if (std::exchange(coalesced_, 0) == now.p2 && now.is({"Integer", "Int64", "Null"})) {
-      return;
-    }
-    if (now.opcode == "NotNull" && values_[now.p1].of_column) {
-      coalesced_ = now.p1;
-    } else if (now.opcode == "Goto" && values_[loaded].of_column) {
-      coalesced_ = loaded;
+    join_branches(now.address);
+    const int written = std::exchange(written_, result_register(now));
+    if (now.is({"NotNull", "Goto"})) {
+      const int target = now.opcode == "Goto" ? written : now.p1;
+      branches_[now.p2][target].push_back(values_[target]);
     } else if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"})) {
       compare(values_[now.p1], values_[now.p3]);
       const bool converts_text = (now.p5 & k_affinity_bits) >= k_numeric_affinity;
@@ -84,12 +111,11 @@ class UnitTracer {
       value.formatted = false;
       value.digits = value.of_column && now.p2 < k_numeric_affinity;
     } else if (now.is({"Function", "PureFunc"})) {
-      values_[now.p3] = call(now.p4.substr(0, now.p4.find('(')), now.p2);
+      values_[now.p3] = call(now.p4.substr(0, now.p4.find('(')), now.p2, now.address);
     } else if (now.is({"Add", "Subtract", "Multiply", "Divide"})) {
       values_[now.p3] = calculate(now, values_[now.p2], values_[now.p1]);
-    } else if (now.is({"Integer", "Int64", "Real"})) {
-      TracedValue& constant = values_[now.p2] = {.number = static_cast<double>(now.p1)};
-      std::from_chars(now.p4.data(), now.p4.data() + now.p4.size(), constant.number);
+    } else if (now.loads_number() || now.opcode == "Null") {
+      values_[now.p2] = {.number = now.number, .constant = true};
     } else if (now.opcode == "String8") {
       values_[now.p2] = {.text = now.p4};
     } else if (now.is({"Copy", "SCopy", "Move"})) {
@@ -102,8 +128,8 @@ class UnitTracer {
       values_[now.p3] = keeps ? values_[now.p2] : TracedValue();
     } else if (now.opcode == "AggValue") {
       values_[now.p3] = values_[now.p1];
-    } else if (now.is({"Null", "Blob", "Variable", "Rowid", "IdxRowid", "NewRowid", "IntCopy",
-                       "Not", "BitNot", "IsTrue", "ZeroOrNull", "Count", "Sequence"})) {
+    } else if (now.is({"Blob", "Variable", "Rowid", "IdxRowid", "NewRowid", "IntCopy", "Not",
+                       "BitNot", "IsTrue", "ZeroOrNull", "Count", "Sequence"})) {
       values_.erase(now.p2);
     } else if (now.is({"Remainder", "Concat", "BitAnd", "BitOr", "ShiftLeft", "ShiftRight", "And",
                        "Or"})) {
@@ -113,7 +139,10 @@ class UnitTracer {
     }
   }
 
-  Result<TimeUnits> finish() const {
+  Result<TimeUnits> finish() {
+    for (const auto& [address, fault] : date_faults_) {
+      (fault.certain ? refusal_ : doubt_) = fault.message;
+    }
     if (!refusal_.empty() || (!mismatch_.empty() && !converts_)) {
       return fail(ErrorCode::invalid_argument, "sql",
                   "sql: " + (refusal_.empty() ? mismatch_ : refusal_));
@@ -128,6 +157,26 @@ class UnitTracer {
   }
 
  private:
+  struct DateFault {
+    std::string message;
+    bool certain = false;
+  };
+
+  void join_branches(int address) {
+    for (auto& [target, branches] : branches_[address]) {
+      branches.push_back(values_[target]);
+      // If one branch converts the time correctly, the others are meant for other data.
+      if (std::ranges::any_of(branches, [&](const TracedValue& value) {
+            return value.date_call != 0 && !date_faults_.contains(value.date_call);
+          })) {
+        for (const TracedValue& value : branches) {
+          date_faults_.erase(value.date_call);
+        }
+      }
+      values_[target] = either_of(branches);
+    }
+  }
+
   TracedRow registers(int first, int count) {
     TracedRow row;
     for (int i = 0; i < count; ++i) {
@@ -194,7 +243,8 @@ class UnitTracer {
           unit_name(unit));
     };
     if (other.per_second != 0 && !same_unit(time.per_second, other.per_second)) {
-      mismatch_ = advice(other.text + (other.scaled ? " as converted" : ""), other.per_second);
+      (time.optional || other.optional ? doubt_ : mismatch_) =
+          advice(other.text + (other.scaled ? " as converted" : ""), other.per_second);
     }
     if (other.bare_date && !other.scaled && !time.scaled) {
       doubt_ = time.text +
@@ -203,7 +253,7 @@ class UnitTracer {
     }
     // A number that is a time of the years 2001 to 2096 only in another unit.
     for (const double unit : {1.0, k_ms_per_second, k_us_per_second}) {
-      if (!time.shifted && other.number >= 1e9 * unit && other.number < 4e9 * unit &&
+      if (!time.shifted && other.number > 1e9 * unit && other.number < 4e9 * unit &&
           !same_unit(time.per_second, unit)) {
         doubt_ = advice(fmt::format("{:.0f} probably", other.number), unit);
       }
@@ -215,7 +265,7 @@ class UnitTracer {
     const bool is_number = time.per_second != 0 && !time.formatted && !time.digits;
     if ((is_number && other.formatted && !converts_text) ||
         ((is_number || time.digits) && begins_with_date(other.text))) {
-      refusal_ = fmt::format(
+      (time.optional ? doubt_ : refusal_) = fmt::format(
           "{} is a number, but {} is text; compare microseconds with varve_time('{}'), or seconds "
           "with unixepoch(...)",
           time.text, other.text, begins_with_date(other.text) ? other.text : "1 day ago");
@@ -251,7 +301,7 @@ class UnitTracer {
     return left;
   }
 
-  TracedValue call(const std::string& name, int first) {
+  TracedValue call(const std::string& name, int first, int address) {
     if (name == "varve_time") {
       return {k_us_per_second, "varve_time(...)"};
     }
@@ -272,13 +322,18 @@ class UnitTracer {
     const TracedRow given = registers(first + (formats ? 1 : 0), 2);
     const TracedValue& time = given[0];
     if (!time.scaled && time.per_second > 1) {
-      refusal_ = fmt::format(
-          "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",
-          time.text, unit_name(time.per_second), name, formats ? "FORMAT, " : "", time.per_second);
+      date_faults_[address] = {
+          fmt::format(
+              "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",
+              time.text, unit_name(time.per_second), name, formats ? "FORMAT, " : "",
+              time.per_second),
+          !time.optional};
     } else if (time.of_column && !time.shifted && same_unit(time.per_second, k_ms_per_second)) {
-      refusal_ = fmt::format(
-          "{0}() needs seconds, but {1} as converted is in milliseconds; write {1} / 1000000", name,
-          time.text);
+      date_faults_[address] = {
+          fmt::format(
+              "{0}() needs seconds, but {1} as converted is in milliseconds; write {1} / 1000000",
+              name, time.text),
+          !time.optional};
     } else if (time.of_column && !time.shifted &&
                (!same_unit(time.per_second, 1) ||
                 (sqlite3_stricmp(given[1].text.c_str(), "unixepoch") != 0 &&
@@ -296,7 +351,8 @@ class UnitTracer {
                           : name == "julianday" ? k_days_per_second
                                                 : 0,
             .text = name + "(...)",
-            .formatted = name != "unixepoch" && name != "julianday"};
+            .formatted = name != "unixepoch" && name != "julianday",
+            .date_call = time.of_column ? address : 0};
   }
 
   const TableShapes& tables_;
@@ -305,8 +361,9 @@ class UnitTracer {
   std::map<int, TracedRow> cursors_;
   std::map<int, int> duplicates_;  // cursors that read the rows of another
   TracedRow result_;
-  int loaded_ = 0;     // the register that the previous instruction read a column into
-  int coalesced_ = 0;  // the register of a time that the previous instruction may have jumped with
+  int written_ = 0;  // the result register of the previous instruction
+  std::map<int, std::map<int, TracedRow>> branches_;  // by the address of their end, and register
+  std::map<int, DateFault> date_faults_;              // by address
   bool converts_ = false;
   std::string refusal_;
   std::string mismatch_;
@@ -317,6 +374,13 @@ class UnitTracer {
 
 Result<TimeUnits> check_time_units(sqlite3* connection, std::string_view statement,
                                    const TableShapes& tables) {
+  if (!decodes_constants(connection)) {
+    return TimeUnits{
+        fmt::format("the units of times are not checked, because Varve cannot read the "
+                    "bytecode of SQLite {}",
+                    sqlite3_libversion()),
+        {}};
+  }
   UnitTracer tracer(tables);
   for (const Instruction& instruction : program_of(connection, statement)) {
     tracer.execute(instruction);

@@ -5,6 +5,7 @@
 
 #include "base/time_text.hpp"
 #include "encoders/report_json.hpp"
+#include "engine/state_order.hpp"
 #include "handles.hpp"
 #include "store/backup_directory.hpp"
 #include "store/get.hpp"
@@ -87,7 +88,8 @@ Result<void> read_bounds(const Format& format, const varve_scan_options& options
   return {};
 }
 
-Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_options& options) {
+Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_options& options,
+                                 varve_finding_fn finding = nullptr, void* user = nullptr) {
   ScanRequest request;
   if (options.face != VARVE_FACE_LOG && options.face != VARVE_FACE_STATE) {
     return fail(ErrorCode::invalid_argument, "face", "invalid value for face");
@@ -105,7 +107,11 @@ Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_opti
   // What the store was opened with counts for its scans, unless they say otherwise.
   VARVE_ASSIGN(request.options,
                c::read_settings(*store.at.format, options.settings, options.setting_count));
-  VARVE_TRY(store::settle_scan_options(*store.at.format, store.options, request));
+  VARVE_ASSIGN(const auto warnings,
+               store::settle_scan_options(*store.at.format, store.options, request));
+  for (const std::string& warning : warnings) {
+    c::CallbackFindings(finding, user).add(model::unused_option(warning));
+  }
   return request;
 }
 
@@ -252,7 +258,7 @@ varve_code varve_export_arrow(varve_store* store, const varve_scan_options* give
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(store != nullptr && stream != nullptr, "store and stream"));
     VARVE_ASSIGN(const varve_scan_options options, c::read_options(given));
-    VARVE_ASSIGN(ScanRequest request, scan_request(*store, options));
+    VARVE_ASSIGN(ScanRequest request, scan_request(*store, options, finding, user));
     VARVE_TRY(c::require(options.columns != nullptr || options.column_count == 0,
                          "columns (column_count is not 0)"));
     for (std::size_t i = 0; i < options.column_count; ++i) {
@@ -275,7 +281,7 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* given, varve
       return fail(ErrorCode::invalid_argument, "columns",
                   "columns cannot be selected when rows are returned as JSON");
     }
-    VARVE_ASSIGN(const ScanRequest request, scan_request(*store, options));
+    VARVE_ASSIGN(const ScanRequest request, scan_request(*store, options, finding, user));
     VARVE_ASSIGN(const RenderOptions render, render_options(options.payload, request.options));
     CallbackRecords records(*store->view, request.face, render, record, user);
     c::CallbackFindings findings(finding, user);

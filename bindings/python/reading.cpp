@@ -22,6 +22,7 @@
 #include "sql.hpp"
 #include "store/get.hpp"
 #include "store/row_stream.hpp"
+#include "store/scan_settings.hpp"
 #include "store/view_pool.hpp"
 
 namespace varve::python {
@@ -57,6 +58,14 @@ class Store {
   }
   std::string plan(const ScanArguments& arguments) const {
     return unwrap(open()->plan(request(arguments))).text();
+  }
+  std::vector<std::string> unused_options(const ScanArguments& arguments) const {
+    ScanRequest wanted;
+    wanted.face = arguments.face == "state" ? Face::state : Face::log;
+    wanted.options.insert(arguments.words.begin(), arguments.words.end());
+    // A refusal is raised when the scan is read.
+    return store::unused_scan_options(source_format(), views_.source().open, wanted)
+        .value_or(std::vector<std::string>());
   }
   bool can_partition() const {
     return std::ranges::count(source_format().filters(), "partition", &FilterSpec::name) != 0;
@@ -114,7 +123,8 @@ class Store {
   }
   py::tuple sql(const std::string& statement, const ScanArguments& arguments,
                 const std::optional<std::string>& duckdb_installation,
-                const std::vector<std::string>& readable_paths, SharedFindings& findings) const {
+                const std::vector<std::string>& readable_paths,
+                std::optional<std::uint64_t> duckdb_memory_bytes, SharedFindings& findings) const {
     refuse_if_closed();
     query::StoreSource source;
     static_cast<store::ViewSource&>(source) = views_.source();
@@ -122,6 +132,7 @@ class Store {
     source.request.strict = arguments.strict;
     source.open.options = source.request.options;
     source.readable_paths = readable_paths;
+    source.duckdb_memory_bytes = duckdb_memory_bytes;
     return run_statement(std::move(source), statement, duckdb_installation, findings);
   }
 
@@ -418,6 +429,7 @@ void define_reading(py::module_& module) {
            [](const Store& store, const ScanArguments& arguments, std::uint64_t bytes) {
              return unlocked([&] { return store.partitions(arguments, bytes); });
            })
+      .def("unused_options", &Store::unused_options)
       .def("can_partition", &Store::can_partition)
       .def("tables", &Store::tables, Unlocked())
       .def("face_of_table", &Store::face_of_table, Unlocked())

@@ -14,14 +14,18 @@ inline Result<void> refuse_reversed_state(const ScanRequest& request) {
   return {};
 }
 
+inline Finding unused_option(std::string message) {
+  Finding unused;
+  unused.severity = Severity::warning;
+  unused.code = "unused-option";
+  unused.message = std::move(message);
+  return unused;
+}
+
 inline void warn_of_state_option(const ScanRequest& request, const std::string& name,
                                  FindingSink& findings) {
   if (request.face == Face::log && request.options.contains(name)) {
-    Finding unused;
-    unused.severity = Severity::warning;
-    unused.code = "unused-option";
-    unused.message = "--" + name + " applies only to the state; this is the log";
-    findings.add(std::move(unused));
+    findings.add(unused_option("--" + name + " applies only to the state; this is the log"));
   }
 }
 

@@ -98,12 +98,14 @@ Result<void> DuckdbSession::configure() {
   // DuckDB creates the directory when it first spills, and removes it at the end.
   scratch += io::staging_name(io::system_environment(), "/varve-scratch-");
   VARVE_TRY(set("temp_directory", base::in_quotes(scratch, '\'')));
-  if (request.max_memory_bytes != ScanRequest().max_memory_bytes) {
+  const std::uint64_t limit_bytes = source_.duckdb_memory_bytes.value_or(
+      request.max_memory_bytes == ScanRequest().max_memory_bytes ? 0 : request.max_memory_bytes);
+  if (limit_bytes != 0) {
     constexpr std::uint64_t k_min_bytes_per_thread = std::uint64_t{64} << 20;
-    VARVE_TRY(set("memory_limit",
-                  fmt::format("'{}B'", std::max(request.max_memory_bytes,
-                                                k_min_bytes_per_thread *
-                                                    base::thread_count(request.threads)))));
+    VARVE_TRY(
+        set("memory_limit",
+            fmt::format("'{}B'", std::max(limit_bytes, k_min_bytes_per_thread *
+                                                           base::thread_count(request.threads)))));
   }
   std::string files;
   std::string directories;
@@ -345,8 +347,13 @@ Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
     message = message.substr(0, message.find_first_of("!\n")) + "; the tables are " + table_names_;
   }
   std::ranges::replace(message, '\n', ' ');
-  return fail(message.contains("Out of Memory") ? ErrorCode::limit : ErrorCode::invalid_argument,
-              "sql", message);
+  if (message.contains("Out of Memory")) {
+    // DuckDB's own advice names settings that a statement cannot change here.
+    return fail(ErrorCode::limit, "sql",
+                message.substr(0, message.find("  Possible solutions")) +
+                    "; raise DuckDB's limit with --duckdb-memory (duckdb_memory_bytes in Python)");
+  }
+  return fail(ErrorCode::invalid_argument, "sql", message);
 }
 
 }  // namespace varve::query

@@ -9,6 +9,7 @@
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
 #include "engine/row_batcher.hpp"
+#include "engine/state_order.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
 #include "model/uri_option.hpp"
@@ -306,13 +307,10 @@ void StoreTables::warn_of_unused_filters(TableKind kind, FindingSink& findings) 
     unused.insert(model::k_active_only_option);
   }
   for (const std::string& name : unused) {
-    Finding finding;
-    finding.severity = Severity::warning;
-    finding.code = "unused-option";
-    finding.message = "--" + name + " does not apply to " +
-                      (source_.takes_filters ? "the table " + std::string(to_text(kind))
-                                             : std::string("every table"));
-    findings.add(std::move(finding));
+    findings.add(
+        model::unused_option("--" + name + " does not apply to " +
+                             (source_.takes_filters ? "the table " + std::string(to_text(kind))
+                                                    : std::string("every table"))));
   }
 }
 

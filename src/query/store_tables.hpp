@@ -78,6 +78,8 @@ struct StoreSource : store::ViewSource {
   std::shared_ptr<StatementSnapshot> snapshot;  // null: each scan reads its own version
   std::vector<std::string> readable_paths;      // what a statement on DuckDB may read besides
   bool takes_filters = true;  // false: those of `request` are for the statement's other tables
+  // 0 is DuckDB's default. Without a value, a changed limit of `request` applies to DuckDB too.
+  std::optional<std::uint64_t> duckdb_memory_bytes;
 };
 
 // What one scan of a table is asked for besides.

@@ -78,7 +78,7 @@ OTHERS = """to output force resume face table source-table partition-by engine c
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
 color help ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
-retained-nodes""".split()
+retained-nodes duckdb-memory""".split()
 EVENTS = [
     event
     for n in range(3)
@@ -254,6 +254,32 @@ class Options(unittest.TestCase):
             store = store_of(name)
             for read, form in readers:
                 self.expect_effects(read, form, ["log", "state"], ANY_FORMAT | options, store)
+
+    def test_an_ignored_option_is_refused_only_if_the_rows_would_be_wrong(self) -> None:
+        stores = {name: varve.open(store_of(name)) for name in FORMAT_OPTIONS}
+        stores["jss"] = varve.open(STORE)
+        for name, face, option, value in (
+            ("kladde", "log", "dialect", "a"),
+            ("kladde", "state", "world", "newer"),
+            ("kladde", "state", "full", True),
+            ("arena", "state", "numbers", True),
+            ("tay", "log", "schedules", True),
+            ("tay", "state", "event-depth", 64),
+            ("jss", "state", "as", "v1"),
+        ):
+            with self.subTest(option), self.assertWarnsRegex(UserWarning, option):
+                rows = list(stores[name].scan(face, **{option: value}))
+                self.assertEqual(rows, list(stores[name].scan(face)))
+        stores["older"] = varve.open(store_of("kladde"), world="older")
+        for name, option, value in (
+            ("kladde", "dialect", "b"),
+            ("kladde", "world", "older"),
+            ("older", "world", "newer"),
+            ("arena", "from", 2),
+            ("tay", "schedules", True),
+        ):
+            with self.subTest(option), self.assertRaisesRegex(varve.Error, option):
+                list(stores[name].state(**{option: value}))
 
     def test_the_jobs_of_tay_can_be_reversed(self) -> None:
         jobs = varve.open(store_of("tay"))

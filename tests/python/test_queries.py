@@ -312,6 +312,9 @@ class Times(unittest.TestCase):
                 "select date(min(@, @ + 1)) from #",
                 "select date(nullif(@, 0)) from #",
                 "select date(case when @ > 0 then @ end) from #",
+                "select date(case when @ < 0 then null else @ end) from #",
+                "select date(@), iif(@ > 0, @ / 1000, @) from #",
+                "select iif(@ > 0, date(@), 'never') from #",
                 "select date(lag(@) over (order by @)) from #",
                 "select julianday(@ + 5), count(*) from # group by @",
                 "with c as materialized (select @ as t from # order by 1) select date(t) from c",
@@ -331,10 +334,23 @@ class Times(unittest.TestCase):
                 f"{column} like '2026-07%'",
             ):
                 self.assertIn("varve_time(", run("sql", path, count + with_text, code=64).stderr)
-            for doubted in (f"{column} > 1783123200", f"date({column} / {unit}) > '2026'"):
+            for doubted in (
+                f"{column} > 1783123200",
+                f"date({column} / {unit}) > '2026'",
+                f"date({column} / {unit}.0) > '2026'",
+                f"date(coalesce(line ->> 'day', {column})) > '2026'",
+            ):
                 self.assertIn("seconds", run("sql", path, count + doubted).stderr)
             self.assertIn("quotes", run("sql", path, f"{count} {column} > 2026-07-04").stderr)
+            large, seconds = f"{column} > 1e12", f"{column} / {unit}"
             for right in (
+                f"date(case when {large} then {seconds} else {column} end, 'unixepoch') > '2020'",
+                f"date(iif(not {large}, {column}, {seconds}), 'unixepoch') > '2020'",
+                f"date({column} / iif({large}, {unit}, 1), 'unixepoch') > '2020'",
+                f"date(coalesce({seconds}, {column}), 'unixepoch') > '2020'",
+                f"iif({large}, date({seconds}, 'unixepoch'), date({column})) > '2020'",
+                f"iif({large}, {seconds}, {column}) > unixepoch('2020-01-01')",
+                f"date({column} / {unit * 86400} * 86400, 'unixepoch') > '2020'",
                 f"date({column} / {unit}, 'unixepoch') > '2020'",
                 f"date({column} / {unit * 86400}.0 + 2440587.5) > '2020'",
                 f"date({column} / {unit} / 60 * 60, 'unixepoch') > '2020'",
@@ -453,6 +469,23 @@ class DuckdbFiles(unittest.TestCase):
         self.assertEqual(sql(archive([commit(0, 0)]), "duckdb", *options, statement), [(200000,)])
         self.assertGreater(directory.stat().st_mtime, 0)
         self.assertEqual(list(directory.iterdir()), [])
+
+    def test_duckdb_can_have_its_own_memory_limit(self) -> None:
+        path = archive([commit(0, 0)])
+        limit = "select current_setting('memory_limit')"
+        small = ("--threads", 1, "--max-memory", "64M")
+        self.assertEqual(sql(path, "duckdb", *small, limit), [("64.0 MiB",)])
+        self.assertEqual(sql(path, "duckdb", *small, "--duckdb-memory=2G", limit), [("2.0 GiB",)])
+        self.assertEqual(
+            sql(path, "duckdb", *small, "--duckdb-memory=0", limit), sql(path, "duckdb", limit)
+        )
+        store = varve.open(path, threads=1, max_memory_bytes=64 << 20)
+        result = store.sql(limit, engine="duckdb", duckdb_memory_bytes=2 << 30)
+        self.assertEqual(result.rows, [("2.0 GiB",)])
+        large = "select len(list(range)) from range(30000000)"
+        refused = run("sql", path, "--engine=duckdb", *small, large, code=3)
+        self.assertIn("--duckdb-memory", refused.stderr)
+        run("sql", path, "--duckdb-memory=2G", "select 1", code=64)
 
 
 if __name__ == "__main__":

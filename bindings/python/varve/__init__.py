@@ -22,7 +22,7 @@ import typing
 import warnings
 
 from . import _arguments, _follow, _sql, _varve
-from ._damage import DamageWarning
+from ._damage import DamageWarning, _warn_caller
 from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
@@ -181,11 +181,14 @@ class Store:
         a filter takes one value or any iterable, and an empty one selects nothing."""
         if face not in ("log", "state"):
             raise ValueError("face must be 'log' or 'state'")
-        return Scan(self._source, Request(
+        scan = Scan(self._source, Request(
             face, *_arguments.seq_bounds(seq), _arguments.microseconds(since),
             _arguments.microseconds(until), limit, reverse, strict, partial, threads, payload,
             [] if columns is None else _arguments.as_list(columns), _arguments.named_values(more),
             dictionaries=self._dictionaries))
+        for text in self._native.unused_options(scan._arguments):
+            _warn_caller(text, UserWarning)
+        return scan
 
     def follow(self, table: str = "log", *, cursor: str | None = None,
                start: typing.Any = None, idle_exit: float | None = None,
@@ -200,16 +203,17 @@ class Store:
 
     def sql(self, statement: str, *, engine: str = "sqlite", allow_read: typing.Any = (),
             strict: bool = False, partial: bool = False, threads: int = 0,
-            **options: typing.Any) -> SqlResult:
+            duckdb_memory_bytes: int | None = None, **options: typing.Any) -> SqlResult:
         """Runs one reading statement over the tables of `varve sql`, and returns all its rows in
         memory. `engine` is "sqlite" or "duckdb"; the latter may also read the files and directories
-        in `allow_read`. Skipped damage raises a DamageWarning, or varve.Error with `strict`. With
+        in `allow_read`, and has `duckdb_memory_bytes` as its limit (0 is 80 % of the memory).
+        Skipped damage raises a DamageWarning, or varve.Error with `strict`. With
         `partial`, `state` replays the readable records even if the format rejects the log. Other
         keywords are the format's options. On DuckDB, Ctrl-C may wait for the statement to end."""
         if options.get("lexicon"):
             options["lexicon"] = _arguments.joined_paths(options["lexicon"])
         scan = self.scan(strict=strict, partial=partial, threads=threads or self._source.threads)
-        return _sql.run(scan, statement, engine, allow_read, options)
+        return _sql.run(scan, statement, engine, allow_read, duckdb_memory_bytes, options)
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""

@@ -70,13 +70,20 @@ def extension_path(engine: Literal["sqlite", "duckdb"]) -> str:
 
 
 def run(
-    scan: Scan, statement: str, engine: str, allow_read: object, options: dict[str, Any]
+    scan: Scan,
+    statement: str,
+    engine: str,
+    allow_read: object,
+    memory_bytes: int | None,
+    options: dict[str, Any],
 ) -> SqlResult:
     """Runs a statement on the store of `scan`, with its settings."""
     _check_engine(engine)
     readable = [os.fsencode(path) for path in as_list(allow_read)]
     if readable and engine != "duckdb":
         raise ValueError("allow_read applies only to engine='duckdb'")
+    if memory_bytes is not None and engine != "duckdb":
+        raise ValueError("duckdb_memory_bytes applies only to engine='duckdb'")
     if "\0" in statement:  # both engines would ignore the rest
         raise ValueError("the statement contains a null character")
     store, named = scan._source.native, named_values(options)
@@ -85,7 +92,7 @@ def run(
     found = _varve.Findings()
     duckdb = os.fsencode(_PACKAGE) if engine == "duckdb" else None
     arguments = scan._with(filters=named)._arguments
-    columns, rows, doubts = store.sql(statement, arguments, duckdb, readable, found)
+    columns, rows, doubts = store.sql(statement, arguments, duckdb, readable, memory_bytes, found)
     for text in doubts:
         warnings.warn(text, stacklevel=3)
     findings = json.loads(found.json())

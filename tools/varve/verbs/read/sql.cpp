@@ -3,6 +3,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/text_input.hpp"
 #include "exports/export_parquet.hpp"
+#include "model/options.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
 
@@ -47,6 +48,10 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   for (const std::string& path : session.arguments().values("allow-read")) {
     source.readable_paths.push_back(path);
   }
+  if (session.has("duckdb-memory")) {
+    VARVE_ASSIGN(source.duckdb_memory_bytes,
+                 model::parse_size("duckdb-memory", session.arguments().value("duckdb-memory")));
+  }
   return query::StoreTables::open(std::move(source));
 }
 
@@ -76,9 +81,11 @@ Result<int> sql(Session& session, const std::string& path) {
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
   }
-  if (session.has("allow-read") && !uses_duckdb(session)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--allow-read applies only to --engine duckdb");
+  for (const std::string option : {"allow-read", "duckdb-memory"}) {
+    if (session.has(option) && !uses_duckdb(session)) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "--" + option + " applies only to --engine duckdb");
+    }
   }
   if (session.has("int64") && !session.json()) {
     session.warn_once("--int64 has no effect without --json");
@@ -131,6 +138,8 @@ const Registration k_sql({
                  false, "sqlite duckdb"},
                 {"allow-read", "PATH", "duckdb: let the statement read this file or directory", 0,
                  true, "", false, true},
+                {"duckdb-memory", "SIZE",
+                 "duckdb: its own limit, instead of --max-memory; 0 is 80 % of the memory"},
                 {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},

@@ -32,5 +32,6 @@ foreach(tree ${trees})
   target_link_options(${cli} PRIVATE "${varve_library_first}")
   target_link_libraries(${cli} PRIVATE varve_cli varve_sim GTest::gmock GTest::gtest_main)
   target_compile_definitions(${cli} PRIVATE VARVE_TEST_SOURCE_DIR="${tree}"
+    VARVE_TEST_STAND_INS_DIR="${stand_ins}"
     VARVE_TEST_SHARED_DIR="${VARVE_SHARED_DIR}" VARVE_TEST_TOOL="$<TARGET_FILE:varve_tool>")
 endforeach()

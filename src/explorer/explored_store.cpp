@@ -27,7 +27,7 @@ constexpr int k_most_depth = 6;
 constexpr std::size_t k_most_files = 100'000;
 
 // Unless the operator said how many, leaves the other cores to the answers.
-OpenOptions check_options(OpenOptions open) {
+OpenOptions check_options(OpenOptions open, io::Environment& clock) {
   if (open.threads == 0) {
     open.threads = std::max(1U, base::available_cores() / 2);
   }
@@ -92,7 +92,8 @@ ExploredStore::ExploredStore(io::FileSystem& files, const Format& format, std::s
                        : nullptr),
       path_(std::move(path)),
       id_(std::move(id)),
-      open_(std::move(open)) {}
+      open_(std::move(open)),
+      clock_(clock) {}
 
 ExploredStore::Seen ExploredStore::see() const {
   Fingerprint fingerprint(files_);
@@ -107,7 +108,7 @@ ExploredStore::Seen ExploredStore::see() const {
 }
 
 void ExploredStore::take(Seen seen) {
-  looked_ = std::chrono::steady_clock::now();
+  looked_ns_ = clock_.monotonic_ns();
   if (is_remote(path_) && !seen.whole && !generation_.empty()) {
     return;  // a server that does not answer has not changed its archive
   }
@@ -117,7 +118,7 @@ void ExploredStore::take(Seen seen) {
 
 // Under the lock.
 void ExploredStore::look() {
-  const auto elapsed = std::chrono::steady_clock::now() - looked_;
+  const std::chrono::nanoseconds elapsed(clock_.monotonic_ns() - looked_ns_);
   const bool remote = is_remote(path_);
   if (looking_ ||
       (!generation_.empty() && elapsed < (remote ? k_look_over_network_every : k_look_every))) {

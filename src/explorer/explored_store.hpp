@@ -17,9 +17,9 @@ namespace varve::serve {
 // does not see what was appended.
 class ExploredStore {
  public:
-  // `id` names the store in paths of the interface; `files` outlives the store.
+  // `id` names the store in paths of the interface; `files` and `clock` outlive the store.
   ExploredStore(io::FileSystem& files, const Format& format, std::string path, std::string id,
-                OpenOptions open = {});
+                OpenOptions open = {}, io::Environment& clock = io::system_environment());
 
   const std::string& id() const { return id_; }
   const std::string& path() const { return path_; }
@@ -69,8 +69,9 @@ class ExploredStore {
   std::string path_;
   std::string id_;
   OpenOptions open_;
+  io::Environment& clock_;
   std::mutex mutex_;
-  std::chrono::steady_clock::time_point looked_{};
+  std::int64_t looked_ns_ = 0;
   std::string generation_;
   std::uint64_t bytes_ = 0;
   std::shared_ptr<const CheckResult> result_;

@@ -171,12 +171,12 @@ class Explorer::Call {
 };
 
 Explorer::Explorer(io::FileSystem& files, const std::vector<Store>& stores,
-                   AnswerCache::Limits limits)
+                   AnswerCache::Limits limits, io::Environment& clock)
     : answers_(limits) {
   for (const Store& store : stores) {
     stores_.push_back(std::make_unique<ExploredStore>(
         store.files != nullptr ? *store.files : files, *store.format, store.path,
-        id_of(store.name.empty() ? store.path : store.name, stores_), store.open));
+        id_of(store.name.empty() ? store.path : store.name, stores_), store.open, clock));
   }
 }
 

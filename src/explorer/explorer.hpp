@@ -25,9 +25,10 @@ class Explorer {
     io::FileSystem* files = nullptr;  // outlives the explorer; null: those of all
   };
 
-  // `files` outlives the explorer. Stores need not open: what is broken is shown.
+  // `files` and `clock` outlive the explorer. Stores need not open: what is broken is shown.
   Explorer(io::FileSystem& files, const std::vector<Store>& stores,
-           AnswerCache::Limits limits = AnswerCache::Limits{});
+           AnswerCache::Limits limits = AnswerCache::Limits{},
+           io::Environment& clock = io::system_environment());
   Explorer(const Explorer&) = delete;
   Explorer& operator=(const Explorer&) = delete;
   // Calls off what is worked on, and waits for that.

@@ -48,7 +48,7 @@ TEST(CommandTable, ManPagesAreWellFormed) {
   }
   EXPECT_THAT(run_fake({"man"}).out, HasSubstr(".BR varve\\-verify (1)"));
   EXPECT_EQ(run_fake({"man", "nothing"}).exit_code, 64);
-  if (run_command({"sh", "-c", "command -v groff"}).exit_code == 0) {
+  if (run_command({"sh", "-c", "groff -man -Tascii -z </dev/null"}).exit_code == 0) {
     RunOptions options;
     options.input = run_fake({"man", "cat"}).out;
     const RunResult formatted = run_command({"groff", "-man", "-Tascii", "-ww", "-z"}, options);

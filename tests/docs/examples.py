@@ -21,6 +21,7 @@ from shell import Failure, Shell, in_background, is_complete
 
 SYSTEM_PYTHON = "/usr/bin/python3"  # the oracles need Debian's modules
 # Only a missing library (73) skips a block; any other failure of DuckDB must show.
+SERVES_S3 = "rclone serve s3 --help 2>&1 | grep -e --auth-key"
 HAS_DUCKDB = "varve sql archive --engine duckdb 'select 1'; [ $? != 73 ]"
 
 
@@ -113,7 +114,7 @@ class PageRun:
         for name in needs:
             module = shlex.join([self.options.python, "-c", f"import {name}"])
             test = module if block.language == "python" else f"command -v {name} || {module}"
-            test = HAS_DUCKDB if name == "libduckdb" else test
+            test = {"libduckdb": HAS_DUCKDB, "rclone": SERVES_S3}.get(name, test)
             if not (any((path / f"{name}.so").exists() for path in self.options.path)
                     or self.shell.run(test)[0] == 0):
                 self.skip(block, name)
@@ -182,7 +183,7 @@ class PageRun:
         for problem in reference.Program(self.options.varve).unknown_words(start[1]):
             self.fail(block.start, problem)
         self.ran += 1
-        if shutil.which("systemd-analyze"):
+        if self.shell.run("systemd-analyze verify --man=no basic.target")[0] == 0:
             unit = self.shell.home / "example.service"
             unit.write_text(re.sub(r"(?<=ExecStart=)\S+", str(self.options.varve), block.text))
             code, printed = self.shell.run(f"systemd-analyze verify --man=no '{unit}'")

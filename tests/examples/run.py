@@ -3,7 +3,9 @@
 """Runs the examples as their first lines say, and checks what they leave with the program.
 
     run.py VARVE EXAMPLES"""
+import functools
 import pathlib
+import signal
 import subprocess
 import sys
 import tempfile
@@ -71,6 +73,47 @@ class Examples(unittest.TestCase):
             self.assertLessEqual(acknowledged, set(shown))
             self.assertTrue(all(key.endswith(f".{value}") for key, value in shown.items()))
         self.assertLess(len(run(VARVE, "cat", f"{self.store}/log").splitlines()), len(shown))
+
+    def restart_after_cut_write(self, name, write):
+        """Leaves the first half of the bytes that a second `write` changes, and runs a third."""
+        write()
+        path = pathlib.Path(self.store, name)
+        with path.open("rb") as file:
+            before = file.read(1 << 20)
+        write()
+        with path.open("r+b") as file:
+            after = file.read(1 << 20)
+            before = before.ljust(len(after), b"\0")
+            changed = [at for at, byte in enumerate(after) if byte != before[at]]
+            file.write(before[file.seek(changed[len(changed) // 2]) : changed[-1] + 1])
+        write()
+
+    def test_audit_log_restarts_after_a_cut_write(self):
+        record = functools.partial(example, "arena_audit", self.store, "record", "ada", "x" * 99)
+        self.restart_after_cut_write("seg_0.bin", record)
+        self.assertEqual(len(example("arena_audit", self.store, "show").splitlines()), 2)
+
+    def test_map_restarts_after_a_cut_write(self):
+        put = functools.partial(example, "arena_map", self.store, "set", text="key value\n")
+        self.restart_after_cut_write("log/seg_0.bin", put)
+        self.assertEqual(len(run(VARVE, "cat", f"{self.store}/log").splitlines()), 2)
+
+    def test_document_restarts_after_a_cut_write(self):
+        example("kladde_document", self.store, "add", "one")
+        # The limit cuts the write that extends the file, and then kills the writer.
+        limit = f"--fsize={pathlib.Path(self.store).stat().st_size + 100}"
+        command = [f"{EXAMPLES}/example_kladde_document", self.store, "add", "x" * 100_000]
+        run("prlimit", "--core=0", limit, *command, code=-signal.SIGXFSZ)
+        example("kladde_document", self.store, "add", "two")
+        self.assertEqual(example("kladde_document", self.store, "show"), "1  one\n2  two\n")
+
+    def test_archiver_restarts_after_a_cut_write(self):
+        text = "".join(f"did:plc:{n} org.example.post k{n} {n**9}\n" for n in range(900))
+        command = [f"{EXAMPLES}/example_jss_archiver", self.store]
+        run("prlimit", "--core=0", "--fsize=4096", *command, text=text, code=-signal.SIGXFSZ)
+        run(VARVE, "verify", self.store, code=1)
+        run(*command, text=text)
+        self.assertEqual(len(run(VARVE, "cat", self.store).splitlines()), 900)
 
     def test_audit_log(self):
         example("arena_audit", self.store, "record", "ada", "opened the door")

@@ -6,6 +6,7 @@
 #include "jss/commands/view.hpp"
 #include "tests/explorer/explorer_support.hpp"
 #include "tests/remote/remote_support.hpp"
+#include "tests/sim/fixed_environment.hpp"
 
 namespace varve::serve::test {
 namespace {
@@ -64,20 +65,29 @@ TEST(ExplorerStores, AServerThatHangsHoldsNoAnswer) {
   const auto files =
       remote_format().open_files(server.url(), {}, [&interrupted] { return interrupted.load(); });
   ASSERT_TRUE(files) << files.error().text();
-  const auto begin = std::chrono::steady_clock::now();
+  io::FixedEnvironment clock;
+  std::uint64_t lists = 0;
   {
     Explorer explorer(io::posix_file_system(),
-                      {{&jss::format(), server.url(), "there", {}, files->get()}});
+                      {{&jss::format(), server.url(), "there", {}, files->get()}}, {}, clock);
     EXPECT_EQ(ask_checked(explorer, "there").at("/check/report/verdict"), "clean");
-    server.tamper([](const Asked&, Answer& answer) { answer.stall = std::chrono::seconds(60); });
-    std::this_thread::sleep_for(std::chrono::milliseconds(5100));  // now the list is asked for anew
-    for (int i = 0; i < 3; ++i) {
+    server.tamper([](const Asked&, Answer& answer) { answer.stall = std::chrono::hours(1); });
+    lists = server.requests("listSegments");
+    // Each answer finds the list outdated. One that waited for it would cause a further request.
+    const auto ask_later = [&] {
+      clock.advance_ns(6'000'000'000);
       EXPECT_EQ(varve::test::ask_once(explorer, "/api/there/overview").status, 200);
+    };
+    for (int i = 0; i < 6000 && server.requests("listSegments") == lists; ++i) {
+      ask_later();
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
-    EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(10));
+    for (int i = 0; i < 3; ++i) {
+      ask_later();
+    }
     interrupted = true;
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(15));
+  EXPECT_EQ(server.requests("listSegments"), lists + 1);
 }
 
 }  // namespace

@@ -12,7 +12,8 @@ using varve::test::run_tool;
 using varve::test::RunResult;
 
 // Starts the program and returns its process. Without a descriptor, the output is discarded.
-pid_t start(const std::vector<std::string>& arguments, std::optional<int> output = {}) {
+pid_t start(const std::vector<std::string>& arguments, std::optional<int> output = {},
+            std::optional<int> errors = {}) {
   const pid_t child = ::fork();
   if (child == 0) {
     std::vector<char*> words;
@@ -22,7 +23,7 @@ pid_t start(const std::vector<std::string>& arguments, std::optional<int> output
     words.push_back(nullptr);
     const int nowhere = ::open("/dev/null", O_RDWR);
     ::dup2(output.value_or(nowhere), 1);
-    ::dup2(nowhere, 2);
+    ::dup2(errors.value_or(nowhere), 2);
     ::execv(words[0], words.data());
     ::_exit(127);
   }
@@ -226,14 +227,24 @@ TEST_F(MirrorProgram, AnotherStoreInThePlaceOfTheCopyIsLeftAlone) {
   ArchiveServer server(archive);
   const std::string jobs = (scratch_ / "jobs").string();
   ASSERT_EQ(run_tool({"init", "--format", "tay", jobs}).exit_code, 0);
+  const fs::path errors = scratch_ / "errors";
+  const int log = ::creat(errors.c_str(), 0600);
   const pid_t watcher =
-      start({VARVE_TEST_TOOL, "mirror", "--watch", "1", server.url(), copy_.string()});
+      start({VARVE_TEST_TOOL, "mirror", "--watch", "1", server.url(), copy_.string()}, {}, log);
+  ::close(log);
   while (server.requests("listSegments") < 2) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
+  ::kill(watcher, SIGSTOP);
+  ::waitpid(watcher, nullptr, WUNTRACED);
   fs::rename(copy_, scratch_ / "moved");
   fs::rename(jobs, copy_);
-  std::this_thread::sleep_for(std::chrono::milliseconds(2500));  // two rounds
+  ::kill(watcher, SIGCONT);
+  const auto refused = [&] { return varve::test::read_file(errors).contains(copy_.string()); };
+  for (int i = 0; i < 3000 && !refused(); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  EXPECT_TRUE(refused()) << "no round met the other store";
   ::kill(watcher, SIGTERM);
   int status = 0;
   ::waitpid(watcher, &status, 0);

@@ -230,7 +230,8 @@ class Buckets(unittest.TestCase):
 
 if __name__ == "__main__":
     VARVE = os.path.abspath(sys.argv.pop(1))
-    if not shutil.which("rclone"):
-        print("skipped: rclone is not installed (conda-forge has it)")
+    # Debian 12's rclone answers this with the help of `serve`, and exits with 0.
+    if "--auth-key" not in subprocess.getoutput("rclone serve s3 --help"):
+        print("skipped: there is no rclone with `serve s3` (conda-forge has one)")
         sys.exit(77)
     unittest.main()

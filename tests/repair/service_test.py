@@ -13,7 +13,7 @@ from pathlib import Path
 
 from stores import INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main, text_of
 
-CAN_TRACE = PRIVILEGED and shutil.which("strace") is not None and not SMALL
+CAN_TRACE = PRIVILEGED and not SMALL and subprocess.getstatusoutput("strace true")[0] == 0
 
 
 def access(store: Path) -> dict[str, tuple[int, int, int]]:

@@ -14,7 +14,6 @@
 namespace varve::serve {
 namespace {
 
-using std::chrono::steady_clock;
 using varve::test::RawClient;
 
 // The program, with commands of the shell before it.
@@ -36,14 +35,12 @@ class Serving {
   Serving(const Serving&) = delete;
   Serving& operator=(const Serving&) = delete;
   ~Serving() { end(); }
-  // SIGTERM; how long the process took to end.
-  steady_clock::duration end() {
-    const auto begin = steady_clock::now();
+  // Sends SIGTERM, and waits.
+  void end() {
     if (pipe_ != nullptr) {
       ::kill(pid_, SIGTERM);
       exit_status = ::pclose(std::exchange(pipe_, nullptr));
     }
-    return steady_clock::now() - begin;
   }
 
   std::string said;  // before it served
@@ -115,7 +112,9 @@ TEST_F(ServeProgram, EndsInTimeWhateverIsWorkedOn) {
     ASSERT_TRUE((*writer)->seal());
   }
   body += "]}";
-  Serving server("", "--grace 0 " + archive_);
+  // Finishing all plans takes more processor time than this.
+  Serving server("ulimit -t " + std::to_string(15 * std::thread::hardware_concurrency()) + ";",
+                 "--grace 0 " + archive_);
   {
     std::vector<std::unique_ptr<RawClient>> clients;
     for (int i = 0; i < 60; ++i) {
@@ -126,7 +125,7 @@ TEST_F(ServeProgram, EndsInTimeWhateverIsWorkedOn) {
           std::to_string(body.size()) + "\r\n\r\n" + body);
     }
   }
-  EXPECT_LT(server.end(), std::chrono::seconds(15));  // all of them take longer
+  server.end();
   EXPECT_EQ(server.exit_status, 0);
 }
 

@@ -26,10 +26,12 @@ if(VARVE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(varve_cache_settings CCACHE_SLOPPINESS=pch_defines,time_macros,locale
       CCACHE_IGNOREOPTIONS=-Werror "CCACHE_BASEDIR=${CMAKE_BINARY_DIR}")
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # Spares a first build the extra run of the preprocessor, and lets g++ use huge pages.
-    list(APPEND varve_cache_settings CCACHE_DEPEND=1 GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+    # Spares a first build the extra run of the preprocessor.
+    list(APPEND varve_cache_settings CCACHE_DEPEND=1)
   endif()
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env ${varve_cache_settings} "${VARVE_CCACHE}")
+  # Both compilers are faster with their heap in huge pages.
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+      ${varve_cache_settings} "${VARVE_CCACHE}")
   set(CMAKE_C_COMPILER_LAUNCHER "${VARVE_CCACHE}")
 endif()
 

@@ -135,6 +135,10 @@ foreach(folder base io model jss tay arena kladde store cli exhaustive damage me
   endif()
   gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST TEST_PREFIX "${folder}."
                        DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT 600)
+  foreach(member ${folder} ${also_in_${folder}})
+    set(program_of_${member} ${target})
+  endforeach()
+  string(APPEND labelling "varve_label(\"${folder};${also_in_${folder}}\" \${${target}_TESTS})\n")
 endforeach()
 
 # The crash enumerations again, at their small size, on a simulated file system without rename flags
@@ -179,6 +183,20 @@ add_test(NAME lint.damage_table
 # Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
 add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 
+# Makes each test of a long unittest script a ctest entry, so that they wait concurrently.
+function(varve_python_cases prefix script)
+  set(script "${CMAKE_CURRENT_SOURCE_DIR}/${script}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${script}")
+  file(STRINGS "${script}" cases REGEX "^    def test_")
+  list(TRANSFORM cases REPLACE "^    def test_([A-Za-z0-9_]+).*" "\\1")
+  list(REMOVE_DUPLICATES cases)
+  foreach(case ${cases})
+    add_test(NAME ${prefix}.${case} COMMAND "${VARVE_PYTHON}" -B "${script}" -k "*.test_${case}")
+    set_tests_properties(${prefix}.${case} PROPERTIES TIMEOUT 600 FAIL_REGULAR_EXPRESSION "Ran 0 tests"
+      ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+  endforeach()
+endfunction()
+
 if(TARGET varve_tool)
   add_test(NAME docs.cookbook
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/docs/cookbook.py"
@@ -188,15 +206,10 @@ if(TARGET varve_tool)
                    $<TARGET_FILE:varve_tool>)
   add_test(NAME queue.server
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
-  add_test(NAME queue.deploy
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_deploy.py")
-  set_tests_properties(queue.server queue.deploy PROPERTIES
-                       ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  varve_python_cases(queue.deploy queue/test_deploy.py)
   foreach(name record endurance unattended failover)
-    add_test(NAME record.${name}
-             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/record/${name}_test.py")
-    set_tests_properties(record.${name} PROPERTIES TIMEOUT 600
-      ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+    varve_python_cases(record.${name} record/${name}_test.py)
   endforeach()
   foreach(name drill service)
     add_test(NAME repair.${name}
@@ -315,3 +328,35 @@ file(GLOB registrations CONFIGURE_DEPENDS */tests.cmake)
 foreach(registration ${registrations})
   include("${registration}")
 endforeach()
+
+# For `scripts/test --quick FOLDER`: the target tests_of_FOLDER, and the label FOLDER. Folders that
+# share a program share its tests.
+set(scripts_of_docs_need test_guide varve_sqlite varve_python)
+set(scripts_of_python_need wheel varve_sqlite capi_print_scan)
+set(scripts_of_queue_need varve_python)
+get_directory_property(scripts_of_capi_need DIRECTORY capi BUILDSYSTEM_TARGETS)
+file(GLOB scripts_of_examples_need ../examples/*.cpp)
+list(TRANSFORM scripts_of_examples_need REPLACE ".*/(.*)\\.cpp" "example_\\1")
+file(GLOB folders RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" */*)
+list(TRANSFORM folders REPLACE "/.*" "")
+list(REMOVE_DUPLICATES folders)
+foreach(folder ${folders})
+  add_custom_target(tests_of_${folder})
+  foreach(needed varve_tool stand_ins ${program_of_${folder}} ${scripts_of_${folder}_need})
+    if(TARGET ${needed} OR (VARVE_BUILD_EXAMPLES AND needed MATCHES "^example_"))
+      add_dependencies(tests_of_${folder} ${needed})
+    endif()
+  endforeach()
+endforeach()
+
+include(slow.cmake)
+get_directory_property(scripts TESTS)
+set_property(TEST ${scripts} APPEND PROPERTY ENVIRONMENT VARVE_ASSERTIONS=1)
+foreach(script ${scripts})
+  string(REGEX MATCH "^[^.]+" folder ${script})
+  varve_label(${folder} ${script})
+endforeach()
+# The cases of a program are known only when ctest starts.
+file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/labels.cmake"
+     "include(\"${CMAKE_CURRENT_SOURCE_DIR}/slow.cmake\")\n${labelling}")
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${CMAKE_CURRENT_BINARY_DIR}/labels.cmake")

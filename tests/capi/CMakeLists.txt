@@ -22,3 +22,5 @@ add_test(NAME capi.symbols
          COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py"
                  $<TARGET_FILE:$<IF:$<TARGET_EXISTS:varve_shared>,varve_shared,varve>>
                  "${PROJECT_SOURCE_DIR}/include/varve.h" "${CMAKE_CURRENT_SOURCE_DIR}/symbols.txt")
+get_directory_property(tests TESTS)
+set_tests_properties(${tests} PROPERTIES LABELS capi ENVIRONMENT VARVE_ASSERTIONS=1)

@@ -2,6 +2,7 @@
 // Under `ulimit -v`, a reading command gives its result or says what it lacked.
 #include <map>
 
+#include "tests/from_environment.hpp"
 #include "tests/process/writers.hpp"
 #include "tests/store/probe_stores.hpp"
 
@@ -65,7 +66,8 @@ TEST_P(AddressSpaceLimit, EndsInAResultOrAMessage) {
     commands.emplace_back("export store -o out.parquet", false);
     commands.emplace_back("sql --engine duckdb store 'select count(*) from log'", true);
   }
-  const unsigned stride = small_run() ? 80 : 23;
+  // scripts/prove sweeps the limits densely.
+  const auto stride = static_cast<unsigned>(from_environment("VARVE_LIMIT_STRIDE_MB", 80));
   unsigned shift = 0;
   unsigned results = 0;
   for (const auto& [words, repeats] : commands) {

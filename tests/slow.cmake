@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+# The tests that take seconds each. A full run starts them first; `scripts/test --quick` omits them.
+string(JOIN "|" varve_slow_tests
+  "^engines" "^life.*EveryReader" "\\.on_nfs$" "AddressSpaceLimit")
+
+# Gives the tests that follow the labels `folders`, and the slow ones also the label `slow`.
+function(varve_label folders)
+  set(slow ${ARGN})
+  list(FILTER slow INCLUDE REGEX "${varve_slow_tests}")
+  if(ARGN)
+    set_tests_properties(${ARGN} PROPERTIES LABELS "${folders}")
+  endif()
+  if(slow)
+    set_tests_properties(${slow} PROPERTIES LABELS "slow;${folders}" COST 10)
+  endif()
+endfunction()

@@ -13,6 +13,7 @@
 #include "base/json_writer.hpp"
 #include "base/sha256_each.hpp"
 #include "engine/json_line.hpp"
+#include "jss/codec/layout.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"

@@ -27,7 +27,7 @@ constexpr int k_most_depth = 6;
 constexpr std::size_t k_most_files = 100'000;
 
 // Unless the operator said how many, leaves the other cores to the answers.
-OpenOptions check_options(OpenOptions open, io::Environment& clock) {
+OpenOptions check_options(OpenOptions open) {
   if (open.threads == 0) {
     open.threads = std::max(1U, base::available_cores() / 2);
   }
@@ -84,7 +84,7 @@ class Fingerprint {
 }  // namespace
 
 ExploredStore::ExploredStore(io::FileSystem& files, const Format& format, std::string path,
-                             std::string id, OpenOptions open)
+                             std::string id, OpenOptions open, io::Environment& clock)
     : files_(files),
       format_(format),
       remembering_(format.descriptor().make_remembering != nullptr

@@ -24,9 +24,9 @@ file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
 foreach(file ${package_files})
   configure_file("${file}" "${file}" COPYONLY)
 endforeach()
-# Where extension_path() looks. The link to an extension that is not built leads nowhere.
+# Where the package finds its extensions and DuckDB. The link to one that is not built leads nowhere.
 file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve/lib/varve")
-foreach(extension sqlite/varve_sqlite.so duckdb/varve.duckdb_extension)
+foreach(extension sqlite/varve_sqlite.so duckdb/varve.duckdb_extension ../tools/lib/varve/libduckdb.so)
   cmake_path(GET extension FILENAME name)
   file(CREATE_LINK "../../../../${extension}" "${CMAKE_CURRENT_BINARY_DIR}/varve/lib/varve/${name}"
        SYMBOLIC)

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `compact` of a closed Store v2.
-#include <algorithm>
-
 #include "base/reasons.hpp"
 #include "io/join.hpp"
 #include "io/read_meter.hpp"
@@ -33,15 +31,13 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     return needs_store_v2(path);
   }
   const Manifest& old = *candidate.facts.manifest;
-  VARVE_ASSIGN(const auto epochs, candidate.owner.root().open_directory(k_epochs_name));
   const auto without_writing = [&]() -> Result<JobEngine> {
     return JobEngine(std::move(candidate.jobs),
                      LogWriter(std::move(candidate.owner), candidate.facts, nullptr, options), {});
   };
   VARVE_ASSIGN(JobEngine engine,
                request.dry_run ? without_writing() : activated_engine(candidate, options));
-  VARVE_ASSIGN(CompactionReport made, compact_jobs(engine, {retention, request.dry_run}));
-  std::ranges::rotate(made.removed, made.removed.end() - 1);  // the replaced epoch first
+  VARVE_ASSIGN(const CompactionReport made, compact_jobs(engine, {retention, request.dry_run}));
   const Compaction& done = made.totals;
   const Manifest& next = made.manifest;
   const std::string new_epoch =
@@ -55,11 +51,10 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
     warning += why;
   };
   for (const std::string& name : made.removed) {
-    if (request.dry_run || !epochs->identity_of(name)) {
-      report.actions.push_back({io::join(std::string(k_epochs_name), name), "remove", 0, 0});
-    } else {
-      warn(name, " could not be removed completely");
-    }
+    report.actions.push_back({io::join(std::string(k_epochs_name), name), "remove", 0, 0});
+  }
+  for (const std::string& name : made.left) {
+    warn(name, " could not be removed completely");
   }
   for (const std::string& name : made.kept) {
     warn(name, " is not removed because it may have records that the current epoch lacks");

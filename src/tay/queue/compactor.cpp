@@ -42,15 +42,18 @@ void remove_staged_pointers(io::Directory& root) {
 
 }  // namespace
 
-// Uses the engine only within locked().
+// Keeps no reference to the engine, so no step can use it without the lock.
 class Compactor {
  public:
-  Compactor(JobEngine& engine, const CompactionRequest& request)
-      : engine_(engine), request_(request), root_(engine.writer().owner().root()) {}
+  // `shared`: other threads use the engine between two steps.
+  Compactor(const LendEngine& lend, io::Directory& root, const CompactionRequest& request,
+            bool shared)
+      : lend_(lend), request_(request), root_(root), shared_(shared) {}
   ~Compactor() {
-    const auto held = lock();
-    abandon_if_switching();
-    engine_.frozen_ = nullptr;
+    borrow([this](JobEngine& engine) {
+      abandon_if_switching();
+      engine.frozen_ = nullptr;
+    });
   }
   Compactor(const Compactor&) = delete;
   Compactor& operator=(const Compactor&) = delete;
@@ -72,40 +75,48 @@ class Compactor {
     std::deque<SegmentPlace> places;
   };
 
-  std::unique_lock<std::mutex> lock() const {
-    if (request_.mutex == nullptr) {
-      return {};
+  // Allocates nothing.
+  template <class Step>
+  void borrow(const Step& step) const {
+    if (shared_) {
+      std::this_thread::sleep_for(k_lock_pause);
     }
-    std::this_thread::sleep_for(k_lock_pause);
-    return std::unique_lock(*request_.mutex);
+    lend_(std::cref(step));
   }
   void abandon_if_switching() const {
     if (switching_ && request_.guard != nullptr) {
       request_.guard->abandon();
     }
   }
+  // Runs `step` under the lock, with the log committed.
   template <class Step>
-  auto locked(Step step) -> decltype(step()) {
-    const auto held = lock();
-    const base::Interruptible never(false);
-    if (request_.guard != nullptr) {
-      VARVE_TRY(request_.guard->check());
-    }
-    try {
-      VARVE_TRY(engine_.writer().commit());
-      return step();
-    } catch (...) {
-      abandon_if_switching();
-      throw;
-    }
+  auto locked(Step step) -> std::invoke_result_t<Step, JobEngine&> {
+    std::invoke_result_t<Step, JobEngine&> out;
+    const auto checked = [&](JobEngine& engine) -> decltype(out) {
+      if (request_.guard != nullptr) {
+        VARVE_TRY(request_.guard->check());
+      }
+      VARVE_TRY(engine.writer().commit());
+      return step(engine);
+    };
+    borrow([&](JobEngine& engine) {
+      const base::Interruptible never(false);
+      try {
+        out = checked(engine);
+      } catch (...) {
+        abandon_if_switching();
+        throw;
+      }
+    });
+    return out;
   }
   // Calls `step` for each number below `count`, under the lock.
   template <class Step>
   Result<void> in_parts(std::size_t count, Step step) {
     for (std::size_t i = 0; i < count;) {
-      VARVE_TRY(locked([&] {
+      VARVE_TRY(locked([&](JobEngine& engine) {
         for (const std::size_t end = std::min(count, i + k_compaction_part_jobs); i < end; ++i) {
-          step(i);
+          step(engine, i);
         }
         return Result<void>();
       }));
@@ -113,11 +124,11 @@ class Compactor {
     return {};
   }
 
-  Position log_end() const {
-    const LogWriter& writer = engine_.writer();
+  static Position log_end(const JobEngine& engine) {
+    const LogWriter& writer = engine.writer();
     return {writer.segment_id(), writer.segment_bytes(), writer.next_sequence()};
   }
-  Result<void> freeze();
+  Result<void> freeze(JobEngine& engine);
   Result<void> select();
   Result<void> check_space(std::uint64_t bytes) const;
   Result<void> build();
@@ -125,12 +136,13 @@ class Compactor {
   Result<void> copy_record(const DecodedRecord& record);
   Result<std::uint64_t> copy_tail(const Position& end);
   Result<void> catch_up();
-  Result<void> switch_epoch();
+  Result<void> switch_epoch(JobEngine& engine);
   Result<void> update_jobs();
 
-  JobEngine& engine_;
+  const LendEngine& lend_;
   CompactionRequest request_;
   io::Directory& root_;
+  bool shared_;
   CompactionReport report_;
   std::unique_ptr<io::Directory> epochs_;
   std::unique_ptr<io::Directory> old_segments_;
@@ -151,37 +163,37 @@ class Compactor {
   bool switching_ = false;          // the jobs in memory are between two epochs
 };
 
-Result<void> Compactor::freeze() {
-  const LogWriter& writer = engine_.writer();
+Result<void> Compactor::freeze(JobEngine& engine) {
+  const LogWriter& writer = engine.writer();
   if (!writer.manifest()) {
     return needs_store_v2(writer.owner().path());
   }
-  VARVE_ENSURE(engine_.frozen_ == nullptr);
+  VARVE_ENSURE(engine.frozen_ == nullptr);
   VARVE_TRY(writer.owner().check());
   old_manifest_ = *writer.manifest();
-  copied_ = log_end();
+  copied_ = log_end(engine);
   VARVE_ASSIGN(epochs_, root_.open_directory(k_epochs_name));
   VARVE_ASSIGN(old_segments_, model::open_directory_below(root_, writer.segments_path()));
   VARVE_ASSIGN(others_,
-               judge_other_epochs(*epochs_, {old_manifest_, engine_.jobs(), copied_.sequence - 1},
+               judge_other_epochs(*epochs_, {old_manifest_, engine.jobs(), copied_.sequence - 1},
                                   writer.options().budgets));
-  std::ignore = engine_.errors_.load(&engine_.jobs());  // an unreadable file is left alone
+  std::ignore = engine.errors_.load(&engine.jobs());  // an unreadable file is left alone
   Manifest next;
   next.store_id = old_manifest_.store_id;
   next.source_epoch_id = old_manifest_.epoch_id;
   set_retention(next, request_.retention.value_or(retention_of(old_manifest_)));
-  builder_.emplace(*epochs_, std::move(next), engine_.epoch().last_order(), writer.options(),
+  builder_.emplace(*epochs_, std::move(next), engine.epoch().last_order(), writer.options(),
                    AccessPattern{old_segments_.get(), segment_name(copied_.segment_id)});
   report_.manifest = builder_->manifest();
   report_.kept = others_.kept;
   report_.totals.bytes_before = writer.history_bytes();
-  engine_.epoch_.drop_invalid_members();
-  schedules_ = engine_.epoch().schedules();
-  ids_ = engine_.jobs().jobs().ids();
-  old_values_ = engine_.values_.copy();
-  engine_.reserve_bytes_ = 0;
-  frozen_.jobs = engine_.jobs().size();
-  engine_.frozen_ = &frozen_;
+  engine.epoch_.drop_invalid_members();
+  schedules_ = engine.epoch().schedules();
+  ids_ = engine.jobs().jobs().ids();
+  old_values_ = engine.values_.copy();
+  engine.reserve_bytes_ = 0;
+  frozen_.jobs = engine.jobs().size();
+  engine.frozen_ = &frozen_;
   return {};
 }
 
@@ -189,9 +201,9 @@ Result<void> Compactor::select() {
   // The start of each id is copied out, because comparing ids in place costs a cache miss each.
   std::vector<std::pair<std::uint32_t, Index>> kept;
   kept.reserve(frozen_.jobs);
-  VARVE_TRY(in_parts(frozen_.jobs, [&](std::size_t i) {
+  VARVE_TRY(in_parts(frozen_.jobs, [&](JobEngine& engine, std::size_t i) {
     const auto index = static_cast<Index>(i);
-    const Job& job = engine_.job(index);
+    const Job& job = engine.job(index);
     if (has_expired(job, report_.manifest) && !frozen_.changed.contains(index)) {
       frozen_.expired.push_back(index);
       return;
@@ -199,7 +211,7 @@ Result<void> Compactor::select() {
     kept.emplace_back(base::u32be(job.id.data()), index);
     frozen_.first_end_ms = std::min(frozen_.first_end_ms, job.terminal_at);
     needed_bytes_ +=
-        k_snapshot_frame_bytes + job.definition_length + engine_.epoch().result(index).length;
+        k_snapshot_frame_bytes + job.definition_length + engine.epoch().result(index).length;
   }));
   std::ranges::sort(kept, [this](const auto& a, const auto& b) {
     return a.first != b.first ? a.first < b.first : ids_[a.second] < ids_[b.second];
@@ -215,7 +227,7 @@ Result<void> Compactor::select() {
 // Checked after each part too: the log grows meanwhile, and a rotation must not find the disk full.
 Result<void> Compactor::check_space(std::uint64_t bytes) const {
   const std::uint64_t wanted = bytes + k_live_headroom_bytes;
-  if (request_.mutex == nullptr || io::free_bytes(root_).value_or(wanted) >= wanted) {
+  if (!shared_ || io::free_bytes(root_).value_or(wanted) >= wanted) {
     return {};
   }
   return std::unexpected(
@@ -237,15 +249,15 @@ Result<void> Compactor::write_values(BaseWriter& out, bool results) {
     jobs.clear();
     reads.clear();
     std::size_t bytes = 0;
-    VARVE_TRY(locked([&] {
+    VARVE_TRY(locked([&](JobEngine& engine) {
       for (;
            !rest.empty() && jobs.size() < k_compaction_part_jobs && bytes < k_compaction_part_bytes;
            rest = rest.subspan(1)) {
         const Index index = rest.front();
         const auto saved = frozen_.changed.find(index);
         const Job& job =
-            jobs.emplace_back(saved != frozen_.changed.end() ? saved->second : engine_.job(index));
-        StoredResult value = engine_.epoch().result(index);
+            jobs.emplace_back(saved != frozen_.changed.end() ? saved->second : engine.job(index));
+        StoredResult value = engine.epoch().result(index);
         if (!results) {
           if (job.state == JobState::completed && value.length != 0) {
             results_.jobs.push_back(index);
@@ -271,7 +283,7 @@ Result<void> Compactor::write_values(BaseWriter& out, bool results) {
       VARVE_TRY(results ? out.add_result(jobs[read.job], read.value.at, value)
                         : out.add_job(jobs[read.job], value));
     }
-    if (request_.mutex != nullptr && !rest.empty()) {
+    if (shared_ && !rest.empty()) {
       VARVE_TRY(builder_->sync());
       VARVE_TRY(check_space(0));
     }
@@ -280,12 +292,18 @@ Result<void> Compactor::write_values(BaseWriter& out, bool results) {
 }
 
 Result<void> Compactor::build() {
-  // CURRENT is durable since activation, and these may be what fills the disk.
+  // CURRENT is durable since activation, and these may be what fills the disk. They are not left to
+  // the SafeChange, where one that cannot be removed would keep every later epoch too.
   for (const std::string& name : others_.obsolete) {
-    // In an epoch with an index, a rotation lists the files of all epochs.
-    const auto held =
-        old_manifest_.recovery_index.empty() ? std::unique_lock<std::mutex>() : lock();
-    remove_epoch(*epochs_, name);
+    const auto remove = [&] {
+      (remove_epoch(*epochs_, name) ? report_.removed : report_.left).push_back(name);
+    };
+    if (old_manifest_.recovery_index.empty()) {
+      remove();
+    } else {
+      // In an epoch with an index, a rotation lists the files of all epochs.
+      borrow([&](JobEngine&) { remove(); });
+    }
   }
   VARVE_TRY(check_space(needed_bytes_));
   return builder_->add_base([this](BaseWriter& out) -> Result<void> {
@@ -366,21 +384,22 @@ Result<void> Compactor::catch_up() {
   VARVE_TRY(copy_tail(copied_));  // verifies the base
   std::uint64_t bytes = k_no_limit;
   for (int round = 0; round < k_max_catch_up_rounds && bytes > k_caught_up_bytes; ++round) {
-    VARVE_ASSIGN(const Position end, locked([this] { return Result<Position>(log_end()); }));
+    VARVE_ASSIGN(const Position end,
+                 locked([](JobEngine& engine) { return Result<Position>(log_end(engine)); }));
     VARVE_ASSIGN(bytes, copy_tail(end));
   }
   return {};
 }
 
-Result<void> Compactor::switch_epoch() {
-  LogWriter& writer = engine_.writer();
-  VARVE_TRY(copy_tail(log_end()));
+Result<void> Compactor::switch_epoch(JobEngine& engine) {
+  LogWriter& writer = engine.writer();
+  VARVE_TRY(copy_tail(log_end(engine)));
   const auto inserted = static_cast<std::size_t>(
       std::ranges::count(tail_values_, false, &EpochBuilder::Value::is_result));
   report_.totals.jobs = definitions_.places.size() + inserted;
-  VARVE_ENSURE(report_.totals.jobs + frozen_.expired.size() == engine_.jobs().size());
+  VARVE_ENSURE(report_.totals.jobs + frozen_.expired.size() == engine.jobs().size());
   VARVE_ENSURE(results_.places.size() == results_.jobs.size());
-  VARVE_ENSURE(schedules_.size() == engine_.epoch().schedules().size());
+  VARVE_ENSURE(schedules_.size() == engine.epoch().schedules().size());
   // With a frontier of 0 the engine would take the store for a new one and ignore its retention.
   VARVE_ASSIGN(const NewEpoch made,
                builder_->finish(copied_.sequence == 1 ? old_manifest_.source_frontier
@@ -390,9 +409,9 @@ Result<void> Compactor::switch_epoch() {
   VARVE_ASSIGN(io::StagedFile staged, stage_root_file(root_, k_current_stage_prefix, current,
                                                       *writer.options().environment,
                                                       {&root_, std::string(k_current_name)}));
-  first_number_ = engine_.values_.next_number();
+  first_number_ = engine.values_.next_number();
   for (const Segment& segment : made.facts.segments) {
-    engine_.values_.add(made.facts.segments_prefix + segment.name);
+    engine.values_.add(made.facts.segments_prefix + segment.name);
   }
   builder_->keep();
   switching_ = true;
@@ -400,9 +419,9 @@ Result<void> Compactor::switch_epoch() {
     switching_ = false;  // the writer is poisoned, and knows why
     return switched;
   }
-  engine_.written_segments_.clear();
+  engine.written_segments_.clear();
   for (const auto& [id, schedule] : schedules_) {
-    engine_.epoch_.set_revision(id, schedule.revision);
+    engine.epoch_.set_revision(id, schedule.revision);
   }
   frozen_.jobs = 0;
   report_.totals.bytes_after = writer.history_bytes();
@@ -410,31 +429,31 @@ Result<void> Compactor::switch_epoch() {
 }
 
 Result<void> Compactor::update_jobs() {
-  const auto point = [this](Index index, bool is_result, SegmentPlace to) {
+  const auto point = [this](JobEngine& engine, Index index, bool is_result, SegmentPlace to) {
     to.segment += first_number_;
     if (is_result) {
-      engine_.epoch_.move_result(index, to);
+      engine.epoch_.move_result(index, to);
     } else {
-      engine_.jobs_.move_definition(index, to.segment, to.offset);
+      engine.jobs_.move_definition(index, to.segment, to.offset);
     }
   };
   for (const Values* values : {&definitions_, &results_}) {
-    VARVE_TRY(in_parts(values->jobs.size(), [&](std::size_t i) {
-      point(values->jobs[i], values == &results_, values->places[i]);
+    VARVE_TRY(in_parts(values->jobs.size(), [&](JobEngine& engine, std::size_t i) {
+      point(engine, values->jobs[i], values == &results_, values->places[i]);
     }));
   }
-  VARVE_TRY(in_parts(tail_values_.size(), [&](std::size_t i) {
+  VARVE_TRY(in_parts(tail_values_.size(), [&](JobEngine& engine, std::size_t i) {
     const EpochBuilder::Value& value = tail_values_[i];
-    point(engine_.jobs().index_of(value.job).value(), value.is_result, value.place);
+    point(engine, engine.jobs().index_of(value.job).value(), value.is_result, value.place);
   }));
   // From the highest index down, so that no expired job changes its index.
-  VARVE_TRY(in_parts(report_.totals.expired_jobs, [this](std::size_t) {
-    engine_.remove(frozen_.expired.back());
+  VARVE_TRY(in_parts(report_.totals.expired_jobs, [this](JobEngine& engine, std::size_t) {
+    engine.remove(frozen_.expired.back());
     frozen_.expired.pop_back();
   }));
-  return locked([this] {
-    engine_.values_.forget_before(first_number_);
-    engine_.first_end_ms_ = frozen_.first_end_ms;
+  return locked([this](JobEngine& engine) {
+    engine.values_.forget_before(first_number_);
+    engine.first_end_ms_ = frozen_.first_end_ms;
     switching_ = false;
     remove_staged_pointers(root_);
     return Result<void>();
@@ -443,16 +462,14 @@ Result<void> Compactor::update_jobs() {
 
 Result<CompactionReport> Compactor::run() {
   std::optional<base::Interruptible> never;
+  std::vector<model::Removal> old;
   model::SafeChange change;
-  change.check = [this]() -> Result<std::vector<model::Removal>> {
-    VARVE_TRY(locked([this] { return freeze(); }));
+  change.check = [&]() -> Result<std::vector<model::Removal>> {
+    VARVE_TRY(locked([this](JobEngine& engine) { return freeze(engine); }));
     VARVE_TRY(select());
     // The old epoch goes last, so that what its index needs never outlives it.
-    std::vector<model::Removal> old;
-    for (const auto* names : {&others_.obsolete, &others_.indexed}) {
-      for (const std::string& name : *names) {
-        old.push_back({name});
-      }
+    for (const std::string& name : others_.indexed) {
+      old.push_back({name});
     }
     old.push_back({epoch_name(old_manifest_.epoch_id)});
     return old;
@@ -461,54 +478,77 @@ Result<CompactionReport> Compactor::run() {
   change.verify = [this] { return catch_up(); };
   change.swap = [&]() -> Result<void> {
     never.emplace(false);
-    VARVE_TRY(locked([this] { return switch_epoch(); }));
+    VARVE_TRY(locked([this](JobEngine& engine) { return switch_epoch(engine); }));
     return update_jobs();
   };
-  change.remove = [this](const model::Removal& old) -> Result<void> {
-    remove_epoch(*epochs_, old.file);
-    return {};
-  };
+  change.remove = [this](const model::Removal& one) { return remove_epoch(*epochs_, one.file); };
   VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, request_.dry_run));
-  for (const model::Removal& old : outcome.removed) {
-    report_.removed.push_back(old.file);
+  if (request_.dry_run) {
+    report_.removed = others_.obsolete;
+  }
+  for (std::size_t i = 0; i < old.size(); ++i) {
+    (i < outcome.removed.size() ? report_.removed : report_.left).push_back(old[i].file);
+  }
+  if (outcome.removal) {
+    std::ranges::rotate(report_.removed, report_.removed.end() - 1);
   }
   // After a failure the errors of expired jobs stay until the next compaction.
   for (bool done = request_.dry_run; !done;) {
-    done = locked([this] { return engine_.errors_.shrink_step(); }).value_or(true);
+    done = locked([](JobEngine& engine) { return engine.errors_.shrink_step(); }).value_or(true);
   }
   return std::move(report_);
 }
 
-Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request) {
-  io::Directory& root = engine.writer().owner().root();
+namespace {
+
+struct CompactionAttempt {
   Result<CompactionReport> done;
-  std::uint64_t needed = 0;
-  CompactionRequest now = request;
-  const auto attempt = [&]() -> Result<void> {
-    try {
-      Compactor compactor(engine, now);
-      done = compactor.run();
-      needed = compactor.needed_bytes();
-    } catch (const std::bad_alloc&) {
-      if (!request.automatic) {
-        throw;
-      }
-      done = fail_errno(ENOMEM, "compact", root.path());
+  std::uint64_t needed_bytes = 0;
+};
+
+CompactionAttempt attempt_compaction(const LendEngine& lend, io::Directory& root,
+                                     const CompactionRequest& request, bool shared) {
+  try {
+    Compactor compactor(lend, root, request, shared);
+    return {compactor.run(), compactor.needed_bytes()};
+  } catch (const std::bad_alloc&) {
+    if (!request.automatic) {
+      throw;
     }
-    return done ? Result<void>() : std::unexpected(done.error());
-  };
-  std::unique_lock<std::mutex> held;
-  if (request.mutex != nullptr) {
-    if (attempt() || !io::is_out_of_space(done.error()) ||
-        needed > io::free_bytes(root).value_or(needed) + k_max_reserve_bytes) {
-      return done;
-    }
-    held = std::unique_lock(*std::exchange(now.mutex, nullptr));
-  } else {
-    VARVE_TRY(engine.writer().commit());  // an exception in here must reach the caller's guard
+    return {fail_errno(ENOMEM, "compact", root.path())};
   }
+}
+
+}  // namespace
+
+Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request) {
+  VARVE_TRY(engine.writer().commit());  // an exception in here must reach the caller's guard
+  io::Directory& root = engine.writer().owner().root();
+  const LendEngine lend = [&engine](const auto& step) { step(engine); };
+  CompactionReport report;
+  const auto attempt = [&]() -> Result<void> {
+    VARVE_ASSIGN(report, attempt_compaction(lend, root, request, false).done);
+    return {};
+  };
   VARVE_TRY(io::with_reserve(root, engine.live_epoch_bytes(), attempt));
-  return done;
+  return report;
+}
+
+Result<CompactionReport> compact_shared_jobs(const LendEngine& lend,
+                                             const CompactionRequest& request) {
+  io::Directory* root = nullptr;  // any thread may use it
+  lend([&root](JobEngine& engine) { root = &engine.writer().owner().root(); });
+  CompactionAttempt tried = attempt_compaction(lend, *root, request, true);
+  const std::uint64_t needed = tried.needed_bytes;
+  if (!tried.done && io::is_out_of_space(tried.done.error()) &&
+      needed <= io::free_bytes(*root).value_or(needed) + k_max_reserve_bytes) {
+    lend([&](JobEngine& engine) {
+      if (request.guard == nullptr || request.guard->usable()) {
+        tried.done = compact_jobs(engine, request);
+      }
+    });
+  }
+  return std::move(tried.done);
 }
 
 }  // namespace varve::tay

@@ -18,7 +18,7 @@
 #pragma once
 
 #include <chrono>
-#include <mutex>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,8 +31,6 @@ namespace varve::tay {
 struct CompactionRequest {
   std::optional<std::chrono::minutes> retention;  // replaces the store's
   bool dry_run = false;
-  // The engine's lock, which the caller does not hold; null if it has the engine to itself.
-  std::mutex* mutex = nullptr;
   // Abandoned if the jobs in memory no longer match the log. May be null.
   io::WriterGuard* guard = nullptr;
   // Nobody asked for it, so a lack of memory is an error instead of an exception.
@@ -43,12 +41,19 @@ struct CompactionReport {
   Compaction totals;
   Manifest manifest;
   // Names in epochs/.
-  std::vector<std::string> removed;
+  std::vector<std::string> removed;  // the replaced epoch first
+  std::vector<std::string> left;     // were to be removed, but that failed
   std::vector<std::string> kept;
 };
 
-// One at a time per engine. On a nearly full disk it holds the lock throughout, and uses the disk
-// reserve. It has interruption points in steps 1 to 4.
+// One at a time per engine, which the caller has to itself. Uses the disk reserve if it must. It
+// has interruption points in steps 1 to 4.
 Result<CompactionReport> compact_jobs(JobEngine& engine, const CompactionRequest& request);
+
+// Takes the engine's lock, and lends the engine to a step.
+using LendEngine = std::function<void(const std::function<void(JobEngine&)>& step)>;
+// The same while other threads use the engine. On a nearly full disk it keeps the lock throughout.
+Result<CompactionReport> compact_shared_jobs(const LendEngine& lend,
+                                             const CompactionRequest& request);
 
 }  // namespace varve::tay

@@ -128,8 +128,7 @@ struct JobStore::Impl {
   mutable base::Mutex mutex;        // of the engine; held while a batch is written
   std::condition_variable changed;  // a job changed, a compaction ended, or the writer failed
   JobEngine engine VARVE_GUARDED_BY(mutex);
-  // For the calls that any thread may make, and for a compaction, which takes the mutex itself.
-  JobEngine& unlocked_engine;
+  const JobEngine& unlocked_engine;  // only for new_id() and prepare(), which need no lock
   Scheduler scheduler VARVE_GUARDED_BY(mutex);
   bool crash_counts_as_attempt;
   std::uint64_t settled = 0;

@@ -35,6 +35,9 @@ Result<Compaction> JobStore::Impl::end_compaction(Result<CompactionReport> done)
   if (done) {
     ++compactions;
     compaction_error.reset();
+    if (listener && !done->left.empty()) {
+      listener->note("epochs/" + done->left.front() + " could not be removed completely");
+    }
     return done->totals;
   }
   ++failed_compactions;
@@ -47,14 +50,18 @@ Result<Compaction> JobStore::Impl::end_compaction(Result<CompactionReport> done)
 }
 
 Result<Compaction> JobStore::Impl::compact_at_once() {
-  return end_compaction(compact_jobs(engine, {retention, false, nullptr, &guard, true}));
+  return end_compaction(compact_jobs(engine, {retention, false, &guard, true}));
 }
 
 Result<Compaction> JobStore::Impl::compact_concurrently(bool automatic) {
   Result<CompactionReport> done;
   std::exception_ptr thrown;
   try {
-    done = compact_jobs(unlocked_engine, {retention, false, &mutex, &guard, automatic});
+    const LendEngine lend = [this](const std::function<void(JobEngine&)>& step) {
+      const base::MutexLock lock(mutex);
+      step(engine);
+    };
+    done = compact_shared_jobs(lend, {retention, false, &guard, automatic});
   } catch (const base::Interrupted&) {
     thrown = std::current_exception();
   } catch (...) {
@@ -183,7 +190,8 @@ JobStore::Impl::~Impl() {
   if (ending) {
     ending.reset();
     base::best_effort([this] {
-      return unlocked_engine.writer().owner().root().remove_file(model::k_socket_note_name);
+      const base::MutexLock held(mutex);
+      return engine.writer().owner().root().remove_file(model::k_socket_note_name);
     });
   }
   // A program that opens its store only briefly would otherwise never finish a compaction.

@@ -178,8 +178,8 @@ EpochBuilder::~EpochBuilder() {
   series_.reset();
   if (discards_) {
     base::best_effort([this] {
-      remove_epoch(epochs_, candidate_);
-      remove_epoch(epochs_, epoch_name(manifest_.epoch_id));
+      std::ignore = remove_epoch(epochs_, candidate_);
+      std::ignore = remove_epoch(epochs_, epoch_name(manifest_.epoch_id));
     });
   }
 }
@@ -352,7 +352,7 @@ Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view pre
   return staged;
 }
 
-void remove_epoch(io::Directory& epochs, const std::string& epoch_or_candidate) {
+Result<void> remove_epoch(io::Directory& epochs, const std::string& epoch_or_candidate) {
   // Half an epoch would look like a damaged one with records of its own; half a candidate does not.
   // An epoch with foreign files gets its name back.
   std::string name = epoch_or_candidate;
@@ -376,9 +376,11 @@ void remove_epoch(io::Directory& epochs, const std::string& epoch_or_candidate) 
     }
     std::ignore = (*epoch)->remove_directory(k_segments_name);
   }
-  if (!epochs.remove_directory(name) && name != epoch_or_candidate) {
+  Result<void> removed = epochs.remove_directory(name);
+  if (!removed && name != epoch_or_candidate) {
     std::ignore = epochs.rename_under_lock(name, epoch_or_candidate);
   }
+  return removed;
 }
 
 }  // namespace varve::tay

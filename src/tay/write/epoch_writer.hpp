@@ -136,7 +136,7 @@ Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view pre
                                        io::Environment& environment, const AccessPattern& access);
 
 // Removes the files that the format defines from an epoch or candidate, and its directories if
-// nothing else is in them. Best effort.
-void remove_epoch(io::Directory& epochs, const std::string& name);
+// nothing else is in them. Fails if anything of it is left.
+Result<void> remove_epoch(io::Directory& epochs, const std::string& name);
 
 }  // namespace varve::tay

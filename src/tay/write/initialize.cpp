@@ -144,7 +144,7 @@ Result<void> make_store_v2(Ownership& owner, const Id& store_id, const Initializ
   if (const auto earlier = root.open_directory(k_epochs_name)) {
     VARVE_ASSIGN(const auto entries, (*earlier)->list());
     for (const io::DirectoryEntry& entry : entries) {
-      remove_epoch(**earlier, entry.name);
+      std::ignore = remove_epoch(**earlier, entry.name);
     }
     VARVE_TRY(root.remove_directory(k_epochs_name));
   }

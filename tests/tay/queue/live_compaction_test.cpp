@@ -7,6 +7,9 @@
 #include <thread>
 
 #include "base/interrupt.hpp"
+#include "tay/commands/append.hpp"
+#include "tay/commands/write_steps.hpp"
+#include "tay/queue/compactor.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/read/examine.hpp"
 #include "tests/tay/crash_checks.hpp"
@@ -61,6 +64,18 @@ class LiveCompaction : public ::testing::Test {
   void open() {
     store.reset();
     store = JobStore::open_or_create(files, k_root, options).value();
+  }
+  // Compacts the closed store, and calls `between` before each step that takes the lock.
+  CompactionReport compact_with(const std::function<void(JobEngine&)>& between) {
+    LogWriterOptions writing;
+    writing.environment = &environment;
+    Candidate candidate = recovered(files, k_root, writing, Replayed::jobs).value();
+    JobEngine engine = activated_engine(candidate, writing).value();
+    const LendEngine lend = [&](const auto& step) {
+      between(engine);
+      step(engine);
+    };
+    return compact_shared_jobs(lend, {}).value();
   }
   // Some of these calls are refused, which is part of the test.
   void change_something(std::mt19937& random) {
@@ -137,6 +152,46 @@ TEST_F(LiveCompaction, AJobThatIsBeingRemovedCannotBeRetried) {
   std::string reason;
   ASSERT_TRUE(compact_during(*store, [&] { reason = store->retry(numbered(2)).error().reason; }));
   EXPECT_EQ(reason, "unknown_job");
+}
+
+TEST_F(LiveCompaction, AnEpochThatCannotBeRemovedIsReportedAndKeepsNoOther) {
+  add_every_state(*store);
+  store.reset();
+  const std::string stuck =
+      "epochs/" + std::string(k_candidate_prefix) + std::string(32, '1') + ".tmp";
+  ASSERT_TRUE(files.put(std::string(k_root) + '/' + stuck + "/notes.txt", Bytes(1)));
+  WriteRequest request;
+  request.environment = &environment;
+  auto report = compact_store(files, k_root, request);
+  ASSERT_TRUE(report) << report.error().text();
+  EXPECT_THAT(report->detail.text(), testing::HasSubstr(stuck + " could not be removed"));
+  EXPECT_EQ(report->actions.size(), 3U);
+  EXPECT_EQ(epochs_in(files), 2U);
+
+  const std::string segments = take_snapshot(files, k_root, k_no_limit).value().segments_prefix;
+  const CompactionReport done = compact_with([&](JobEngine&) {
+    std::ignore = files.put(std::string(k_root) + '/' + segments + "notes.txt", Bytes(1));
+  });
+  EXPECT_THAT(done.removed, testing::IsEmpty());
+  EXPECT_EQ(done.left.size(), 2U);
+}
+
+TEST_F(LiveCompaction, KeepsResultsAndAChangeBetweenAnyTwoSteps) {
+  for (std::uint8_t number = 1; number <= 40; ++number) {
+    ASSERT_TRUE(store->insert(numbered(number), work(number)));
+  }
+  const JobInfo run = store->start(numbered(40)).value();
+  ASSERT_TRUE(store->complete(run.id, *run.execution, "[7]"));
+  store.reset();
+  std::uint8_t cancelled = 0;
+  compact_with([&](JobEngine& engine) {
+    EXPECT_TRUE(engine.cancel(engine.require(numbered(++cancelled)).value()) &&
+                engine.writer().commit());
+  });
+  open();
+  EXPECT_GT(cancelled, 5);
+  EXPECT_EQ(store->states().value()[static_cast<std::size_t>(JobState::cancelled)], cancelled);
+  EXPECT_EQ(store->result(run.id), "[7]");
 }
 
 TEST_F(LiveCompaction, ALackOfMemoryOnlyPutsAnAutomaticCompactionOff) {

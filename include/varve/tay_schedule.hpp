@@ -34,7 +34,8 @@ struct ScheduleDefinition {
   CatchUp catch_up = CatchUp::latest;
   Overlap overlap = Overlap::skip;
   // No due time is earlier; an interval counts from it. Unset: now, and an interval is
-  // first due one period from now. Declaring a schedule again with another start moves it.
+  // first due one period from now. Declaring a schedule again with another start moves it, unless
+  // the start only follows the clock, as "now" and "in a day" do.
   std::optional<std::uint64_t> start_at_ms;
 };
 

@@ -120,7 +120,7 @@ class Schedules(abc.ABC):
                  max_attempts: int = 10, timeout_ms: int = 30_000) -> Schedule:
         """Store v2: makes or replaces a schedule, which inserts a job at each time of the `cron`
         expression in `timezone`, or once in `every`. Declaring the same schedule again changes
-        nothing, unless `start_at` differs.
+        nothing, unless `start_at` is another fixed time.
         See docs/queue/schedules.md for `catch_up` and `overlap`."""
         if every is not None and not isinstance(every, datetime.timedelta):
             raise TypeError("every must be a timedelta")

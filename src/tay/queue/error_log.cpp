@@ -20,12 +20,12 @@ constexpr std::size_t k_error_head_bytes = 40;
 constexpr std::uint32_t k_max_error_entry_bytes = 32'768;
 constexpr std::size_t k_error_part_bytes = std::size_t{1} << 20;
 
-// The payload of the entry at the start of `bytes`; empty if there is none.
-ByteSpan error_entry(ByteSpan bytes) {
+// The entry at the start of `bytes`, if there is one.
+std::optional<DecodedRecord> error_entry(ByteSpan bytes) {
   const DecodedRecord record = decode_record(bytes, k_max_error_entry_bytes - k_record_frame_bytes);
-  return record.status == RecordStatus::record && record.payload.size() >= k_error_head_bytes
-             ? record.payload
-             : ByteSpan();
+  const bool is_entry =
+      record.status == RecordStatus::record && record.payload.size() >= k_id_bytes;
+  return is_entry ? std::optional(record) : std::nullopt;
 }
 
 }  // namespace
@@ -38,25 +38,28 @@ Result<std::uint64_t> ErrorLog::scan(std::uint64_t offset, const Take& take) con
   std::size_t at = 0;
   while (at < end) {
     const ByteSpan rest = ByteSpan(bytes).subspan(at);
-    if (const ByteSpan payload = error_entry(rest); payload.empty()) {
+    if (const auto entry = error_entry(rest); !entry) {
       at = std::min(base::as_text(bytes).find(k_record_magic, at + 1), end);
     } else {
-      take(offset + at, rest.first(k_record_frame_bytes + payload.size()), payload);
-      at += k_record_frame_bytes + payload.size();
+      const ByteSpan frame = rest.first(entry->header.frame_bytes());
+      take(offset + at, frame, {load_id(entry->payload.data()), NoteType{entry->header.type}});
+      at += frame.size();
     }
   }
   return offset + at;
 }
 
-void ErrorLog::index(const Id& id, std::uint64_t offset, std::size_t bytes) {
-  Entry& entry = entries_[id];
+void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
+  Entry& entry = entries_[key];
   live_bytes_ = live_bytes_ - entry.bytes + bytes;
   entry.offset[side_] = offset;
   entry.bytes = static_cast<std::uint32_t>(bytes);
 }
 
-void ErrorLog::forget(const Id& id) {
-  if (const auto entry = entries_.extract(id)) {
+void ErrorLog::forget(const Id& id) { drop({id, NoteType::error}); }
+
+void ErrorLog::drop(const Key& key) {
+  if (const auto entry = entries_.extract(key)) {
     live_bytes_ -= entry.mapped().bytes;
   }
 }
@@ -71,9 +74,10 @@ Result<void> ErrorLog::load(const JobTable* jobs) {
     VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
     size_ = identity.size_bytes;
   }
-  const Take take = [&](std::uint64_t offset, ByteSpan frame, ByteSpan payload) {
-    if (const Id id = load_id(payload.data()); jobs == nullptr || jobs->find(id) != nullptr) {
-      index(id, offset, frame.size());
+  const Take take = [&](std::uint64_t offset, ByteSpan frame, const Key& key) {
+    if (jobs == nullptr || key.second == NoteType::schedule_start ||
+        jobs->find(key.first) != nullptr) {
+      index(key, offset, frame.size());
     }
   };
   for (std::uint64_t offset = 0; file_ && offset < size_;) {
@@ -83,19 +87,36 @@ Result<void> ErrorLog::load(const JobTable* jobs) {
   return {};
 }
 
-std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {
-  const auto found = entries_.find(id);
+Bytes ErrorLog::read(const Key& key) const {
+  const auto found = entries_.find(key);
   if (found == entries_.end()) {
-    return std::nullopt;
+    return {};
   }
   Bytes bytes(found->second.bytes);
-  const ByteSpan payload =
-      read_exactly(*file_, found->second.offset[side_], bytes) ? error_entry(bytes) : ByteSpan();
-  if (payload.empty() || load_id(payload.data()) != id ||
-      base::u64be(&payload[16]) != inserted_at) {
+  const auto entry =
+      read_exactly(*file_, found->second.offset[side_], bytes) ? error_entry(bytes) : std::nullopt;
+  if (!entry || load_id(entry->payload.data()) != key.first) {
+    return {};
+  }
+  return {entry->payload.begin(), entry->payload.end()};
+}
+
+std::vector<std::uint64_t> ErrorLog::find_times(NoteType type, const Id& key) const {
+  const Bytes payload = read({key, type});
+  std::vector<std::uint64_t> out;
+  for (std::size_t at = k_id_bytes; at + sizeof(std::uint64_t) <= payload.size();
+       at += sizeof(std::uint64_t)) {
+    out.push_back(base::u64be(&payload[at]));
+  }
+  return out;
+}
+
+std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) const {
+  const Bytes payload = read({id, NoteType::error});
+  if (payload.size() < k_error_head_bytes || base::u64be(&payload[16]) != inserted_at) {
     return std::nullopt;
   }
-  const std::string_view text = base::as_text(payload.subspan(k_error_head_bytes));
+  const std::string_view text = base::as_text(payload).substr(k_error_head_bytes);
   JobError out;
   out.at_ms = base::u64be(&payload[24]);
   out.attempt = base::u32be(&payload[32]);
@@ -111,10 +132,18 @@ Result<std::unique_ptr<io::File>> ErrorLog::create(std::string_view name) const 
   return file;
 }
 
-// The file is opened for each entry, because an operator may have removed it to free space.
+Result<void> ErrorLog::put_times(NoteType type, const Id& key,
+                                 std::initializer_list<std::uint64_t> times) {
+  Bytes payload;
+  base::ByteWriter out(payload);
+  out.bytes(key);
+  for (const std::uint64_t time : times) {
+    out.u64be(time);
+  }
+  return append({key, type}, payload);
+}
+
 Result<void> ErrorLog::put(const Job& job, const JobError& error) {
-  VARVE_TRY(load(nullptr));
-  forget(job.id);
   Bytes payload;
   base::ByteWriter out(payload);
   out.bytes(job.id);
@@ -124,8 +153,16 @@ Result<void> ErrorLog::put(const Job& job, const JobError& error) {
   out.u32be(static_cast<std::uint32_t>(error.message.size()));
   out.text(error.message);
   out.text(error.traceback);
+  return append({job.id, NoteType::error}, payload);
+}
+
+// The file is opened for each entry, because an operator may have removed it to free space.
+Result<void> ErrorLog::append(const Key& key, ByteSpan payload) {
+  VARVE_TRY(load(nullptr));
+  drop(key);
   Bytes frame;
-  if (encode_record(1, 1, 1, payload, frame) || frame.size() > k_max_error_entry_bytes) {
+  if (encode_record(std::to_underlying(key.second), 1, 1, payload, frame) ||
+      frame.size() > k_max_error_entry_bytes) {
     return fail(ErrorCode::limit, "error_bytes", "the error's text is too long");
   }
   VARVE_ASSIGN(auto file, create(k_errors_name));
@@ -136,7 +173,7 @@ Result<void> ErrorLog::put(const Job& job, const JobError& error) {
   }
   file_ = std::move(file);
   VARVE_TRY(file_->write_at(frame, size_));
-  index(job.id, size_, frame.size());
+  index(key, size_, frame.size());
   size_ += frame.size();
   return {};
 }
@@ -148,8 +185,8 @@ Result<bool> ErrorLog::copy_part() {
     copied_to_ = copy_size_ = 0;
   }
   Bytes kept;
-  const Take take = [&](std::uint64_t offset, ByteSpan frame, ByteSpan payload) {
-    const auto found = entries_.find(load_id(payload.data()));
+  const Take take = [&](std::uint64_t offset, ByteSpan frame, const Key& key) {
+    const auto found = entries_.find(key);
     if (found != entries_.end() && found->second.offset[side_] == offset) {
       found->second.offset[1 - side_] = copy_size_ + kept.size();
       kept.insert(kept.end(), frame.begin(), frame.end());

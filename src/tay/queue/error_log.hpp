@@ -7,6 +7,9 @@
 //
 // The last entry of a job counts; `inserted_at` distinguishes jobs that use the same id. No job
 // depends on the file, so appends are not synced, and bytes that are not an entry are skipped.
+//
+// Records of other types are notes: a key (16) and some times (8 each) that the format cannot
+// store.
 #pragma once
 
 #include <array>
@@ -14,11 +17,19 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "tay/state/job_table.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::tay {
+
+// The types of the records.
+enum class NoteType : std::uint8_t {
+  error = 1,
+  schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
+};
 
 // Holds only the positions in memory. Not thread-safe.
 class ErrorLog {
@@ -30,27 +41,36 @@ class ErrorLog {
   Result<void> load(const JobTable* jobs);
   std::optional<JobError> find(const Id& id, std::uint64_t inserted_at) const;
   Result<void> put(const Job& job, const JobError& error);
+  // Empty if there is no such note.
+  std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;
+  Result<void> put_times(NoteType type, const Id& key, std::initializer_list<std::uint64_t> times);
+  // Everything about this job.
   void forget(const Id& id);
   // Copies the next part of the entries that still count to a new file, and finally replaces the
   // old one. Returns true when nothing is left to do. Other calls may come between two steps.
   Result<bool> shrink_step();
 
  private:
+  using Key = std::pair<Id, NoteType>;
   struct Entry {
     std::array<std::uint64_t, 2> offset{};  // [side_] in the file; the other in its copy
     std::uint32_t bytes = 0;
   };
-  using Take = std::function<void(std::uint64_t offset, ByteSpan frame, ByteSpan payload)>;
+  using Take = std::function<void(std::uint64_t offset, ByteSpan frame, const Key& key)>;
   // Reads a part of the file from `offset`, and returns where the next part begins.
   Result<std::uint64_t> scan(std::uint64_t offset, const Take& take) const;
-  void index(const Id& id, std::uint64_t offset, std::size_t bytes);
+  void index(const Key& key, std::uint64_t offset, std::size_t bytes);
+  void drop(const Key& key);
+  // The payload, which begins with the key's id; empty if there is none.
+  Bytes read(const Key& key) const;
+  Result<void> append(const Key& key, ByteSpan payload);
   Result<std::unique_ptr<io::File>> create(std::string_view name) const;
   Result<bool> copy_part();
 
   io::Directory* root_;
   bool loaded_ = false;
   std::unique_ptr<io::File> file_;
-  std::map<Id, Entry> entries_;
+  std::map<Key, Entry> entries_;
   std::size_t side_ = 0;
   std::uint64_t size_ = 0;
   std::uint64_t live_bytes_ = 0;

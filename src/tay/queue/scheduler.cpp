@@ -27,6 +27,9 @@ constexpr std::uint64_t k_clock_correction_ms = std::uint64_t{2} * 86'400'000;
 constexpr std::uint64_t k_clock_jitter_ms = 60'000;
 // Earlier releases read the clock twice for a delay, and so stored a slightly earlier start.
 constexpr std::uint64_t k_delay_tolerance_ms = 100;
+// The time between a program's reading of the clock and its declaration varies by at least this.
+constexpr std::uint64_t k_declaration_lag_ms = 1500;
+constexpr std::uint64_t k_whole_minute_ms = 60'000;
 constexpr const char* k_clock_was_ahead =
     "the clock was set back, and due times that were already handled are not repeated";
 
@@ -104,26 +107,75 @@ Result<void> Scheduler::record(Schema2Type type, const std::string& id, std::uin
   return {};
 }
 
-// The format does not store a start. A start is unchanged if it leads to the stored next due time.
+// `start_at` may be later than the real start by up to the tolerance.
+bool Scheduler::has_start(const std::string& id, const Entry& entry, std::uint64_t start_at,
+                          std::uint64_t tolerance_ms) const {
+  const Schedule& schedule = stored(id);
+  const Recurrence& rule = *entry.rule;
+  const std::uint64_t now = engine_.now_ms();
+  const std::uint64_t handled =
+      std::max(now, schedule.last_at == k_nil ? 0 : schedule.last_at) + tolerance_ms;
+  const auto then = rule.first(now, start_at);
+  if (!then) {
+    return false;
+  }
+  // The due time of this start that corresponds to the stored one.
+  const std::uint64_t due =
+      *then >= schedule.next_at ? *then : rule.after(schedule.next_at - 1, *then).value_or(k_nil);
+  return due - schedule.next_at <= tolerance_ms &&
+         (due == *then || (*then <= handled && due <= rule.after(handled, *then)));
+}
+
+// The format does not store a start, so the last one is in a note.
+bool Scheduler::follows_clock(const std::string& id, const Entry& entry,
+                              std::uint64_t start_at) const {
+  const auto distance = [](std::uint64_t a, std::uint64_t b) { return a > b ? a - b : b - a; };
+  const auto means_now = [](std::uint64_t start, std::uint64_t at) {
+    return start <= at && at - start <= k_clock_jitter_ms;
+  };
+  const std::uint64_t now = engine_.now_ms();
+  const std::uint64_t registered_at = stored(id).registered_at;
+  const auto noted =
+      engine_.errors().find_times(NoteType::schedule_start, derived_job_id("start", id));
+  if (noted.size() != 3 || noted[0] != registered_at) {
+    // As after an upgrade. For a cron expression, nearly any distance from the clock fits the
+    // stored due time, so a whole minute is taken to be a time that somebody chose.
+    return means_now(start_at, now) ||
+           (start_at % k_whole_minute_ms != 0 &&
+            has_start(id, entry, registered_at + start_at - now + k_declaration_lag_ms,
+                      2 * k_declaration_lag_ms));
+  }
+  const std::uint64_t old_start = noted[1];
+  const std::uint64_t old_now = noted[2];
+  const std::uint64_t tolerance =
+      std::clamp(distance(now, old_now) / 2, k_declaration_lag_ms, k_clock_jitter_ms);
+  return start_at == old_start || distance(start_at + old_now, old_start + now) <= tolerance ||
+         (means_now(start_at, now) && means_now(old_start, old_now));
+}
+
+void Scheduler::note_start(const std::string& id, std::optional<std::uint64_t> start_at) {
+  const JobId key = derived_job_id("start", id);
+  const std::uint64_t registered_at = stored(id).registered_at;
+  const auto noted = engine_.errors().find_times(NoteType::schedule_start, key);
+  // A start that is repeated, as by a worker that reconnects, keeps the time of its first use.
+  if (start_at && (noted.size() != 3 || noted[0] != registered_at || noted[1] != *start_at)) {
+    std::ignore = engine_.errors().put_times(NoteType::schedule_start, key,
+                                             {registered_at, *start_at, engine_.now_ms()});
+  }
+}
+
 Result<void> Scheduler::follow_start(const std::string& id, const Entry& entry,
                                      std::optional<std::uint64_t> start_at,
                                      std::optional<std::uint64_t> delay_ms) {
   const Schedule& schedule = stored(id);
+  if (delay_ms ? has_start(id, entry, schedule.registered_at + *delay_ms, k_delay_tolerance_ms)
+               : has_start(id, entry, *start_at, 0) || follows_clock(id, entry, *start_at)) {
+    return {};
+  }
   const Recurrence& rule = *entry.rule;
   const std::uint64_t now = engine_.now_ms();
   const std::uint64_t last = schedule.last_at == k_nil ? 0 : schedule.last_at;
   const std::uint64_t handled = std::max(now, last);
-  if (const auto then = rule.first(now, delay_ms ? schedule.registered_at + *delay_ms : start_at)) {
-    // The due time of this start that corresponds to the stored one.
-    const std::uint64_t due =
-        *then >= schedule.next_at ? *then : rule.after(schedule.next_at - 1, *then).value_or(k_nil);
-    const std::uint64_t tolerance = delay_ms ? k_delay_tolerance_ms : 0;
-    if (due - schedule.next_at <= tolerance &&
-        (due == *then ||
-         (*then <= handled + tolerance && due <= rule.after(handled + tolerance, *then)))) {
-      return {};
-    }
-  }
   auto next = rule.first(now, delay_ms ? now + *delay_ms : start_at);
   // Moving a schedule does not make up for due times that it never had.
   if (const std::uint64_t past = std::max(now - std::min(now, k_clock_jitter_ms), last);
@@ -156,6 +208,7 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   if (is_active && encode_schedule_definition(old->second.definition) == map) {
     if (definition.start_at_ms || start.delay_ms) {
       VARVE_TRY(follow_start(id, old->second, definition.start_at_ms, start.delay_ms));
+      note_start(id, definition.start_at_ms);
     }
     return info(id);
   }
@@ -175,6 +228,7 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   fields.set("definition", Json::raw(value_json(map))).set("next_at", *first);
   VARVE_TRY(record(Schema2Type::schedule_registered, id, now, std::move(fields)));
   entries_.insert_or_assign(id, std::move(entry));
+  note_start(id, definition.start_at_ms);
   has_problems_to_report_ = true;
   check_at_ = std::min(check_at_, *first);
   return info(id);

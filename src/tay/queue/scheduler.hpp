@@ -60,6 +60,12 @@ class Scheduler {
   Result<void> record(Schema2Type type, const std::string& id, std::uint64_t at, Json fields);
   // False if the due time has to wait for an earlier job.
   Result<bool> deliver(const std::string& id, Entry& entry, std::uint64_t now);
+  // Whether a schedule with this start would have the stored next due time.
+  bool has_start(const std::string& id, const Entry& entry, std::uint64_t start_at,
+                 std::uint64_t tolerance_ms) const;
+  // Whether `start_at` differs from the start declared before only by the time that has passed.
+  bool follows_clock(const std::string& id, const Entry& entry, std::uint64_t start_at) const;
+  void note_start(const std::string& id, std::optional<std::uint64_t> start_at);
   Result<void> follow_start(const std::string& id, const Entry& entry,
                             std::optional<std::uint64_t> start_at,
                             std::optional<std::uint64_t> delay_ms);

@@ -134,6 +134,39 @@ TEST_F(Upkeep, AChangedStartMovesAScheduleAndTheSameStartDoesNot) {
   EXPECT_EQ(store->next_sequence(), sequence);
 }
 
+TEST_F(Upkeep, AStartThatFollowsTheClockLeavesAScheduleAlone) {
+  constexpr std::uint64_t k_day_ms = 86'400'000;
+  const auto now_ms = [&] { return static_cast<std::uint64_t>(environment.now_us() / 1000); };
+  for (unsigned variant = 0; variant < 8; ++variant) {
+    const std::string id = std::to_string(variant);
+    const std::uint64_t lead_ms = (variant & 1U) * k_day_ms;
+    ScheduleDefinition rule = each_minute();
+    rule.cron = (variant & 2U) != 0 ? "0 * * * *" : "";
+    rule.every_ms = rule.cron.empty() ? k_day_ms : 0;
+    const auto restart = [&] {
+      if ((variant & 4U) != 0) {  // as an earlier release left the store
+        std::ignore = files.erase(std::string(k_root) + "/.varve-errors");
+      }
+      open();
+    };
+    open();
+    rule.start_at_ms = now_ms() + lead_ms;
+    ASSERT_TRUE(store->schedule(id, rule));
+    for (const std::int64_t pause_ms : {7, 2'345, 5'000'011, 200'000'123}) {
+      jobs_after(pause_ms * 1'000'000);
+      ASSERT_TRUE(store->compact());
+      restart();
+      const std::uint64_t sequence = store->next_sequence();
+      rule.start_at_ms = now_ms() + lead_ms - 300;
+      ASSERT_TRUE(store->schedule(id, rule));
+      EXPECT_EQ(store->next_sequence(), sequence) << variant << ' ' << pause_ms;
+    }
+    restart();
+    rule.start_at_ms = (now_ms() / k_day_ms + 2) * k_day_ms;
+    EXPECT_EQ(store->schedule(id, rule).value().next_at_ms, rule.start_at_ms) << variant;
+  }
+}
+
 TEST_F(Upkeep, AJobMadeUnderAWrongClockLeavesTheEarlierDueTimesToRun) {
   open();
   ASSERT_TRUE(store->schedule("s", each_minute()));

@@ -40,18 +40,6 @@ unsigned long number_of(const tay::JobId& id) {
   return number;
 }
 
-Result<std::unique_ptr<tay::JobStore>> open_or_create(const std::string& directory) {
-  io::FileSystem& files = io::posix_file_system();
-  auto store = tay::JobStore::open(files, directory);
-  const bool unborn = !store && (store.error().reason == "existing_root_or_lock_missing" ||
-                                 store.error().reason == "missing_store_marker");
-  if (!unborn) {
-    return store;
-  }
-  // Nothing there, or a creation that was killed half-way; anything else it refuses.
-  return tay::JobStore::create(files, directory, {}, true);
-}
-
 Result<void> insert_all(tay::JobStore& store, unsigned long jobs) {
   for (unsigned long number = 1; number <= jobs; ++number) {
     tay::JobDefinition definition;
@@ -72,8 +60,8 @@ Result<void> run_all(tay::JobStore& store) {
     if (!due) {
       return std::unexpected(due.error());
     }
-    // Sleeps only while a retry is pending.
-    auto job = store.wait_next("default", std::chrono::hours(due->has_value() ? 1 : 0));
+    // Sleeps only while a retry is pending, which is due within a minute.
+    auto job = store.wait_next("default", std::chrono::minutes(due->has_value() ? 2 : 0));
     if (!job) {
       return std::unexpected(job.error());
     }
@@ -98,7 +86,9 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: example_tay_worker DIRECTORY JOBS\n");
     return 64;
   }
-  auto store = open_or_create(argv[1]);
+  tay::JobStoreOptions options;
+  options.salvage_torn_tail = true;  // a kill can cut a write short
+  auto store = tay::JobStore::open_or_create(io::posix_file_system(), argv[1], options);
   if (!store) {
     return complain(store.error());
   }

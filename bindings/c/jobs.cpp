@@ -7,6 +7,7 @@
 
 #include "handles.hpp"
 #include "io/fork.hpp"
+#include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 #include "varve/tay_jobs.h"
 
@@ -142,7 +143,9 @@ varve_code open_job_store(const char* path, const varve_job_store_options* optio
     VARVE_TRY(c::require(path != nullptr && store != nullptr, "path and store"));
     *store = nullptr;
     VARVE_ASSIGN(const tay::JobStoreOptions native, native_job_options(options));
-    VARVE_ASSIGN(auto jobs, open(io::posix_file_system(), path, native));
+    VARVE_ASSIGN(auto jobs,
+                 tay::with_torn_tail_remedy(open(io::posix_file_system(), path, native),
+                                            "set salvage_torn_tail in varve_job_store_options"));
     *store = new varve_job_store{std::move(jobs), std::stop_source()};
     return {};
   });

@@ -12,6 +12,7 @@
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::python {
@@ -100,10 +101,11 @@ class SharedJobStore {
       : guard_(path) {
     io::FileSystem& files = io::posix_file_system();
     const tay::JobStoreOptions options = job_store_options(numbers);
-    store_ = unwrap(numbers.contains("open_or_create")
-                        ? tay::JobStore::open_or_create(files, path, options)
-                    : create ? tay::JobStore::create(files, path, options)
-                             : tay::JobStore::open(files, path, options));
+    auto opened = numbers.contains("open_or_create")
+                      ? tay::JobStore::open_or_create(files, path, options)
+                  : create ? tay::JobStore::create(files, path, options)
+                           : tay::JobStore::open(files, path, options);
+    store_ = unwrap(tay::with_torn_tail_remedy(std::move(opened), "pass salvage_torn_tail=True"));
   }
 
   JobFields insert(const std::optional<std::string>& id, const std::string& worker,

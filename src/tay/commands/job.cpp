@@ -17,6 +17,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::tay {
@@ -365,6 +366,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
          wait.again()) {
     store = JobStore::open(files, path, options);
   }
+  store = with_torn_tail_remedy(std::move(store), "leave out --no-salvage");
   VARVE_TRY(store);
   JobStore& jobs = **store;
   if (!jobs.original_path().empty()) {

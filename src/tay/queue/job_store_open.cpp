@@ -7,6 +7,7 @@
 #include "engine/salvage_in_place.hpp"
 #include "tay/format.hpp"
 #include "tay/queue/job_store_impl.hpp"
+#include "tay/queue/torn_tail.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/activation.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -146,8 +147,13 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
   }
   auto candidate = recover(files, path, recovery_options(options));
   std::string original_path;
-  if (!candidate && candidate.error().kind == RefusalKind::incomplete_tail &&
-      options.salvage_torn_tail) {
+  if (!candidate && candidate.error().kind == RefusalKind::incomplete_tail) {
+    if (!options.salvage_torn_tail) {
+      Error torn = to_error(candidate.error());
+      torn.message.append("; to continue after a write that a crash cut short, ")
+          .append(k_torn_tail_remedy);
+      return std::unexpected(std::move(torn));
+    }
     VARVE_ASSIGN(original_path, replace_torn_store(files, path, options, candidate.error()));
     candidate = recover(files, path, recovery_options(options));
   }

@@ -18,6 +18,23 @@ void add_finished(const std::string& out, std::set<unsigned>& finished) {
   }
 }
 
+TEST(ExampleWorker, RestartsAfterACutWrite) {
+  const std::string worker = VARVE_TEST_WORKER;
+  if (worker.empty()) {
+    GTEST_SKIP() << "the examples are not built (VARVE_BUILD_EXAMPLES)";
+  }
+  const varve::test::ScratchDirectory scratch;
+  const std::string store = (scratch / "jobs").string();
+  ASSERT_EQ(varve::test::run_command({worker, store, "30"}).exit_code, 0);
+  std::filesystem::resize_file(store + "/segments/" + segment_name(1), 4096);
+  EXPECT_TRUE(JobStore::open(io::posix_file_system(), store)
+                  .error()
+                  .message.ends_with("JobStoreOptions::salvage_torn_tail"));
+  const auto again = varve::test::run_command({worker, store, "30"});
+  EXPECT_EQ(again.exit_code, 0) << again.err;
+  EXPECT_EQ(std::ranges::count(again.out, '\n'), 30);
+}
+
 TEST(ExampleWorker, SurvivesBeingKilled) {
   const std::string worker = VARVE_TEST_WORKER;
   if (worker.empty()) {
@@ -42,7 +59,8 @@ TEST(ExampleWorker, SurvivesBeingKilled) {
     RecoveryOptions options;
     auto found = recover(io::posix_file_system(), store, options);
     if (!found) {
-      ASSERT_TRUE(finished.empty()) << found.error().word;
+      ASSERT_TRUE(finished.empty() || found.error().kind == RefusalKind::incomplete_tail)
+          << found.error().word;
       continue;
     }
     for (const unsigned number : finished) {

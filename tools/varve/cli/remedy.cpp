@@ -84,6 +84,11 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (lists_word(k_with_own_remedy, error.reason)) {
     return {};
   }
+  if (error.code == ErrorCode::torn && verb.name == "job" &&
+      error.reason.starts_with("incomplete_")) {
+    return fmt::format("`varve salvage --replace {}` repairs the store and keeps the original",
+                       shell_word(store));
+  }
   if (broken && verb.group == Group::write && verb.name != "salvage") {
     if (std::string other = other_reading_remedy(session, store); !other.empty()) {
       return other;
@@ -92,7 +97,9 @@ std::string next_step(const Session& session, const Error& error, const std::str
                        command_on(session, "verify", store), command_on(session, "salvage", store));
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
-    return fmt::format("`varve init --format FORMAT {}` creates a store", shell_word(store));
+    return fmt::format("`varve init --format {} {}` creates a store",
+                       verb.name == "job" ? "tay --format-version 2 --retention 7d" : "FORMAT",
+                       shell_word(store));
   }
   if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
     return "the store comes first: `varve sql STORE QUERY`";

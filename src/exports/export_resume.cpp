@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/words.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/column_types.hpp"
+#include "model/extra_columns.hpp"
 #include "varve/json.hpp"
 
 namespace varve::exports {
@@ -82,6 +84,10 @@ void add_lexicon_form(const Schema& schema, const ScanRequest& request,
                       std::vector<std::string>& form) {
   if (request.options.contains("lexicon")) {
     for (const Field& field : schema.fields) {
+      // Stored identities must survive the addition of further columns on request.
+      if (field.on_request && !base::lists_word(model::k_first_extra_columns, field.name)) {
+        continue;
+      }
       form.push_back(
           fmt::format("{}:{}:{}", field.name, static_cast<int>(field.type), field.text_list));
     }

@@ -5,13 +5,16 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
+#include "base/words.hpp"
 #include "io/unnamed_file.hpp"
 #include "model/descriptor.hpp"
+#include "model/extra_columns.hpp"
 #include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
 #include "query/named_tables.hpp"
@@ -75,13 +78,18 @@ Result<void> DuckdbSession::prepare(std::string_view statement) {
         ErrorCode::invalid_argument, "sql",
         "sql: with --allow-read, the statement must be a single query without EXPLAIN ANALYZE");
   }
-  VARVE_TRY(open(statement, ""));
-  if (planned_) {
-    return {};
+  std::string older;  // a newer column on request must not change a statement that has these
+  for (const std::string& name : base::split_words(model::k_first_extra_columns)) {
+    older += may_name(statement, name) ? name + " " : "";
   }
-  const auto bound =
-      database_->run("DESCRIBE FROM query(" + base::in_quotes(statement, '\'') + ")");
-  return bound ? bound : open(statement, statement);
+  for (const std::string& extra : std::set<std::string>{"", older}) {
+    VARVE_TRY(open(statement, extra));
+    if (planned_ ||
+        database_->run("DESCRIBE FROM query(" + base::in_quotes(statement, '\'') + ")")) {
+      return {};
+    }
+  }
+  return open(statement, statement);
 }
 
 Result<void> DuckdbSession::configure() {

@@ -11,6 +11,7 @@
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "model/descriptor.hpp"
+#include "model/extra_columns.hpp"
 #include "query/row_counts.hpp"
 #include "query/time_comparison.hpp"
 #include "query/time_function.hpp"
@@ -134,14 +135,15 @@ SqlConnection::~SqlConnection() {
   sqlite3_close_v2(connection_);
 }
 
-Result<void> SqlConnection::add_named_tables(std::string_view statement, bool extra_columns) {
+Result<void> SqlConnection::add_named_tables(std::string_view statement,
+                                             std::optional<std::string_view> extra_columns) {
   for (const NamedTable& table : named_) {
     if (!may_name(statement, table.name)) {
       continue;
     }
-    VARVE_ASSIGN(
-        auto tables,
-        StoreTables::open(extra_columns ? table.source : with_extra_columns(table.source, "")));
+    VARVE_ASSIGN(auto tables,
+                 StoreTables::open(extra_columns ? with_extra_columns(table.source, *extra_columns)
+                                                 : table.source));
     StoreTables& kept = *opened_.emplace_back(std::move(tables));
     if (const int rc = add_table(connection_, table.name, kept, table.kind, observer_);
         rc != SQLITE_OK) {
@@ -196,12 +198,15 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
   };
   if (opened_.empty()) {
-    VARVE_TRY(add_named_tables(text, may_name(text, "table_xinfo")));
+    VARVE_TRY(add_named_tables(
+        text, may_name(text, "table_xinfo") ? std::nullopt : std::optional<std::string_view>("")));
   }
   int rc = compile();
-  if (rc == SQLITE_ERROR && !opened_.empty()) {
-    VARVE_TRY(add_named_tables(text, true));
-    rc = compile();
+  for (const auto extra : {std::optional(model::k_first_extra_columns), {}}) {
+    if (rc == SQLITE_ERROR && !opened_.empty()) {
+      VARVE_TRY(add_named_tables(text, extra));
+      rc = compile();
+    }
   }
   Statement statement(raw);
   if (rc != SQLITE_OK) {

@@ -78,7 +78,9 @@ class SqlConnection {
   explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
   Result<void> execute(const std::string& text);
   // Opens and adds the named tables that the statement may use, in place of earlier ones.
-  Result<void> add_named_tables(std::string_view statement, bool extra_columns);
+  // `extra_columns`: see with_extra_columns(); nullopt for all.
+  Result<void> add_named_tables(std::string_view statement,
+                                std::optional<std::string_view> extra_columns);
   std::unexpected<Error> error(int code) const;
 
   SqlObserver& observer_;

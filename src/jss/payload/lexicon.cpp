@@ -116,6 +116,7 @@ Result<void> add_lexicon_table(LexiconNode document, std::vector<TableSpec>& tab
     }
     table.columns.push_back(std::move(column));
   }
+  add_common_columns(table);
   tables.push_back(std::move(table));
   return {};
 }

@@ -2,14 +2,17 @@
 #include "jss/payload/table_rows.hpp"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <unordered_set>
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "base/sha256_each.hpp"
 #include "base/time_text.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/cbor_item.hpp"
+#include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/state/tombstones.hpp"
@@ -120,6 +123,8 @@ class FieldWriter {
       }
       case FieldColumn::Type::json:
         return !item.is_null() && !append_dag_cbor_json(text_, item.encoded()) && add_text(text_);
+      case FieldColumn::Type::cid:
+        break;
     }
     return false;
   }
@@ -156,6 +161,32 @@ class FieldWriter {
   BatchBuilder& builder_;
   std::string text_;
   std::unordered_set<std::string_view> seen_;
+};
+
+// Writes the CIDs of some rows, which it hashes together.
+class CidWriter {
+ public:
+  CidWriter(const Batch& log, std::span<const std::uint32_t> rows, std::size_t column)
+      : column_(column) {
+    for (const std::uint32_t row : rows) {
+      const bool has_record = is_materialization(log.columns[k_log_kind].value<std::uint8_t>(row));
+      records_.push_back(has_record ? base::as_bytes(log.columns[k_log_payload].bytes(row))
+                                    : base::ByteSpan());
+    }
+    digests_ = base::sha256_each(records_);
+  }
+
+  void add(BatchBuilder& builder) const {
+    if (const std::size_t row = builder.rows(); !records_[row].empty()) {
+      std::array<char, k_record_cid_chars> text{};
+      builder.add_bytes(column_, {text.data(), write_record_cid(text.data(), digests_[row])});
+    }
+  }
+
+ private:
+  std::size_t column_;
+  std::vector<base::ByteSpan> records_;
+  std::vector<base::Sha256> digests_;
 };
 
 ColumnType column_type_of(FieldColumn::Type type) {
@@ -260,8 +291,12 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
   BatchBuilder builder(memory->schema);
   std::vector<FieldWriter> fields;
   std::optional<std::size_t> kind_at;
+  std::optional<CidWriter> cids;
   for (std::size_t i = 0; i < built.size(); ++i) {
-    if (const FieldColumn* const field = field_at(built[i])) {
+    const FieldColumn* const field = field_at(built[i]);
+    if (field != nullptr && field->type == FieldColumn::Type::cid) {
+      cids.emplace(log, rows, i);
+    } else if (field != nullptr) {
       fields.emplace_back(*field, i, builder);
     } else if (built[i] >= k_table_first_field) {
       kind_at = i;
@@ -287,6 +322,9 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
     }
     for (FieldWriter& field : fields) {
       field.add(CborItem(base::as_bytes(from[k_log_payload].bytes(row))));
+    }
+    if (cids) {
+      cids->add(builder);
     }
     if (kind_at) {
       builder.add_bytes(*kind_at, from[k_log_kind].bytes(row));

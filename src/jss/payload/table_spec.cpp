@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/table_spec.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace varve::jss {
@@ -10,6 +11,17 @@ TableSpec plain_table(std::string name, std::string collection) {
           std::move(collection),
           {{"created_at", FieldColumn::Type::time, {{"createdAt"}}}},
           {{"record", FieldColumn::Type::json, {FieldColumn::Path()}}}};
+}
+
+void add_on_request(TableSpec& table, FieldColumn column) {
+  while (std::ranges::count(table.columns, column.name, &FieldColumn::name) != 0) {
+    column.name.insert(0, "record_");
+  }
+  table.on_request.push_back(std::move(column));
+}
+
+void add_common_columns(TableSpec& table) {
+  add_on_request(table, {"cid", FieldColumn::Type::cid, {}});
 }
 
 const std::vector<TableSpec>& builtin_tables() {
@@ -56,6 +68,7 @@ const std::vector<TableSpec>& builtin_tables() {
     of_posts.push_back(
         {"images", text_per_item, images, {Path{"image", "ref"}, Path{"image", "cid"}}});
     of_posts.push_back({"image_alts", text_per_item, images, {Path{"alt"}}});
+    std::ranges::for_each(specs, add_common_columns);
     return specs;
   }();
   return tables;

@@ -24,6 +24,7 @@ struct FieldColumn {
     text_set,       // the distinct texts that all paths lead to; null if there are none
     json,           // anything
     text_per_item,  // one text or CID for each item that the paths lead to; null if there are none
+    cid,            // of the record itself; it has no paths
   };
   using Path = std::vector<std::string>;  // keys from the record down
 
@@ -43,6 +44,11 @@ struct TableSpec {
 
 // A table with only the columns that all have.
 TableSpec plain_table(std::string name, std::string collection);
+
+// Appends a column on request. If a lexicon's property has its name, it gets the prefix `record_`.
+void add_on_request(TableSpec& table, FieldColumn column);
+// Appends those that every table has. Call it once the table's own columns are known.
+void add_common_columns(TableSpec& table);
 
 // posts, likes, reposts, follows, blocks and profiles.
 const std::vector<TableSpec>& builtin_tables();

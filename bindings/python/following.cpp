@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "requests.hpp"
-#include "store/follow.hpp"
+#include "store/change_feed.hpp"
 #include "store/row_stream.hpp"
 
 namespace varve::python {
@@ -67,7 +67,7 @@ class Following {
             const Words& words, const ScanArguments& arguments,
             const std::optional<std::string>& cursor, bool from_end,
             std::optional<std::int64_t> from_time_us, std::optional<std::int64_t> idle_exit_us,
-            bool allow_gap) {
+            bool allow_gap, const std::vector<std::string>& tables, bool with_accounts) {
     const store::Located at = locate(path, format);
     store::FollowRequest request;
     request.path = at.path;
@@ -85,6 +85,11 @@ class Following {
       if (!request.cursor) {
         refuse("cursor", "not a cursor; pass the `cursor` of a batch, or None");
       }
+    }
+    if (!tables.empty()) {
+      const store::TableChoice choice{tables, std::exchange(request.scan.columns, {})};
+      unwrap(store::print_changes(*at.format, io::posix_file_system(), choice, with_accounts,
+                                  request));
     }
     stream_ = std::make_unique<store::RowStream>(
         [at, request](BatchSink& sink, FindingSink& findings) -> Result<ScanSummary> {
@@ -118,7 +123,8 @@ void define_following(py::module_& module) {
   py::class_<Following>(module, "Following")
       .def(py::init<const std::string&, const std::string&, std::uint64_t, const Words&,
                     const ScanArguments&, const std::optional<std::string>&, bool,
-                    std::optional<std::int64_t>, std::optional<std::int64_t>, bool>())
+                    std::optional<std::int64_t>, std::optional<std::int64_t>, bool,
+                    const std::vector<std::string>&, bool>())
       .def("next", &Following::next)
       .def("close", &Following::close, py::call_guard<WithoutGil>());
 }

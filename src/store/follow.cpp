@@ -11,6 +11,7 @@
 #include "base/whole_number.hpp"
 #include "engine/batch_slice.hpp"
 #include "engine/forwarding_view.hpp"
+#include "engine/function_sink.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup_directory.hpp"
@@ -64,15 +65,6 @@ class FollowedTable final : public model::ForwardingView {
 
  private:
   const ScanRequest& followed_;
-};
-
-class FollowSink final : public BatchSink {
- public:
-  explicit FollowSink(std::function<Result<bool>(const Batch&)> take) : take_(std::move(take)) {}
-  Result<bool> consume(Batch batch) override { return take_(batch); }
-
- private:
-  std::function<Result<bool>(const Batch&)> take_;
 };
 
 // Worth another try: the store changed under the look.
@@ -176,7 +168,7 @@ class Follower {
     VARVE_ASSIGN(const auto last, model::cursor_up_to(UINT64_MAX, extent, format_, view));
     ContinuedScan rest(format_, last.value_or(model::Cursor()),
                        [](const model::Continuity&) { return Result<void>(); });
-    FollowSink skip([](const Batch&) { return true; });
+    model::FunctionSink skip([](const Batch&) { return true; });
     VARVE_TRY(rest.run(view, rows_, skip, findings_));
     start_at(rest.cursor());
     return report(rest.cursor());
@@ -191,7 +183,7 @@ class Follower {
     search.threads = 1;
     search.max_memory_bytes = rows_.max_memory_bytes;
     std::optional<std::uint64_t> first;
-    FollowSink sink([&](const Batch& batch) {
+    model::FunctionSink sink([&](const Batch& batch) {
       first = model::CursorMaker(format_, *batch.schema).number(batch, 0, 0, {});
       return false;
     });
@@ -206,22 +198,32 @@ class Follower {
     return {};
   }
 
+  Result<void> render(StoreView& view, const Batch& batch, std::string& text) {
+    if (!request_.convert) {
+      view.render(Face::log, batch, request_.render, text);
+      return {};
+    }
+    Result<void> converted = request_.convert(batch, text, findings_);
+    broken_ = !converted.has_value();  // the cursor has passed the batch
+    return converted;
+  }
+
   Result<bool> print(StoreView& view, const Batch& batch) {
     std::string text;
     model::Cursor cursor = scan_->cursor();
     if (left_ >= batch.rows) {
-      view.render(Face::log, batch, request_.render, text);
+      VARVE_TRY(render(view, batch, text));
     } else {
       // The limit counts lines, and a form such as `--as v1` prints none for some rows.
       std::size_t row = 0;
       for (std::uint64_t lines = 0; row < batch.rows && lines < left_; ++row) {
         const std::size_t before = text.size();
-        view.render(Face::log, model::slice_batch(batch, row, 1), request_.render, text);
+        VARVE_TRY(render(view, model::slice_batch(batch, row, 1), text));
         lines += text.size() != before ? 1 : 0;
       }
       cursor = cursor_within(batch, row - 1);
     }
-    for (std::size_t at = 0; at < text.size() && left_ != 0; --left_) {
+    for (std::size_t at = 0; at < text.size(); left_ -= left_ != 0 ? 1 : 0) {
       const std::size_t end = std::min(text.find('\n', at), text.size() - 1) + 1;
       VARVE_ASSIGN(const bool more, output_.write(std::string_view(text).substr(at, end - at)));
       if (!more) {
@@ -292,7 +294,7 @@ class Follower {
     if (!scan_ || left_ == 0) {
       return {};
     }
-    FollowSink sink([&](const Batch& batch) { return print(*view, batch); });
+    model::FunctionSink sink([&](const Batch& batch) { return print(*view, batch); });
     VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
     note_verdict(summary);
     if (!has_looked_ && !request_.cursor && left_ == request_.scan.limit) {

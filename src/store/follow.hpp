@@ -6,6 +6,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,6 +29,9 @@ struct FollowRequest {
   std::optional<model::Cursor> cursor = {};  // one that FollowOutput::reached() was given
   bool from_end = false;
   std::optional<std::int64_t> from_time_us = {};  // at the first record of this time or later
+  // If set, it appends the lines of each batch in place of the view. An error ends the run. The
+  // limit never separates the lines of one record.
+  std::function<Result<void>(const Batch&, std::string& lines, FindingSink&)> convert = {};
 };
 
 class FollowOutput {

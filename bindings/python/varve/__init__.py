@@ -190,16 +190,21 @@ class Store:
             _warn_caller(text, UserWarning)
         return scan
 
-    def follow(self, table: str = "log", *, cursor: str | None = None,
+    def follow(self, table: str | typing.Sequence[str] = "log", *, cursor: str | None = None,
                start: typing.Any = None, idle_exit: float | None = None,
                allow_gap: bool = False,
                **arguments: typing.Any) -> typing.Generator[Batch, None, None]:
         """Yields the log in batches, and then waits for new records, or ends after `idle_exit`
         seconds without one. It continues at the `cursor` of an earlier batch; without one it begins
         at `start`: "now", a time or a record's number. A live table such as "posts" yields its
-        changes, deletions included. Records that were removed before they were read raise
-        varve.Error, or a DamageWarning with `allow_gap`. See `scan` for the filters."""
-        return _follow.follow(self.table(table, **arguments), cursor, start, idle_exit, allow_gap)
+        changes, deletions included; a list of tables also yields the statuses and handles of
+        accounts. Records that were removed before they were read raise varve.Error, or a
+        DamageWarning with `allow_gap`. See `scan` for the filters and `columns`."""
+        several = [] if isinstance(table, str) else list(table)
+        if not table and not isinstance(table, str):
+            raise ValueError("name at least one table")
+        scan = self.table(several[0] if several else str(table), **arguments)
+        return _follow.follow(scan, several, cursor, start, idle_exit, allow_gap)
 
     def sql(self, statement: str, *, engine: str = "sqlite", allow_read: typing.Any = (),
             strict: bool = False, partial: bool = False, threads: int = 0,

@@ -76,7 +76,8 @@ class Store:
              partial: bool = False, threads: int = 0, payload: Payload = "json",
              columns: Iterable[str] = (), **more: Option) -> Scan: ...
     def tables(self) -> list[str]: ...
-    def follow(self, table: str = "log", *, cursor: str | None = None, start: Time = None,
+    def follow(self, table: str | list[str] | tuple[str, ...] = "log", *,
+               cursor: str | None = None, start: Time = None,
                idle_exit: float | None = None, allow_gap: bool = False,
                **arguments: Any) -> Generator[Batch, None, None]: ...
     def table(

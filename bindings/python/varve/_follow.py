@@ -30,26 +30,33 @@ class Batch:
         return len(self.rows)
 
 
-def _changes(scan: Scan) -> Scan:
-    """The log to follow for a scan. That of a live table includes the rows that end its records."""
+def _changes(scan: Scan, tables: list[str]) -> tuple[Scan, list[str]]:
+    """The log to follow for a scan, and the tables of the change feed if it needs that. Otherwise a
+    live table is followed by its own log, with the rows that end its records."""
     request, source = scan._request, scan._source
     if b"://" in source.path:
         raise ValueError("a remote archive cannot be followed; follow a `varve mirror` of it")
-    if request.face == "state" and source.table in (None, "accounts"):
+    if not tables and request.face == "state" and source.table in (None, "accounts"):
         raise ValueError("only the log and tables of records, such as posts, can be followed")
     refused = {
-        "columns": request.columns,
+        "columns without a table": request.columns and not source.table,
         "reverse": request.reverse,
         "partial": request.partial,
-        "active_only": "active-only" in request.filters | dict(source.options),
+        "active_only without a live table": scan._hides() and request.face == "log",
         "a filter without values": scan._arguments.empty_filters,
     }
     for name, given in refused.items():
         if given:
             raise ValueError(f"follow does not take {name}")
-    if request.face == "log":
-        return scan
-    return scan._with(face="log", filters=request.filters | {"with-deletes": ["1"]})
+    if tables or scan._hides():
+        options = [pair for pair in source.options if pair[0] != "table"]
+        whole = Scan(dataclasses.replace(source, options=options), request)
+        return whole._with(face="log"), tables or [str(source.table)]
+    if request.columns:
+        scan = scan._with(columns=["uri", *request.columns])
+    if request.face == "state":
+        scan = scan._with(face="log", filters=request.filters | {"with-deletes": ["1"]})
+    return scan, []
 
 
 def _next(following: _varve.Following, scan: Scan) -> Batch | None:
@@ -69,9 +76,15 @@ def _next(following: _varve.Following, scan: Scan) -> Batch | None:
 
 
 def follow(
-    scan: Scan, cursor: str | None, start: Any, idle_exit: float | None, allow_gap: bool
+    scan: Scan,
+    several: list[str],
+    cursor: str | None,
+    start: Any,
+    idle_exit: float | None,
+    allow_gap: bool,
 ) -> Generator[Batch, None, None]:
-    scan = _changes(scan)
+    """`several` names the tables if the caller gave a list; `scan` is then that of the first."""
+    scan, tables = _changes(scan, several)
     source, from_end, time = scan._source, start == "now", None
     if hasattr(start, "__index__") and "from" in _varve.format_options(source.format):
         scan = scan._with(filters=scan._request.filters | {"from": [str(start)]})
@@ -82,7 +95,8 @@ def follow(
     idle_us = None if idle_exit is None else int(min(idle_exit, _MAX_IDLE_SECONDS) * 10**6)
     store = source.path, source.format, source.max_memory_bytes, source.options
     place = cursor, from_end, time
-    following = _varve.Following(*store, scan._arguments, *place, idle_us, allow_gap)
+    feed = tables, bool(several)
+    following = _varve.Following(*store, scan._arguments, *place, idle_us, allow_gap, *feed)
     # "now" is the time of this call: the first batch is empty, and has the cursor of the log's end.
     first = _next(following, scan) if from_end and cursor is None else None
 

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #pragma once
 
+#include "model/changes.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::jss {
+
+// As model::ChangeDecoder::changes().
+std::vector<model::Change> read_changes(const Batch& log);
 
 // The descriptor's scan_deletions, for a view of an archive or of one of its typed tables. A sync
 // is reported as a reset (model/deletion_keys.hpp).

@@ -11,6 +11,7 @@
 #include "engine/forwarding_view.hpp"
 #include "engine/json_line.hpp"
 #include "engine/scan_delivery.hpp"
+#include "jss/commands/deletions.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
@@ -64,7 +65,28 @@ class AccountView final : public ColumnView {
   }
 };
 
-class TableView final : public ColumnView {
+class TableChanges final : public model::ChangeDecoder {
+ public:
+  explicit TableChanges(TableSpec table)
+      : table_(std::move(table)), schema_(table_schema(table_, Face::state)) {}
+
+  const std::string& collection() const override { return table_.collection; }
+  const Schema& schema() const override { return schema_; }
+  const std::string& cid_column() const override {
+    return std::ranges::find(table_.on_request, FieldColumn::Type::cid, &FieldColumn::type)->name;
+  }
+  std::vector<model::Change> changes(const Batch& log) const override { return read_changes(log); }
+  Batch rows(const Batch& log, std::span<const std::uint32_t> log_rows,
+             const std::vector<std::string>& columns) const override {
+    return TableRowMaker(table_, schema_, columns).make(log, log_rows);
+  }
+
+ private:
+  TableSpec table_;
+  Schema schema_;
+};
+
+class TableView final : public ColumnView, public model::ChangingTable {
  public:
   TableView(std::unique_ptr<StoreView> store, TableSpec table)
       : ColumnView(std::move(store)),
@@ -73,6 +95,9 @@ class TableView final : public ColumnView {
         live_(table_schema(table_, Face::state)) {}
 
   const Schema& schema(Face face) const override { return face == Face::log ? versions_ : live_; }
+  std::unique_ptr<const model::ChangeDecoder> change_decoder() const override {
+    return std::make_unique<TableChanges>(table_);
+  }
 
   Result<Json> plan(const ScanRequest& request) override {
     VARVE_ASSIGN(const ScanRequest log, log_request(request));
@@ -81,9 +106,12 @@ class TableView final : public ColumnView {
 
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
+    VARVE_ASSIGN(ScanRequest log, log_request(request));
+    if (request.options.contains(k_source_rows_option)) {
+      return inner().scan(log, sink, findings);
+    }
     const Schema& columns = schema(request.face);
     VARVE_TRY(model::check_columns(columns, request.columns, "table " + table_.name));
-    VARVE_ASSIGN(ScanRequest log, log_request(request));
     ScanSummary summary;
     if (request.limit == 0) {
       log.limit = 0;

@@ -8,6 +8,8 @@ namespace varve::jss {
 
 // An option of a scan of a table's log: it also has the deletes, syncs and account deletions.
 inline constexpr const char* k_with_deletes_option = "with-deletes";
+// Another one: it delivers the rows of the archive's log that it would have converted.
+inline constexpr const char* k_source_rows_option = "source-rows";
 
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options);
 Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,

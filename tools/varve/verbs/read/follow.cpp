@@ -15,6 +15,7 @@
 #include "store/cursor_file.hpp"
 #include "store/follow.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/read/table_choice.hpp"
 
 namespace varve::cli {
 
@@ -118,6 +119,13 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   if (arguments.has("idle-exit")) {
     VARVE_ASSIGN(request.idle_exit, parse_duration("idle-exit", arguments.value("idle-exit")));
   }
+  if (arguments.has("table")) {
+    VARVE_TRY(store::print_changes(*target.format, session.context().files, table_choice(arguments),
+                                   /*with_accounts=*/true, request));
+  } else if (arguments.has("columns") || arguments.has("lexicon") || arguments.has("active-only")) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--columns, --lexicon and --active-only apply only with --table");
+  }
   return request;
 }
 
@@ -173,6 +181,8 @@ const Registration k_follow({
          {"cursor-file", "FILE",
           "keep the place in FILE; once it has one, continue there instead of at --from", 0, false,
           "", false, true},
+         {"table", "TABLE", "jss: print the changes of this table, such as posts", 0, true},
+         {"columns", "A,B...", "with --table: the columns; * stands for the default ones"},
          {"json", "",
           "also print a failure as a JSON document on stdout (records are always JSON)"},
          {"limit", "N", "exit after N records"},

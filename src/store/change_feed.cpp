@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/change_feed.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "engine/function_sink.hpp"
+#include "model/typed_tables.hpp"
+#include "store/backup_directory.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// Far more than the resyncs that a server runs at one time.
+constexpr std::size_t k_max_reset_revisions = 100'000;
+
+Result<void> choose_feed_columns(const std::vector<std::string>& names,
+                                 std::vector<FeedTable>& tables) {
+  std::set<std::string> unused(names.begin(), names.end());
+  std::set<std::string> known;
+  const bool has_defaults = unused.erase("*") != 0 || names.empty();
+  unused.erase("kind");  // every change has one
+  for (FeedTable& table : tables) {
+    for (const Field& field : table.decoder->schema().fields) {
+      bool wanted = table.columns.size() < k_feed_keys ||
+                    field.name == table.decoder->cid_column() ||
+                    (has_defaults && !field.on_request);
+      for (const std::string& name : {field.name, table.name + "." + field.name}) {
+        wanted = wanted || std::ranges::count(names, name) != 0;
+        unused.erase(name);
+      }
+      if (wanted) {
+        table.columns.push_back(field.name);
+      }
+      known.insert(field.name);
+    }
+  }
+  if (!unused.empty()) {
+    return fail(ErrorCode::invalid_argument, "column",
+                fmt::format("unknown column '{}' (available: {})", *unused.begin(),
+                            fmt::join(known, ", ")));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
+                                    const FollowRequest& source, const TableChoice& choice) {
+  const auto refusal = fail(ErrorCode::invalid_argument, model::k_table_option,
+                            "name one or more tables of live records, such as posts");
+  ChangeFeed feed(format, files, source);
+  for (const std::string& name : choice.tables) {
+    OpenOptions options = source.open;
+    VARVE_ASSIGN(const Face face, model::choose_table(format, name, options.options));
+    if (face != Face::state || !options.options.contains(model::k_table_option)) {
+      return refusal;
+    }
+    VARVE_ASSIGN(const auto opened, open_view(format, files, source.path, options));
+    // Null for the table of accounts, whose changes every feed has.
+    const auto* const table = dynamic_cast<const model::ChangingTable*>(opened.get());
+    if (table != nullptr && std::ranges::count(feed.tables_, name, &FeedTable::name) == 0) {
+      feed.tables_.push_back({name, table->change_decoder()});
+    }
+  }
+  if (feed.tables_.empty()) {
+    return refusal;
+  }
+  VARVE_TRY(choose_feed_columns(choice.columns, feed.tables_));
+  return feed;
+}
+
+// Older recordings have a resync as plain creates, which carry the revision of its reset.
+void ChangeFeed::mark_restated(model::Change& change) {
+  using enum model::Change::Kind;
+  if (change.kind == reset && !change.revision.empty()) {
+    if (reset_revisions_.size() == k_max_reset_revisions) {
+      reset_revisions_.clear();
+    }
+    reset_revisions_[std::string(change.did)] = change.revision;
+  } else if (change.kind == create) {
+    const auto found = reset_revisions_.find(change.did);
+    if (found != reset_revisions_.end() && found->second == change.revision) {
+      change.kind = restate;
+    }
+  }
+}
+
+Result<void> ChangeFeed::decode(const Batch& log, const Visit& visit) {
+  std::vector<model::Change> changes = tables_.front().decoder->changes(log);
+  const auto belongs = [&](const model::Change& change, std::size_t table) {
+    return change.is_of_record() && change.collection == tables_[table].decoder->collection();
+  };
+  std::vector<FeedRow> next;
+  for (std::size_t table = 0; table < tables_.size(); ++table) {
+    std::vector<std::uint32_t> rows;
+    for (const model::Change& change : changes) {
+      if (belongs(change, table)) {
+        rows.push_back(change.log_row);
+      }
+    }
+    if (!rows.empty()) {
+      const FeedTable& own = tables_[table];
+      next.push_back({table, std::make_shared<Batch>(own.decoder->rows(log, rows, own.columns))});
+    }
+  }
+  for (model::Change& change : changes) {
+    mark_restated(change);
+    bool has_row = false;
+    for (FeedRow& row : next) {
+      if (belongs(change, row.table)) {
+        VARVE_TRY(visit(change, row));
+        ++row.row;
+        has_row = true;
+      }
+    }
+    if (!has_row) {
+      VARVE_TRY(visit(change, {}));
+    }
+  }
+  return {};
+}
+
+Result<std::unique_ptr<StoreView>> ChangeFeed::view(model::Snapshot& snapshot,
+                                                    const FeedTable* table) const {
+  OpenOptions options = source_.open;
+  if (table != nullptr) {
+    options.options[model::k_table_option] = table->name;
+  }
+  VARVE_ASSIGN(auto opened, open_view(*format_, *files_, source_.path, options));
+  const auto same = [](const Field& a, const Field& b) {
+    return a.name == b.name && a.type == b.type && a.text_list == b.text_list;
+  };
+  if (table != nullptr && !std::ranges::equal(opened->schema(Face::state).fields,
+                                              table->decoder->schema().fields, same)) {
+    return fail(ErrorCode::io, "lexicon",
+                "the lexicon of " + table->name + " has changed; run the command again");
+  }
+  VARVE_TRY(model::share_snapshot(*opened, snapshot));
+  return opened;
+}
+
+ScanRequest ChangeFeed::request_for(Predicate rows) const {
+  ScanRequest request = source_.scan;
+  request.predicate = std::move(rows);
+  request.limit = UINT64_MAX;
+  return request;
+}
+
+Result<void> ChangeFeed::replay(model::Snapshot& snapshot, Predicate rows, const Visit& visit,
+                                FindingSink& findings) {
+  VARVE_ASSIGN(const auto log, view(snapshot));
+  model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
+    VARVE_TRY(decode(batch, visit));
+    return true;
+  });
+  VARVE_TRY(log->scan(request_for(std::move(rows)), sink, findings));
+  return {};
+}
+
+Result<void> ChangeFeed::scan_live(model::Snapshot& snapshot, const FeedTable& table,
+                                   Predicate rows, BatchSink& sink, FindingSink& findings) const {
+  VARVE_ASSIGN(const auto live, view(snapshot, &table));
+  ScanRequest request = request_for(std::move(rows));
+  request.face = Face::state;
+  request.columns = table.columns;
+  request.partial = true;  // the caller decides what a finding of damage means
+  VARVE_TRY(live->scan(request, sink, findings));
+  return {};
+}
+
+}  // namespace varve::store

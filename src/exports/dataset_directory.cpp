@@ -222,6 +222,9 @@ std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const 
   }
   DatasetSummary summary{*state, {}};
   for (const auto& entry : (*root)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.starts_with(k_marker_prefix)) {
+      summary.notes.push_back(entry.name.substr(k_marker_prefix.size()));
+    }
     if (auto gap = parse_gap_name(entry.name)) {
       summary.gaps.push_back(*std::move(gap));
     } else if (entry.name.starts_with(k_until_prefix)) {
@@ -231,6 +234,14 @@ std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const 
   }
   std::ranges::sort(summary.gaps, {}, &model::Gap::first);
   return summary;
+}
+
+Result<std::vector<DatasetFile>> list_dataset_files(io::FileSystem& files,
+                                                    const std::string& path) {
+  VARVE_ASSIGN(const auto root, files.open_directory(path));
+  std::vector<DatasetFile> found;
+  VARVE_TRY(list_parts(*root, "", found));
+  return found;
 }
 
 Result<DatasetDirectory> DatasetDirectory::open(io::FileSystem& files, io::Environment& environment,
@@ -332,7 +343,8 @@ void DatasetDirectory::open_outside() {
 
 Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view content,
                                        bool replaces) {
-  VARVE_ASSIGN(const auto directory, files_->make_directories(path_ + "/" + file.partition));
+  VARVE_ASSIGN(const auto directory,
+               files_->make_directories(root_of(file) + "/" + file.partition));
   if (outside_ != nullptr) {
     if (auto staged = io::StagedFile::create(*outside_, outside_name_)) {
       auto done = staged->file().write_at(base::as_bytes(content), 0);
@@ -361,12 +373,35 @@ Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view
   return published;
 }
 
-Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content) {
+Result<void> DatasetDirectory::attach_hidden(const std::string& path) {
+  VARVE_ASSIGN(const auto hidden, files_->open_directory(path));
+  VARVE_TRY(remove_uncommitted(*hidden, state_.commits));
+  hidden_path_ = path;
+  return {};
+}
+
+bool DatasetDirectory::has_note(const std::string& name) const {
+  return root_->identity_of(std::string(k_marker_prefix) + name).has_value();
+}
+
+Result<void> DatasetDirectory::set_note(const std::string& name, bool present) {
+  const std::string whole = std::string(k_marker_prefix) + name;
+  if (present) {
+    VARVE_ASSIGN(const auto note, root_->open_file(whole, io::OpenMode::create));
+    VARVE_TRY(note->sync());
+  } else {
+    VARVE_TRY(root_->remove_file(whole));
+  }
+  return root_->sync();
+}
+
+Result<void> DatasetDirectory::add(const std::string& partition, std::string_view content,
+                                   bool hidden) {
   has_files_ = true;
   if (rounds_ != 0) {
     VARVE_TRY(remove_left_over());
   }
-  const DatasetFile file{partition, part_name(state_.commits + rounds_)};
+  const DatasetFile file{partition, part_name(state_.commits + rounds_), hidden};
   const bool replaces = std::erase(left_over_, file) != 0;
   return publish(file, content, replaces);
 }
@@ -380,12 +415,17 @@ Result<void> DatasetDirectory::remove_left_over() {
 
 Result<std::vector<DatasetFile>> DatasetDirectory::files() const {
   std::vector<DatasetFile> found;
+  if (!hidden_path_.empty()) {
+    VARVE_ASSIGN(found, list_dataset_files(*files_, hidden_path_));
+    std::ranges::for_each(found, [](DatasetFile& file) { file.hidden = true; });
+  }
   VARVE_TRY(list_parts(*root_, "", found));
   return found;
 }
 
 Result<std::unique_ptr<io::File>> DatasetDirectory::open_file(const DatasetFile& file) const {
-  return files_->open_file(path_ + "/" + file.partition + "/" + file.name, io::OpenMode::read);
+  return files_->open_file(root_of(file) + "/" + file.partition + "/" + file.name,
+                           io::OpenMode::read);
 }
 
 Result<void> DatasetDirectory::replace(const DatasetFile& file, std::string_view content) {
@@ -393,13 +433,13 @@ Result<void> DatasetDirectory::replace(const DatasetFile& file, std::string_view
 }
 
 Result<void> DatasetDirectory::remove(const DatasetFile& file) {
-  VARVE_ASSIGN(const auto directory, files_->open_directory(path_ + "/" + file.partition));
+  VARVE_ASSIGN(const auto directory, files_->open_directory(root_of(file) + "/" + file.partition));
   VARVE_TRY(directory->remove_file(file.name));
   VARVE_TRY(directory->sync());
   // An empty partition goes too, since its name may be that of a deleted account.
   for (std::string partition = file.partition; partition != ".";) {
     const io::SplitPath place = io::split_path(partition);
-    VARVE_ASSIGN(const auto parent, files_->open_directory(path_ + "/" + place.parent));
+    VARVE_ASSIGN(const auto parent, files_->open_directory(root_of(file) + "/" + place.parent));
     if (!parent->remove_directory(place.name)) {
       break;
     }

@@ -6,6 +6,8 @@
 //   _varve.gap.301-977                                       rows that the source no longer had
 //   _varve.until.1783166400000000                            an --until that OPTIONS may include
 //   _varve.deletes.SEQ.COMMITS.DIGEST                        how far deletions were applied
+//   _varve.hidden.ID                                         see dataset_hidden.hpp
+//   _varve.widening                                          some files may lack new columns
 //   _varve.lock
 //
 // 1. Each file of a commit is published durably under the commit's number.
@@ -58,6 +60,7 @@ struct DatasetSummary {
   DatasetState state;
   std::vector<model::Gap> gaps;
   std::vector<std::int64_t> untils = {};
+  std::vector<std::string> notes = {};  // the names of all `_varve.` files, without that prefix
 };
 // Nullopt if `path` is not a dataset. Takes no lock.
 std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const std::string& path);
@@ -65,9 +68,13 @@ std::optional<DatasetSummary> read_dataset_summary(io::FileSystem& files, const 
 struct DatasetFile {
   std::string partition;
   std::string name;
+  bool hidden = false;  // it is in the directory of hidden rows
 
   friend bool operator==(const DatasetFile&, const DatasetFile&) = default;
 };
+
+// The files that readers see. Takes no lock.
+Result<std::vector<DatasetFile>> list_dataset_files(io::FileSystem& files, const std::string& path);
 
 class DatasetDirectory {
  public:
@@ -84,7 +91,13 @@ class DatasetDirectory {
 
   const DatasetState& state() const { return state_; }
   // Adds the file of one partition ("day=.../collection=...") to the next commit.
-  Result<void> add(const std::string& partition, std::string_view content);
+  Result<void> add(const std::string& partition, std::string_view content, bool hidden = false);
+  // Names the directory of the hidden files, and removes the uncommitted ones. Call it before
+  // add().
+  Result<void> attach_hidden(const std::string& path);
+  // Durably creates or removes the empty file `_varve.NAME`.
+  Result<void> set_note(const std::string& name, bool present);
+  bool has_note(const std::string& name) const;
   // Lets add() take the same partitions again for the same commit.
   void next_files() { rounds_ += std::exchange(has_files_, false) ? 1 : 0; }
   // The next commit also switches to these options, which have this --until or none.
@@ -107,6 +120,9 @@ class DatasetDirectory {
   Result<std::unique_ptr<io::File>> open_file(const DatasetFile& file) const;
   Result<void> replace(const DatasetFile& file, std::string_view content);
   Result<void> remove(const DatasetFile& file);
+  const std::string& root_of(const DatasetFile& file) const {
+    return file.hidden ? hidden_path_ : path_;
+  }
 
  private:
   DatasetDirectory(io::FileSystem& files, io::Environment& environment, std::string path)
@@ -121,6 +137,7 @@ class DatasetDirectory {
   io::FileSystem* files_;
   io::Environment* environment_;
   std::string path_;
+  std::string hidden_path_;
   std::unique_ptr<io::Directory> root_;
   std::unique_ptr<io::File> lock_;
   DatasetState state_;

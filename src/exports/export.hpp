@@ -64,6 +64,8 @@ struct ExportReport {
   std::uint64_t requests = 0;      // to ClickHouse
   std::uint64_t deleted_rows = 0;  // by `apply_deletes`
   std::uint64_t rewritten_files = 0;
+  std::uint64_t hidden_rows = 0;  // of earlier runs, which `active-only` has moved
+  std::uint64_t returned_rows = 0;
   Verdict verdict = Verdict::clean;
   bool complete = true;               // false: stopped on request
   bool earlier_damage = false;        // an earlier run skipped damaged data

@@ -16,16 +16,19 @@
 #include <optional>
 #include <utility>
 
-#include "base/json_writer.hpp"
 #include "encoders/column_traits.hpp"
-#include "engine/replace_whole.hpp"
+#include "exports/dataset_columns.hpp"
 #include "exports/dataset_deletes.hpp"
 #include "exports/dataset_directory.hpp"
+#include "exports/dataset_hidden.hpp"
+#include "exports/dataset_rebuild.hpp"
 #include "exports/dataset_rows.hpp"
+#include "exports/dataset_settings.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/output_file.hpp"
+#include "model/table_options.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {
@@ -103,90 +106,37 @@ Result<output::DatasetLayout> dataset_layout(const ExportJob& job) {
   return layout;
 }
 
-// What a dataset was written with, apart from filters and columns.
-struct DatasetSettings {
-  bool null_partitions = false;  // as the first release wrote them
-  std::optional<std::int64_t> until_us;
-};
-
-// Everything that must be equal in two runs. The end of a --seq range may move.
-std::uint64_t options_hash(const ExportJob& job, ScanRequest request,
-                           const DatasetSettings& settings) {
-  request.predicate.seq_last.reset();
-  request.predicate.until_us = settings.until_us;
-  request.strict = false;
-  std::vector<std::string> form{job.options.partition_by.value_or("")};
-  if (!settings.null_partitions) {
-    form.emplace_back("_none");
+// The ID of the dataset's hidden rows, for a run with --active-only. Empty if they are not kept, so
+// that the scan must leave them out. `was_active_only`: so were the earlier runs.
+Result<std::string> hidden_rows_id(const ExportJob& job, const std::string& place,
+                                   bool was_active_only) {
+  const auto dataset = output::read_dataset_summary(job.files, place);
+  const bool has_rows = dataset && dataset->state.commits != 0;
+  if (std::string id = HiddenRows::id_of(dataset); !id.empty()) {
+    return id;
   }
-  add_lexicon_form(job.view.schema(job.face), request, form);
-  return base::xxh3_64(base::as_bytes(export_identity(job.format.name(), request, form)));
-}
-
-// The values that the --until of a dataset may have had. The first release recorded none, so the
-// round times after its last row are tried.
-std::vector<std::optional<std::int64_t>> possible_untils(const output::DatasetSummary& dataset) {
-  constexpr std::int64_t k_minute_us = 60'000'000;
-  constexpr std::int64_t k_steps = 3000;  // two days of minutes, and four months of hours
-  std::vector<std::optional<std::int64_t>> untils{std::nullopt};
-  untils.insert(untils.end(), dataset.untils.begin(), dataset.untils.end());
-  const auto last_us = std::bit_cast<std::int64_t>(dataset.state.check);
-  if (dataset.untils.empty() && !dataset.state.cursor && last_us < INT64_MAX / 2) {
-    for (std::int64_t i = 1; i <= k_steps; ++i) {
-      for (const std::int64_t step : {k_minute_us, 60 * k_minute_us}) {
-        untils.emplace_back((last_us / step + i) * step);
-      }
+  if (!job.options.apply_deletes) {
+    if (has_rows && job.face == Face::log) {
+      job.observer.warn(
+          "--active-only applies only to the rows that this run adds; pass "
+          "--apply-deletes to apply it to the whole dataset");
     }
+    return "";
   }
-  return untils;
-}
-
-// The settings of the existing dataset if this run differs at most in them; otherwise `wanted`.
-DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& request,
-                                  const output::DatasetSummary& dataset,
-                                  const DatasetSettings& wanted) {
-  auto untils = possible_untils(dataset);
-  untils.insert(untils.begin(), wanted.until_us);
-  for (const auto& until : untils) {
-    for (const bool null_partitions : {wanted.null_partitions, true}) {
-      if (options_hash(job, request, {null_partitions, until}) == dataset.state.options) {
-        return {null_partitions, until};
-      }
-    }
+  auto id = HiddenRows::create(job);
+  if (!id) {
+    id.error().message += "; to follow takedowns and returns, a dataset needs the directory " +
+                          HiddenRows::path_of(job, "");
   }
-  return wanted;
-}
-
-Result<void> check_until(const ExportJob& job, std::optional<std::int64_t> earlier,
-                         std::optional<std::int64_t> wanted) {
-  const bool may_move = job.face == Face::log && job.format.has_seq();
-  if (earlier == wanted || (may_move && earlier && *earlier < wanted.value_or(INT64_MAX))) {
-    return {};
+  if (!id && !has_rows) {
+    job.observer.warn(id.error().text());
+    return "";
   }
-  std::string was = earlier ? "with --until " : "without --until";
-  if (earlier) {
-    base::append_rfc3339(was, *earlier);
-  }
-  return fail(ErrorCode::invalid_argument, "resume",
-              fmt::format("this dataset was written {}, and --until can {}; repeat that, or pass "
-                          "--force to rebuild the dataset",
-                          was, may_move ? "only move forward" : "move only in a numbered log"),
-              job.options.output);
-}
-
-// An account can be hidden, or return, after the run that decided about its rows.
-Result<void> check_active_only_extension(const ExportJob& job) {
-  if (job.options.apply_deletes) {
-    return usage_error(
-        "--apply-deletes does not follow accounts that are hidden or return later; renew a "
-        "dataset of --active-only with --force");
-  }
-  if (job.face == Face::log) {
+  if (id && has_rows && was_active_only) {
     job.observer.warn(
-        "--active-only applies only to the rows that this run adds; pass --force to apply it to "
-        "the whole dataset");
+        "the rows that earlier runs left out do not come back when their account returns");
   }
-  return {};
+  return id;
 }
 
 // Ends the request at the last row before its --until, so that the cursor stays there.
@@ -240,11 +190,14 @@ void request_columns(const output::DatasetLayout& layout, const Schema& schema,
 // One run over an open dataset.
 class DatasetExport final : public BatchSink, public FindingSink {
  public:
+  // `hidden` may be null.
   DatasetExport(const ExportJob& job, output::DatasetDirectory& directory,
-                output::DatasetLayout layout)
+                output::DatasetLayout layout, const HiddenRows* hidden)
       : job_(job),
         directory_(directory),
         is_deletable_(check_deletable(job, layout).has_value()),
+        hidden_(hidden),
+        hidden_rows_(job.view.schema(job.face), layout),
         rows_(job.view.schema(job.face), std::move(layout)),
         before_(directory.state()),
         state_(before_) {}
@@ -283,7 +236,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
           "a partition value is too long for a directory name; it was shortened and ends in '~' "
           "and a hash");
     }
-    job_.report.rows = state_.rows - before_.rows;
+    job_.report.rows = state_.rows - before_.rows - hidden_count_;
     job_.report.earlier_damage = before_.has_gaps;
     job_.report.verdict = before_.has_gaps ? Verdict::damaged : summary.verdict;
     return {};
@@ -382,7 +335,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
     };
     auto summary = job_.view.scan(request, sink, *this);
     if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
-      const bool can_follow = before_.cursor && !request.options.contains("active-only");
+      const bool can_follow = before_.cursor.has_value();
       return other_source(std::string("its first rows are not the exported ones") +
                           (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }
@@ -424,7 +377,9 @@ class DatasetExport final : public BatchSink, public FindingSink {
     const int seq = batch.schema->find("seq");
     const Column* const seqs = seq < 0 ? nullptr : &batch.columns[static_cast<std::size_t>(seq)];
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      rows_.add(batch, row);
+      const bool hides = hidden_ != nullptr && hidden_->hides(batch, row);
+      (hides ? hidden_rows_ : rows_).add(batch, row);
+      hidden_count_ += hides ? 1 : 0;
       if (!may_commit_ && seqs != nullptr && seqs->layout != Column::Layout::absent) {
         lowest_seq_ = std::min(lowest_seq_, seqs->value<std::uint64_t>(row));
       }
@@ -433,7 +388,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
     state_.has_gaps = state_.has_gaps || met_damage_;
     note_place_();
     job_.observer.progress(state_.rows - before_.rows);
-    if (rows_.memory_bytes() >= k_commit_bytes ||
+    if (rows_.memory_bytes() + hidden_rows_.memory_bytes() >= k_commit_bytes ||
         rows_.rows() >= job_.options.batch.value_or(UINT64_MAX)) {
       VARVE_TRY(commit());
     }
@@ -441,10 +396,12 @@ class DatasetExport final : public BatchSink, public FindingSink {
   }
 
   Result<void> commit() {
-    if (rows_.rows() != 0) {
-      VARVE_TRY(rows_.flush([this](const std::string& partition, std::string_view file) {
-        return directory_.add(partition, file);
-      }));
+    for (output::DatasetRows* const rows : {&hidden_rows_, &rows_}) {
+      if (rows->rows() != 0) {
+        VARVE_TRY(rows->flush([&](const std::string& partition, std::string_view file) {
+          return directory_.add(partition, file, rows == &hidden_rows_);
+        }));
+      }
     }
     directory_.next_files();
     return may_commit_ ? directory_.commit(state_) : Result<void>();
@@ -453,7 +410,10 @@ class DatasetExport final : public BatchSink, public FindingSink {
   const ExportJob& job_;
   output::DatasetDirectory& directory_;
   bool is_deletable_;
+  const HiddenRows* hidden_;
+  output::DatasetRows hidden_rows_;
   output::DatasetRows rows_;
+  std::uint64_t hidden_count_ = 0;
   const output::DatasetState before_;      // of the earlier runs
   output::DatasetState state_;             // including the buffered rows
   std::function<void()> note_place_;       // in state_, after the rows so far
@@ -463,53 +423,48 @@ class DatasetExport final : public BatchSink, public FindingSink {
   bool may_commit_ = true;
 };
 
-output::OutputError creation_error(const Error& error) {
-  return {error, error.code == ErrorCode::io ? output::k_cannot_create : exit_code(error)};
-}
+// What a run is to do, once its options are checked.
+struct DatasetPlan {
+  output::DatasetLayout layout;
+  DatasetSettings earlier;
+  DatasetSettings wanted;
+  std::uint64_t options = 0;
+  bool had_gaps = false;
+};
 
-// The old dataset may be the only copy of its rows, so it stays until the new one is complete.
-std::expected<void, output::OutputError> rebuild_dataset(
-    const ExportJob& job,
-    const std::function<Result<output::DatasetDirectory>(const std::string&)>& make) {
-  const std::string& path = job.options.output;
-  const auto old = output::DatasetDirectory::lock_to_replace(job.files, job.environment, path);
-  if (!old) {
-    return std::unexpected(creation_error(old.error()));
+Result<void> extend_dataset(const ExportJob& job, ScanRequest request, const DatasetPlan& plan,
+                            const std::string& hidden_id, output::DatasetDirectory& directory) {
+  VARVE_TRY(directory.change_options(plan.options, plan.wanted.until_us));
+  std::optional<HiddenRows> hidden;
+  if (!hidden_id.empty()) {
+    request.options.erase(model::k_active_only_option);
+    request.columns.insert(request.columns.end(), {"did", job.face == Face::log ? "kind" : "seq"});
+    VARVE_TRY(hidden.emplace(job, directory).open(hidden_id, request));
   }
-  if (const auto extent = model::read_extent(job.view); extent && extent->first_segment > 0U) {
-    job.observer.warn(
-        "the store's oldest segments were removed, so the rebuilt dataset will lack any rows that "
-        "came from them");
+  if (plan.earlier.columns != plan.wanted.columns) {
+    VARVE_TRY(directory.set_note(k_widening_note, true));
   }
-  const auto build = [&](const std::string& staged) -> Result<void> {
-    VARVE_ASSIGN(auto made, make(staged));
-    return old->copy_foreign_files(made);
-  };
-  const auto verify = [&](const std::string&) -> Result<void> {
-    if (job.report.verdict > Verdict::torn && !job.options.allow_gap) {
-      return fail(error_code(job.report.verdict), "incomplete",
-                  "the store could not be read in full, so the dataset was not rebuilt; repair the "
-                  "store, or pass --allow-gap",
-                  path);
+  DatasetExport run(job, directory, plan.layout, hidden ? &*hidden : nullptr);
+  if (plan.earlier.until_us && plan.earlier.until_us != plan.wanted.until_us) {
+    VARVE_TRY(run.catch_up(request, *plan.earlier.until_us));
+  }
+  // It also checks that the store continues the dataset, which all later steps rely on.
+  VARVE_TRY(run.run(request));
+  if (directory.has_note(k_widening_note)) {
+    VARVE_TRY(widen_dataset(job, request, plan.layout, directory));
+  }
+  if (job.options.apply_deletes) {
+    if (!job.report.gaps.empty() || plan.had_gaps) {
+      job.observer.warn(
+          "the deletions in the dataset's gaps are unknown, so it may still contain deleted "
+          "records; `varve info` lists the gaps");
     }
-    return {};
-  };
-  VARVE_ASSIGN(const model::Replaced replaced,
-               model::replace_whole(job.files, job.environment,
-                                    {.target = path,
-                                     .old = model::OldTarget::remove,
-                                     .verb = "export",
-                                     .build = build,
-                                     .verify = verify}));
-  if (!replaced.change.removal) {
-    job.observer.warn("the old dataset was not removed: " + replaced.change.removal.error().text());
+    VARVE_TRY(apply_deletes(job, request, plan.layout, directory));
   }
-  return {};
+  return hidden ? hidden->settle(plan.layout) : Result<void>();
 }
 
-}  // namespace
-
-std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request) {
+std::expected<void, output::OutputError> write_dataset(const ExportJob& job, ScanRequest request) {
   const std::string& path = job.options.output;
   if (path.empty() || request.limit != UINT64_MAX || request.reverse) {
     return usage_error("--partition-by needs -o DIRECTORY and does not take --limit or --reverse");
@@ -521,10 +476,18 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
   for (const std::size_t field : layout.columns) {
     request.columns.push_back(schema.fields[field].name);
   }
+  const auto deletable = check_deletable(job, layout);
+  if (job.options.apply_deletes && !deletable) {
+    return std::unexpected(deletable.error());
+  }
+  VARVE_TRY(load_parquet_writer(job.options));
   const auto existing = output::read_dataset_summary(job.files, path);
-  const DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us};
+  const bool extends = existing && !job.options.force;
+  DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us,
+                         request.options.contains(model::k_active_only_option), request.columns};
+  const bool can_change = deletable && (job.face == Face::log || job.options.apply_deletes);
   DatasetSettings earlier =
-      existing && !job.options.force ? existing_settings(job, request, *existing, wanted) : wanted;
+      extends ? existing_settings(job, request, *existing, wanted, can_change) : wanted;
   if (const auto movable = check_until(job, earlier.until_us, wanted.until_us); !movable) {
     if (existing && existing->state.commits != 0) {
       return std::unexpected(movable.error());
@@ -532,8 +495,8 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
     earlier = wanted;  // a dataset without rows takes any options
   }
   const std::uint64_t earlier_options = options_hash(job, request, earlier);
-  const std::uint64_t options =
-      options_hash(job, request, {earlier.null_partitions, wanted.until_us});
+  wanted.null_partitions = earlier.null_partitions;
+  const std::uint64_t options = options_hash(job, request, wanted);
   for (output::PartitionKey& key : layout.keys) {
     key.empty_is_null = earlier.null_partitions;
   }
@@ -541,51 +504,63 @@ std::expected<void, output::OutputError> export_dataset(const ExportJob& job, Sc
     VARVE_ASSIGN(layout.metadata["ARROW:schema"],
                  output::encoded_arrow_schema(schema, layout.columns));
   }
-  if (job.options.apply_deletes) {
-    VARVE_TRY(check_deletable(job, layout));
-  }
-  if (existing && !job.options.force && request.options.contains("active-only")) {
-    VARVE_TRY(check_active_only_extension(job));
-  }
   request_columns(layout, schema, request);
   if (wanted.until_us && job.face == Face::log && job.format.has_seq()) {
     VARVE_TRY(stop_at_until(job, request));
   }
-  VARVE_TRY(load_parquet_writer(job.options));
+  const DatasetPlan plan{layout, earlier, wanted, options, extends && !existing->gaps.empty()};
 
   const auto open = [&](const std::string& place) {
     return output::DatasetDirectory::open(job.files, job.environment, place, earlier_options);
   };
-  const auto extend = [&](output::DatasetDirectory& directory) -> Result<void> {
-    VARVE_TRY(directory.change_options(options, wanted.until_us));
-    DatasetExport run(job, directory, layout);
-    if (earlier.until_us && options != earlier_options) {
-      VARVE_TRY(run.catch_up(request, *earlier.until_us));
+  std::string hidden_id;
+  const auto extend = [&](output::DatasetDirectory& directory,
+                          const std::string& place) -> Result<void> {
+    if (wanted.active_only) {
+      VARVE_ASSIGN(hidden_id, hidden_rows_id(job, place, earlier.active_only));
     }
-    VARVE_TRY(run.run(request));
-    if (job.options.apply_deletes &&
-        (!job.report.gaps.empty() || (existing && !job.options.force && !existing->gaps.empty()))) {
-      job.observer.warn(
-          "the deletions in the dataset's gaps are unknown, so it may still contain deleted "
-          "records; `varve info` lists the gaps");
-    }
-    return job.options.apply_deletes ? apply_deletes(job, request, layout, directory)
-                                     : Result<void>();
+    return extend_dataset(job, request, plan, hidden_id, directory);
   };
   if (job.options.force && existing) {
-    return rebuild_dataset(job, [&](const std::string& staged) -> Result<output::DatasetDirectory> {
-      VARVE_ASSIGN(auto directory, open(staged));
-      directory.stage_inside();
-      VARVE_TRY(extend(directory));
-      return directory;
-    });
+    auto rebuilt =
+        rebuild_dataset(job, [&](const std::string& staged) -> Result<output::DatasetDirectory> {
+          VARVE_ASSIGN(auto directory, open(staged));
+          directory.stage_inside();
+          VARVE_TRY(extend(directory, staged));
+          return directory;
+        });
+    if (rebuilt) {
+      HiddenRows::remove(job, HiddenRows::id_of(existing));
+    } else if (const auto now = output::read_dataset_summary(job.files, path);
+               now && HiddenRows::id_of(now) != hidden_id) {
+      HiddenRows::remove(job, hidden_id);
+    }
+    return rebuilt;
   }
   auto directory = open(path);
   if (!directory) {
     return std::unexpected(creation_error(directory.error()));
   }
-  VARVE_TRY(extend(*directory));
+  VARVE_TRY(extend(*directory, path));
   return {};
+}
+
+}  // namespace
+
+std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request) {
+  auto done = write_dataset(job, std::move(request));
+  // Whoever is advised to rebuild must know the price.
+  if ((done ? job.report.earlier_damage : done.error().error.message.contains(" --force ")) &&
+      load_parquet_writer(job.options)) {
+    const std::string lost =
+        rows_beyond_store(job, !done && done.error().error.reason == k_changed);
+    if (!lost.empty() && done) {
+      job.observer.warn(lost + ", which --force would lose");
+    } else if (!lost.empty()) {
+      done.error().error.message += "; " + lost + ", which --force would lose";
+    }
+  }
+  return done;
 }
 
 }  // namespace varve::exports

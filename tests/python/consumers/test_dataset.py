@@ -191,10 +191,24 @@ class Dataset(ArchiveTest):
             if night % 2:
                 varve.compact(store)
 
-    def test_active_only_does_not_pretend_to_cover_earlier_runs(self):
-        self.export(ARCHIVE, "--active-only", "--apply-deletes", "--seq", "..10")
+    def test_active_only_covers_earlier_runs_with_apply_deletes(self):
+        self.export(ARCHIVE, "--active-only", "--seq", "..10")
         self.assertIn("only to the rows that this run adds", self.export(ARCHIVE, "--active-only"))
-        self.assertIn("--force", self.export(ARCHIVE, "--active-only", "--apply-deletes", code=64))
+        self.assertIn("do not come back", self.export(ARCHIVE, "--active-only", "--apply-deletes"))
+
+    def test_every_reader_opens_a_dataset_that_hid_rows_and_gained_columns(self):
+        store, options = self.copy(), ["--table", "posts", "--apply-deletes", "--active-only"]
+        self.export(store, *options, "--columns", "uri,seq,did", by="day")
+        takedown = {"kind": "account", "record": {"active": False, "status": "takendown"}}
+        self.append(store, takedown | {"did": self.column("did")[0]})
+        self.append(store, {"kind": "create", "collection": "app.bsky.feed.post", "rkey": "1",
+                            "record": {}})
+        names = ["uri", "langs", "seq", "did", "record", "created_at", "cid"]
+        self.export(store, *options, "--columns", ",".join(names), by="day")
+        wanted = polars.DataFrame(varve.open(store).table("posts", columns=names, active_only=True))
+        found = polars.scan_parquet(self.lake).select(wanted.columns).sort("seq").collect()
+        self.assertEqual(found.rows(), wanted.rows())
+        self.assertCountEqual(pandas.read_parquet(self.lake)["cid"], wanted["cid"])
 
     def test_deletions_also_reach_the_rows_that_a_later_run_adds(self):
         store = self.scratch / "store"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The reference of metrics, from what the three services answer on loopback."""
+"""The reference of metrics, from what the services answer on loopback."""
 import contextlib
 import re
 import subprocess
@@ -15,7 +15,7 @@ import pages
 ANY_PORT = "127.0.0.1:0"
 METRIC = re.compile(r"^# HELP (\S+) (.*)\n# TYPE \1 (\w+)$", re.M)
 HEAD = """Each service answers at `/metrics` in the text format of Prometheus. `serve` does so on
-its own address; `record` and `job serve` need `--metrics ADDR:PORT`. Counters start at 0 with each
+its own address; the others need `--metrics ADDR:PORT`. Counters start at 0 with each
 process. The guides have alerts for [a recorder](../archives/deploy.md#monitoring) and for
 [a job queue](../queue/deploy.md#monitoring)."""
 
@@ -64,6 +64,8 @@ def page(varve: str) -> Iterator[str]:
         server = start(f"serve archive --listen {ANY_PORT}", "serving")
         for title, address in {
             "record": start(f"record {server} feed --metrics {ANY_PORT}", "connected"),
+            "export": start(f"export archive --follow --table posts -o a.db --metrics {ANY_PORT}",
+                            "following"),
             "serve": server,
             "job serve": start(f"job serve jobs --socket sock --metrics {ANY_PORT}", "serving"),
         }.items():

@@ -72,7 +72,8 @@ SHAPING = {
     "key": "seq",
     "url": "unused",
 }
-VALUES = SELECTING | SHAPING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
+FOLLOWING = dict.fromkeys("follow idle-exit metrics prefix reconcile resync-wait".split())
+VALUES = SELECTING | SHAPING | FOLLOWING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
 # These choose the reader, the table, resources or the order of a state, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
@@ -214,7 +215,7 @@ class Options(unittest.TestCase):
             self.assertGreater(len(offered), 10)
             for option, value in offered:
                 self.assertIn(option, {*VALUES, *OTHERS})
-                if option not in {*SELECTING, *SHAPING, *OTHERS}:  # it is another format's
+                if option not in {*SELECTING, *SHAPING, *OTHERS}:  # another format's, or needs more
                     with self.subTest(option, verb=verb):
                         run(verb, STORE, *rest, f"--{option}{'=1' if value else ''}", code=64)
 

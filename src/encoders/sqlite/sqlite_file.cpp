@@ -38,7 +38,10 @@ int bind_bytes(sqlite3_stmt* statement, int at, std::string_view bytes, bool tex
              : sqlite3_bind_blob64(statement, at, data, bytes.size(), SQLITE_STATIC);
 }
 
-int bind(sqlite3_stmt* statement, int at, ColumnType type, const Column& column, std::size_t row) {
+}  // namespace
+
+int bind_sqlite_value(sqlite3_stmt* statement, int at, ColumnType type, const Column& column,
+                      std::size_t row) {
   if (column.layout == Column::Layout::absent || column.is_null(row)) {
     return sqlite3_bind_null(statement, at);
   }
@@ -62,6 +65,8 @@ int bind(sqlite3_stmt* statement, int at, ColumnType type, const Column& column,
   }
   return SQLITE_OK;
 }
+
+namespace {
 
 struct Finalize {
   void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
@@ -188,8 +193,8 @@ struct SqliteFile::Impl {
     for (std::size_t row = 0; row < batch.rows; ++row) {
       int place = 0;
       for (const std::size_t at : request.columns) {
-        if (bind(insert.get(), ++place, request.schema->fields[at].type, batch.columns[at], row) !=
-            SQLITE_OK) {
+        if (bind_sqlite_value(insert.get(), ++place, request.schema->fields[at].type,
+                              batch.columns[at], row) != SQLITE_OK) {
           return error();
         }
       }

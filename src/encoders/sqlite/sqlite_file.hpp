@@ -10,7 +10,13 @@
 
 #include "varve/scan.hpp"
 
+struct sqlite3_stmt;
+
 namespace varve::output {
+
+// Binds a value as SqliteFile stores it, and returns SQLite's code. Text is borrowed, not copied.
+int bind_sqlite_value(sqlite3_stmt* statement, int at, ColumnType type, const Column& column,
+                      std::size_t row);
 
 struct SqliteFileRequest {
   const Schema* schema = nullptr;    // outlives the file

@@ -60,7 +60,7 @@ ReadProgress::ReadProgress(Session& session)
       err_(session.context().error) {
   const std::string& verb = session.command().name;
   if ((session.command().shared & k_read_progress) != k_read_progress || feeds_a_viewer(session) ||
-      session.progress_mode() == terminal::ProgressMode::never) {
+      session.has("follow") || session.progress_mode() == terminal::ProgressMode::never) {
     return;
   }
   stores_ = std::span(session.arguments().operands).first(verb == "diff" ? 2 : 1);

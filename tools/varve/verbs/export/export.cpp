@@ -10,6 +10,7 @@
 #include "cli/interrupt.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
+#include "verbs/export/export_follow.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -90,6 +91,11 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
                                   terminal::counted(report.deleted_rows, "deleted row"),
                                   terminal::counted(report.rewritten_files, "file")));
     }
+    if (report.hidden_rows + report.returned_rows != 0) {
+      session.message(fmt::format("hid {} and brought back {}",
+                                  terminal::counted(report.hidden_rows, "row"),
+                                  terminal::counted(report.returned_rows, "row")));
+    }
   } else if (report.form == "clickhouse") {
     session.message(fmt::format("sent {} rows to {} (requests: {})", report.rows, options.table,
                                 report.requests));
@@ -104,7 +110,24 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
   return exit_code(report.verdict);
 }
 
+Result<void> refuse_follow_options(const Arguments& arguments) {
+  for (const std::string& name : split_words("idle-exit metrics prefix reconcile resync-wait")) {
+    if (arguments.has(name)) {
+      return fail(ErrorCode::invalid_argument, "usage", "--" + name + " needs --follow");
+    }
+  }
+  if (arguments.value("to") == "postgres" || arguments.values("table").size() > 1) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--to postgres and a second --table need --follow; add --idle-exit 0 to load once");
+  }
+  return {};
+}
+
 Result<int> export_store(Session& session, const std::string& path) {
+  if (session.has("follow")) {
+    return follow_into_database(session, path);
+  }
+  VARVE_TRY(refuse_follow_options(session.arguments()));
   VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
   if (lists_word("arrow feather parquet", form) && options.output.empty() && !session.has("plan") &&
@@ -152,7 +175,7 @@ const Registration k_export({
     .group = Group::read,
     .order = 8,
     .summary = "write the log or the state for other programs: JSON Lines, CSV, SQLite, Arrow, "
-               "Parquet, ClickHouse",
+               "Parquet, ClickHouse, PostgreSQL",
     .description =
         "Writes the rows that pass the filters as `jsonl` (the lines of `cat` and `state`), `csv` "
         "(RFC 4180), a `sqlite` database, `arrow` (Arrow's IPC stream), `feather` (Arrow's IPC "
@@ -161,7 +184,10 @@ const Registration k_export({
         "it is complete and durable; without -o the rows go to stdout (`sqlite` needs a file). "
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
         "rows.\n\n"
-        "Damage does not stop the export: every intact row is written, each gap is reported on "
+        "--follow keeps tables of a SQLite or PostgreSQL database current with a jss archive, "
+        "until it is stopped. It stops before damage or a gap (docs/archives/database.md).\n\n"
+        "Damage does not stop any other export: every intact row is written, each gap is reported "
+        "on "
         "stderr, and the exit code is 2. A dataset, a ClickHouse load and --resume stop before a "
         "missing segment (2), and before rows that were removed since the last run (66).",
     .operands = {{"STORE", "file or directory of any format"}},
@@ -178,11 +204,12 @@ const Registration k_export({
          {"export jobs/ --to csv --face state", "one line per job"}},
     .options =
         {{"to", "FORM", "what to write (default: by the ending of FILE)", 0, false,
-          "arrow clickhouse csv feather jsonl parquet sqlite"},
+          "arrow clickhouse csv feather jsonl parquet postgres sqlite"},
          {"output", "FILE", "the new file (default and -: stdout)", 'o', false, "", false, true},
          {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
-         {"allow-gap", "", "dataset, clickhouse, --resume: record missing rows and continue"},
+         {"allow-gap", "",
+          "dataset, clickhouse, --resume, --follow: record missing rows and continue"},
          {"face", "NAME", "the log (default) or the state", 0, false, "log state"},
          {"columns", "A,B...", "all but jsonl: only these columns, in this order"},
          {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
@@ -194,9 +221,16 @@ const Registration k_export({
           "current"},
          {"null-partitions", "",
           "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
-         {"url", "URL", "clickhouse: http://HOST:PORT of the server"},
+         {"url", "URL", "clickhouse: http://HOST:PORT of the server; postgres: as for psql"},
          {"table", "TABLE",
-          "a typed table such as posts; clickhouse: the destination, [DATABASE.]TABLE"},
+          "a typed table such as posts; clickhouse: the destination, [DATABASE.]TABLE", 0, true},
+         {"follow", "", "sqlite, postgres: keep each --table current in an application's database"},
+         {"idle-exit", "DURATION", "--follow: exit after this long without a new record"},
+         {"reconcile", "", "--follow: first make the tables agree with the archive"},
+         {"prefix", "TEXT", "--follow: put this before the name of every table and view"},
+         {"resync-wait", "DURATION",
+          "--follow: a resync has ended after this long without a record (default 5m)"},
+         {"metrics", "ADDR:PORT", "--follow: serve Prometheus metrics at /metrics, and /healthz"},
          {"source-table", "TABLE", "a typed table such as posts, also for clickhouse"},
          {"create", "", "clickhouse: create the table if it does not exist"},
          {"key", "A,B...", "clickhouse: the columns that identify a row (default seq)"},

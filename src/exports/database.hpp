@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A connection to an application's database, with what differs between SQLite and PostgreSQL.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/batch.hpp"
+#include "varve/file_system.hpp"
+
+namespace varve::exports {
+
+// The reason of an error that some row caused, by its value or through a constraint or trigger. If
+// the database has also ended the transaction, Error::offset is the index of that row or key.
+inline constexpr const char* k_rejected_row = "rejected-row";
+// The reason of the error that another exporter keeps the same tables.
+inline constexpr const char* k_second_exporter = "second-exporter";
+
+enum class SqlType : std::uint8_t { key, text, integer, boolean, time, list, json };
+
+struct SqlColumn {
+  std::string name;
+  SqlType type = SqlType::text;
+  std::size_t field = 0;  // of the batches
+};
+
+// Its first column identifies a row.
+struct SqlTable {
+  std::string name;
+  std::vector<SqlColumn> columns = {};
+
+  // The quoted names, separated by commas.
+  std::string column_list() const;
+};
+
+struct SqlRow {
+  const Batch* batch = nullptr;
+  std::size_t row = 0;
+};
+
+struct SqlDialect {
+  std::span<const std::string_view> types;  // by SqlType
+  std::string_view is_key;                  // after a column: it equals one of for_keys()'s keys
+  std::string_view differs;                 // an operator, for which null is a value
+  std::string_view create_view;             // so that it has the table's current columns
+  std::string_view any_length;              // before the column of an index of long texts
+  // Formats and statements that take the name of a table or view.
+  std::string_view add_key;     // {0}: the table, {1}: the index
+  std::string_view columns_of;  // $1; no rows if it does not exist
+  std::string_view indexes_of;  // $1
+  std::string_view time_of;     // {0}: microseconds since 1970
+
+  std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
+};
+
+// For one thread. Long calls are interruption points. ErrorCode::locked means that a new connection
+// may succeed later. Destroying the object rolls its transaction back.
+class Database {
+ public:
+  using Texts = std::vector<std::string>;
+
+  virtual ~Database() = default;
+  virtual const SqlDialect& dialect() const = 0;
+  virtual Result<void> begin() = 0;
+  // Runs one statement, in which $1, $2... appear in that order, and returns its first column.
+  virtual Result<Texts> run(const std::string& statement, const Texts& parameters = {}) = 0;
+  // The same for a statement with SqlDialect::is_key. It may run once for each key.
+  virtual Result<Texts> for_keys(const std::string& statement,
+                                 std::span<const std::string> keys) = 0;
+  // `on_conflict` is an upsert clause, in which the table is `t`. Without one, this is a bulk load
+  // whose failure the next run() may report.
+  virtual Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
+                              const std::string& on_conflict) = 0;
+  // The number of values since the last call in which U+0000 became U+FFFD.
+  virtual std::uint64_t take_replaced() { return 0; }
+};
+
+// The stored form of a URI or DID: itself, or {"$bytes":...} if it is not UTF-8 or contains U+0000.
+// The result may point into `scratch`.
+std::string_view stored_key(std::string_view key, std::string& scratch);
+
+// Both exclude other exporters with the same `prefix` for as long as the connection lasts.
+Result<std::unique_ptr<Database>> open_sqlite(io::FileSystem& files, const std::string& path,
+                                              const std::string& prefix);
+// Messages never show `url`, which may contain a password.
+Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix);
+
+}  // namespace varve::exports

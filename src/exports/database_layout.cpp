@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "exports/database_layout.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/in_quotes.hpp"
+#include "base/words.hpp"
+#include "encoders/column_traits.hpp"
+#include "exports/export_target.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+// PostgreSQL would cut a longer name, and so could make two of them equal.
+std::string sql_name(std::string name) {
+  constexpr std::size_t k_max_bytes = 63;
+  if (name.size() > k_max_bytes) {
+    const std::string hash = fmt::format("_{:016x}", base::xxh3_64(base::as_bytes(name)));
+    name.replace(k_max_bytes - hash.size(), name.npos, hash);
+  }
+  return name;
+}
+
+// A lexicon may choose a name that a database or this layout reserves.
+std::string free_table_name(const std::string& name) {
+  const bool is_reserved = name == "accounts" ||
+                           (name.contains('_') && base::lists_word("active pg pragma sqlite varve",
+                                                                   name.substr(0, name.find('_'))));
+  return is_reserved ? "record_" + name : name;
+}
+
+SqlColumn sql_column(const Schema& schema, std::string name) {
+  const auto at = static_cast<std::size_t>(schema.find(name));
+  const Field& field = schema.fields[at];
+  if (base::lists_word("cmax cmin ctid tableoid xmax xmin", name)) {  // PostgreSQL's own
+    while (schema.find(name) >= 0) {
+      name.insert(0, "record_");
+    }
+  }
+  const SqlType type = name == "uri" || name == "did"           ? SqlType::key
+                       : field.text_list                        ? SqlType::list
+                       : model::is_json_column(field)           ? SqlType::json
+                       : field.type == ColumnType::text         ? SqlType::text
+                       : field.type == ColumnType::boolean      ? SqlType::boolean
+                       : field.type == ColumnType::timestamp_us ? SqlType::time
+                                                                : SqlType::integer;
+  return {sql_name(std::move(name)), type, at};
+}
+
+// What varve_columns says about a column: its name, and what its values mean.
+std::string column_entry(const DatabaseLayout::Table& table, const SqlColumn& column) {
+  constexpr std::array k_types{"key", "text", "integer", "boolean", "time", "list", "json"};
+  return fmt::format("{} {}", column.name,
+                     column.name == "uri" ? table.collection.c_str()
+                     : column.name == table.cid
+                         ? "cid"
+                         : k_types.at(static_cast<std::size_t>(column.type)));
+}
+
+std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
+  std::string text;
+  for (const SqlColumn& column : columns) {
+    text += fmt::format("{}{} {}{}", text.empty() ? "" : ", ", base::in_quotes(column.name),
+                        database.dialect().type(column.type),
+                        column.type == SqlType::key ? " not null" : "");
+  }
+  return text;
+}
+
+std::string marking_index(const std::string& table) { return sql_name("varve_index_" + table); }
+
+std::unexpected<Error> not_varves(const std::string& what, std::string_view remedy) {
+  auto refusal = fail(ErrorCode::io, "foreign-table",
+                      fmt::format("the database has {}, which `varve export --follow` did not "
+                                  "create; rename it{}",
+                                  what, remedy));
+  refusal.error().system_errno = EEXIST;
+  return refusal;
+}
+constexpr std::string_view k_prefix_remedy = ", or give Varve's tables other names with --prefix";
+
+Result<Database::Texts> stored_columns(Database& database, const std::string& table) {
+  return database.run(std::string(database.dialect().columns_of), {table});
+}
+
+Result<bool> is_marked(Database& database, const std::string& table) {
+  VARVE_ASSIGN(const auto indexes,
+               database.run(std::string(database.dialect().indexes_of), {table}));
+  return std::ranges::count(indexes, marking_index(table)) != 0;
+}
+
+Result<void> mark_table(Database& database, const std::string& table, std::string_view index) {
+  VARVE_TRY(
+      database.run(fmt::format("create index {} on {} {}", base::in_quotes(marking_index(table)),
+                               base::in_quotes(table), index)));
+  return {};
+}
+
+// False if Varve's table exists already.
+Result<bool> create_own_table(Database& database, const std::string& table,
+                              const std::string& columns) {
+  VARVE_ASSIGN(const bool exists, is_marked(database, table));
+  if (exists) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto foreign, stored_columns(database, table));
+  if (!foreign.empty()) {
+    return not_varves(fmt::format("a table {} without the index {}", table, marking_index(table)),
+                      k_prefix_remedy);
+  }
+  VARVE_TRY(database.run(fmt::format("create table {} ({})", base::in_quotes(table), columns)));
+  return true;
+}
+
+}  // namespace
+
+std::string SqlTable::column_list() const {
+  std::string text;
+  for (const SqlColumn& column : columns) {
+    base::append_in_quotes(text.append(text.empty() ? "" : ", "), column.name);
+  }
+  return text;
+}
+
+std::string_view stored_key(std::string_view key, std::string& scratch) {
+  if (!key.contains('\0')) {
+    return output::as_valid_utf8(key, scratch);
+  }
+  scratch.clear();
+  base::append_json_bytes(scratch, base::as_bytes(key));
+  return scratch;
+}
+
+const Schema& database_account_schema() {
+  static const Schema schema{{
+      {.name = "did"},
+      {.name = "handle", .nullable = true},
+      {.name = "active", .type = ColumnType::boolean, .nullable = true},
+      {.name = "status", .nullable = true},
+      {.name = "hidden", .type = ColumnType::boolean},
+      {.name = "status_at", .type = ColumnType::timestamp_us, .nullable = true},
+      {.name = "seq", .type = ColumnType::uint64},
+      {.name = "witnessed_at", .type = ColumnType::timestamp_us},
+  }};
+  return schema;
+}
+
+DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix)
+    : accounts{sql_name(prefix + "accounts")}, prefix_(std::move(prefix)) {
+  for (const Field& field : database_account_schema().fields) {
+    accounts.columns.push_back(sql_column(database_account_schema(), field.name));
+  }
+  for (const store::FeedTable& source : feed.tables()) {
+    const std::string name = free_table_name(source.name);
+    tables.push_back({{sql_name(prefix_ + name)},
+                      sql_name(prefix_ + "active_" + name),
+                      source.decoder->collection(),
+                      sql_name(source.decoder->cid_column())});
+    for (const std::string& column : source.columns) {
+      tables.back().columns.push_back(sql_column(source.decoder->schema(), column));
+    }
+  }
+}
+
+std::string DatabaseLayout::own(std::string_view name) const {
+  return base::in_quotes(sql_name(prefix_ + std::string(name)));
+}
+
+Result<bool> DatabaseLayout::prepare(Database& database) const {
+  const std::array<std::string, 3> fixed[] = {
+      {"varve_place", "cursor text not null, filters text not null, layout integer primary key",
+       "(layout)"},
+      {"varve_columns", "table_name text, definition text, primary key (table_name, definition)",
+       "(table_name)"},
+      {"varve_unconfirmed", "table_name text, uri text, did text, primary key (uri, table_name)",
+       "(did)"},
+      {"varve_rejected", "table_name text, uri text, action text, reason text",
+       fmt::format("{} (uri)", database.dialect().any_length)},
+      {"varve_gaps", "noted_at text, description text primary key", "(noted_at)"},
+      {"accounts", column_definitions(database, accounts.columns) + ", primary key (did)",
+       "(did) where hidden"}};
+  bool last_is_new = false;
+  for (const auto& [name, columns, index] : fixed) {
+    VARVE_ASSIGN(last_is_new, create_own_table(database, sql_name(prefix_ + name), columns));
+    if (last_is_new) {
+      VARVE_TRY(mark_table(database, sql_name(prefix_ + name), index));
+    }
+  }
+  VARVE_ASSIGN(const auto kept,
+               database.run("select distinct table_name from " + own("varve_columns")));
+  for (const std::string& name : kept) {
+    VARVE_ASSIGN(const bool exists, is_marked(database, name));
+    if (exists && std::ranges::count(tables, name, &Table::name) == 0) {
+      return usage_error(
+          fmt::format("the database also has the table {}, which would go stale; name it with "
+                      "--table, or drop it",
+                      name));
+    }
+    if (!exists) {
+      for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
+        VARVE_TRY(
+            database.run(fmt::format("delete from {} where table_name = $1", own(list)), {name}));
+      }
+    }
+  }
+  return last_is_new;
+}
+
+Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const Table& table) const {
+  const std::string of_table = own("varve_columns") + " where table_name = $1";
+  VARVE_ASSIGN(const auto entries,
+               database.run("select definition from " + of_table, {table.name}));
+  if (entries.empty()) {
+    VARVE_ASSIGN(const auto view, stored_columns(database, table.view));
+    if (!view.empty()) {
+      return not_varves("a table or view " + table.view, k_prefix_remedy);
+    }
+  }
+  VARVE_ASSIGN(const bool is_new,
+               create_own_table(database, table.name, column_definitions(database, table.columns)));
+  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  for (const std::string& entry : entries) {
+    const std::string name = entry.substr(0, entry.find(' '));
+    const auto wanted = std::ranges::find(table.columns, name, &SqlColumn::name);
+    if (is_new || std::ranges::count(stored, name) == 0) {
+      continue;
+    }
+    if (wanted == table.columns.end()) {
+      return usage_error(
+          fmt::format("the database also has the column {}.{}, which would go "
+                      "stale; name it with --columns, or drop or rename it",
+                      table.name, name));
+    }
+    if (column_entry(table, *wanted) != entry) {
+      return usage_error(fmt::format(
+          "the table {} has `{}`, but the lexicon now gives `{}`; drop {}", table.name, entry,
+          column_entry(table, *wanted), name == "uri" ? "the table" : "or rename the column"));
+    }
+  }
+  Need need = is_new ? Need::first_load : Need::nothing;
+  VARVE_TRY(database.run("delete from " + of_table, {table.name}));
+  for (const SqlColumn& column : table.columns) {
+    const std::string entry = column_entry(table, column);
+    if (std::ranges::count(stored, column.name) == 0) {
+      need = Need::new_columns;
+      VARVE_TRY(
+          database.run(fmt::format("alter table {} add column {}", base::in_quotes(table.name),
+                                   column_definitions(database, {&column, 1}))));
+    } else if (!is_new && std::ranges::count(entries, entry) == 0) {
+      return not_varves(fmt::format("a column {}.{}", table.name, column.name), "");
+    }
+    VARVE_TRY(database.run(fmt::format("insert into {} values ($1, $2)", own("varve_columns")),
+                           {table.name, entry}));
+  }
+  return need;
+}
+
+Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {
+  VARVE_TRY(database.run(fmt::format(fmt::runtime(database.dialect().add_key),
+                                     base::in_quotes(table.name),
+                                     base::in_quotes(sql_name("varve_key_" + table.name)))));
+  return mark_table(database, table.name, "(did)");
+}
+
+Result<void> DatabaseLayout::add_view(Database& database, const Table& table, bool renew) const {
+  VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
+  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  if (!shown.empty() && !renew) {
+    return {};
+  }
+  // PostgreSQL's view keeps the old name of a column that was renamed, and cannot be replaced so.
+  for (std::size_t i = 0; i < shown.size() && shown.size() < stored.size(); ++i) {
+    if (shown[i] != stored[i]) {
+      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
+                                         base::in_quotes(table.view), base::in_quotes(shown[i]),
+                                         base::in_quotes(stored[i]))));
+    }
+  }
+  VARVE_TRY(
+      database.run(fmt::format("{} {} as select t.* from {} t where not exists (select 1 from {} a "
+                               "where a.did = t.did and a.hidden)",
+                               database.dialect().create_view, base::in_quotes(table.view),
+                               base::in_quotes(table.name), own("accounts"))));
+  return {};
+}
+
+}  // namespace varve::exports

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The tables that an exporter keeps in a database, and the rule that it changes no others.
+//
+//   posts, likes...   the records; each has a view active_NAME
+//   accounts          handles and statuses
+//   varve_place       the cursor, and the filters that it belongs to
+//   varve_columns     the columns that Varve fills; all others are the application's
+//   varve_unconfirmed rows that a resync has not sent again yet
+//   varve_rejected    changes that the database refused
+//   varve_gaps        what the archive could not supply
+//
+// A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
+#pragma once
+
+#include "exports/database.hpp"
+#include "store/change_feed.hpp"
+
+namespace varve::exports {
+
+// The fields of DatabaseLayout::accounts.
+enum AccountField : std::uint8_t {
+  k_account_did,
+  k_account_handle,
+  k_account_active,
+  k_account_status,
+  k_account_hidden,
+  k_account_status_at,
+  k_account_seq,
+  k_account_time
+};
+const Schema& database_account_schema();
+
+class DatabaseLayout {
+ public:
+  enum class Need : std::uint8_t { nothing, first_load, new_columns };
+  struct Table : SqlTable {
+    std::string view;
+    std::string collection;
+    std::string cid;  // the name of that column
+  };
+
+  DatabaseLayout(const store::ChangeFeed& feed, std::string prefix);
+
+  // The quoted name of one of the fixed tables.
+  std::string own(std::string_view name) const;
+
+  // These run in the caller's transaction. Errors: EEXIST for a name that the application uses;
+  // invalid_argument if the database has a table or column that this layout would let go stale.
+
+  // Creates the fixed tables that are missing. True if `accounts` was one of them.
+  Result<bool> prepare(Database& database) const;
+  // Creates the table, without its indexes, or adds the columns that it lacks.
+  Result<Need> prepare(Database& database, const Table& table) const;
+  static Result<void> add_indexes(Database& database, const Table& table);
+  // Creates the view if it is missing, or if `renew` is set.
+  Result<void> add_view(Database& database, const Table& table, bool renew) const;
+
+  std::vector<Table> tables;  // as in the feed
+  SqlTable accounts;
+
+ private:
+  std::string prefix_;
+};
+
+}  // namespace varve::exports

@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Rows travel by binary COPY: a bulk load straight into its table, and an upsert through a
+// temporary one.
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <map>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
+#include "base/words.hpp"
+#include "exports/postgres_copy.hpp"
+#include "exports/postgres_library.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+constexpr std::array<std::string_view, 7> k_postgres_types{
+    "text", "text", "bigint", "boolean", "timestamptz", "text[]", "jsonb"};
+constexpr SqlDialect k_postgres_dialect{
+    .types = k_postgres_types,
+    .is_key = "= any($1::text[])",
+    .differs = "is distinct from",
+    .create_view = "create or replace view",
+    .any_length = "using hash",
+    .add_key = "alter table {0} add constraint {1} primary key (uri)",
+    .columns_of =
+        "select attname from pg_attribute where attnum > 0 and not attisdropped and "
+        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) order by "
+        "attnum",
+    .indexes_of =
+        "select indexname from pg_indexes where schemaname = current_schema and "
+        "tablename = $1",
+    .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}"};
+
+// SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
+// about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.
+constexpr std::string_view k_passing_states = "08 25 40 53 55P03 57 58";
+constexpr std::string_view k_lasting_states = "0A 28 2B 3B 3D 3F 42 55 F0 XX";
+constexpr std::string_view k_no_privilege_state = "42501";
+
+class PostgresDatabase final : public Database {
+ public:
+  explicit PostgresDatabase(const PostgresLibrary& pq) : pq_(pq), connection_(nullptr, pq.finish) {}
+
+  Result<void> open(const std::string& url, const std::string& prefix) {
+    VARVE_TRY(connect(url));
+    // A statement that waits for a lock holds up the application's, so it is retried instead. The
+    // keepalives end the session of an exporter that has vanished, and with it the advisory lock.
+    for (const char* const setting :
+         {"client_min_messages = error", "lock_timeout = '3s'", "statement_timeout = 0",
+          "idle_in_transaction_session_timeout = 0", "tcp_keepalives_idle = 30"}) {
+      VARVE_TRY(run(std::string("set ") + setting, {}));
+    }
+    const auto locked =
+        run("select pg_advisory_lock(hashtext('varve'), hashtext(current_schema || '.' || $1))",
+            {prefix});
+    if (!locked && locked.error().reason == "55P03") {
+      return fail(ErrorCode::locked, k_second_exporter,
+                  "another `varve export --follow` keeps this database", k_shown_as);
+    }
+    VARVE_TRY(locked);
+    return {};
+  }
+
+  const SqlDialect& dialect() const override { return k_postgres_dialect; }
+  std::uint64_t take_replaced() override { return std::exchange(encoder_.replaced, 0); }
+
+  Result<void> begin() override {
+    VARVE_TRY(run("begin isolation level read committed", {}));
+    // A deferred constraint would otherwise fail the commit, where no row can be blamed.
+    VARVE_TRY(run("set constraints all immediate", {}));
+    return {};
+  }
+
+  Result<Texts> run(const std::string& text, const Texts& parameters) override {
+    if (std::exchange(copying_, false)) {
+      VARVE_TRY(put(k_copy_end));
+      pq_.put_copy_end(connection_.get(), nullptr);
+      VARVE_TRY(results());
+    }
+    std::vector<const char*> values;
+    std::vector<int> lengths;
+    for (const std::string& parameter : parameters) {
+      values.push_back(parameter.data());
+      lengths.push_back(static_cast<int>(parameter.size()));
+    }
+    const std::vector<int> binary(values.size(), 1);
+    if (pq_.send(connection_.get(), text.c_str(), static_cast<int>(values.size()), nullptr,
+                 values.data(), lengths.data(), binary.data(), 0) == 0) {
+      return connection_error();
+    }
+    return results();
+  }
+
+  Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
+    return keys.empty() ? Texts() : run(text, {std::string(encoder_.array(keys))});
+  }
+
+  Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
+                      const std::string& on_conflict) override {
+    if (on_conflict.empty()) {
+      return copy(base::in_quotes(table.name), table, rows);
+    }
+    const std::string staging =
+        fmt::format("pg_temp.varve_{:x}", base::xxh3_64(base::as_bytes(table.name)));
+    std::string columns;
+    for (const SqlColumn& column : table.columns) {
+      columns += fmt::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(column.name),
+                             dialect().type(column.type));
+    }
+    VARVE_TRY(
+        run(fmt::format("create temporary table if not exists {} ({})", staging, columns), {}));
+    VARVE_TRY(copy(staging, table, rows));
+    VARVE_TRY(
+        run(fmt::format("with staged as (delete from {} returning *) "
+                        "insert into {} as t ({}) select * from staged {}",
+                        staging, base::in_quotes(table.name), table.column_list(), on_conflict),
+            {}));
+    // Nothing vacuums a temporary table, and truncating it each time would bloat the catalogue.
+    constexpr std::size_t k_max_dead_rows = 10'000;
+    if (std::size_t& dead = dead_rows_[staging]; (dead += rows.size()) > k_max_dead_rows) {
+      dead = 0;
+      VARVE_TRY(run("truncate " + staging, {}));
+    }
+    return {};
+  }
+
+ private:
+  using Owned = std::unique_ptr<void, void (*)(void*)>;
+  static constexpr const char* k_shown_as = "PostgreSQL";
+
+  Result<void> connect(const std::string& url) {
+    // The address overrides the settings before it. An empty value leaves one to libpq.
+    const char* const timeout_s = std::getenv("PGCONNECT_TIMEOUT") == nullptr ? "10" : "";
+    const std::array<const char*, 7> names{"fallback_application_name",
+                                           "connect_timeout",
+                                           "keepalives_idle",
+                                           "keepalives_interval",
+                                           "dbname",
+                                           "client_encoding",
+                                           nullptr};
+    const std::array<const char*, 7> values{"varve",     timeout_s, "30",   "10",
+                                            url.c_str(), "UTF8",    nullptr};
+    // A server that is up and still refuses has a reason that waiting does not remove. It may have
+    // started just after the first attempt.
+    for (int attempt = 0; attempt < 2; ++attempt) {
+      connection_.reset(pq_.connect(names.data(), values.data(), 1));
+      if (pq_.status(connection_.get()) == PostgresLibrary::k_connected) {
+        return {};
+      }
+      const int answer = pq_.ping(names.data(), values.data(), 1);
+      if (answer == PostgresLibrary::k_bad_address) {  // libpq's message would quote it
+        return fail(ErrorCode::invalid_argument, "url",
+                    "--url: libpq rejects the address or one of its settings; expected "
+                    "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
+      }
+      if (answer != PostgresLibrary::k_accepts) {
+        return connection_error();
+      }
+    }
+    auto refusal = connection_error();
+    refusal.error().code = ErrorCode::io;
+    return refusal;
+  }
+
+  // The COPY stays open until the next run(), so that the server works while rows are prepared.
+  Result<void> copy(const std::string& target, const SqlTable& table,
+                    std::span<const SqlRow> rows) {
+    if (!copying_) {
+      VARVE_TRY(run(
+          fmt::format("copy {} ({}) from stdin (format binary)", target, table.column_list()), {}));
+      copying_ = true;
+      VARVE_TRY(put(k_copy_start));
+    }
+    return put(encoder_.rows(table, rows));
+  }
+
+  Result<void> put(std::string_view data) {
+    constexpr std::size_t k_piece_bytes = 64 << 10;
+    for (std::size_t at = 0; at < data.size(); at += k_piece_bytes) {
+      const auto size = static_cast<int>(std::min(k_piece_bytes, data.size() - at));
+      if (pq_.put_copy_data(connection_.get(), &data[at], size) != 1) {
+        return connection_error();
+      }
+    }
+    return {};
+  }
+
+  Result<Texts> results() {
+    Result<Texts> found;
+    for (;;) {
+      while (pq_.is_busy(connection_.get()) != 0) {
+        base::interruption_point();
+        pollfd readable{pq_.socket(connection_.get()), POLLIN, 0};
+        ::poll(&readable, 1, static_cast<int>(base::k_interrupt_interval.count()));
+        if (pq_.consume_input(connection_.get()) == 0) {
+          return connection_error();
+        }
+      }
+      const Owned result(pq_.get_result(connection_.get()), pq_.clear);
+      if (!result || pq_.result_status(result.get()) == PostgresLibrary::k_copy_in) {
+        return found;
+      }
+      if (pq_.result_status(result.get()) > PostgresLibrary::k_copy_in) {
+        found = statement_error(result.get());
+      }
+      for (int row = 0; found && row < pq_.row_count(result.get()); ++row) {
+        found->emplace_back(pq_.value(result.get(), row, 0));
+      }
+    }
+  }
+
+  std::unexpected<Error> connection_error() const {
+    const std::string text = pq_.error_message(connection_.get());
+    return fail(ErrorCode::locked, "connection", text.substr(0, text.find('\n')), k_shown_as);
+  }
+
+  std::unexpected<Error> statement_error(PostgresLibrary::Handle result) const {
+    const char* const state = pq_.error_field(result, 'C');
+    const char* const message = pq_.error_field(result, 'M');
+    if (state == nullptr || message == nullptr) {
+      return connection_error();
+    }
+    const auto is_among = [code = std::string_view(state)](std::string_view states) {
+      return base::lists_word(states, code) || base::lists_word(states, code.substr(0, 2));
+    };
+    const bool passes = is_among(k_passing_states);
+    auto failure =
+        fail(passes ? ErrorCode::locked : ErrorCode::io,
+             passes || is_among(k_lasting_states) ? state : k_rejected_row, message, k_shown_as);
+    failure.error().system_errno = state == k_no_privilege_state ? EACCES : 0;
+    return failure;
+  }
+
+  const PostgresLibrary& pq_;
+  Owned connection_;
+  PostgresEncoder encoder_;
+  bool copying_ = false;
+  std::map<std::string, std::size_t> dead_rows_;  // by temporary table
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix) {
+  const PostgresLibrary* const pq = PostgresLibrary::get();
+  if (pq == nullptr) {
+    return fail(ErrorCode::unsupported, "libpq",
+                "--to postgres needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
+  }
+  auto database = std::make_unique<PostgresDatabase>(*pq);
+  VARVE_TRY(database->open(url, prefix));
+  return database;
+}
+
+}  // namespace varve::exports

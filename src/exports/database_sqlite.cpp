@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <array>
+#include <cerrno>
+#include <utility>
+
+#include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
+#include "encoders/sqlite/sqlite_file.hpp"
+#include "exports/database.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+constexpr std::array<std::string_view, 7> k_sqlite_types{"TEXT",    "TEXT", "INTEGER", "INTEGER",
+                                                         "INTEGER", "TEXT", "TEXT"};
+constexpr SqlDialect k_sqlite_dialect{
+    .types = k_sqlite_types,
+    .is_key = "= $1",
+    .differs = "is not",
+    .create_view = "create view if not exists",
+    .any_length = "",
+    .add_key = "create unique index {1} on {0} (uri)",
+    .columns_of = "select lower(name) from pragma_table_xinfo($1)",
+    .indexes_of = "select name from pragma_index_list($1)",
+    .time_of = "{0}"};
+
+class SqliteDatabase final : public Database {
+ public:
+  explicit SqliteDatabase(std::string path) : path_(std::move(path)) {}
+
+  Result<void> open(io::FileSystem& files, const std::string& prefix) {
+    sqlite3* opened = nullptr;
+    // With a directory, the name cannot be a URI or ":memory:".
+    const int code =
+        sqlite3_open_v2(((path_.starts_with('/') ? "" : "./") + path_).c_str(), &opened,
+                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
+    connection_.reset(opened);
+    if (code != SQLITE_OK) {
+      return error();
+    }
+    constexpr int k_busy_ms = 2000;
+    constexpr int k_steps_between_polls = 100'000;
+    sqlite3_busy_timeout(opened, k_busy_ms);
+    sqlite3_progress_handler(opened, k_steps_between_polls, wants_stop, nullptr);
+    // A power cut may lose the last transactions, but each takes its cursor with it.
+    for (const char* const setting :
+         {"journal_mode = wal", "synchronous = normal", "foreign_keys = on", "cache_size = -65536",
+          "journal_size_limit = 67108864"}) {
+      VARVE_TRY(run(std::string("pragma ") + setting, {}));
+    }
+    // Not the database itself: closing any descriptor of it would release SQLite's locks.
+    const std::string lock = fmt::format("{}-{}varve", sqlite3_db_filename(opened, "main"), prefix);
+    VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
+    auto locked = lock_->lock(io::LockKind::exclusive);
+    if (!locked && locked.error().code == ErrorCode::locked) {
+      return fail(ErrorCode::locked, k_second_exporter,
+                  "another `varve export --follow` keeps this database", path_);
+    }
+    return locked;
+  }
+
+  const SqlDialect& dialect() const override { return k_sqlite_dialect; }
+
+  Result<void> begin() override {
+    int moved = 0;
+    sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+    if (moved != 0) {
+      return fail(ErrorCode::io, "sqlite",
+                  "the database was replaced or removed; run the command again", path_);
+    }
+    VARVE_TRY(run("begin immediate", {}));
+    return {};
+  }
+
+  Result<Texts> run(const std::string& text, const Texts& parameters) override {
+    return repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
+      int failed = 0;
+      for (int at = 0; const std::string& value : parameters) {
+        failed |= bind_copy(statement, ++at, value);
+      }
+      return failed;
+    });
+  }
+
+  Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
+    return repeat(text, keys.size(), [&](sqlite3_stmt* statement, std::size_t i) {
+      return bind_copy(statement, 1, keys[i]);
+    });
+  }
+
+  Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
+                      const std::string& on_conflict) override {
+    std::string text = fmt::format("insert into {} as t ({}) values (?",
+                                   base::in_quotes(table.name), table.column_list());
+    for (std::size_t i = 1; i < table.columns.size(); ++i) {
+      text += ", ?";
+    }
+    std::string scratch;
+    const auto bind_row = [&](sqlite3_stmt* statement, std::size_t i) {
+      const auto& [batch, row] = rows[i];
+      int failed = 0;
+      for (int at = 0; const SqlColumn& column : table.columns) {
+        const Column& values = batch->columns[column.field];
+        ++at;
+        failed |= column.type == SqlType::key
+                      ? bind_copy(statement, at, stored_key(values.bytes(row), scratch))
+                      : output::bind_sqlite_value(
+                            statement, at, batch->schema->fields[column.field].type, values, row);
+      }
+      return failed;
+    };
+    VARVE_TRY(repeat(text + ") " + on_conflict, rows.size(), bind_row));
+    return {};
+  }
+
+ private:
+  static int wants_stop(void*) {
+    try {
+      base::interruption_point();
+      return 0;
+    } catch (const base::Interrupted&) {
+      return 1;  // error() throws it again, outside SQLite
+    }
+  }
+
+  static int bind_copy(sqlite3_stmt* statement, int at, std::string_view text) {
+    return sqlite3_bind_text64(statement, at, text.empty() ? "" : text.data(), text.size(),
+                               SQLITE_TRANSIENT, SQLITE_UTF8);
+  }
+
+  // Runs the statement `times` times. `bind` returns 0 if it succeeded.
+  template <class Bind>
+  Result<Texts> repeat(const std::string& text, std::size_t times, const Bind& bind) {
+    sqlite3_stmt* statement = nullptr;
+    if (sqlite3_prepare_v2(connection_.get(), text.c_str(), -1, &statement, nullptr) != SQLITE_OK) {
+      return error();
+    }
+    const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> owner(statement, sqlite3_finalize);
+    Texts found;
+    for (std::size_t i = 0; i < times; ++i, sqlite3_reset(statement)) {
+      int code = bind(statement, i) == 0 ? sqlite3_step(statement) : SQLITE_TOOBIG;
+      for (; code == SQLITE_ROW; code = sqlite3_step(statement)) {
+        const auto* const value = reinterpret_cast<const char*>(sqlite3_column_text(statement, 0));
+        found.emplace_back(value == nullptr ? "" : value);
+      }
+      if (code != SQLITE_DONE) {
+        auto failure = error();
+        // A statement that compiled has a plain error only from an expression, such as json().
+        if (code == SQLITE_CONSTRAINT || code == SQLITE_TOOBIG || code == SQLITE_MISMATCH ||
+            code == SQLITE_ERROR) {
+          failure.error().reason = k_rejected_row;
+          failure.error().offset = i;
+        }
+        return failure;
+      }
+    }
+    // A deferred foreign key would otherwise fail the commit, where no row can be blamed.
+    int violated = 0;
+    int unused = 0;
+    sqlite3_db_status(connection_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &unused, 0);
+    if (violated != 0) {
+      return fail(ErrorCode::io, k_rejected_row, "FOREIGN KEY constraint failed", path_);
+    }
+    return found;
+  }
+
+  std::unexpected<Error> error() const {
+    base::interruption_point();
+    const int code = sqlite3_errcode(connection_.get());
+    const bool passes = code == SQLITE_BUSY || code == SQLITE_PROTOCOL || code == SQLITE_FULL;
+    auto failure = fail(passes ? ErrorCode::locked : ErrorCode::io, "sqlite",
+                        sqlite3_errmsg(connection_.get()), path_);
+    failure.error().system_errno = code == SQLITE_READONLY                            ? EACCES
+                                   : code == SQLITE_NOTADB || code == SQLITE_CANTOPEN ? EEXIST
+                                                                                      : 0;
+    if (failure.error().message.starts_with("foreign key mismatch")) {
+      failure.error().message += "; name the key's column, as in `references posts (uri)`";
+    }
+    return failure;
+  }
+
+  std::string path_;
+  std::unique_ptr<io::File> lock_;
+  std::unique_ptr<sqlite3, int (*)(sqlite3*)> connection_{nullptr, sqlite3_close_v2};
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Database>> open_sqlite(io::FileSystem& files, const std::string& path,
+                                              const std::string& prefix) {
+  auto database = std::make_unique<SqliteDatabase>(path);
+  VARVE_TRY(database->open(files, prefix));
+  return database;
+}
+
+}  // namespace varve::exports

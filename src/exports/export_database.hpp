@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `export --follow`: keeps tables of SQLite or PostgreSQL equal to a store's live tables.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <string>
+
+#include "exports/export.hpp"
+#include "store/change_feed.hpp"
+
+namespace varve::exports {
+
+// docs/archives/database.md describes these.
+struct DatabaseOptions {
+  store::FollowRequest source;  // its filters select accounts; the database supplies the start
+  store::TableChoice choice;
+  std::string sqlite_path;  // empty for PostgreSQL
+  std::string postgres_url;
+  std::string prefix;
+  bool reconcile = false;
+  std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
+};
+
+// Any thread may read these during a run.
+struct DatabaseCounters {
+  using Count = std::atomic<std::int64_t>;
+  Count loaded, changes, transactions, rejected, replaced, retries, gaps;
+  Count connected, loading, open_resyncs, last_seq, last_time_us;
+};
+
+// Runs until `source.idle_exit`, an error that waiting cannot remove, or base::Interrupted, and
+// returns the worst verdict of what it skipped. The database is consistent however it ends.
+Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
+                              const DatabaseOptions& options, ExportObserver& observer,
+                              DatabaseCounters& counters);
+
+}  // namespace varve::exports

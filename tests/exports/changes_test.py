@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The change feed in `follow --table` and Python, and datasets that outlive their archive."""
+
+import json
+import random
+import shutil
+import unittest
+
+import varve
+from changing import SEEDS, ChangingArchive, status
+from query_support import ENGINES, LIKE, commit, marker, printed, run, sql
+
+
+class Feed(ChangingArchive):
+    def follow(self, *more):
+        place = "--cursor-file", self.home / "place"
+        return printed("follow", self.feed, "--table", "posts", "--idle-exit", 0, *place, *more)
+
+    def test_every_kind_of_change_arrives_in_one_order(self):
+        self.append(
+            commit(0, 0),
+            commit(0, 0, LIKE, "update"),
+            commit(0, 0, "a.b.c"),
+            commit(0, 0, kind="delete"),
+            marker(0, "identity", handle="a.test"),
+            status(0, "takendown"),
+            status(0, "deleted"),
+            marker(1, "sync"),
+        )
+        rows = self.follow("--table", "likes", "--columns", "posts.record")
+        kinds = "create update delete identity status status account sync".split()
+        self.assertEqual([row["kind"] for row in rows], kinds)
+        self.assertEqual([row["$table"] for row in rows[:3]], ["posts", "likes", "posts"])
+        self.assertEqual(["record" in row for row in rows[:2]], [True, False])
+        self.assertEqual(rows[0]["cid"], printed("cat", self.feed)[0]["cid"])
+        self.assertEqual((rows[3]["handle"], rows[4]["hidden"]), ("a.test", True))
+        store = varve.open(self.feed)
+        batches = store.follow(["posts", "likes"], columns=["posts.record"], idle_exit=0)
+        self.assertEqual([row for batch in batches for row in batch], rows)
+
+    def test_an_older_recording_has_restated_records_also_after_a_restart(self):
+        resync = [marker(0, "sync"), commit(0, 0), commit(0, 1)]
+        self.append(*(row | {"rev": "s", "witnessed_at": 10**15} for row in resync), commit(0, 2))
+        kinds = [row["kind"] for row in self.follow("--limit", 2) + self.follow()]
+        self.assertEqual(kinds, ["sync", "create_resync", "create_resync", "create"])
+
+    def test_a_cursor_stays_valid_when_columns_are_named(self):
+        store = varve.open(self.feed)
+        self.append(commit(0, 0))
+        cursor = list(store.follow("posts", idle_exit=0))[-1].cursor
+        self.append(commit(0, 1), marker(0, "sync"))
+        rows = next(store.follow("posts", cursor=cursor, columns=["cid"], idle_exit=0)).rows
+        self.assertEqual([row["cid"] for row in rows], [printed("cat", self.feed)[1]["cid"], None])
+
+    def test_cid_changes_no_statement_that_worked_without_it(self):
+        self.append(commit(0, 0))
+        cid = printed("cat", self.feed)[0]["cid"]
+        for engine in ENGINES:
+            for source in ("posts", "log join posts using (seq)"):
+                found = sql(self.feed, engine, f"select cid, images from {source}")
+                self.assertEqual(found, [(cid, None)])
+
+    def test_active_only_follows_takedowns_and_returns(self):
+        for seed in SEEDS:
+            self.setUp()
+            chance, posts, cursor, store = random.Random(seed), {}, None, varve.open(self.feed)
+            for _ in range(8):
+                self.churn(chance)
+                for batch in store.follow("posts", cursor=cursor, idle_exit=0, active_only=True):
+                    for row in batch:
+                        if row["kind"] in ("sync", "account"):
+                            posts = {k: v for k, v in posts.items() if row["did"] not in k}
+                        elif row["kind"] == "delete":
+                            posts.pop(row["uri"], None)
+                        else:
+                            posts[row["uri"]] = row["text"]
+                    cursor = batch.cursor
+                self.assertEqual(sorted(posts.items()), self.model(active_only=True), seed)
+
+
+@unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+class Dataset(ChangingArchive):
+    def export(self, *more, table="posts", code=0):
+        options = "--table", table, "--partition-by", "day", "--apply-deletes"
+        return run("export", self.feed, *options, "-o", self.home / "lake", *more, code=code).stderr
+
+    def rows(self, columns="uri, text"):
+        query = f"select {columns} from read_parquet('{self.home}/lake/*/*.parquet') order by 1"
+        return sql(self.feed, "duckdb", "--allow-read", self.home / "lake", query)
+
+    def test_it_follows_takedowns_and_returns_beyond_retention(self):
+        for seed in SEEDS:
+            self.setUp()
+            chance = random.Random(seed)
+            for night in range(6):
+                self.churn(chance, seal=True)
+                columns = "uri,seq,text" + (",langs,cid" if night > 3 else "")
+                self.export("--columns", columns, *(["--active-only"] if night else []))
+                self.assertEqual(self.rows(), self.model(active_only=night > 0), (seed, night))
+                if night:
+                    self.expire()
+
+    def test_an_interrupted_move_is_completed_in_either_direction(self):
+        for later in ([], [status(0)]):
+            self.setUp()
+            self.append(commit(0, 0), commit(1, 0))
+            self.export("--active-only")
+            files = [*self.home.glob("lake/*/*.parquet"), *self.home.glob("lake.hidden/*/accounts")]
+            before = {file: file.read_bytes() for file in files}
+            self.append(status(0, "takendown"))
+            self.assertIn("hid 1 row", self.export("--active-only"))
+            for file, content in before.items():
+                file.write_bytes(content)
+            for events in (later, [status(0)]):
+                self.append(*events)
+                self.export("--active-only")
+                self.assertEqual(self.rows(), self.model(active_only=True))
+
+    def test_a_log_keeps_the_deletes_and_markers_of_a_hidden_account(self):
+        self.append(commit(0, 0), commit(0, 9, kind="delete"), marker(0, "identity"))
+        for events, wanted in (
+            ([], [1, 2, 3]),
+            ([status(0, "takendown"), commit(0, 1)], [2, 3, 4]),
+            ([status(0)], [1, 2, 3, 4, 5, 6]),
+        ):
+            self.append(*events)
+            self.export("--active-only", table="log")
+            self.assertEqual([seq for (seq,) in self.rows("seq")], wanted)
+
+    def test_hidden_rows_belong_to_one_dataset(self):
+        self.append(commit(0, 0), commit(1, 0), status(0, "takendown"))
+        self.export("--active-only")
+        self.export("--active-only", "--force")
+        self.assertEqual(len(list(self.home.glob("lake.hidden/*/*/*.parquet"))), 1)
+        shutil.rmtree(self.home / "lake.hidden")
+        self.assertIn("put it back", self.export("--active-only", code=66))
+
+    def test_it_gains_the_new_property_of_a_lexicon(self):
+        def export(names, code=0):
+            record = {"properties": {name: {"type": "integer"} for name in names}}
+            lexicon = {"id": "a.b.review", "defs": {"main": {"type": "record", "record": record}}}
+            (self.home / "l.json").write_text(json.dumps(lexicon))
+            return self.export("--lexicon", self.home / "l.json", table="review", code=code)
+
+        for key in range(3):
+            self.append(commit(0, key, "a.b.review", a=key, b=key), seal=True)
+        export("b")
+        self.expire()
+        self.assertIn("null in 1 row", export("ab"))
+        self.assertEqual(self.rows("b, a"), [(0, None), (1, 1), (2, 2)])
+        self.assertIn("no longer supply 1 of the dataset's 3 rows", export("a", code=64))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,369 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`export --follow` into SQLite and PostgreSQL. VARVE_CHANGE_SEEDS sets the number of seeds."""
+
+import contextlib
+import json
+import os
+import pathlib
+import random
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import unittest
+import urllib.error
+import urllib.parse
+import urllib.request
+
+import databases
+from changing import SEEDS, ChangingArchive, bytes_read, status, wait_for
+from query_support import LIKE, VARVE, commit, did, marker, run, sql, uri
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+LIKES = ["--table", "likes"]
+
+
+def fetch(url):
+    try:
+        answer = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url)
+    except urllib.error.HTTPError as refusal:
+        answer = refusal
+    with answer:
+        return answer.status, answer.read().decode()
+
+
+class AnyDatabase:
+    def words(self, *more):
+        return ["export", self.feed, "--follow", "--table", "posts", *self.db.target, *more]
+
+    def export(self, *more, code=0):
+        return run(*self.words("--idle-exit", 0, *more), code=code).stderr
+
+    @contextlib.contextmanager
+    def service(self, *more, **environment):
+        self.log = self.home / "log"
+        with self.log.open("w") as log:
+            child = subprocess.Popen(
+                [VARVE, *self.words(*more)], stderr=log, env=os.environ | environment
+            )
+        try:
+            yield child
+        finally:
+            child.kill()
+            child.wait()
+
+    def said(self, text):
+        wait_for(lambda: text in self.log.read_text())
+
+    def posts(self, table="posts"):
+        return sorted(self.db.rows(f"select uri, text from {table}"))
+
+    def expect_model(self):
+        self.assertEqual(self.posts(), self.model())
+        self.assertEqual(self.posts("active_posts"), self.model(active_only=True))
+
+    def expect_archive(self):
+        for table in ("posts", "likes"):
+            for prefix, options in (("", []), ("active_", ["--active-only"])):
+                self.assertCountEqual(
+                    self.db.rows(f"select uri, did, cid from {prefix}{table}"),
+                    sql(self.feed, "sqlite", *options, f"select uri, did, cid from {table}"),
+                )
+        query = "select did, handle, active, status, seq from accounts"
+        self.assertCountEqual(self.db.rows(query), sql(self.feed, "sqlite", query))
+
+    def test_tables_survive_kills_outages_compactions_and_retention(self):
+        for seed in SEEDS:
+            self.setUp()
+            chance = random.Random(seed)
+            for turn in range(6):
+                self.churn(chance, seal=True)
+                with self.service(*LIKES, "--resync-wait", chance.choice(["0", "1h"])):
+                    if turn % 3:
+                        self.said("following")
+                    with self.db.outage() if turn % 3 == 1 else contextlib.nullcontext():
+                        self.churn(chance, seal=chance.random() < 0.5)
+                    if chance.random() < 0.5:
+                        run("compact", self.feed)
+                    for _ in range(chance.randrange(3)):
+                        self.churn(chance)
+                with self.subTest(seed=seed, turn=turn):
+                    self.export(*LIKES, *(["--reconcile"] if turn == 4 else []))
+                    self.expect_model()
+                    if turn < 3:
+                        self.expect_archive()
+                while turn >= 2 and len(list(self.feed.glob("*.jss"))) > 2:
+                    self.expire()
+
+    def test_a_resync_touches_only_what_changed_even_across_a_kill(self):
+        self.append(*(commit(0, key, text="old") for key in range(3)))
+        self.export()
+        self.db.run(f"""
+            alter table posts add column score integer; update posts set score = 7;
+            create table pins (uri text references posts (uri) on delete cascade);
+            insert into pins select uri from posts; create table seen (uri text);
+            {self.trigger("after update", "insert into seen values (new.uri)")}""")
+        self.append(marker(0, "sync"))
+        with self.service():
+            wait_for(lambda: self.db.rows("select uri from varve_unconfirmed"))
+        self.append(commit(0, 0, kind="create_resync", text="old"), commit(0, 1, text="new"))
+        with self.service("--resync-wait", "0"):
+            wait_for(lambda: self.posts() == self.model())
+        self.assertEqual(self.db.rows("select * from seen"), [(uri(0, 1),)])
+        kept = self.db.rows("select seq, score from pins left join posts using (uri) order by 1")
+        self.assertEqual(kept, [(1, 7), (6, 7)])
+
+    def test_new_tables_and_columns_are_filled_as_far_as_the_archive_can(self):
+        self.append(commit(0, 0), commit(0, 3), seal=True)
+        self.append(commit(0, 1), commit(1, 0), commit(0, 0, LIKE))
+        self.export()
+        self.expire()
+        self.append(marker(1, "sync"), commit(1, 0), commit(0, 3, kind="delete"))
+        wider = [*LIKES, "--columns", "*,posts.record"]
+        self.export(*wider)
+        self.expect_model()
+        lacking = "select uri from active_posts where record is null"
+        self.assertEqual(self.db.rows(lacking), [(uri(0, 0),)])
+        self.assertEqual(self.db.rows("select seq from likes"), [(5,)])
+        self.assertIn("table likes", self.export(code=64))
+        self.assertIn("posts.record", self.export(*LIKES, code=64))
+        self.assertIn("other filters", self.export(*wider, "--did", did(0), code=64))
+        self.db.run("drop view active_likes; drop table likes; alter table posts rename text to t")
+        self.export(*wider)
+        self.assertEqual(self.db.rows("select seq from active_likes"), [(5,)])
+        self.expect_model()
+
+    def test_tables_of_the_application_are_never_changed(self):
+        self.append(commit(0, 0))
+        for name in ("posts", "accounts", "active_posts"):
+            self.db.run(f"create table {name} (uri text); insert into {name} values ('mine')")
+            self.assertIn("--prefix", self.export(code=73))
+            self.export("--prefix", "bsky_")
+            self.assertEqual(self.db.rows(f"select * from {name}"), [("mine",)])
+            self.db.run(f"drop table {name}")
+        self.assertEqual(self.posts("bsky_active_posts"), self.model())
+        self.export()
+        self.db.run("alter table posts add column images text")
+        self.export("--columns", "*,images", code=73)
+        self.db.run("drop view active_posts; drop table posts; create table posts (uri text)")
+        self.export(code=73)
+
+    def test_text_and_names_stay_data(self):
+        text = "a\0'); drop table posts; --\\u0000\n\\.\n\t\"{,}\u00e9\U0001f600"
+        names = ['"; --', "select", "xmin", "cid", "true", "x" * 70 + "a", "x" * 70 + "b"]
+        record = {"properties": {name: {"type": "string"} for name in names}}
+        main = {"type": "record", "record": record}
+        (self.home / "l.json").write_text(json.dumps({"id": "a.b.order", "defs": {"main": main}}))
+        stored = text.replace("\0", self.zero)
+        for key in range(2):  # a snapshot, then changes
+            self.append(
+                commit(0, key, text=text, langs=[text, "NULL"], createdAt="0001-01-01T00:00:00Z"),
+                commit(0, 0, "a.b.order", **dict.fromkeys(names, f"{text}{key}")),
+                commit(0, key, text="odd") | {"rkey": f"k{key}\0'"},
+            )
+            lexicon = "--lexicon", self.home / "l.json", "--table", "order"
+            said = self.export(*lexicon, "--columns", "*,record")
+            self.assertEqual("U+FFFD" in said, self.zero != "\0")
+            (row,) = self.db.rows(
+                f"select text, langs, record from posts where seq = {3 * key + 1}"
+            )
+            langs, whole = (json.loads(v) if isinstance(v, str) else v for v in row[1:])
+            self.assertEqual((row[0], langs, whole["text"]), (stored, [stored, "NULL"], stored))
+            (row,) = self.db.rows("select * from active_order")
+            self.assertEqual(row.count(f"{stored}{key}"), len(names))
+        self.append(commit(0, 0, kind="delete") | {"rkey": "k0\0'"})
+        self.export(*lexicon, "--columns", "*,record")
+        self.assertEqual(self.db.rows("select seq from posts order by 1"), [(1,), (4,), (6,)])
+        self.assertEqual(self.db.rows(self.first_times), [(-62135596800, 1783124200)])
+
+    def test_a_refused_change_is_listed_and_blocks_nothing(self):
+        self.append(commit(0, 0, text="pinned"))
+        self.export()
+        self.db.run(f"""
+            create unique index once on posts (text);
+            create table pins (uri text references posts (uri) deferrable initially deferred);
+            insert into pins select uri from posts; {self.trigger("before insert", self.refuse)}""")
+        texts = ["a", "a", "bad", "b"]
+        self.append(status(0, "deleted"), *(commit(1, k, text=t) for k, t in enumerate(texts)))
+        self.assertIn("rejected 3", self.export(code=2))
+        self.assertCountEqual(
+            self.db.rows("select action, uri from varve_rejected"),
+            [("delete", uri(0, 0)), ("put", uri(1, 1)), ("put", uri(1, 2))],
+        )
+        self.assertEqual([text for _, text in self.posts()], ["pinned", "a", "b"])
+        self.db.run("drop table pins; drop index once")
+        self.append(commit(1, 2, kind="delete"))
+        self.export("--reconcile")
+        self.expect_model()
+        self.assertEqual(self.db.rows("select * from varve_rejected"), [])
+
+    def test_a_gap_or_a_restore_stops_it_until_it_is_reconciled(self):
+        self.append(commit(0, 0), commit(0, 1), status(2, "takendown"), seal=True)
+        self.export()
+        self.append(marker(0, "identity"), seal=True)
+        self.append(commit(0, 1, kind="delete"), commit(1, 0), commit(2, 0), seal=True)
+        self.expire()
+        self.expire()
+        self.assertIn("--reconcile", self.export(code=66))
+        self.export("--reconcile")
+        self.expect_model()
+        self.assertRegex(str(self.db.rows("select * from varve_gaps")), "4.* missing")
+        backup = shutil.copytree(self.feed, self.home / "backup")
+        before = self.posts("active_posts")
+        self.append(commit(1, 0, text="lost"), commit(1, 1), status(1, "takendown"))
+        self.export()
+        self.feed = backup
+        self.assertIn("--reconcile", self.export("--allow-gap", code=66))
+        self.export("--reconcile")
+        self.assertEqual(self.posts("active_posts"), before)
+        self.export()
+
+    def test_it_stops_before_damage(self):
+        self.export()
+        for account in range(3):
+            self.append(commit(account, 0), seal=True)
+        segment = self.feed / "seg_0000000001.jss"
+        intact = segment.read_bytes()
+        corrupt = intact[:290] + b"XXXX" + intact[294:]
+        for harm in (lambda: segment.write_bytes(corrupt), segment.unlink):
+            harm()
+            self.export(code=2)
+            self.export("--prefix", "new_", code=2)
+            self.export("--reconcile", "--allow-gap", code=2)
+            self.assertEqual(self.posts(), self.model()[:1])
+        self.export("--prefix", "new_", "--allow-gap", code=2)
+        self.assertEqual(self.posts("new_posts"), self.model()[::2])
+        self.assertTrue(self.db.rows("select * from new_varve_gaps"))
+        segment.write_bytes(intact)
+        self.export()
+        self.expect_model()
+
+    def test_it_runs_as_a_service(self):
+        manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.addCleanup(manager.close)
+        manager.bind(str(self.home / "notify"))
+        manager.settimeout(180)
+        away = self.feed.rename(self.home / "away")
+        environment = {"NOTIFY_SOCKET": manager.getsockname(), "WATCHDOG_USEC": "400000"}
+        with self.service("--metrics", "127.0.0.1:0", **environment) as child:
+            self.assertEqual([manager.recv(99) for _ in "12"], [b"READY=1", b"WATCHDOG=1"])
+            away.rename(self.feed)
+            self.said("following")
+            address = re.search(r"http://[\d.:]+", self.log.read_text())[0]
+            self.assertIn("another `varve export", self.export(code=75))
+            with self.db.outage():
+                self.append(commit(0, 0))
+                self.said("trying again")
+                self.assertEqual(fetch(f"{address}/healthz")[0], 503)
+            wait_for(lambda: "varve_export_last_seq 1\n" in fetch(f"{address}/metrics")[1])
+            self.assertEqual(fetch(f"{address}/healthz")[0], 200)
+            child.terminate()
+            self.assertEqual(child.wait(), 0)
+        self.expect_model()
+
+
+class Sqlite(AnyDatabase, ChangingArchive):
+    zero = "\0"
+    refuse = "select raise(rollback, 'no') where new.text = 'bad'"
+    first_times = "select created_at / 1000000, witnessed_at / 1000000 from posts where seq = 1"
+
+    def setUp(self):
+        super().setUp()
+        self.db = databases.Sqlite(self.home / "app.db")
+
+    def trigger(self, when, body):
+        return f"create trigger own {when} on posts begin {body}; end;"
+
+    def test_a_restart_reads_no_earlier_segment(self):
+        chance, costs = random.Random(1), []
+        for count in (2, 60):
+            noise = (chance.randbytes(20_000).hex() for _ in range(count))
+            self.append(*(commit(0, 0, noise=one) for one in noise), seal=True)
+            self.append(commit(0, 1))
+            self.export()
+            self.append(commit(0, 2))
+            before = bytes_read()
+            self.export()
+            costs.append(bytes_read() - before)
+        self.assertLess(costs[1] - costs[0], 20_000)
+
+    def test_options_that_would_give_other_rows_are_refused(self):
+        for option in (
+            "--kind=create",
+            "--active-only",
+            "--force",
+            "--table=posts_log",
+            "--columns=nothing",
+            "--prefix=a;b",
+            "--to=csv",
+            "--url=x",
+        ):
+            self.export(option, code=64)
+        self.assertFalse(self.db.path.exists())
+
+    def test_the_example_pages_through_the_visible_posts(self):
+        self.append(
+            *(commit(n % 2, n, text="a cat", createdAt="2026-01-01T00:00:00Z") for n in range(9)),
+            commit(0, 10, text="education"),
+            status(1, "takendown"),
+        )
+        self.export()
+        script = ROOT / "examples/feed_generator.py"
+        self.assertLess(len(script.read_text().splitlines()), 80)
+        units = (ROOT / "docs/archives/feed.md").read_text()
+        host, feed = re.search(r"ExecStart=.*generator.py \S+ \\\s+(\S+) (\S+) \d+", units).groups()
+        command = [sys.executable, script, self.db.path, host, feed, "127.0.0.1:0"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
+            try:
+                url = child.stdout.readline().split()[-1] + "/xrpc/app.bsky.feed.getFeedSkeleton?"
+                found, page = [], {"cursor": ""}
+                while "cursor" in page:
+                    query = {"feed": feed, "limit": 2, "cursor": page["cursor"]}
+                    page = json.loads(fetch(url + urllib.parse.urlencode(query))[1])
+                    found += [item["post"] for item in page["feed"]]
+                self.assertEqual(found, [uri(0, n) for n in (8, 6, 4, 2, 0)])
+                for query in ("feed=other", f"feed={feed}&cursor=x", f"feed={feed}&limit=0"):
+                    self.assertEqual(fetch(url + query)[0], 400)
+            finally:
+                child.kill()
+
+
+class Postgres(AnyDatabase, ChangingArchive):
+    zero = "\ufffd"
+    refuse = "if new.text = 'bad' then raise 'no'; end if"
+    first_times = """select extract(epoch from created_at) a, extract(epoch from witnessed_at) b
+                     from posts where seq = 1"""
+
+    @classmethod
+    def setUpClass(cls):
+        if not databases.INITDB:
+            print("PostgreSQL is not installed, so it is not tested")
+            raise unittest.SkipTest
+        cls.server = databases.Server()
+        cls.addClassCleanup(cls.server.close)
+
+    def setUp(self):
+        super().setUp()
+        self.db = self.server.database()
+
+    def trigger(self, when, body):
+        return f"""create function own() returns trigger language plpgsql
+                   as $$ begin {body}; return new; end $$;
+                   create trigger own {when} on posts for each row execute function own();"""
+
+    def test_a_first_load_leaves_out_only_what_cannot_be_stored(self):
+        long = "did:web:" + random.Random(1).randbytes(4000).hex()
+        self.append(commit(0, 0), commit(0, 1) | {"did": long}, commit(0, 2))
+        self.assertIn("rejected 1", self.export(code=2))
+        self.assertEqual(self.posts(), [(uri(0, 0), None), (uri(0, 2), None)])
+
+    def test_a_wrong_address_fails_at_once_and_hides_its_password(self):
+        url = self.db.url.replace("varve@", "varve:secret@")
+        for wrong, code in ((url.replace("/app", "/absent"), 74), (url + "&secret", 64)):
+            self.db.target[-1] = wrong
+            self.assertNotIn("secret", self.export(code=code))
+
+
+if __name__ == "__main__":
+    unittest.main()

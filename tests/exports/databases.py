@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A SQLite file and a private PostgreSQL server behind one interface, for tests and benchmarks."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import sqlite3
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+INITDB = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+for _name in [name for name in os.environ if name.startswith("PG")]:
+    del os.environ[_name]  # they could name another server
+
+
+class Sqlite:
+    def __init__(self, path: pathlib.Path) -> None:
+        self.path = path
+        self.target = ["-o", str(path)]
+        self.shell = ["sqlite3", "-bail", str(path)]
+
+    def connect(self) -> contextlib.closing[sqlite3.Connection]:
+        return contextlib.closing(sqlite3.connect(self.path, timeout=120))
+
+    def run(self, script: str) -> None:
+        with self.connect() as connection:
+            connection.executescript(script)
+
+    def rows(self, query: str) -> list[tuple[Any, ...]]:
+        with self.connect() as connection:
+            return connection.execute(query).fetchall()
+
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        with self.connect() as connection:
+            connection.execute("begin immediate")
+            yield
+
+
+class Server:
+    """Listens only on a socket in its own directory."""
+
+    def __init__(self, settings: str = "-c fsync=off") -> None:
+        self.home = tempfile.mkdtemp(prefix="varve-pg-")
+        self.user = "nobody" if os.geteuid() == 0 else None  # the server refuses root
+        self.settings = f"-c listen_addresses= -k {self.home} {settings}"
+        self.databases = 0
+        if self.user:
+            shutil.chown(self.home, self.user)
+        self.call("initdb", "--no-sync", "--auth=trust", "-Uvarve", "-EUTF8", "--no-locale")
+        self.start()
+
+    def call(self, program: str, *words: str) -> None:
+        assert INITDB
+        command = [str(INITDB.with_name(program)), "-D", f"{self.home}/data", *words]
+        subprocess.run(command, user=self.user, cwd=self.home, check=True, capture_output=True)
+
+    def start(self) -> None:
+        self.call("pg_ctl", "start", "-t300", "-l", f"{self.home}/log", "-o", self.settings)
+
+    def crash(self) -> None:
+        self.call("pg_ctl", "stop", "-t300", "-m", "immediate")
+
+    def close(self) -> None:
+        self.crash()
+        shutil.rmtree(self.home)
+
+    def database(self) -> Postgres:
+        self.databases += 1
+        Postgres(self, "postgres").run(f"create database app{self.databases}")
+        return Postgres(self, f"app{self.databases}")
+
+
+class Postgres:
+    def __init__(self, server: Server, name: str) -> None:
+        assert INITDB
+        self.server = server
+        self.url = f"postgresql://varve@/{name}?host={server.home}"
+        self.target = ["--to", "postgres", "--url", self.url]
+        self.shell = [str(INITDB.with_name("psql")), "-XAtq", "-vON_ERROR_STOP=1", self.url]
+
+    def run(self, script: str) -> str:
+        done = subprocess.run(
+            self.shell, input=script, capture_output=True, encoding="utf-8", check=False
+        )
+        if done.returncode != 0:
+            raise RuntimeError(done.stderr)
+        return done.stdout
+
+    def rows(self, query: str) -> list[tuple[Any, ...]]:
+        found = self.run(f"select coalesce(json_agg(q), '[]') from ({query}) q")
+        return [tuple(row.values()) for row in json.loads(found)]
+
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        self.server.crash()
+        try:
+            yield
+        finally:
+            self.server.start()

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+function(varve_exports_test name python script)
+  add_test(NAME exports.${name}
+           COMMAND "${python}" -B "${CMAKE_CURRENT_LIST_DIR}/${script}" ${ARGN})
+  set(modules "${PROJECT_SOURCE_DIR}/tests/python:${PROJECT_BINARY_DIR}/bindings/python")
+  set_tests_properties(exports.${name} PROPERTIES
+    ENVIRONMENT "PYTHONPATH=${modules};VARVE=$<TARGET_FILE:varve_tool>"
+    SKIP_REGULAR_EXPRESSION "PostgreSQL is not installed")
+endfunction()
+
+if(TARGET varve_tool)
+  varve_exports_test(sqlite "${VARVE_PYTHON}" database_test.py Sqlite)
+  varve_exports_test(postgres "${VARVE_PYTHON}" database_test.py Postgres)
+  if(VARVE_BUILD_PYTHON)
+    varve_exports_test(changes "${Python_EXECUTABLE}" changes_test.py)
+  endif()
+endif()

@@ -105,6 +105,36 @@ TEST(Dataset, NoCrashShowsAPartialFileToReaders) {
   publish_crashes("Parquet datasets", "replace a file", report);
 }
 
+TEST(Dataset, HasAHiddenFileExactlyIfItsCommitSurvivesACrash) {
+  io::SimulatedFileSystem files;
+  io::FixedEnvironment environment;
+  const auto open = [&](io::SimulatedFileSystem& disk) {
+    auto dataset = DatasetDirectory::open(disk, environment, "/lake", 7).value();
+    EXPECT_TRUE(disk.make_directories("/lake.hidden/1"));
+    EXPECT_TRUE(dataset.attach_hidden("/lake.hidden/1"));
+    return dataset;
+  };
+  {
+    auto dataset = open(files);
+    ASSERT_TRUE(dataset.set_note("hidden.1", true));
+    ASSERT_TRUE(dataset.add("day=1", "rows", /*hidden=*/true));
+    ASSERT_TRUE(dataset.commit({.rows = 1}));
+  }
+  std::uint64_t committed = 0;
+  const auto report = io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+    const auto restarted = state.restart();
+    EXPECT_THAT(dataset_files(*restarted), testing::Each(testing::Pair(testing::_, "")));
+    const auto dataset = open(*restarted);
+    const std::uint64_t commits = dataset.state().commits;
+    committed += commits;
+    EXPECT_EQ(dataset.files().value().size(), commits) << to_text(state.selection);
+    EXPECT_TRUE(commits == 0 || dataset.has_note("hidden.1")) << to_text(state.selection);
+    return !testing::Test::HasFailure();
+  });
+  EXPECT_TRUE(report.exhaustive());
+  EXPECT_GT(committed, 0U);
+}
+
 TEST(Dataset, RefusesOtherOptions) {
   io::SimulatedFileSystem files;
   ASSERT_TRUE(extend_dataset(files, 2));

@@ -21,6 +21,8 @@ constexpr std::array k_history_cases = std::to_array<HistoryCase>({
     {&Witnesses::last, Witness::same, History::same},
     // No crash reaches back so far.
     {&Witnesses::distant, Witness::differs, History::another_store},
+    // Nor does it change how a log counts.
+    {&Witnesses::numbering, Witness::differs, History::another_store},
     // A crash or a restore has undone the last record.
     {&Witnesses::last, Witness::differs, History::went_back},
     // Likewise, and the record that took its number is gone too.
@@ -42,14 +44,15 @@ History judge_history(const Witnesses& found) {
 }
 
 Witness witness_of_absent(std::uint64_t number, std::optional<std::int64_t> time_us,
-                          const LogExtent& extent) {
+                          const LogExtent& extent, std::optional<std::uint64_t> segment) {
   const auto has_it = [&](const Gap& hole) { return hole.overlaps(number, number); };
   if (number < extent.first || std::ranges::any_of(extent.holes, has_it)) {
     return Witness::gone;
   }
-  const auto encloses = [&](const SegmentBounds& segment) {
-    return number >= segment.first && number <= segment.last &&
-           (!time_us || (*time_us >= segment.earliest_us && *time_us <= segment.latest_us));
+  // Only a restore lets an earlier segment grow past the record.
+  const auto encloses = [&](const SegmentBounds& closed) {
+    return number >= closed.first && number <= closed.last && closed.id >= segment &&
+           (!time_us || (*time_us >= closed.earliest_us && *time_us <= closed.latest_us));
   };
   return std::ranges::any_of(extent.segments, encloses) ? Witness::gone : Witness::differs;
 }

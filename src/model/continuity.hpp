@@ -24,6 +24,8 @@ struct Witnesses {
   Witness last = Witness::gone;     // the reader's last record
   Witness nearest = Witness::gone;  // the nearest one before it that the log still has
   Witness distant = Witness::gone;  // one from before anything that a crash can undo
+  // It has later records, although nothing explains why it lacks the last one.
+  Witness numbering = Witness::gone;
 };
 
 enum class History : std::uint8_t { same, unchecked, went_back, another_store };
@@ -31,9 +33,9 @@ enum class History : std::uint8_t { same, unchecked, went_back, another_store };
 History judge_history(const Witnesses& found);
 
 // For a record that a sparse log does not have. Only closed segments are compacted, and they keep
-// their bounds.
+// their bounds. `segment`: the one that had the record, if the reader knows it.
 Witness witness_of_absent(std::uint64_t number, std::optional<std::int64_t> time_us,
-                          const LogExtent& extent);
+                          const LogExtent& extent, std::optional<std::uint64_t> segment = {});
 // For a closed segment of which the reader has a copy.
 Witness witness_of_segment(const SegmentBounds& copy, const LogExtent& extent);
 

@@ -301,24 +301,27 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   RowFinder finder(maker, extent, [&](std::uint64_t number) { return number >= last; });
   FindingList findings(0);
   VARVE_TRY(view.scan(request, finder, findings));
-  if (finder.found && finder.found->last == last) {
+  const bool is_there = finder.found && finder.found->last == last;
+  Witnesses found;
+  if (is_there) {
     const bool same = (!cursor.fingerprint || cursor.fingerprint == finder.found->fingerprint) &&
                       (!cursor.time_us || cursor.time_us == finder.found->time_us);
-    return same ? Continuity{.next = *finder.found}
-                : without_record(Answer::went_back, last, "has changed", extent, view);
+    found.last = same ? Witness::same : Witness::differs;
+  } else if (findings.verdict() <= Verdict::torn) {  // the reader's own scan reports damage
+    found.last = format.descriptor().log.sparse
+                     ? witness_of_absent(last, cursor.time_us, extent, cursor.segment)
+                     : Witness::differs;
   }
-  // A compaction keeps bounds. Only a restore lets an earlier segment grow past the record.
-  const SegmentBounds* const closed = segment_from(last, extent);
-  const bool is_overgrown = closed != nullptr && closed->id < cursor.segment;
-  // The reader's own scan reports damage that hides the record.
-  if (findings.verdict() > Verdict::torn ||
-      (format.descriptor().log.sparse && !is_overgrown &&
-       witness_of_absent(last, cursor.time_us, extent) == Witness::gone)) {
-    return by_extent;
+  if (!is_there && found.last == Witness::differs) {
+    VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));
+    found.numbering = newest && newest->last > last ? Witness::differs : Witness::gone;
   }
-  VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));
-  return without_record(newest && newest->last > last ? Answer::another_store : Answer::went_back,
-                        last, "is not in it", extent, view);
+  const History history = judge_history(found);
+  if (history == History::same || history == History::unchecked) {
+    return is_there ? Continuity{.next = *finder.found} : by_extent;
+  }
+  return without_record(history == History::went_back ? Answer::went_back : Answer::another_store,
+                        last, is_there ? "has changed" : "is not in it", extent, view);
 }
 
 Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent& extent,

@@ -24,6 +24,7 @@ TEST(ContinuityCheck, JudgesTheHistoryByItsWitnesses) {
       {{differs, same, same}, History::went_back},
       {{gone, differs, same}, History::went_back},
       {{differs, gone, differs}, History::another_store},
+      {{differs, gone, gone, differs}, History::another_store},
       {{gone, same, differs}, History::another_store}};
   for (std::size_t at = 0; at < cases.size(); ++at) {
     EXPECT_EQ(judge_history(cases[at].first), cases[at].second) << at;
@@ -38,6 +39,8 @@ TEST(ContinuityCheck, ExplainsAnAbsentRecordOnlyByRetentionLossOrCompaction) {
     EXPECT_EQ(witness_of_absent(number, 10 * number, sparse_extent()), Witness::differs) << number;
   }
   EXPECT_EQ(witness_of_absent(27, 249, sparse_extent()), Witness::differs);
+  EXPECT_EQ(witness_of_absent(27, 270, sparse_extent(), 3), Witness::gone);
+  EXPECT_EQ(witness_of_absent(27, 270, sparse_extent(), 4), Witness::differs);
 }
 
 TEST(ContinuityCheck, ComparesASegmentByItsBoundsAndNeighbours) {

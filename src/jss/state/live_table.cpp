@@ -39,12 +39,16 @@ class LiveSeqs final : public BatchSink {
 
   Result<bool> consume(Batch state) override {
     for (std::size_t row = 0; row < state.rows; ++row) {
+      // A commit without a collection passes every filter, but is in no table.
+      if (state.columns[k_state_collection].bytes(row).empty()) {
+        continue;
+      }
+      ++count_;
       const auto seq = state.columns[k_state_seq].value<std::uint64_t>(row);
       pages_[seq >> k_page_bits].push_back(static_cast<std::uint16_t>(seq));
       first_ = std::min(first_, seq);
       last_ = std::max(last_, seq);
     }
-    count_ += state.rows;
     if (count_ * sizeof(std::uint16_t) + pages_.size() * k_page_overhead_bytes > max_bytes_) {
       return fail(ErrorCode::limit, "max-memory",
                   "the table has too many live records for the memory limit; raise --max-memory, "
@@ -325,7 +329,7 @@ class LiveTableScan final : private FindingSink {
     ScanRequest state = log;
     state.face = Face::state;
     state.reverse = false;
-    state.columns = {"seq"};
+    state.columns = {"seq", "collection"};
     LiveSeqs live(log.max_memory_bytes);
     VARVE_ASSIGN(const ScanSummary folded, archive_.scan(state, live, *this));
     note(folded);

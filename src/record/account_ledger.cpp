@@ -25,7 +25,7 @@ enum class LedgerFact : std::uint8_t {
 };
 
 std::uint64_t ledger_key(LedgerFact fact, std::uint64_t hash) {
-  return (hash * 0xD6E8FEB86659FD93U) ^ (static_cast<std::uint64_t>(fact) * 0x9E3779B97F4A7C15U);
+  return jss::combined_hash(hash, static_cast<std::uint64_t>(fact));
 }
 
 // A repository's clock may be wrong, so that its new events seem old. Searches that find nothing
@@ -37,14 +37,15 @@ constexpr std::size_t k_max_horizon_accounts = 255;
 }  // namespace
 
 Result<void> AccountLedger::index_row(const jss::Event& row) {
-  MaxTable& table = index_->table;
+  jss::MaxTable& table = index_->table;
   const RowMark mark = RowMark::of(row);
-  if (mark.time_us > index_->latest.time_us && mark.time_us <= plausible_us_) {
+  if (mark.time_us > index_->latest.time_us && mark.time_us <= plausible_us_ &&
+      is_placed(row.seq)) {
     index_->latest = mark;
   }
   const std::uint64_t account = account_hash(row);
   const Revision rev = revision_of(row.rev);
-  const MaxTable::Value place{row.seq, static_cast<std::uint64_t>(mark.time_us)};
+  const jss::MaxTable::Value place{row.seq, static_cast<std::uint64_t>(mark.time_us)};
   if (jss::is_commit(row.kind)) {
     const std::uint64_t path = path_hash(row);
     VARVE_TRY(table.raise(path, rev));
@@ -157,7 +158,7 @@ Result<Revision> AccountLedger::newest_of(const jss::Event& event) {
 }
 
 Result<AccountFacts> AccountLedger::read_facts(const jss::Event& event, const RowMark& mark) {
-  MaxTable& table = index_->table;
+  jss::MaxTable& table = index_->table;
   const std::uint64_t account = account_hash(event);
   AccountFacts facts{.kind = event.kind, .rev = revision_of(event.rev)};
   VARVE_ASSIGN(const auto copy, table.get(mark.content));

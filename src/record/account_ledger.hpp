@@ -18,8 +18,9 @@ namespace varve::serve {
 class AccountLedger {
  public:
   // The references outlive the object. Long reads end with an error once `stop` returns true.
-  AccountLedger(RecordedArchive& archive, const RecordOptions& options, std::function<bool()> stop)
-      : archive_(archive), options_(options), stop_(std::move(stop)) {}
+  AccountLedger(RecordedArchive& archive, const jss::RecordNote& note, const RecordOptions& options,
+                std::function<bool()> stop)
+      : archive_(archive), note_(note), options_(options), stop_(std::move(stop)) {}
 
   // Indexes the rows from this time on, and some before it. It must be called first, and after
   // clear(), while no row waits to be appended.
@@ -37,10 +38,12 @@ class AccountLedger {
   Result<Revision> newest_of(const jss::Event& event);
   // The row with the latest plausible time. It need not be the last one.
   const RowMark& latest() const { return index_->latest; }
+  // Whether a repeat of this row shows where a replay is.
+  bool is_placed(std::uint64_t seq) const { return seq != 0 && !note_.is_unplaced(seq); }
 
  private:
   struct Index {
-    MaxTable table;
+    jss::MaxTable table;
     std::uint64_t first_seq = UINT64_MAX;  // 0: it has all rows
     Revision horizon = {};                 // a typical revision at that row
     RowMark latest = {};
@@ -57,6 +60,7 @@ class AccountLedger {
   Result<AccountFacts> read_facts(const jss::Event& event, const RowMark& mark);
 
   RecordedArchive& archive_;
+  const jss::RecordNote& note_;
   const RecordOptions& options_;
   std::function<bool()> stop_;
   std::int64_t plausible_us_ = 0;

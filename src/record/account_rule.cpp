@@ -69,6 +69,16 @@ Revision revision_of(std::string_view text) {
   return rev;
 }
 
+std::string revision_text(Revision rev) {
+  std::string bytes;
+  for (const std::uint64_t word : {rev.high, rev.low}) {
+    for (int shift = 56; shift >= 0; shift -= 8) {
+      bytes += static_cast<char>(word >> shift);
+    }
+  }
+  return bytes.substr(1, static_cast<std::uint8_t>(bytes[0]));
+}
+
 Ruling apply_account_rule(const AccountFacts& facts) {
   for (const AccountCase& one : k_account_cases) {
     if (one.applies(facts)) {

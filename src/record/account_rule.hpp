@@ -11,15 +11,17 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
-#include "record/max_table.hpp"
+#include "jss/state/max_table.hpp"
 
 namespace varve::serve {
 
 // Ordered like the text, shorter ones first. A TID has 13 characters, and 15 count.
-using Revision = MaxTable::Value;
+using Revision = jss::MaxTable::Value;
 Revision revision_of(std::string_view text);
+std::string revision_text(Revision rev);
 
 // What the archive says about an event and its account. A seq is the archive's; 0 means none.
 struct AccountFacts {

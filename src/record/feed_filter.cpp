@@ -9,6 +9,7 @@
 
 #include "base/checksum.hpp"
 #include "io/text_file.hpp"
+#include "jss/codec/layout.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/select.hpp"
 #include "remote/remote_scan.hpp"
@@ -35,6 +36,14 @@ std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
 }
 
 }  // namespace
+
+std::string whole_feed_warning(std::size_t accounts) {
+  return fmt::format(
+      "warning: the server does not take a list of {} DIDs; fetching the events of all accounts "
+      "and filtering them locally, which costs the traffic of the whole feed; --compress and "
+      "--collection reduce it",
+      accounts);
+}
 
 FeedFilter::FileVersion FeedFilter::file_version() const {
   const io::FileIdentity file =
@@ -80,10 +89,24 @@ Result<void> FeedFilter::load() {
     version_ = file_version();
     VARVE_TRY(read_accounts(predicate.terms));
   }
+  std::string hash = hash_of_filters(predicate.terms);
+  // A stream shows the rows of a resync as creates, and only their sync identifies them.
+  const bool names_create = std::ranges::any_of(predicate.terms, [](const FilterTerm& term) {
+    return term.name == "kind" && term.value == "create";
+  });
+  if (names_create) {
+    predicate.terms.push_back({"kind", "create_resync"});
+  }
   VARVE_ASSIGN(jss::RowQuery query, jss::RowQuery::compile(predicate));
   rows_ = std::move(query.filter);
+  if (rows_.has_kinds() && rows_.wants_kind(static_cast<std::uint8_t>(jss::Kind::create_resync))) {
+    predicate.terms.push_back({"kind", "sync"});
+  }
   request_ = plan_request_of(predicate).value_or(jss::SnapshotRequest());
-  hash_ = hash_of_filters(predicate.terms);
+  if (rows_.has_dids() && request_.dids.empty()) {
+    options_.notify(whole_feed_warning(rows_.did_keys().size()));
+  }
+  hash_ = std::move(hash);
   terms_ = std::move(predicate.terms);
   return {};
 }

@@ -12,6 +12,8 @@
 
 namespace varve::serve {
 
+std::string whole_feed_warning(std::size_t accounts);
+
 // Not thread-safe.
 class FeedFilter {
  public:
@@ -27,6 +29,7 @@ class FeedFilter {
   void reload(const std::function<bool()>& stop);
 
   bool empty() const { return terms_.empty(); }
+  // What must be read. It may include syncs that rows() does not want.
   const std::vector<FilterTerm>& terms() const { return terms_; }
   const jss::RowFilter& rows() const { return rows_; }
   // As much of the filter as a server can apply.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/ensure.hpp"
 #include "base/reasons.hpp"
 #include "jss/state/tombstones.hpp"
 
@@ -19,7 +20,8 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   counters_.incomplete_accounts = note_.incomplete.size();
   next_row_ = counters_.last_seq + 1;
   if (!has_rows()) {
-    if (!options_.from.empty()) {
+    if (!options_.from.empty() && next_row_ == 1) {
+      note_.live_after_seq.reset();
       note_.from_seq = options_.from.seq;
       note_.from_time_us = options_.from.time_us;
       note_.quiet_until_us = 0;
@@ -29,24 +31,41 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     reset_start();
     return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
   }
-  const auto offset = static_cast<std::uint64_t>(note_.seq_offset);
-  VARVE_TRY(archive_.scan({}, 1, true, [&](const jss::Event& last) {
-    set_anchor(last);
-    anchor_->seq -= offset;
-    counters_.last_time_us = anchor_->time_us;
-  }));
+  VARVE_TRY(load_last_rows());
   if (note_.exact_from_seq) {
-    seq_ = counters_.last_seq - offset;
+    seq_ = last_placed() - static_cast<std::uint64_t>(note_.seq_offset);
   } else if (anchor_) {
     has_jumped_ = note_.jumped_at_us.has_value();
     contiguous_us_ = note_.jumped_at_us.value_or(anchor_->time_us);
   }
-  if (!note_.source.empty() && note_.filters != filter_.hash()) {
+  if (!note_.source.empty() && note_.filters != filter_.hash() && !options_.history) {
     options_.notify(
         "warning: the filters differ from those of the previous run; they apply only to new "
-        "events");
+        "events, unless you pass --history");
   }
   return {};
+}
+
+Result<void> FeedPosition::load_last_rows() {
+  Predicate placed;
+  placed.seq_last = last_placed();
+  if (placed.seq_last != counters_.last_seq) {
+    // A compaction or retention may since have removed the rows that have the host's seqs.
+    placed.seq_first = std::min(note_.exact_from_seq.value_or(0), last_placed());
+  }
+  VARVE_TRY(
+      archive_.scan(placed, jss::k_max_rows_between_chunks, true, [this](const jss::Event& row) {
+        if (!anchor_) {
+          set_anchor(row);
+          anchor_->seq -= static_cast<std::uint64_t>(note_.seq_offset);
+        }
+        if (!note_.is_unplaced(row.seq)) {
+          resyncs_.add(row);
+        }
+      }));
+  return archive_.scan({}, 1, true, [this](const jss::Event& last) {
+    counters_.last_time_us = clamped_time(last.witnessed_at);
+  });
 }
 
 void FeedPosition::reset_start() {
@@ -108,7 +127,8 @@ std::optional<std::int64_t> FeedPosition::time() const {
   if (!note_.from_time_us) {
     return std::nullopt;
   }
-  return std::max(*note_.from_time_us, note_.quiet_until_us - options_.rewind.count());
+  return std::max({*note_.from_time_us, note_.quiet_until_us - options_.rewind.count(),
+                   next_row_ == 1 ? options_.from.time_us.value_or(INT64_MIN) : INT64_MIN});
 }
 
 void FeedPosition::advance_to(std::uint64_t through) {
@@ -121,14 +141,14 @@ Result<std::optional<RowMark>> FeedPosition::recorded_near(std::uint64_t seq) {
   rows.seq_first = note_.exact_from_seq;
   std::vector<RowMark> found;
   if (static_cast<std::int64_t>(seq) + note_.seq_offset > 0) {
-    rows.seq_last = std::max(row_seq(seq), rows.seq_first.value_or(0));
+    rows.seq_last = std::max(std::min(row_seq(seq), last_placed()), rows.seq_first.value_or(0));
     VARVE_ASSIGN(found, archive_.marks(rows, 1, true));
     rows.seq_last.reset();
   }
   if (found.empty()) {
     VARVE_ASSIGN(found, archive_.marks(rows, 1, false));
   }
-  if (found.empty()) {
+  if (found.empty() || note_.is_unplaced(found.front().seq)) {
     return std::nullopt;
   }
   found.front().seq -= static_cast<std::uint64_t>(note_.seq_offset);
@@ -176,8 +196,62 @@ void FeedPosition::forget_seqs() {
 }
 
 Result<void> FeedPosition::start_live(std::int64_t time_us) {
+  VARVE_ENSURE(!has_rows());
+  note_.from_seq.reset();
+  reset_start();
+  reach_live();
   note_.from_time_us = time_us;
   return save_note();
+}
+
+Result<void> FeedPosition::start_over() {
+  VARVE_ENSURE(queue_.empty() && next_row_ > 1);
+  note_.unplaced = {{1, next_row_ - 1}};
+  note_.fit_to(next_row_ - 1);
+  note_.from_seq.reset();
+  note_.from_time_us.reset();
+  note_.quiet_until_us = 0;
+  note_.refetch = {jss::k_all_accounts};
+  overlap_.reset();
+  suspended_.clear();
+  ledger_.clear();
+  has_jumped_ = false;
+  contiguous_us_.reset();
+  reset_start();
+  return save_note();
+}
+
+Result<void> FeedPosition::change_note(const std::function<void(jss::RecordNote&)>& change) {
+  change(note_);
+  return save_note();
+}
+
+Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
+  constexpr std::size_t k_max_unplaced_ranges = 256;  // no rewind reaches further back in practice
+  VARVE_ENSURE(queue_.empty());
+  if (rows.empty() || at_limit()) {
+    return {};
+  }
+  const std::int64_t time_us =
+      has_rows() ? counters_.last_time_us.load()
+                 : time().value_or(archive_.latest_plausible_us() - options_.rewind.count());
+  if (!note_.is_unplaced(next_row_ - 1)) {
+    if (note_.unplaced.size() >= k_max_unplaced_ranges) {
+      note_.unplaced.erase(note_.unplaced.begin());
+    }
+    note_.unplaced.push_back({next_row_, next_row_});
+  }
+  Result<void> added;
+  for (auto next = rows.begin(); next != rows.end() && !at_limit() && added; ++next) {
+    jss::Event& row = queue_.emplace_back(*next);
+    note_.unplaced.back().last = row.seq = next_row_++;
+    row.indexed_at = next->display_time();
+    row.witnessed_at = time_us;
+    added = ledger_.add(row);
+  }
+  counters_.restated += queue_.size();
+  VARVE_TRY(flush());
+  return added;
 }
 
 Result<void> FeedPosition::set_quiet_until(std::int64_t time_us) {
@@ -186,9 +260,11 @@ Result<void> FeedPosition::set_quiet_until(std::int64_t time_us) {
   return save_note();
 }
 
-Flow<> FeedPosition::offer(const jss::Event& event) {
+Flow<> FeedPosition::offer(jss::Event event) {
+  resyncs_.mark(event);
   // A server may start a time cursor at the beginning of its active segment (section 19.2).
-  if (!has_rows() && !seq_ && options_.from.time_us && event.witnessed_at < options_.from.time_us) {
+  if (next_row_ == 1 && !seq_ && options_.from.time_us &&
+      event.witnessed_at < options_.from.time_us) {
     return {};
   }
   if (event.seq == 0 && !overlap_) {
@@ -219,6 +295,11 @@ Flow<> FeedPosition::offer(const jss::Event& event) {
   newest_ = event;
   overlap_seq_ = seq_ = event.seq;
   if (filter_.rows().wants(event.kind, event.did, event.collection)) {
+    if (note_.is_unplaced(next_row_ - 1)) {  // those rows may have taken the event's seq
+      note_.seq_offset =
+          std::max(note_.seq_offset, static_cast<std::int64_t>(next_row_ - event.seq));
+      note_.exact_from_seq = next_row_;
+    }
     ledger_.clear();
     enqueue(event);
   }
@@ -349,7 +430,8 @@ void FeedPosition::watch_for_jump(std::int64_t time_us, bool is_new) {
 void FeedPosition::enqueue(const jss::Event& event) {
   jss::Event& row = queue_.emplace_back(event);
   row.seq = event.seq == 0 ? next_row_ : row_seq(event.seq);
-  if (queue_.size() == 1 && (note_.ranges.empty() || note_.source != host_)) {
+  if (queue_.size() == 1 &&
+      (note_.ranges.empty() || note_.source != host_ || note_.ranges.back().source != host_)) {
     counters_.switches += note_.ranges.empty() ? 0 : 1;
     if (note_.ranges.size() >= jss::k_max_source_ranges) {
       note_.ranges.erase(note_.ranges.begin());
@@ -371,6 +453,9 @@ Result<void> FeedPosition::flush() {
     done = save_note();  // before the rows that it explains
     done = done ? archive_.append(queue_) : done;
     for (const jss::Event& row : queue_) {
+      if (watcher_ && !note_.is_unplaced(row.seq)) {
+        watcher_(row);
+      }
       if (!note_.incomplete.empty() && jss::ends_account(row.kind, row.payload)) {
         std::erase_if(note_.incomplete,
                       [&](const jss::IncompleteAccount& one) { return one.did == row.did; });

@@ -27,13 +27,14 @@ class FeedPosition final : private Overlap::Target {
         filter_(filter),
         options_(options),
         counters_(counters),
-        ledger_(archive, options, stop),
+        ledger_(archive, note_, options, stop),
         stop_(std::move(stop)) {}
   // Reads the archive's last rows and its note. It must be called first.
   Result<void> load(const std::string& first_host);
 
   const jss::RecordNote& note() const { return note_; }
-  bool has_rows() const { return next_row_ > 1; }
+  // Rows that say nothing about the position do not count.
+  bool has_rows() const { return last_placed() != 0; }
   bool at_limit() const;
   // Suspends an overlap. Later events come from this host.
   void begin_attempt(const std::string& host);
@@ -72,13 +73,26 @@ class FeedPosition final : private Overlap::Target {
 
   // Remembers when an empty archive joined the live stream, so that a reconnection misses nothing.
   Result<void> start_live(std::int64_t time_us);
+  // Remembers that the rows are past the source's download. It is saved with the next rows.
+  void reach_live() { note_.live_after_seq = note_.live_after_seq.value_or(next_row_ - 1); }
+  // Gives up the position, and asks for all accounts again. The rows stay.
+  Result<void> start_over();
   // Remembers that the filter has matched nothing between the last row and this time.
   Result<void> set_quiet_until(std::int64_t time_us);
 
   // Queues the event unless it is a repeat or filtered out. Its views must live until commit().
   // Cause::seqs_unusable if the event contradicts the position; causes of Overlap::offer().
-  Flow<> offer(const jss::Event& event);
+  Flow<> offer(jss::Event event);
   Result<void> commit();
+
+  // Appends rows of a history, up to the limit. They take the time of the last row, and leave the
+  // position as it is.
+  Result<void> append_unplaced(std::span<const jss::Event> rows);
+  // `watcher` sees every other row that is appended from now on. It may be null.
+  void watch(std::function<void(const jss::Event&)> watcher) { watcher_ = std::move(watcher); }
+  // `change` may touch only the lists of accounts.
+  Result<void> change_note(const std::function<void(jss::RecordNote&)>& change);
+  Result<void> save_note();
 
  private:
   Result<void> take_judged(const jss::Event& event, bool is_new) override;
@@ -95,15 +109,18 @@ class FeedPosition final : private Overlap::Target {
   void enqueue(const jss::Event& event);
   void set_anchor(const jss::Event& event);
   void reset_start();
-  Result<void> save_note();
+  Result<void> load_last_rows();
+  std::uint64_t last_placed() const { return note_.last_placed(next_row_ - 1); }
 
   RecordedArchive& archive_;
   const FeedFilter& filter_;
   const RecordOptions& options_;
   RecordCounters& counters_;
+  jss::RecordNote note_;
   AccountLedger ledger_;
   std::function<bool()> stop_;
-  jss::RecordNote note_;
+  std::function<void(const jss::Event&)> watcher_;
+  jss::ResyncTracker resyncs_;
   jss::RecordNote stored_note_;
   std::string host_;
   std::uint64_t next_row_ = 1;  // the lowest seq that the archive can take

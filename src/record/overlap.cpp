@@ -127,7 +127,7 @@ bool Overlap::is_resync_row(const jss::Event& event, const AccountFacts& facts) 
 
 Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   VARVE_ASSIGN(const AccountFacts facts, facts_of(event, mark));
-  const bool is_repeat = !is_resync_row(event, facts) && facts.copy_seq != 0;
+  const bool is_repeat = !is_resync_row(event, facts) && ledger_.is_placed(facts.copy_seq);
   if (is_repeat && facts.copy_us <= proof_us_) {
     phase_ = Phase::merging;
     first_repeat_seq_ = facts.copy_seq;
@@ -182,7 +182,7 @@ Result<void> Overlap::merge(const jss::Event& event, const RowMark& mark) {
     awaited_.reset();
   }
   if (!is_resync_row(event, facts)) {
-    last_repeat_seq_ = facts.copy_seq != 0 ? facts.copy_seq : last_repeat_seq_;
+    last_repeat_seq_ = ledger_.is_placed(facts.copy_seq) ? facts.copy_seq : last_repeat_seq_;
     watch_for_end(mark, is_new);
   }
   if (!is_past() && !is_sync(event.kind) && jss::ends_account(event.kind, event.payload) &&

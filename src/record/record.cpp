@@ -88,6 +88,7 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
   }
   FeedFilter filter(world, options);
   VARVE_TRY(filter.load());
+  VARVE_TRY(check_refetch(options, filter));
 
   std::unique_ptr<RecordedArchive> archive;
   // Every wait polls this, so it also shows that the recorder is alive.

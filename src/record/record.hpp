@@ -43,11 +43,13 @@ struct Retention {
 };
 
 struct RecordOptions {
-  std::vector<FilterTerm> filters;  // "did", "collection" and "kind"
-  std::string did_file;             // more DIDs, one per line; read again when it changes
-  RecordStart from;                 // empty: the live end of the stream
-  bool allow_gap = false;           // continue past events that no source can supply
-  bool switch_source = false;       // continue an archive that came from another server
+  std::vector<FilterTerm> filters;   // "did", "collection" and "kind"
+  std::string did_file;              // more DIDs, one per line; read again when it changes
+  RecordStart from;                  // empty: the live end of the stream
+  bool allow_gap = false;            // continue past events that no source can supply
+  bool switch_source = false;        // continue an archive that came from another server
+  bool history = false;              // fetch the earlier records of what the filter gains
+  std::vector<std::string> refetch;  // DIDs, "incomplete" or "all"
   bool compress = false;
   std::string dictionary_file;  // replaces the server's dictionary
 
@@ -80,6 +82,9 @@ struct RecordOptions {
 
 enum class RecordState : std::uint8_t { connecting, backfill, live };
 std::string_view to_text(RecordState state);
+// For messages: "1.5 GiB", and "6 minutes".
+std::string size_in_words(std::uint64_t bytes);
+std::string age_in_words(std::chrono::microseconds age);
 
 // What a run has done so far. Any thread may read it at any time.
 struct RecordCounters {
@@ -88,6 +93,7 @@ struct RecordCounters {
   Count recorded = 0;
   Count durable = 0;     // of the recorded rows
   Count backfilled = 0;  // of the recorded rows
+  Count restated = 0;    // likewise; they came from a history
   Count repeated = 0;
   Count rejected = 0;
   Count gaps = 0;
@@ -108,6 +114,7 @@ struct RecordCounters {
   Count stalled = 0;
   Count catching_up = 0;  // a rewind is still before the last row
   Count rewind_stuck = 0;
+  Count history_pending = 0;
   Count key_refused = 0;
   Count disk_full = 0;
   Count heartbeat = 0;  // rises unless the recorder hangs

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
 
 #include "record/record.hpp"
 
@@ -18,6 +21,27 @@ std::string_view to_text(RecordState state) {
                                           : "connecting";
 }
 
+std::string size_in_words(std::uint64_t bytes) {
+  constexpr std::array k_units{"bytes", "KiB", "MiB", "GiB", "TiB"};
+  auto size = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  for (; size >= 1024 && unit + 1 < k_units.size(); ++unit) {
+    size /= 1024;
+  }
+  return fmt::format("{:.{}f} {}", size, unit == 0 ? 0 : 1, k_units[unit]);
+}
+
+std::string age_in_words(std::chrono::microseconds age) {
+  using Unit = std::pair<std::chrono::seconds, const char*>;
+  for (const auto& [length, name] :
+       {Unit(86'400, "day"), Unit(3600, "hour"), Unit(60, "minute"), Unit(1, "second")}) {
+    if ((age % length).count() == 0) {
+      return fmt::format("{} {}{}", age / length, name, age == length ? "" : "s");
+    }
+  }
+  return fmt::format("{} seconds", std::chrono::duration<double>(age).count());
+}
+
 Json RecordCounters::to_json(const std::string& url, const std::string& path) const {
   Json out = Json::object();
   out.set("schema", "varve.record/1")
@@ -26,6 +50,8 @@ Json RecordCounters::to_json(const std::string& url, const std::string& path) co
       .set("recorded", recorded.load())
       .set("durable", durable.load())
       .set("backfilled", backfilled.load())
+      .set("restated", restated.load())
+      .set("history_pending", history_pending != 0)
       .set("repeated", repeated.load())
       .set("rejected", rejected.load())
       .set("gaps", gaps.load())

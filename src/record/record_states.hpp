@@ -20,6 +20,7 @@ enum class RecordStep : std::uint8_t {
   bridge,       // the stream is too short and the segments are unreadable: find another way
   rewind,       // resume by time, before the last row, and drop repeats by content
   widen,        // rewind further
+  start_over,   // join the live stream, and fetch all earlier records again
   reload,       // read the list of accounts again
   wait,         // report the cause, and pause until a host may be tried
   stopped,
@@ -33,6 +34,7 @@ enum class Cause : std::uint8_t {
   no_archive,        // the sealed segments cannot be listed
   seqs_unusable,     // another host, one without seqs, or one whose last rows changed
   no_overlap,        // a rewind did not reach an event that the archive has
+  no_common_place,   // neither a seq nor a time relates the host to the archive
   renewal,           // the connection is replaced although nothing is wrong
   stalled,           // it answers pings, but delivers no events
   behind,            // its events are old and do not catch up
@@ -79,9 +81,11 @@ inline constexpr std::array k_record_transitions = std::to_array<Transition>({
     {RecordStep::widen,       Cause::ready,            RecordStep::stream},
     {RecordStep::widen,       Cause::history_needed,   RecordStep::backfill},
 
+    {RecordStep::start_over,  Cause::ready,            RecordStep::stream},
     {RecordStep::reload,      Cause::ready,            RecordStep::choose_host},
     {RecordStep::wait,        Cause::ready,            RecordStep::choose_host},
 
+    {std::nullopt,            Cause::no_common_place,  RecordStep::start_over},
     {std::nullopt,            Cause::lost,             RecordStep::wait},
     {std::nullopt,            Cause::key_refused,      RecordStep::wait},
     {std::nullopt,            Cause::events_missing,   RecordStep::wait},

@@ -11,10 +11,12 @@
 #include "base/interrupt.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
+#include "io/unnamed_file.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/write/active_segment.hpp"
 #include "jss/write/compaction_note.hpp"
@@ -84,6 +86,7 @@ Result<std::unique_ptr<RecordedArchive>> RecordedArchive::open(RecordWorld& worl
   std::unique_ptr<RecordedArchive> archive(new RecordedArchive(world, path, options, counters));
   VARVE_TRY(archive->lock());
   VARVE_TRY(archive->read_times());
+  archive->announce_retention();
   return archive;
 }
 
@@ -283,9 +286,13 @@ Result<std::vector<model::Gap>> RecordedArchive::gaps() {
   return jss::read_gaps(*place_->directory);
 }
 
-MaxTable RecordedArchive::make_table() const {
+jss::MaxTable RecordedArchive::make_table() const {
   constexpr std::size_t k_slots_per_window_row = 16;  // four windows, and three keys per row
   return {*place_->directory, k_slots_per_window_row * options_.window_rows};
+}
+
+Result<std::unique_ptr<io::File>> RecordedArchive::make_scratch_file() const {
+  return io::create_unnamed(world_.files, place_->directory->path());
 }
 
 Result<void> RecordedArchive::maintain() {
@@ -378,6 +385,31 @@ Result<void> RecordedArchive::set_note(const jss::RecordNote& note) {
     VARVE_ASSIGN(const std::string segment, last_segment());
     return jss::write_record_note(*place_->directory, note, segment);
   });
+}
+
+Result<std::string> RecordedArchive::read_file(std::string_view name) {
+  constexpr std::uint64_t k_max_bytes = std::uint64_t{512} << 20;
+  const std::lock_guard lock(mutex_);
+  const io::FileIdentity file = place_->directory->identity_of(name).value_or(io::FileIdentity());
+  return jss::read_note_file(*place_->directory, name, std::min(file.size_bytes, k_max_bytes));
+}
+
+Result<void> RecordedArchive::write_file(std::string_view name, std::string_view text) {
+  return guarded([&]() -> Result<void> {
+    VARVE_TRY(sync());
+    VARVE_ASSIGN(const std::string segment, last_segment());
+    return jss::write_note_file(*place_->directory, name, text, segment);
+  });
+}
+
+Result<void> RecordedArchive::read(const Predicate& predicate, const jss::EventVisitor& visit) {
+  ScanRequest request;
+  request.predicate = predicate;
+  request.threads = 1;
+  VARVE_TRY(guarded([this] { return sync(); }));
+  VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));
+  FindingList ignored(0);
+  return jss::scan_events(*view, std::move(request), ignored, visit);
 }
 
 Result<void> RecordedArchive::scan(const Predicate& predicate, std::uint64_t limit, bool reverse,

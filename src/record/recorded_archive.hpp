@@ -13,9 +13,9 @@
 
 #include "jss/commands/set_aside.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "jss/state/max_table.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/log_extent.hpp"
-#include "record/max_table.hpp"
 #include "record/record_world.hpp"
 #include "record/retention.hpp"
 #include "record/row_mark.hpp"
@@ -63,8 +63,15 @@ class RecordedArchive {
                     const std::function<void(const jss::Event&)>& visit);
   Result<std::vector<RowMark>> marks(const Predicate& predicate, std::uint64_t limit, bool reverse);
 
+  // Reads a snapshot in log order, and delays no other call.
+  Result<void> read(const Predicate& predicate, const jss::EventVisitor& visit);
+  // Another small file next to the segments. Writing makes all rows durable first.
+  Result<std::string> read_file(std::string_view name);
+  Result<void> write_file(std::string_view name, std::string_view text);
+
   // Its scratch files lie in the archive, which may be all that a service can write to.
-  MaxTable make_table() const;
+  jss::MaxTable make_table() const;
+  Result<std::unique_ptr<io::File>> make_scratch_file() const;
 
   void saw_server_time(std::int64_t time_us);
   // A later time of an event is false.
@@ -77,6 +84,7 @@ class RecordedArchive {
   Result<void> lock();
   Result<void> open_writer();
   Result<void> read_times();
+  void announce_retention();
   Result<std::string> last_segment() const;
   Result<void> do_due_work();
   bool may_maintain() const;

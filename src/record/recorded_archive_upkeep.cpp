@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <utility>
 
@@ -45,6 +46,17 @@ Result<std::uint64_t> cut_torn_tail(io::Directory& directory) {
 }
 
 }  // namespace
+
+void RecordedArchive::announce_retention() {
+  if (options_.keep.empty()) {
+    return;
+  }
+  // If the archive cannot be listed, opening its writer reports why.
+  if (const auto listed = jss::Archive::list(world_.files, place_, nullptr)) {
+    options_.notify(describe_retention(*place_->directory, **listed, options_.keep,
+                                       world_.environment.now_us()));
+  }
+}
 
 bool RecordedArchive::free_space() {
   const std::lock_guard lock(mutex_);
@@ -105,7 +117,11 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
     set_aside_due_us_ = steady_us + seal_age_us_;
     outcome = jss::expire_set_aside(*place_->directory, now_us - keep.age->count());
   }
-  report_problem(retention_problem_, "retention", outcome ? nullptr : &outcome.error());
+  if (outcome || outcome.error().code != ErrorCode::locked) {
+    report_problem(retention_problem_, "retention", outcome ? nullptr : &outcome.error());
+  } else {
+    set_aside_due_us_ = 0;  // a compaction has the file, and the next pass tries again
+  }
   return removed.value_or(0);
 }
 
@@ -152,10 +168,22 @@ Result<void> RecordedArchive::compact() {
     remove_all_saved_tails();
     return active_since_us_ ? seal() : Result<void>();
   }));
-  VARVE_TRY(jss::compact(world_.files, path_,
-                         {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
-  VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
-  return {};
+  const auto pass = [this]() -> Result<void> {
+    VARVE_TRY(jss::compact(world_.files, path_,
+                           {.threads = 1, .max_tombstones = k_max_recorder_tombstones}));
+    VARVE_TRY(jss::compact_set_aside(world_.files, path_, false));
+    return {};
+  };
+  // Retention does not wait for a pass, which can take hours. A pass that it disturbs is repeated.
+  for (;;) {
+    const std::uint64_t removed = counters_.segments_removed;
+    Result<void> done = pass();
+    const std::lock_guard lock(mutex_);  // waits for a removal that is under way
+    if (done || removed == counters_.segments_removed ||
+        (done.error().code != ErrorCode::locked && done.error().system_errno != ENOENT)) {
+      return done;
+    }
+  }
 }
 
 }  // namespace varve::serve

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/ensure.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::serve {
@@ -40,16 +41,29 @@ Recorder::Recorder(const Parts& parts)
       filter_(parts.filter),
       options_(parts.options),
       counters_(parts.counters),
-      position_(archive_, filter_, options_, counters_, [this] { return finished(); }) {}
+      position_(archive_, filter_, options_, counters_, [this] { return finished(); }),
+      history_(world_, archive_, position_, filter_, options_, counters_) {}
+
+Result<void> Recorder::check_invariants() const {
+  VARVE_ENSURE(!attempt_.foreign || (!options_.switch_source && position_.has_rows()));
+  VARVE_ENSURE(!attempt_.skips_damage || attempt_.listed_archive);
+  VARVE_ENSURE(attempt_.plans.empty() || position_.has_rows());
+  VARVE_ENSURE(!connection_.vouched || connection_.checked);
+  VARVE_ENSURE(!connection_.caught_up || connection_.checked);
+  VARVE_ENSURE(!connection_.ends_earlier.has_value() || connection_.cursor);
+  return {};
+}
 
 Result<void> Recorder::run() {
   VARVE_TRY(position_.load(hosts_.first_name()));
+  VARVE_TRY(history_.load());
   hosts_.select(position_.note().source);
   RecordStep step = RecordStep::choose_host;
   Turn last(Cause::ready);
   while (step != RecordStep::stopped && step != RecordStep::failed) {
     const auto before = std::pair(position_.seq(), counters_.recorded.load());
     const Flow<> flow = finished() ? turn(Cause::finished) : take_step(step, last);
+    VARVE_TRY(check_invariants());
     last = flow ? Turn(Cause::ready) : flow.error();
     counters_.state = RecordState::connecting;
     const bool moved = before != std::pair(position_.seq(), counters_.recorded.load());
@@ -97,6 +111,8 @@ Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
       return rewind();
     case RecordStep::widen:
       return widen();
+    case RecordStep::start_over:
+      return start_over();
     case RecordStep::reload:
       return reload();
     case RecordStep::wait:
@@ -128,7 +144,12 @@ Flow<> Recorder::choose_host() {
   if (filter_.is_outdated()) {
     return turn(Cause::accounts_changed);
   }
+  attempt_.is_other_log = host().name != note.source;
   if (!position_.has_rows()) {
+    if (counters_.last_seq != 0) {  // a history, from any host
+      attempt_.is_other_log = true;
+      attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = position_.time();
+    }
     return position_.seq() || position_.time() ? turn(Cause::history_needed) : Flow<>();
   }
   if (host().name != note.source) {
@@ -147,6 +168,11 @@ Flow<> Recorder::rewind() {
   const std::int64_t quiet_us = position_.note().quiet_until_us;
   const bool quiet = was_quiet() && !attempt_.foreign;
   const bool can_prove = position_.expects_anchor(false) || attempt_.foreign;
+  if (attempt_.is_other_log) {
+    VARVE_ASSIGN(const bool in_download, ends_in_download());
+    VARVE_TRY(obey(RewindFacts{.ends_in_download = in_download}, last_us));
+    attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = quiet ? quiet_us : last_us;
+  }
   attempt_.plans.clear();
   if (quiet && quiet_us - last_us > k_single_rewind_factor * margin_us) {
     attempt_.plans.push_back({quiet_us - k_single_rewind_factor * margin_us, false});
@@ -264,6 +290,7 @@ void Recorder::watch_rewind(bool has_new_rows) {
 Flow<> Recorder::reload() {
   filter_.reload([this] { return finished(); });
   quiet_connections_ = 0;
+  VARVE_TRY(history_.follow_filter());
   return {};
 }
 

@@ -3,7 +3,10 @@
 //
 //   recorder.cpp           the loop, and the steps that choose a host, rewind and wait
 //   recorder_stream.cpp    the step `stream`
-//   recorder_history.cpp   `backfill` and `bridge`, the checks of a source, and gaps
+//   recorder_history.cpp   `backfill` and `bridge`, and gaps
+//   recorder_source.cpp    whether a host continues the archive, and `start_over`
+//
+// They collect facts and act; the hard choices are the tables of decisions.hpp.
 #pragma once
 
 #include <deque>
@@ -11,7 +14,9 @@
 #include <string>
 
 #include "model/continuity.hpp"
+#include "record/decisions.hpp"
 #include "record/feed_position.hpp"
+#include "record/history_keeper.hpp"
 #include "record/host_pool.hpp"
 #include "record/source_archive.hpp"
 
@@ -38,7 +43,13 @@ class Recorder {
   struct Attempt {
     // It is not the archive's source, and may not replace it: it must show that it has moved here.
     bool foreign = false;
-    bool verified = false;  // its seqs are those of the archive's source
+    bool verified = false;      // its seqs are those of the archive's source
+    bool is_other_log = false;  // than the one that the last row came from
+    // The time that must lie after the host's download, until each kind of replay has checked it.
+    std::optional<std::int64_t> unchecked_stream_us;
+    std::optional<std::int64_t> unchecked_archive_us;
+    bool needs_key = false;  // to read its archive
+    std::uint64_t sealed_seq = 0;
     bool tried_archive = false;
     bool listed_archive = false;
     bool skips_anchor = false;  // the anchor itself is too old for the stream
@@ -63,7 +74,9 @@ class Recorder {
     std::int64_t opened_us = 0;
     std::int64_t active_us = 0;
     bool has_event = false;
-    bool checked = false;              // it continues the archive
+    bool checked = false;    // it continues the archive
+    bool caught_up = false;  // it has had a recent event, or a pause
+    bool probed_end = false;
     bool vouched = false;              // its silence is in the note
     std::optional<bool> ends_earlier;  // than its cursor; absent until the host was probed
     std::int64_t lag_checked_us = 0;
@@ -76,9 +89,11 @@ class Recorder {
     std::optional<std::uint64_t> next_seq = {};  // the first event after it
     std::optional<std::int64_t> next_us = {};
     bool doubtful = false;
-    bool is_listed = false;  // the host records it as a loss
+    bool is_listed = false;        // the host records it as a loss
+    const char* remedy = nullptr;  // that loses nothing
   };
 
+  Result<void> check_invariants() const;
   Flow<> take_step(RecordStep step, const Turn& last);
   Flow<> choose_host();
   Flow<> rewind();
@@ -98,12 +113,15 @@ class Recorder {
   Flow<> take_notice(const StreamChunk::Other& other);
   Result<void> set_aside(const StreamChunk& chunk, bool is_replay);
   Flow<> take_silence();
+  SilenceFacts silence_facts(std::int64_t quiet_us) const;
+  Flow<> rest(const SilenceFacts& facts, std::int64_t quiet_us);
   Flow<bool> probe_longer_rewinds();
   Flow<> end_quiet_connection();
   Flow<> check_lag(std::int64_t event_us);
 
   Flow<> backfill();
   Flow<> find_start(SourceArchive& source);
+  void announce_backfill(const SourceArchive& source, std::uint64_t first, std::uint64_t last);
   Flow<> copy_run(SourceArchive& source, std::uint64_t last_seq);
   Flow<> bridge(const Error& archive_error);
   Flow<> check_stream(const std::optional<RowMark>& first);
@@ -113,6 +131,16 @@ class Recorder {
   Flow<model::Witness> compare_nearest(SourceArchive& source);
   Flow<std::optional<RowMark>> row_of_host(SourceArchive* source, std::uint64_t seq);
   Flow<> accept(model::History history);
+  // Both succeed only if the recording continues as the caller intends.
+  Flow<> obey(const SourceFacts& facts, const std::string& contradiction);
+  Flow<> obey(RewindFacts facts, std::int64_t time_us);
+  Result<bool> ends_in_download();
+  // Checks a place by the host's sealed segments or, without `source`, by its stream.
+  Flow<> check_place(SourceArchive* source);
+  Flow<> probe_live_end();
+  // `first`: the connection's first event; absent if it is silent.
+  Flow<> check_start(const std::optional<RowMark>& first);
+  Flow<> start_over();
   Flow<> cross(const Hole& hole);
   model::Gap gap_of(const Hole& hole) const;
   Result<void> record_gap(const Hole& hole);
@@ -133,6 +161,7 @@ class Recorder {
   const RecordOptions& options_;
   RecordCounters& counters_;
   FeedPosition position_;
+  HistoryKeeper history_;
   Attempt attempt_;
   Connection connection_;
   std::int64_t quiet_connections_ = 0;  // in a row; each makes the next one wait longer
@@ -144,7 +173,9 @@ class Recorder {
   bool reported_late_start_ = false;
 };
 
-// A host that has not repeated the last event by then may be another one, with fewer events.
-inline constexpr std::int64_t k_anchor_wait_us = 2'000'000;
+Error source_error(int number, const char* reason, std::string message, const std::string& host);
+// Whether a host's archive that could not be listed may be listed at the next attempt.
+bool may_list_later(const Error& error);
+std::string time_in_words(std::int64_t time_us);
 
 }  // namespace varve::serve

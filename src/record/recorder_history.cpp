@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Whether a host continues the archive, and how to get the events that its stream does not have.
+// How to get the events that a host's stream does not have.
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <utility>
 
@@ -16,13 +15,11 @@ namespace varve::serve {
 namespace {
 
 using model::History;
-using model::Witness;
 
-// How far before the last row a host is compared. The first is more than a server loses in a crash;
-// the others serve where that row is too old or compacted.
-constexpr std::array<std::uint64_t, 4> k_compared_distances{16'384, 8'192, 512, 0};
 // A filtered backfill skips seqs all the time, so it lists the source again only this often.
 constexpr std::int64_t k_relisting_interval_us = 10'000'000;
+
+}  // namespace
 
 Error source_error(int number, const char* reason, std::string message, const std::string& host) {
   Error error = fail(ErrorCode::io, reason, std::move(message), host).error();
@@ -30,7 +27,6 @@ Error source_error(int number, const char* reason, std::string message, const st
   return error;
 }
 
-// Whether a host's archive that could not be listed may be listed at the next attempt.
 bool may_list_later(const Error& error) {
   return is_transient(error) && error.reason != reasons::k_remote_answer;
 }
@@ -40,8 +36,6 @@ std::string time_in_words(std::int64_t time_us) {
   base::append_rfc3339(text, time_us);
   return text;
 }
-
-}  // namespace
 
 std::unexpected<Turn> Recorder::refuse(const std::string& why) {
   return turn(Cause::different_source,
@@ -56,6 +50,8 @@ Result<SourceArchive> Recorder::list_source() {
   const Subscriber& subscriber = host().subscriber;
   auto source = SourceArchive::open(world_, subscriber.address().server, subscriber.remote());
   host().has_listed_archive = host().has_listed_archive || source.has_value();
+  attempt_.needs_key = !source && source.error().system_errno == EACCES;
+  attempt_.sealed_seq = source ? source->last_seq() : attempt_.sealed_seq;
   return source;
 }
 
@@ -74,6 +70,7 @@ Flow<> Recorder::backfill() {
   if (history == History::unchecked) {
     VARVE_ASSIGN(source, list_source());  // the compared rows may have expired meanwhile
   }
+  VARVE_TRY(check_place(&*source));
   VARVE_TRY(find_start(*source));
   VARVE_TRY(accept(history));
   while (position_.seq() && *position_.seq() < source->last_seq()) {
@@ -127,6 +124,26 @@ Flow<> Recorder::find_start(SourceArchive& source) {
   return {};
 }
 
+void Recorder::announce_backfill(const SourceArchive& source, std::uint64_t first,
+                                 std::uint64_t last) {
+  const std::uint64_t bytes = source.size_bytes(first, last);
+  options_.notify(fmt::format("backfilling seq {} to {} from the server's archive: up to {}", first,
+                              last, size_in_words(bytes)));
+  const Retention& keep = options_.keep;
+  std::uint64_t removed =
+      keep.age ? source.size_bytes(first, last, world_.environment.now_us() - keep.age->count())
+               : 0;
+  if (keep.bytes && filter_.empty()) {
+    removed = std::max(removed, bytes - std::min(bytes, *keep.bytes));
+  }
+  if (removed > bytes / 2) {
+    options_.notify(
+        fmt::format("warning: --keep will remove {:.0f} % of this backfill; to fetch less, begin a "
+                    "new archive with a later --from",
+                    100 * static_cast<double>(removed) / static_cast<double>(bytes)));
+  }
+}
+
 Flow<> Recorder::copy_run(SourceArchive& source, std::uint64_t last_seq) {
   if (last_seq < source.first_seq()) {
     position_.advance_to(last_seq);
@@ -136,8 +153,7 @@ Flow<> Recorder::copy_run(SourceArchive& source, std::uint64_t last_seq) {
   predicate.terms = filter_.terms();
   predicate.seq_first = std::max(*position_.seq() + 1, source.first_seq());
   predicate.seq_last = last_seq;
-  options_.notify(fmt::format("backfilling seq {} to {} from the server's archive",
-                              *predicate.seq_first, last_seq));
+  announce_backfill(source, *predicate.seq_first, last_seq);
   // A scan leaves out the segments that the source removes meanwhile.
   std::optional<std::int64_t> listed_us;
   const auto check_skip = [&](std::uint64_t next) -> Flow<> {
@@ -300,146 +316,18 @@ Flow<> Recorder::check_reach(const std::optional<RowMark>& first) {
                 !host().has_listed_archive && position_.has_rows()});
 }
 
-// The host's first row from this seq on.
-Flow<std::optional<RowMark>> Recorder::row_of_host(SourceArchive* source, std::uint64_t seq) {
-  if (source != nullptr && !source->empty() && seq <= source->last_seq()) {
-    VARVE_ASSIGN(const auto row, source->row_near(seq));
-    return row;
-  }
-  auto probed = host().subscriber.first_event(seq, k_anchor_wait_us);
-  if (!probed && probed.error().reason == model::k_gap_reason) {
-    return std::nullopt;
-  }
-  VARVE_ASSIGN(const auto row, std::move(probed));
-  return row;
-}
-
-// `last`: the host's row at the anchor's seq, or one close to it.
-Flow<Witness> Recorder::compare_last(SourceArchive* source, const std::optional<RowMark>& last) {
-  const RowMark& anchor = *position_.anchor();
-  if (last && last->seq <= anchor.seq) {
-    return last->seq == anchor.seq && anchor.is_repeated_by(*last) ? Witness::same
-                                                                   : Witness::differs;
-  }
-  if (source != nullptr && anchor.seq <= source->last_seq()) {
-    return model::witness_of_absent(anchor.seq, anchor.time_us, source->extent());
-  }
-  const bool was_asked_for = position_.seq() == anchor.seq && !attempt_.skips_anchor &&
-                             position_.expects_anchor(is_legacy());
-  if (!was_asked_for) {
-    return Witness::gone;
-  }
-  // The anchor was accepted, so an event that is rejected in its place is another one.
-  if (attempt_.began_with_rejection) {
-    return Witness::differs;
-  }
-  // Only sealed rows are compacted, so a host that has an older row must have the anchor.
-  VARVE_ASSIGN(const auto row, row_of_host(source, anchor.seq));
-  if (row && row->seq == anchor.seq) {
-    return anchor.is_repeated_by(*row) ? Witness::same : Witness::differs;
-  }
-  if (source != nullptr && !source->empty()) {
-    return Witness::differs;
-  }
-  VARVE_ASSIGN(const auto oldest, row_of_host(nullptr, k_min_time_cursor));
-  return oldest && oldest->seq < anchor.seq ? Witness::differs : Witness::gone;
-}
-
-Flow<Witness> Recorder::compare_nearest(SourceArchive& source) {
-  const RowMark& anchor = *position_.anchor();
-  VARVE_ASSIGN(const auto row, source.row_before(anchor.seq));
-  if (!row) {
-    return Witness::gone;
-  }
-  VARVE_ASSIGN(const auto recorded, position_.recorded_near(row->seq));
-  if (recorded && recorded->seq == row->seq) {
-    return recorded->content == row->content ? Witness::same : Witness::differs;
-  }
-  // A filter or a compaction explains that the archive lacks the row, but not that it is newer.
-  return row->time_us > anchor.time_us ? Witness::differs : Witness::gone;
-}
-
-// Collects the witnesses for model::judge_history(). Cause::seqs_unusable if the log went back: a
-// server streams rows before they are durable, and numbers them again after a crash.
-Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowMark>& first) {
-  const RowMark anchor = *position_.anchor();
-  const bool is_sealed = source != nullptr && anchor.seq <= source->last_seq();
-  std::optional<RowMark> last = first;
-  if (is_sealed && (!first || first->seq > anchor.seq)) {
-    VARVE_ASSIGN(last, source->row_near(anchor.seq));
-  }
-  model::Witnesses found;
-  VARVE_ASSIGN(found.last, compare_last(source, last));
-  if (found.last == Witness::gone && is_sealed) {
-    VARVE_ASSIGN(found.nearest, compare_nearest(*source));
-  }
-  std::string contradiction;
-  std::optional<std::uint64_t> compared;
-  for (const std::uint64_t distance : k_compared_distances) {
-    if (found.last == Witness::same || found.distant != Witness::gone) {
-      break;
-    }
-    VARVE_ASSIGN(const auto recorded,
-                 position_.recorded_near(anchor.seq - std::min(distance, anchor.seq)));
-    if (!recorded || std::exchange(compared, recorded->seq) == recorded->seq) {
-      continue;
-    }
-    VARVE_ASSIGN(const auto row, row_of_host(source, recorded->seq));
-    if (row && row->seq == recorded->seq) {
-      found.distant = row->content == recorded->content ? Witness::same : Witness::differs;
-      contradiction = fmt::format("its event with seq {} differs from the recorded one", row->seq);
-    }
-  }
-  if (found.distant == Witness::gone && last && last->seq > anchor.seq && attempt_.foreign) {
-    VARVE_ASSIGN(const auto recent, archive_.marks({}, options_.window_rows, true));
-    if (is_much_later(anchor.time_us, last->time_us) ||
-        std::ranges::find(recent, last->content, &RowMark::content) != recent.end()) {
-      found.distant = Witness::differs;
-      contradiction =
-          fmt::format("its seq {} is not newer than the recorded seq {}", last->seq, anchor.seq);
-    }
-  }
-  const History history = model::judge_history(found);
-  // The rows before a recent rewind have other seqs, so the distant row may be a close one.
-  const std::uint64_t exact_from = position_.note().exact_from_seq.value_or(0);
-  const bool has_rewound =
-      exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front();
-  if (history == History::same || (history == History::unchecked && !options_.switch_source)) {
-    return history;
-  }
-  if (history == History::another_store && !options_.switch_source && !has_rewound) {
-    return refuse(contradiction);
-  }
-  attempt_.foreign = attempt_.foreign && found.distant != Witness::same;
-  if (history != History::unchecked && !attempt_.foreign) {
-    options_.notify(
-        fmt::format("warning: {} no longer has the recorded event at its seq {}, as after a crash "
-                    "or a restore; "
-                    "rewinding by time and keeping all recorded rows",
-                    host().name, anchor.seq));
-  }
-  return turn(Cause::seqs_unusable);
-}
-
-// A host whose rows all lie after an accepted gap cannot be compared, and is accepted with it.
-Flow<> Recorder::accept(History history) {
-  const bool after_gap = position_.anchor() && position_.seq() > position_.anchor()->seq &&
-                         last_gap_ && last_gap_->source == host().name;
-  if (history == History::unchecked && !after_gap) {
-    if (attempt_.foreign) {
-      return refuse("it has none of the recorded events under their seqs");
-    }
-    options_.notify("warning: " + host().name +
-                    " has no recorded event left to compare, so its identity is unchecked");
-  }
-  attempt_.verified = true;
-  return {};
-}
-
 // Succeeds once the events are given up. The position is then after them, if their end is known.
 Flow<> Recorder::cross(const Hole& hole) {
   const jss::RecordNote& note = position_.note();
-  const bool was_requested = !options_.from.empty() || note.from_seq;
+  const bool was_requested = (!options_.from.empty() && counters_.last_seq == 0) || note.from_seq;
+  const bool is_by_seq = position_.has_rows() && position_.overlap() == nullptr;
+  if (is_by_seq && !attempt_.verified && !hole.is_listed && hole.next_us &&
+      (attempt_.foreign ? *hole.next_us < position_.complete_us()
+                        : is_much_later(position_.complete_us(), *hole.next_us))) {
+    attempt_.is_other_log = true;
+    return obey(SourceFacts{.is_renumbered = true, .is_foreign = attempt_.foreign},
+                "it numbers its events differently");
+  }
   VARVE_ASSIGN(const auto accepted, archive_.gaps());
   const model::Gap gap = gap_of(hole);
   const auto covers_it = [&](const model::Gap& one) {
@@ -466,14 +354,21 @@ Flow<> Recorder::cross(const Hole& hole) {
                                                       ? position_.complete_us()
                                                       : position_.time().value_or(0));
     what += " are missing: " + hole.cause;
+    const char* const remedy = hole.remedy != nullptr ? hole.remedy
+                               : attempt_.needs_key   ? k_key_remedy
+                               : attempt_.foreign && !attempt_.verified
+                                   ? "pass --switch-source if this is another server"
+                                   : nullptr;
+    what += remedy != nullptr ? fmt::format("; {}", remedy) : "";
     if (!hosts_.report_lack(hole.next_us.value_or(INT64_MAX), hole.doubtful)) {
       return turn(Cause::events_missing,
                   source_error(ENOENT, model::k_gap_reason, what, host().name));
     }
     if (!options_.allow_gap) {
-      return turn(Cause::fatal,
-                  source_error(ENOENT, model::k_gap_reason,
-                               what + "; pass --allow-gap to continue without them", host().name));
+      return turn(Cause::fatal, source_error(ENOENT, model::k_gap_reason,
+                                             what + (remedy != nullptr ? ", or" : ";") +
+                                                 " pass --allow-gap to continue without them",
+                                             host().name));
     }
     VARVE_TRY(record_gap(hole));
   }

@@ -7,6 +7,7 @@
 
 #include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "record/download_signs.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -18,11 +19,6 @@ constexpr std::int64_t k_stall_timeouts = 10;
 // A server may need long to search its log for a rare event, so the wait grows up to this factor.
 constexpr std::int64_t k_max_stall_factor = 12;
 constexpr std::uint64_t k_max_reported_rejections = 20;
-
-std::uint64_t time_cursor(std::int64_t time_us) {
-  return std::max(static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)),
-                  k_min_time_cursor);
-}
 
 }  // namespace
 
@@ -46,7 +42,7 @@ Flow<> Recorder::stream() {
                            ? k_min_time_cursor
                            : choose_cursor();
   const std::int64_t local_us = world_.environment.now_us();
-  auto connected = host().subscriber.connect(filter_, connection_.cursor);
+  auto connected = host().subscriber.connect(filter_.request(), connection_.cursor);
   if (!connected && connected.error().cause == Cause::too_old && position_.overlap() != nullptr &&
       !position_.seq()) {
     attempt_.outdated = true;
@@ -61,6 +57,13 @@ Flow<> Recorder::stream() {
     // The server's time has only seconds, so it serves only where the local one is wrong.
     VARVE_TRY(position_.start_live(
         is_much_later(local_us, connection_.opened_at_us) ? connection_.opened_at_us : local_us));
+  } else if (const auto from_us = position_.note().from_time_us;
+             !position_.has_rows() && from_us &&
+             is_much_later(*from_us, connection_.opened_at_us)) {
+    options_.notify(fmt::format(
+        "warning: the start, {}, is in the future; {}", time_in_words(*from_us),
+        options_.from.time_us ? "nothing is recorded until then" : "recording from now on"));
+    VARVE_TRY(position_.start_live(connection_.opened_at_us));
   }
   std::string place = connection_.cursor ? fmt::format("cursor {}", *connection_.cursor)
                                          : std::string("its live end");
@@ -115,7 +118,15 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
     connection_.active_us = world_.steady_us();
     counters_.state = RecordState::live;
     const jss::BlockColumns columns = chunk.rows.columns();
-    VARVE_TRY(check_lag(clamped_time(jss::event_at(columns, columns.rows - 1).witnessed_at)));
+    const std::int64_t event_us =
+        clamped_time(jss::event_at(columns, columns.rows - 1).witnessed_at);
+    VARVE_TRY(check_lag(event_us));
+    connection_.caught_up |=
+        connection_.checked && !is_much_later(connection_.opened_at_us, event_us);
+  }
+  if (connection_.caught_up &&
+      (position_.overlap() == nullptr || !position_.overlap()->is_seeking())) {
+    VARVE_TRY(history_.advance(host()));
   }
   return finished() ? turn(Cause::finished) : Flow<>();
 }
@@ -142,6 +153,10 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
       }
       return offered;
     }
+    // The server states its time in whole seconds.
+    if (event.witnessed_at > connection_.opened_at_us + 1'000'000 && !position_.is_replaying()) {
+      position_.reach_live();
+    }
   }
   chunk.others.erase(other, chunk.others.end());  // after the limit; the next run gets them
   return {};
@@ -149,6 +164,10 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
 
 Flow<> Recorder::take_first(const jss::Event& event) {
   const RowMark first = RowMark::of(event);
+  VARVE_TRY(check_start(first));
+  if (may_be_downloaded(event)) {
+    VARVE_TRY(check_place(nullptr));
+  }
   const std::optional<std::uint64_t> seq = position_.seq();
   if (attempt_.skips_gap && last_gap_ && last_gap_->last && filter_.empty() && seq &&
       event.seq > *seq + 1) {
@@ -243,56 +262,81 @@ Flow<bool> Recorder::probe_longer_rewinds() {
   return false;
 }
 
+SilenceFacts Recorder::silence_facts(std::int64_t quiet_us) const {
+  SilenceFacts facts{
+      .is_idle = options_.idle_exit && quiet_us >= in_us(*options_.idle_exit),
+      .is_long = quiet_us >= in_us(options_.silence),
+      .is_filtered = !filter_.empty(),
+      .has_event = connection_.has_event,
+      .is_checked = connection_.checked,
+      .is_vouched = connection_.vouched,
+      .was_overtaken = position_.has_jumped() && counters_.recorded != attempt_.rows_before,
+      .ends_earlier = connection_.ends_earlier};
+  if (const Overlap* const overlap = position_.overlap();
+      overlap != nullptr && overlap->is_seeking()) {
+    facts.is_seeking = true;
+    facts.has_answered = overlap->first_unknown() || attempt_.outdated || overlap->is_resuming();
+    facts.began_late = overlap->began_late();
+  }
+  return facts;
+}
+
+// After a probe the stream is read once more, because events may have arrived meanwhile.
 Flow<> Recorder::take_silence() {
   const std::int64_t quiet_us = world_.steady_us() - connection_.active_us;
-  const bool is_idle = options_.idle_exit && quiet_us >= in_us(*options_.idle_exit);
-  const bool is_long = quiet_us >= in_us(options_.silence);
-  if (!is_idle && !is_long && quiet_us < k_anchor_wait_us) {
+  const SilenceFacts facts = silence_facts(quiet_us);
+  if (!facts.is_idle && !facts.is_long && quiet_us < k_anchor_wait_us) {
     return {};
   }
-  const Overlap* const overlap = position_.overlap();
-  if (overlap != nullptr && overlap->is_seeking()) {
-    const bool has_answered =
-        overlap->first_unknown() || attempt_.outdated || overlap->is_resuming();
-    if (has_answered && (is_idle || is_long || overlap->began_late())) {
+  switch (judge_silence(facts)) {
+    case SilenceRuling::widen:
       return turn(Cause::no_overlap);
+    case SilenceRuling::probe_earlier: {
+      VARVE_ASSIGN(connection_.ends_earlier, probe_longer_rewinds());
+      return {};
     }
-    if (!has_answered && !connection_.has_event && filter_.empty()) {
-      if (!connection_.ends_earlier) {
-        // The stream is read once more, because a stall may end during the probes.
-        VARVE_ASSIGN(connection_.ends_earlier, probe_longer_rewinds());
-        return {};
-      }
-      if (*connection_.ends_earlier) {
-        return turn(Cause::no_overlap);
-      }
-    }
-    // A filter may hide every event that would show the overlap. A stall looks the same.
-    if (is_long && !filter_.empty() && !connection_.has_event) {
+    case SilenceRuling::probe_live: {
       const Flow<> ended = end_quiet_connection();
       return ended.error().cause == Cause::renewal ? turn(Cause::no_overlap) : ended;
     }
-  } else if (!connection_.checked) {
-    if (!attempt_.skips_gap) {
-      VARVE_TRY(check_stream(std::nullopt));
-    }
-    connection_.checked = true;
-    return {};  // events may have arrived meanwhile
-  } else if ((is_idle || is_long) && position_.has_jumped() &&
-             counters_.recorded != attempt_.rows_before) {
-    position_.trust_next_replay();
-    return turn(Cause::renewal);  // to fetch the events that were overtaken
-  } else if (is_long && !filter_.empty() && !std::exchange(connection_.vouched, true)) {
-    // The replay has had its time, so nothing matched up to the moment of connecting.
-    VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
-    hosts_.progressed();
+    case SilenceRuling::check_source:
+      VARVE_TRY(check_start(std::nullopt));
+      if (!attempt_.skips_gap && connection_.cursor) {
+        VARVE_TRY(check_stream(std::nullopt));
+      }
+      connection_.checked = true;
+      return {};
+    case SilenceRuling::replay:
+      position_.trust_next_replay();
+      return turn(Cause::renewal);
+    case SilenceRuling::vouch:
+      connection_.vouched = true;
+      VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
+      hosts_.progressed();
+      break;
+    case SilenceRuling::wait:
+      break;
   }
-  counters_.catching_up = overlap != nullptr && overlap->is_seeking() ? 1 : 0;
-  if (is_long && counters_.catching_up == 0) {
+  return rest(facts, quiet_us);
+}
+
+Flow<> Recorder::rest(const SilenceFacts& facts, std::int64_t quiet_us) {
+  if (!facts.is_seeking) {
+    connection_.caught_up = true;
+    if (!std::exchange(connection_.probed_end, true)) {
+      VARVE_ASSIGN(const bool in_download, ends_in_download());
+      if (in_download) {
+        return probe_live_end();
+      }
+    }
+    VARVE_TRY(history_.advance(host()));
+  }
+  counters_.catching_up = facts.is_seeking ? 1 : 0;
+  if (facts.is_long && !facts.is_seeking) {
     counters_.rewind_stuck = 0;  // the host has nothing more to replay
   }
   counters_.state = RecordState::live;
-  if (is_idle) {
+  if (facts.is_idle && !history_.is_pending()) {
     return turn(Cause::finished);
   }
   const bool is_over =

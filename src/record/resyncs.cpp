@@ -14,8 +14,7 @@ namespace {
 
 // A server that mixes a resync with live events sends it in chunks of this many rows.
 constexpr std::uint64_t k_resync_chunk_rows = 4096;
-// The next chunk follows within this many rows, and within a part of a rewind: ten seconds.
-constexpr std::uint64_t k_max_rows_between_chunks = 4 * k_resync_chunk_rows;
+// The next chunk follows within a part of a rewind: ten seconds.
 constexpr std::int64_t k_chunk_pauses_per_rewind = 6;
 // The longest known resync took 40 minutes.
 constexpr std::int64_t k_max_resync_us = in_us(std::chrono::hours(2));
@@ -37,8 +36,11 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
   std::vector<Resync> found;
   VARVE_ASSIGN(const auto last, archive.marks({}, 1, true));
   VARVE_ASSIGN(const jss::RecordNote note, archive.note());
-  if (last.empty() ||
-      (note.quiet_after_seq == last[0].seq && note.quiet_until_us > last[0].time_us)) {
+  Predicate placed;
+  placed.seq_last = last.empty() ? 0 : note.last_placed(last[0].seq);
+  if (placed.seq_last == 0U ||
+      (note.quiet_after_seq >= placed.seq_last && note.quiet_after_seq <= last[0].seq &&
+       note.quiet_until_us > last[0].time_us)) {
     return found;
   }
   struct Candidate {
@@ -62,6 +64,9 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
   bool is_recent = true;
   std::uint64_t visited = 0;
   const auto examine = [&](const jss::Event& row) {
+    if (note.is_unplaced(row.seq)) {
+      return;
+    }
     const std::uint64_t rows_after = visited++;
     const auto at = candidates.find(row.did);
     if (at == candidates.end() || row.seq < at->second.resync.seq) {
@@ -80,7 +85,7 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
       candidates.erase(at);  // the account has moved on
     }
   };
-  VARVE_TRY(archive.scan({}, k_max_rows_between_chunks, true, examine));
+  VARVE_TRY(archive.scan(placed, jss::k_max_rows_between_chunks, true, examine));
   for (auto& [did, one] : candidates) {
     if (one.rows_after) {
       // The first chunk may include the sync row.
@@ -94,7 +99,7 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
 
 Result<void> visit_ended_records(RecordedArchive& archive, const Resync& resync,
                                  const jss::EventVisitor& visit) {
-  MaxTable last_of_path = archive.make_table();
+  jss::MaxTable last_of_path = archive.make_table();
   std::uint64_t ended_seq = 0;  // by any other sync or deletion
   Result<void> done;
   const auto fold = [&](const jss::Event& row) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "record/retention.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -47,6 +49,8 @@ class RetentionPass {
     }
     return removed_;
   }
+
+  std::vector<model::Removal> preview() { return choose().value_or(std::vector<model::Removal>()); }
 
  private:
   static bool is_sealed(const jss::SegmentHead& head) {
@@ -193,6 +197,28 @@ std::int64_t RetentionClock::now_us(std::int64_t local_us, std::int64_t steady_u
 Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
                                       const Retention& keep, std::int64_t now_us) {
   return RetentionPass(directory, archive, keep, now_us).run();
+}
+
+std::string describe_retention(io::Directory& directory, jss::Archive& archive,
+                               const Retention& keep, std::int64_t now_us) {
+  std::string rule = fmt::format(
+      "--keep removes the segments {}{}{}", keep.age ? "older than " + age_in_words(*keep.age) : "",
+      keep.age && keep.bytes ? ", and those " : "",
+      keep.bytes ? "before the newest " + size_in_words(*keep.bytes) : "");
+  const std::size_t removed = RetentionPass(directory, archive, keep, now_us).preview().size();
+  if (removed == 0) {
+    return rule;
+  }
+  std::uint64_t all_bytes = 0;
+  std::uint64_t removed_bytes = 0;
+  for (std::size_t at = 0; at < archive.members().size(); ++at) {
+    all_bytes += archive.members()[at].identity.size_bytes;
+    removed_bytes = at < removed ? all_bytes : removed_bytes;
+  }
+  return fmt::format("{}{}: now {} of {} segments, {} of {}",
+                     2 * removed_bytes > all_bytes ? "warning: " : "", rule, removed,
+                     archive.members().size(), size_in_words(removed_bytes),
+                     size_in_words(all_bytes));
 }
 
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment) {

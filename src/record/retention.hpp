@@ -44,6 +44,10 @@ class RetentionClock {
 Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
                                       const Retention& keep, std::int64_t now_us);
 
+// How `keep` is understood, and what apply_retention() would remove now.
+std::string describe_retention(io::Directory& directory, jss::Archive& archive,
+                               const Retention& keep, std::int64_t now_us);
+
 // Removes the bytes that recovery has cut off this segment, if there are any.
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment);
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "jss/codec/layout.hpp"
+#include "jss/payload/row_identity.hpp"
 #include "jss/read/scan_events.hpp"
 
 namespace varve::serve {
@@ -14,9 +14,7 @@ struct RowMark {
   std::uint64_t seq = 0;
   std::int64_t time_us = 0;  // witnessed_at, clamped so that sums of times cannot overflow
   std::int64_t display_us = 0;
-  // A hash of what every host sends alike: the kind, DID, revision, collection, key and record, or
-  // a marker's statement. It includes no seq and no time of the host.
-  std::uint64_t content = 0;
+  std::uint64_t content = 0;  // jss::content_hash()
 
   static RowMark of(const jss::Event& event);
   // Whether `again` is this row, unchanged. A timestamp import moves a time back; a host that has
@@ -26,19 +24,15 @@ struct RowMark {
   }
 };
 
-inline bool is_kind(std::uint8_t kind, jss::Kind wanted) {
-  return kind == static_cast<std::uint8_t>(wanted);
-}
+using jss::clamped_time;
+
 inline bool is_replacement(std::uint8_t kind) {
   return is_kind(kind, jss::Kind::update) || is_kind(kind, jss::Kind::remove);
 }
 inline bool is_sync(std::uint8_t kind) { return is_kind(kind, jss::Kind::sync); }
 
-std::int64_t clamped_time(std::int64_t time_us);
 // For a metric; 0 for a time before 1970.
 std::uint64_t whole_seconds(std::int64_t time_us);
-std::uint64_t account_hash(const jss::Event& event);
-std::uint64_t path_hash(const jss::Event& event);
 
 // Whether `time` is later than `other` by more than the clock of one server can step back.
 bool is_much_later(std::int64_t time, std::int64_t other);

@@ -49,6 +49,7 @@ Result<SourceArchive> SourceArchive::open(RecordWorld& world, const RemoteAddres
   out.server_ = &server;
   out.options_ = &options;
   out.extent_ = listed_extent(listed);
+  out.listed_ = listed;
   if (out.extent_.first == 0) {
     // The bounds of a segment exclude the first rows that it has lost.
     const auto& holes = out.extent_.holes;
@@ -75,6 +76,30 @@ Result<std::optional<model::Gap>> SourceArchive::removed_after(std::uint64_t seq
   VARVE_ASSIGN(const auto listed, world_->list_segments(*server_, *options_));
   const model::Continuity answer = model::check_cursor({.last = seq}, listed_extent(listed));
   return answer.kind == model::Continuity::Kind::missing ? std::optional(answer.gap) : std::nullopt;
+}
+
+std::uint64_t SourceArchive::size_bytes(std::uint64_t first, std::uint64_t last,
+                                        std::int64_t until_us) const {
+  std::uint64_t bytes = 0;
+  for (const RemoteSegment& one : listed_) {
+    if (one.bounds.max_seq >= first && one.bounds.min_seq <= last &&
+        one.bounds.max_witnessed_at < until_us) {
+      bytes += one.size_bytes;
+    }
+  }
+  return bytes;
+}
+
+Result<void> SourceArchive::sample(std::uint64_t seq,
+                                   const std::function<bool(const jss::Event&)>& visit) {
+  Predicate rows;
+  rows.seq_first = seq;
+  return read(
+      rows,
+      [&](std::span<const jss::Event> events) {
+        return std::ranges::all_of(events, std::cref(visit));
+      },
+      [](const Error&) {});
 }
 
 Result<std::optional<std::uint64_t>> SourceArchive::seq_at(std::int64_t time_us) {

@@ -31,6 +31,12 @@ class SourceArchive {
   // The records after `seq` that have been removed from the archive's start by now, if any.
   Result<std::optional<model::Gap>> removed_after(std::uint64_t seq) const;
 
+  // The size of the segments that have rows in this range, and none from `until_us` on.
+  std::uint64_t size_bytes(std::uint64_t first, std::uint64_t last,
+                           std::int64_t until_us = INT64_MAX) const;
+  // Visits the readable rows from this seq on, while `visit` returns true.
+  Result<void> sample(std::uint64_t seq, const std::function<bool(const jss::Event&)>& visit);
+
   // The seq of the first row that was witnessed at or after the time; nullopt if none is sealed.
   Result<std::optional<std::uint64_t>> seq_at(std::int64_t time_us);
   // The row with this seq or, if there is none, a row close to it.
@@ -50,6 +56,7 @@ class SourceArchive {
   const RemoteAddress* server_ = nullptr;
   const RemoteOptions* options_ = nullptr;
   model::LogExtent extent_;
+  std::vector<RemoteSegment> listed_;
   std::unique_ptr<StoreView> view_;  // opened on first use
 };
 

@@ -22,6 +22,11 @@ bool is_too_old(const UpgradeFailure& failure) {
 
 }  // namespace
 
+std::uint64_t time_cursor(std::int64_t time_us) {
+  return std::max(static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)),
+                  k_min_time_cursor);
+}
+
 bool is_transient(const Error& error) {
   const std::string& reason = error.reason;
   if (reason.starts_with("http-")) {
@@ -86,9 +91,8 @@ void Subscriber::stop_compressing() {
   wants_dictionary_ = false;
 }
 
-Flow<std::unique_ptr<MessageStream>> Subscriber::connect(const FeedFilter& filter,
+Flow<std::unique_ptr<MessageStream>> Subscriber::connect(jss::SnapshotRequest request,
                                                          std::optional<std::uint64_t> cursor) {
-  jss::SnapshotRequest request = filter.request();
   if (request.dids.size() >= refused_dids_) {
     request.dids.clear();
   }
@@ -135,7 +139,7 @@ bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh,
     return true;
   }
   if ((status == 400 || status == 414 || status == 431) && filter.dids.size() > 1) {
-    options_.notify("warning: the server refused the list of DIDs; filtering them locally");
+    options_.notify(whole_feed_warning(filter.dids.size()));
     refused_dids_ = std::exchange(filter.dids, {}).size();
     return true;
   }
@@ -187,32 +191,56 @@ Turn Subscriber::read(MessageStream& stream,
 
 Result<std::optional<RowMark>> Subscriber::first_event(std::optional<std::uint64_t> cursor,
                                                        std::int64_t wait_us) const {
+  std::optional<RowMark> mark;
+  VARVE_TRY(sample(cursor, wait_us, [&](const jss::Event& event) {
+    mark = RowMark::of(event);
+    return false;
+  }));
+  return mark;
+}
+
+Result<bool> Subscriber::sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
+                                const Visitor& visitor) const {
   const auto stream =
       world_.connect(address_.server, address_.request({}, cursor, 0, options_.silence), remote_);
   if (!stream) {
     if (is_too_old(stream.error())) {
-      return std::nullopt;
+      return false;
     }
     return std::unexpected(stream.error().error);
   }
-  const std::int64_t deadline_us = world_.steady_us() + wait_us;
-  std::optional<RowMark> mark;
-  Turn end = read(**stream, [&](StreamChunk& chunk) -> Flow<> {
-    if (!chunk.rows.empty()) {
-      mark = RowMark::of(jss::event_at(chunk.rows.columns(), 0));
-    } else if (remote_.interrupted()) {
+  return visit(**stream, wait_us, visitor);
+}
+
+Result<bool> Subscriber::visit(MessageStream& stream, std::int64_t wait_us,
+                               const Visitor& visitor) const {
+  std::int64_t active_us = world_.steady_us();
+  Turn end = read(stream, [&](StreamChunk& chunk) -> Flow<> {
+    const jss::BlockColumns columns = chunk.rows.columns();
+    for (std::uint32_t row = 0; row < columns.rows; ++row) {
+      if (!visitor(jss::event_at(columns, row))) {
+        return turn(Cause::finished);
+      }
+    }
+    active_us = columns.rows != 0 ? world_.steady_us() : active_us;
+    if (remote_.interrupted()) {
       return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
-    } else if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
-                 return other.name == k_cursor_too_old;
-               })) {
+    }
+    if (std::ranges::count(chunk.others, StreamChunk::Other::Kind::broken,
+                           &StreamChunk::Other::kind) != 0) {
+      return fail(ErrorCode::io, "network", "a compressed message could not be decompressed");
+    }
+    if (std::ranges::any_of(chunk.others, [](const StreamChunk::Other& other) {
+          return other.name == k_cursor_too_old;
+        })) {
       return fail(ErrorCode::io, model::k_gap_reason, "the server's stream begins with a gap");
     }
-    return mark || world_.steady_us() >= deadline_us ? turn(Cause::ready) : Flow<>();
+    return world_.steady_us() - active_us >= wait_us ? turn(Cause::stalled) : Flow<>();
   });
-  if (end.cause != Cause::ready) {
+  if (end.cause == Cause::lost) {
     return std::unexpected(std::move(end.error));
   }
-  return mark;
+  return end.cause == Cause::finished;
 }
 
 }  // namespace varve::serve

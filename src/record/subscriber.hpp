@@ -19,6 +19,14 @@ namespace varve::serve {
 // The name of the error for a cursor that the server no longer replays.
 inline constexpr const char* k_cursor_too_old = "CursorTooOld";
 
+// How long a probe waits for an event that the host should have at hand.
+inline constexpr std::int64_t k_anchor_wait_us = 2'000'000;
+
+inline constexpr const char* k_key_remedy =
+    "give an API key for the server's archive in VARVE_API_KEY or --api-key-file";
+
+std::uint64_t time_cursor(std::int64_t time_us);
+
 // Whether a failure of the network or the server is likely to end by itself.
 bool is_transient(const Error& error);
 
@@ -37,7 +45,7 @@ class Subscriber {
 
   // Without a cursor the stream starts at its live end. Cause::too_old if the server no longer
   // replays the cursor.
-  Flow<std::unique_ptr<MessageStream>> connect(const FeedFilter& filter,
+  Flow<std::unique_ptr<MessageStream>> connect(jss::SnapshotRequest request,
                                                std::optional<std::uint64_t> cursor);
   // Later connections are uncompressed.
   void stop_compressing();
@@ -48,6 +56,14 @@ class Subscriber {
   // too old, or none arrives within `wait_us`.
   Result<std::optional<RowMark>> first_event(std::optional<std::uint64_t> cursor,
                                              std::int64_t wait_us) const;
+
+  // Visits the events that it sends for the cursor without filters, as visit() does. A cursor that
+  // is too old has none.
+  using Visitor = std::function<bool(const jss::Event&)>;
+  Result<bool> sample(std::optional<std::uint64_t> cursor, std::int64_t wait_us,
+                      const Visitor& visitor) const;
+  // True once `visitor` returns false; false once no event has come for `wait_us`.
+  Result<bool> visit(MessageStream& stream, std::int64_t wait_us, const Visitor& visitor) const;
 
  private:
   Result<void> fetch_dictionary();

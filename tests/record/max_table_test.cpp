@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "record/max_table.hpp"
+#include "jss/state/max_table.hpp"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 
 #include "tests/sim/simulated.hpp"
 
-namespace varve::serve {
+namespace varve::jss {
 namespace {
 
 TEST(MaxTable, KeepsEachMaximumThroughSpillsAndFailedWrites) {
@@ -40,4 +40,4 @@ TEST(MaxTable, KeepsEachMaximumThroughSpillsAndFailedWrites) {
 }
 
 }  // namespace
-}  // namespace varve::serve
+}  // namespace varve::jss

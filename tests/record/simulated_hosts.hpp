@@ -52,8 +52,16 @@ inline bool is_drifting(std::size_t account) {
   return account >= k_first_drifting && account < k_first_drifting + k_drifting_accounts;
 }
 
+inline std::string tid_of(std::int64_t time_us) {
+  std::string text;
+  for (int shift = 60; shift >= 0; shift -= 5) {
+    text += "234567abcdefghijklmnopqrstuvwxyz"[((time_us << 10) >> shift) & 31];
+  }
+  return text;
+}
+
 // The members that both streams put into the object of the event's kind.
-inline std::string members_of(const TrueEvent& event, std::size_t index, std::size_t rev,
+inline std::string members_of(const TrueEvent& event, std::size_t index, const std::string& rev,
                               bool with_cid) {
   if (!event.is_commit()) {
     return fmt::format(R"("time":"{}",{})", index,
@@ -63,7 +71,7 @@ inline std::string members_of(const TrueEvent& event, std::size_t index, std::si
   }
   constexpr std::array k_operations{"create", "update", "delete"};
   std::string text =
-      fmt::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{:013}")",
+      fmt::format(R"("operation":"{}","collection":"org.example.post","rkey":"k{}","rev":"{}")",
                   k_operations.at(static_cast<std::size_t>(event.kind)), event.path, rev);
   if (event.has_record()) {
     text += fmt::format(R"(,"record":{{"n":{}{}}})", index,
@@ -83,7 +91,9 @@ class SimulatedHost {
     bool is_sync = false;
     unsigned pause_steps = 0;  // the host does nothing else for so long after this row
 
-    bool restates() const { return resync_rev && !is_sync; }
+    bool is_downloaded = false;
+
+    bool restates() const { return resync_rev && !is_sync && !is_downloaded; }
   };
   static constexpr std::int64_t k_look_back_us = 36 * k_hour;
   static constexpr std::size_t k_archived_days = 3;
@@ -116,6 +126,20 @@ class SimulatedHost {
   }
   bool is_resyncing() const { return !unread_.empty() && unread_.front().restates(); }
   void note_sent(std::size_t at) { truth_[log[at].index].was_sent |= !log[at].resync_rev; }
+
+  // Before the first step(): stores the account's records under its revision, without a sync.
+  void download(std::size_t account, std::int64_t now_us) {
+    downloaded_[account] = truth_.size();
+    const std::size_t rev = revision(account);
+    for (std::size_t index = 0; index <= rev; ++index) {
+      if (const TrueEvent& event = truth_[index];
+          event.account == account && event.has_record() && !event.superseded_by) {
+        log.push_back({index, now_us + skew_us, rev, false, 0, true});
+      }
+    }
+  }
+  // Directly after step().
+  void resync(std::size_t account) { resync(account, revision(account)); }
 
   // Loses the rows that were not durable, and reads them again in another order. A resync that it
   // has lost in part begins again.
@@ -152,7 +176,7 @@ class SimulatedHost {
     VARVE_ASSIGN(const auto name, writer->seal());
     segment.name = *name;
     segments.push_back(segment);
-    if (segments.size() > k_archived_days) {
+    if (segments.size() > k_archived_days && downloaded_.empty()) {
       VARVE_TRY(disk_.erase("/archive/" + segments.front().name));
       segments.erase(segments.begin());
     }
@@ -177,9 +201,13 @@ class SimulatedHost {
     const Row& row = log[at];
     TrueEvent event = truth_[row.index];
     event.kind = row.resync_rev ? TrueEvent::Kind::create : event.kind;
-    const std::string members =
-        row.is_sync ? fmt::format(R"("rev":"{:013}")", row.index)
-                    : members_of(event, row.index, row.resync_rev.value_or(row.index), with_cid);
+    // Only TIDs show that a record is old.
+    const std::size_t commit = row.resync_rev.value_or(row.index);
+    const std::string rev =
+        downloaded_.empty() ? fmt::format("{:013}", commit)
+                            : tid_of(truth_[commit].time_us + static_cast<std::int64_t>(commit));
+    const std::string members = row.is_sync ? fmt::format(R"("rev":"{}")", rev)
+                                            : members_of(event, row.index, rev, with_cid);
     const char* const kind = row.is_sync                               ? "sync"
                              : event.is_commit()                       ? "commit"
                              : event.kind == TrueEvent::Kind::identity ? "identity"
@@ -198,6 +226,8 @@ class SimulatedHost {
                        event.is_commit() && !row.is_sync ? members : body);
   }
 
+  std::size_t account_at(std::size_t at) const { return truth_[log[at].index].account; }
+
   const Version version;
   const std::uint64_t first_seq;
   const std::int64_t skew_us;
@@ -211,9 +241,20 @@ class SimulatedHost {
   std::mt19937_64 dice;
 
  private:
+  std::size_t revision(std::size_t account) const {
+    std::size_t index = truth_.size() - 1;
+    while (truth_[index].account != account || !truth_[index].is_commit()) {
+      --index;
+    }
+    return index;
+  }
+
   // A host that has missed a commit ignores the account until it has resynced it.
   void read_event(std::size_t index) {
     TrueEvent& event = truth_[index];
+    if (downloaded_.contains(event.account) && index < downloaded_[event.account]) {
+      return;
+    }
     if (version == Version::legacy || !is_drifting(event.account) ||
         (!diverged_.contains(event.account) && dice() % 6 != 0)) {
       unread_.push_back({index});
@@ -238,7 +279,8 @@ class SimulatedHost {
   }
 
   Truth& truth_;
-  std::map<std::size_t, std::size_t> diverged_;  // the revision of each such account
+  std::map<std::size_t, std::size_t> diverged_;    // the revision of each such account
+  std::map<std::size_t, std::size_t> downloaded_;  // the first event that each download lacks
   unsigned pause_steps_ = 0;
   std::int64_t now_us_ = 0;
   std::size_t next_ = 0;
@@ -251,13 +293,14 @@ class SimulatedHost {
 class SimulatedStream final : public MessageStream {
  public:
   SimulatedStream(RecordWorld& world, SimulatedHost& host, std::size_t from, bool outdated,
-                  unsigned& jumps)
+                  unsigned& jumps, const std::string& target)
       : world_(world),
         host_(host),
         boot_(host.boots),
         at_(from),
         outdated_(outdated),
-        jumps_(jumps) {}
+        jumps_(jumps),
+        target_(target + '&') {}
 
   Result<void> receive(SocketMessages& out, std::chrono::milliseconds wait) override {
     using Trouble = SimulatedHost::Trouble;
@@ -285,6 +328,11 @@ class SimulatedStream final : public MessageStream {
       return receive(out, wait);
     }
     while (host_.trouble != Trouble::stall && at_ < host_.log.size() && out.entries.size() < most) {
+      if (target_.contains("dids=") &&
+          !target_.contains(fmt::format("u{}&", host_.account_at(at_)))) {
+        ++at_;
+        continue;
+      }
       host_.note_sent(at_);
       send(host_.line(at_++));
     }
@@ -309,6 +357,7 @@ class SimulatedStream final : public MessageStream {
   bool was_full_ = false;
   bool has_jumped_ = false;
   unsigned& jumps_;
+  std::string target_;
 };
 
 }  // namespace varve::serve::test

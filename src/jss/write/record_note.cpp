@@ -36,10 +36,27 @@ Json note_value(const std::optional<T>& value) {
 
 }  // namespace
 
+bool RecordNote::is_unplaced(std::uint64_t seq) const {
+  const auto range = std::ranges::lower_bound(unplaced, seq, {}, &SeqRange::last);
+  return range != unplaced.end() && range->first <= seq;
+}
+
+std::uint64_t RecordNote::last_placed(std::uint64_t last_seq) const {
+  const auto range = std::ranges::lower_bound(unplaced, last_seq, {}, &SeqRange::last);
+  return range == unplaced.end() ? last_seq : std::min(range->first - 1, last_seq);
+}
+
 void RecordNote::fit_to(std::uint64_t last_seq) {
+  std::erase_if(unplaced, [&](const SeqRange& range) { return range.first > last_seq; });
+  if (!unplaced.empty()) {
+    unplaced.back().last = std::min(unplaced.back().last, last_seq);
+  }
+  if (live_after_seq > last_seq) {
+    live_after_seq.reset();
+  }
   const auto dropped =
       std::erase_if(ranges, [&](const SourceRange& range) { return range.first_seq > last_seq; });
-  if (last_seq == 0) {
+  if (last_placed(last_seq) == 0) {
     exact_from_seq = 0;
     seq_offset = 0;
     jumped_at_us.reset();
@@ -77,6 +94,24 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   note.quiet_until_us = bounded_member(json, "quiet_until_us").value_or(0);
   note.quiet_after_seq = note_member<std::uint64_t>(json, "quiet_after_seq").value_or(0);
   note.jumped_at_us = bounded_member(json, "jumped_at_us");
+  note.live_after_seq = note_member<std::uint64_t>(json, "live_after_seq");
+  if (const auto ranges = note_member<simdjson::dom::array>(json, "unplaced")) {
+    for (const simdjson::dom::element one : *ranges) {
+      const SeqRange range{note_member<std::uint64_t>(one, "first_seq").value_or(0),
+                           note_member<std::uint64_t>(one, "last_seq").value_or(0)};
+      if (range.first <= range.last &&
+          range.first > (note.unplaced.empty() ? 0 : note.unplaced.back().last)) {
+        note.unplaced.push_back(range);
+      }
+    }
+  }
+  if (const auto accounts = note_member<simdjson::dom::array>(json, "refetch")) {
+    for (const simdjson::dom::element one : *accounts) {
+      if (std::string_view name; one.get(name) == simdjson::SUCCESS) {
+        note.refetch.emplace(name);
+      }
+    }
+  }
   if (const auto accounts = note_member<simdjson::dom::array>(json, "incomplete_accounts")) {
     for (const simdjson::dom::element one : *accounts) {
       note.incomplete.push_back(
@@ -104,6 +139,9 @@ void add_incomplete_accounts(const RecordNote& note, Json& object) {
   if (!note.incomplete.empty()) {
     object.set("incomplete_accounts", std::move(accounts));
   }
+  if (!note.refetch.empty()) {
+    object.set("refetch", Json::Array(note.refetch.begin(), note.refetch.end()));
+  }
 }
 
 Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
@@ -111,6 +149,10 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
   Json ranges = Json::array();
   for (const SourceRange& range : note.ranges) {
     ranges.push(Json::object().set("first_seq", range.first_seq).set("source", range.source));
+  }
+  Json unplaced = Json::array();
+  for (const SeqRange& range : note.unplaced) {
+    unplaced.push(Json::object().set("first_seq", range.first).set("last_seq", range.last));
   }
   Json json = Json::object();
   json.set("schema", k_record_note_schema)
@@ -124,6 +166,8 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("quiet_until_us", note.quiet_until_us)
       .set("quiet_after_seq", note.quiet_after_seq)
       .set("jumped_at_us", note_value(note.jumped_at_us))
+      .set("live_after_seq", note_value(note.live_after_seq))
+      .set("unplaced", std::move(unplaced))
       .set("ranges", std::move(ranges));
   add_incomplete_accounts(note, json);
   return write_note_file(directory, k_record_note_name, json.text() + "\n", segment);

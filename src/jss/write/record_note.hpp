@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,14 @@ struct IncompleteAccount {
   friend bool operator==(const IncompleteAccount&, const IncompleteAccount&) = default;
 };
 
+struct SeqRange {
+  std::uint64_t first = 0;
+  std::uint64_t last = 0;
+  friend bool operator==(const SeqRange&, const SeqRange&) = default;
+};
+
+inline constexpr const char* k_all_accounts = "all";
+
 struct RecordNote {
   std::string source;   // the base address of the server that supplied the last row
   std::string filters;  // a hash of them, to notice a change
@@ -50,6 +59,18 @@ struct RecordNote {
   std::optional<std::int64_t> jumped_at_us;
 
   std::vector<IncompleteAccount> incomplete;  // each until its next sync or deletion
+  // The accounts whose records are yet to be fetched again: DIDs, or k_all_accounts.
+  std::set<std::string> refetch;
+
+  // The recording reached its source's live end after this row.
+  std::optional<std::uint64_t> live_after_seq;
+  // The latest rows that say nothing about the position: a fetched history, and all rows from
+  // before the recording started over.
+  std::vector<SeqRange> unplaced;
+
+  bool is_unplaced(std::uint64_t seq) const;
+  // The seq of the last other row, given the archive's last seq; 0 if there is none.
+  std::uint64_t last_placed(std::uint64_t last_seq) const;
 
   // Drops what the note says about rows after `last_seq`. It is written before its rows, so a
   // crash or a restore can leave it ahead of them.
@@ -60,7 +81,7 @@ struct RecordNote {
 // The oldest ranges beyond this number are forgotten.
 inline constexpr std::size_t k_max_source_ranges = 4096;
 
-// Sets the member "incomplete_accounts", if there are any.
+// Sets the members "incomplete_accounts" and "refetch", unless they are empty.
 void add_incomplete_accounts(const RecordNote& note, Json& object);
 
 Result<RecordNote> read_record_note(const io::Directory& directory);

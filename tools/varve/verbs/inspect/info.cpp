@@ -88,6 +88,12 @@ std::string info_text(const StoreInfo& info, const Session& session) {
                       scalar_text(*one.find("sync_seq"))));
     }
   }
+  if (const Json* const accounts = info.detail.find("refetch")) {
+    for (const Json& one : *accounts->as_array()) {
+      add("incomplete",
+          scalar_text(one) + ": `record` has not finished fetching the records again");
+    }
+  }
   if (const Json* const sources = info.detail.find("sources")) {
     for (const Json& range : *sources->as_array()) {
       add("source",

@@ -49,6 +49,14 @@ Result<serve::Retention> parse_retention(const std::vector<std::string>& values)
 Result<serve::RecordStart> parse_record_start(const Session& session) {
   const std::string text = session.arguments().value("from");
   if (const auto cursor = base::whole_number<std::uint64_t>(text)) {
+    constexpr std::uint64_t k_year_s = 31'536'000;
+    const auto now_s = static_cast<std::uint64_t>(session.started_us() / 1'000'000);
+    for (const auto& [unit, seconds] : {std::pair("s", *cursor), std::pair("ms", *cursor / 1000)}) {
+      if (seconds < now_s + k_year_s && seconds + k_year_s > now_s) {
+        session.warn_once(
+            fmt::format("--from {0} is read as a seq; for a time, write {0}{1}", text, unit));
+      }
+    }
     return serve::RecordStart::of_cursor(*cursor);
   }
   VARVE_ASSIGN(const base::TypedTime time, parse_time("from", text, session.started_us()));
@@ -68,6 +76,8 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   }
   options.allow_gap = session.has("allow-gap");
   options.switch_source = session.has("switch-source");
+  options.history = session.has("history");
+  options.refetch = arguments.values("refetch");
   options.did_file = arguments.value("did-file");
   options.compress = session.has("compress");
   options.dictionary_file = arguments.value("zstd-dictionary");
@@ -111,6 +121,9 @@ std::string record_summary(const serve::RecordCounters& counters, const std::str
                                             : terminal::grouped(counters.durable) + " durable");
   if (counters.last_seq != 0) {
     text += fmt::format("; the last seq is {}", counters.last_seq.load());
+  }
+  if (counters.history_pending != 0) {
+    text += "; the history is unfinished, so run it again";
   }
   if (counters.rejected != 0) {
     text += "; rejected " + terminal::counted(counters.rejected, "event");
@@ -227,6 +240,10 @@ const Registration k_record({
           0, true},
          {"kind", "KIND", "only events of this kind", 0, true,
           "commit create update delete identity account sync"},
+         {"history", "",
+          "also fetch the earlier records of each account or collection that is added"},
+         {"refetch", "DID|incomplete|all",
+          "fetch the records of these accounts again, and repair the archive", 0, true},
          {"keep", "DURATION|SIZE",
           "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all",
           0, true},
@@ -238,7 +255,9 @@ const Registration k_record({
          {"zstd-dictionary", "FILE", "compress the stream with this dictionary", 0, false, "",
           false, true},
          {"allow-gap", "", "continue past events that no server can supply, and record the gap"},
-         {"switch-source", "", "continue an archive that was recorded from another server"},
+         {"switch-source", "",
+          "continue an archive that was recorded from another server; an unfinished backfill "
+          "starts over"},
          {"timeout", "DURATION",
           "reconnect after this much silence, or ten times as long without an event (default 30s)"},
          {"metrics", "ADDR:PORT",

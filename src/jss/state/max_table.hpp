@@ -12,7 +12,7 @@
 
 #include "varve/file_system.hpp"
 
-namespace varve::serve {
+namespace varve::jss {
 
 // Not thread-safe. A call that fails loses no earlier value.
 class MaxTable {
@@ -60,4 +60,4 @@ class MaxTable {
   std::vector<Entry> page_;
 };
 
-}  // namespace varve::serve
+}  // namespace varve::jss

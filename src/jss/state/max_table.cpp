@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "record/max_table.hpp"
+#include "jss/state/max_table.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -9,7 +9,7 @@
 
 #include "io/publish.hpp"
 
-namespace varve::serve {
+namespace varve::jss {
 
 namespace {
 
@@ -162,4 +162,4 @@ Result<void> MaxTable::spill() {
   return {};
 }
 
-}  // namespace varve::serve
+}  // namespace varve::jss

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The recorder's hard decisions, as pure functions of what it has observed. Each is a table in
+// which the first row that applies decides.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "model/continuity.hpp"
+
+namespace varve::serve {
+
+// A connection has had no event for a few seconds, or for --idle-exit.
+struct SilenceFacts {
+  bool is_idle = false;  // --idle-exit has passed
+  bool is_long = false;  // --timeout has passed
+  bool is_filtered = false;
+  bool has_event = false;
+  bool is_checked = false;     // it is known to continue the archive
+  bool is_vouched = false;     // its silence is in the note
+  bool was_overtaken = false;  // it has stored live events that jumped ahead of its replay
+
+  // While a rewind has not met a recorded event:
+  bool is_seeking = false;
+  bool has_answered = false;
+  bool began_late = false;                // its first event is later than the last row
+  std::optional<bool> ends_earlier = {};  // the host's log, than the cursor; absent until probed
+};
+
+enum class SilenceRuling : std::uint8_t {
+  wait,
+  widen,
+  probe_earlier,  // find out `ends_earlier`
+  probe_live,     // widen unless the host has stalled
+  check_source,
+  replay,  // reconnect, to fetch the events that were overtaken
+  vouch,   // note that nothing matched up to the moment of connecting
+};
+SilenceRuling judge_silence(const SilenceFacts& facts);
+
+// A host was asked for the next seq, and did not simply continue.
+struct SourceFacts {
+  model::History history = model::History::unchecked;
+  // Its first event after the missing seqs is older than the last row.
+  bool is_renumbered = false;
+  bool is_foreign = false;   // it is not the archive's source, and has not shown the same rows
+  bool may_switch = false;   // --switch-source
+  bool has_rewound = false;  // recently, so that only close rows could be compared
+};
+
+enum class SourceRuling : std::uint8_t { resume, rewind, warn_and_rewind, refuse };
+SourceRuling judge_source(const SourceFacts& facts);
+
+// The recording is to continue by time. A log begins with its server's download of all accounts,
+// in that server's own order, so a time is a common place only after the downloads of both logs.
+struct RewindFacts {
+  bool is_same_log = false;
+  bool ends_in_download = false;   // the archive may, in that of its source
+  bool precedes_download = false;  // the last row does, or lies within that of this host
+  bool may_switch = false;
+  bool wants_all = false;  // the user asked for all earlier records, not only for new events
+};
+
+enum class RewindRuling : std::uint8_t { rewind, refuse, start_over, gap };
+RewindRuling judge_rewind(const RewindFacts& facts);
+
+}  // namespace varve::serve

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "record/history_diff.hpp"
+
+#include <algorithm>
+
+#include "base/checksum.hpp"
+#include "base/reasons.hpp"
+#include "jss/state/tombstones.hpp"
+#include "record/download_signs.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// Combined with the hash of a subject, or of an account. The values below are the kinds.
+enum FoldedFact : std::uint8_t {
+  k_subject_rev = jss::k_max_kind + 1,
+  k_account_end,
+  k_account_deletion,
+  k_account_sync_rev,
+  k_account_first_rev,
+  k_account_download_rev,
+  k_account_newest_rev,
+};
+
+}  // namespace
+
+std::uint64_t subject_hash(const jss::Event& row) {
+  return jss::is_commit(row.kind) ? path_hash(row)
+                                  : jss::combined_hash(account_hash(row), row.kind);
+}
+
+Result<void> FoldedLog::add(const jss::Event& row) {
+  const auto key = [account = account_hash(row)](FoldedFact fact) {
+    return jss::combined_hash(account, fact);
+  };
+  const std::uint64_t subject = subject_hash(row);
+  Revision rev = revision_of(row.rev);
+  VARVE_TRY(table_.raise(key(k_account_newest_rev), rev));
+  std::uint64_t value = 0;
+  if (jss::is_commit(row.kind)) {
+    value = jss::is_materialization(row.kind) ? base::xxh3_64(row.payload) | 1 : 0;
+    VARVE_ASSIGN(const Revision first, table_.get(key(k_account_first_rev)));
+    if (first == Revision()) {
+      VARVE_TRY(table_.raise(key(k_account_first_rev), rev));
+    }
+    if (may_be_downloaded(row) && (first == Revision() ? is_old_record(row) : first == rev)) {
+      VARVE_TRY(table_.raise(key(k_account_download_rev), rev));
+    }
+  } else {
+    value = RowMark::of(row).content | 1;
+    if (jss::ends_account(row.kind, row.payload)) {
+      VARVE_TRY(table_.raise(key(k_account_end), {row.seq, 0}));
+      VARVE_TRY(is_sync(row.kind) ? table_.raise(key(k_account_sync_rev), rev)
+                                  : table_.raise(key(k_account_deletion), {row.seq, value}));
+    }
+    rev = {1, static_cast<std::uint64_t>(std::max<std::int64_t>(row.display_time(), 0))};
+  }
+  VARVE_TRY(table_.raise(jss::combined_hash(subject, k_subject_rev), rev));
+  return table_.raise(subject, {row.seq, value});
+}
+
+Result<FoldedLog::Account> FoldedLog::account_of(const jss::Event& row) {
+  const std::uint64_t hash = account_hash(row);
+  if (hash != last_hash_) {
+    const auto get = [&](std::uint8_t fact) { return table_.get(jss::combined_hash(hash, fact)); };
+    VARVE_ASSIGN(const auto end, get(k_account_end));
+    VARVE_ASSIGN(const auto deletion, get(k_account_deletion));
+    VARVE_ASSIGN(const auto status, get(static_cast<std::uint8_t>(jss::Kind::account)));
+    Account account{end.high, deletion.low, deletion.high != 0 && deletion == status};
+    VARVE_ASSIGN(account.sync_rev, get(k_account_sync_rev));
+    VARVE_ASSIGN(account.download_rev, get(k_account_download_rev));
+    VARVE_ASSIGN(account.newest_rev, get(k_account_newest_rev));
+    last_account_ = account;
+    last_hash_ = hash;
+  }
+  return last_account_;
+}
+
+Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
+  const std::uint64_t subject = subject_hash(row);
+  VARVE_ASSIGN(const auto last, table_.get(subject));
+  if (last.high == 0) {
+    return Subject();
+  }
+  VARVE_ASSIGN(const Revision rev, table_.get(jss::combined_hash(subject, k_subject_rev)));
+  VARVE_ASSIGN(const Account account, account_of(row));
+  const bool is_ended = jss::is_commit(row.kind) && last.high < account.ended_seq;
+  return Subject{last.high, last.low != 0 && !is_ended, last.low, rev};
+}
+
+Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
+  VARVE_TRY(fetched_.add(row));
+  return is_sync(row.kind) || is_kind(row.kind, jss::Kind::remove) ? Result<void>()
+                                                                   : fetched_rows_.add(row);
+}
+
+Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedLog& log) {
+  VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
+  if (!jss::is_commit(row.kind) || !ours.is_live || ours.seq != row.seq) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto theirs, fetched_.subject_of(row));
+  if (theirs.is_live) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto our_account, recorded_.account_of(row));
+  VARVE_ASSIGN(const auto account, fetched_.account_of(row));
+  const Revision rev = revision_of(row.rev);
+  // A resync or a download lists all records that exist at its revision.
+  const Revision listed =
+      std::max(account.sync_rev, log.has_download ? account.download_rev : Revision());
+  const bool is_deleted = theirs.seq != 0 && theirs.value == 0 && theirs.rev >= rev;
+  const bool is_account_deleted =
+      account.deletion != 0 && (account.deletion != our_account.deletion || our_account.is_deleted);
+  if (!is_deleted && listed <= rev && !is_account_deleted) {
+    ++unknown_records;
+    return {};
+  }
+  const std::string evidence = revision_text(is_deleted ? theirs.rev : std::max(listed, rev));
+  jss::Event removal = row;
+  removal.kind = static_cast<std::uint8_t>(jss::Kind::remove);
+  removal.witnessed_at = removal.indexed_at = 0;
+  removal.rev = evidence;
+  removal.payload = {};
+  return changes.add(removal);
+}
+
+Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
+  VARVE_ASSIGN(const auto theirs, fetched_.subject_of(row));
+  if (!theirs.is_live || theirs.seq != row.seq) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
+  // A newer revision counts unless a sync has ended its row.
+  const bool is_newer = ours.rev > theirs.rev && (ours.is_live || ours.value == 0);
+  if (is_newer || (ours.is_live && ours.value == theirs.value)) {
+    return {};
+  }
+  if (!jss::is_commit(row.kind)) {
+    return changes.add(row);
+  }
+  // The server may lag behind a recorded deletion or resync of the account. A filter on
+  // collections hides its newest revision.
+  VARVE_ASSIGN(const auto our_account, recorded_.account_of(row));
+  VARVE_ASSIGN(const auto account, fetched_.account_of(row));
+  const bool lacks_resync =
+      terms.scope.collections.is_all && account.newest_rev < our_account.sync_rev &&
+      std::ranges::count(terms.incomplete, row.did, &jss::IncompleteAccount::did) == 0;
+  const bool lacks_deletion = our_account.is_deleted && account.deletion == 0;
+  if (lacks_resync || lacks_deletion) {
+    return {};
+  }
+  jss::Event record = row;
+  record.kind = static_cast<std::uint8_t>(jss::Kind::create_resync);
+  return changes.add(record);
+}
+
+Result<void> HistoryDiff::compare(const FetchedLog& log, const std::function<bool()>& stop) {
+  const auto each = [&](auto take) {
+    return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
+      if (stop()) {
+        return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
+      }
+      for (const jss::Event& row : rows) {
+        VARVE_TRY(take(row));
+      }
+      return !rows.empty();
+    };
+  };
+  Predicate recorded = terms.scope.predicate();
+  recorded.seq_last = terms.last_seq;
+  VARVE_TRY(
+      archive_.read(recorded, each([&](const jss::Event& row) { return recorded_.add(row); })));
+  VARVE_TRY(archive_.read(recorded,
+                          each([&](const jss::Event& row) { return compare_recorded(row, log); })));
+  for (bool more = true; more;) {
+    VARVE_ASSIGN(const auto rows, fetched_rows_.next());
+    VARVE_ASSIGN(more, each([&](const jss::Event& row) { return compare_fetched(row); })(rows));
+  }
+  for (const jss::IncompleteAccount& one : terms.incomplete) {
+    jss::Event row;
+    row.did = one.did;
+    VARVE_ASSIGN(const auto account, fetched_.account_of(row));
+    if (account.ended_seq != 0 || (log.is_complete && account.newest_rev != Revision())) {
+      repaired.push_back(one);
+    }
+  }
+  return {};
+}
+
+}  // namespace varve::serve

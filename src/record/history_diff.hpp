@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The rows that give an archive the state of a fetched history, computed in bounded memory:
+//
+// - a create_resync for each live record that the archive lacks, or has in an older version;
+// - a delete for each recorded record that the server shows to be gone;
+// - each account's last identity and status, if they are newer than the recorded ones.
+//
+// There is no sync among them, so appending only a part destroys nothing, and the next difference
+// has the rest. A server that merely lacks a record is no evidence that it was deleted.
+#pragma once
+
+#include "record/account_rule.hpp"
+#include "record/history_fetch.hpp"
+#include "record/row_spool.hpp"
+
+namespace varve::serve {
+
+// What a row is about: its record, or for a marker its account and kind.
+std::uint64_t subject_hash(const jss::Event& row);
+
+// The last row about each subject in one log. Takes the rows in order.
+class FoldedLog {
+ public:
+  struct Subject {
+    std::uint64_t seq = 0;    // 0: it has no row
+    bool is_live = false;     // a record that exists, or a marker
+    std::uint64_t value = 0;  // a hash of the record or statement
+    Revision rev = {};        // the highest; for a marker, its time
+  };
+  struct Account {
+    std::uint64_t ended_seq = 0;  // by a sync or a deletion
+    std::uint64_t deletion = 0;   // a hash of the last one
+    bool is_deleted = false;      // and has not returned
+    Revision sync_rev = {};
+    Revision download_rev = {};  // of its first commit, if that looks like a download
+    Revision newest_rev = {};
+  };
+
+  explicit FoldedLog(jss::MaxTable table) : table_(std::move(table)) {}
+  Result<void> add(const jss::Event& row);
+  // These two only after the last row.
+  Result<Subject> subject_of(const jss::Event& row);
+  Result<Account> account_of(const jss::Event& row);
+
+ private:
+  jss::MaxTable table_;
+  std::uint64_t last_hash_ = 0;  // an account's rows mostly come together
+  Account last_account_;
+};
+
+// Not thread-safe.
+class HistoryDiff {
+ public:
+  struct Terms {
+    HistoryScope scope;
+    std::uint64_t last_seq = 0;  // later rows of the archive are not compared
+    std::vector<jss::IncompleteAccount> incomplete;
+  };
+
+  // `archive` outlives the object.
+  HistoryDiff(RecordedArchive& archive, Terms compared)
+      : terms(std::move(compared)),
+        changes(archive),
+        archive_(archive),
+        fetched_rows_(archive),
+        fetched_(archive.make_table()),
+        recorded_(archive.make_table()) {}
+
+  Result<void> add_fetched(const jss::Event& row);
+  // Sets the results. It ends with an error once `stop` returns true.
+  Result<void> compare(const FetchedLog& log, const std::function<bool()>& stop);
+
+  const Terms terms;
+  RowSpool changes;
+  std::uint64_t unknown_records = 0;  // recorded ones of which the server says nothing
+  std::vector<jss::IncompleteAccount> repaired;
+
+ private:
+  Result<void> compare_recorded(const jss::Event& row, const FetchedLog& log);
+  Result<void> compare_fetched(const jss::Event& row);
+
+  RecordedArchive& archive_;
+  RowSpool fetched_rows_;
+  FoldedLog fetched_;
+  FoldedLog recorded_;
+};
+
+}  // namespace varve::serve

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Gives accounts and collections their earlier records while the live stream is being recorded.
+//
+// 1. Work is pending while the filter exceeds the covered scope, or the note asks for a refetch.
+// 2. Once the stream has caught up, a background task fetches the rows from the same server, and
+//    compares them with the archive as it was then. The keeper notes what the stream changes since.
+// 3. Between two chunks of the stream, it appends a block of the difference, without those changes.
+// 4. Once the rows are durable, the work is noted as done.
+//
+// After a failure, a crash or a change of the server, it begins again at step 2.
+#pragma once
+
+#include "record/feed_position.hpp"
+#include "record/history_scope.hpp"
+#include "record/host_pool.hpp"
+
+namespace varve::serve {
+
+// A usage error unless each value of RecordOptions::refetch is a word, or a DID within the filter.
+Result<void> check_refetch(const RecordOptions& options, const FeedFilter& filter);
+
+// Not thread-safe.
+class HistoryKeeper {
+ public:
+  // The references outlive the object.
+  HistoryKeeper(RecordWorld& world, RecordedArchive& archive, FeedPosition& position,
+                const FeedFilter& filter, const RecordOptions& options, RecordCounters& counters);
+  ~HistoryKeeper();
+
+  // It must be called first, after FeedPosition::load().
+  Result<void> load();
+  // After each change of the filter, before any later row.
+  Result<void> follow_filter();
+  // Drops a running fetch, whose work stays pending.
+  void cancel();
+  bool is_pending() const;
+  // Takes the next step, and never waits. Call it only while the host's stream has caught up.
+  // Cause::fatal if the history cannot be had, and the run has a caller who waits for it.
+  Flow<> advance(const RecordHost& host);
+
+ private:
+  struct Job;
+
+  std::set<std::string> incomplete_accounts(std::uint64_t after_seq) const;
+  Result<void> set_covered(HistoryScope scope);
+  Result<void> begin(const RecordHost& host);
+  Result<void> append_block();
+  Result<void> finish();
+
+  RecordWorld& world_;
+  RecordedArchive& archive_;
+  FeedPosition& position_;
+  const FeedFilter& filter_;
+  const RecordOptions& options_;
+  RecordCounters& counters_;
+  HistoryScope wanted_;
+  HistoryScope covered_;  // a part of it; as in the file
+  bool is_covered_ = true;
+  std::uint64_t repaired_seq_ = 0;  // the resyncs up to this row have had their fetch in this run
+  unsigned failures_ = 0;           // in a row
+  std::int64_t not_before_us_ = 0;
+  std::unique_ptr<Job> job_;
+};
+
+}  // namespace varve::serve

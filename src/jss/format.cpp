@@ -105,6 +105,11 @@ constexpr OptionSpec k_options[] = {
      "",
      {}},
     {"next-seq", "N", "the lowest seq that the next row may be assigned", "append", {}},
+    {"set-aside",
+     "FILE",
+     "save invalid lines in FILE and continue; ignore a collector's extra keys in a stream's lines",
+     "append",
+     {}},
 };
 
 constexpr model::NamedQuery k_queries[] = {

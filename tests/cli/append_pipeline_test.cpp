@@ -80,6 +80,20 @@ TEST_F(AppendPipeline, CutsTheSameBlocksAndBatches) {
   }
 }
 
+TEST_F(AppendPipeline, TakesMostLinesOfEitherFormInParallel) {
+  for (const Odd& form : {at(0, ""), Odd(streamed)}) {
+    write_file(scratch_ / "input", input(form));
+    const auto report = [&](const char* threads) {
+      return run_real({"append", "--json", "--threads", threads, "--batch", "100", "--block-rows",
+                       "128", "--rotation-bytes", "2000", "--max-memory", "1M", fresh_store(),
+                       scratch_ / "input"})
+          .out;
+    };
+    EXPECT_THAT(report("3"), HasSubstr("\"in_parallel\":1100"));
+    EXPECT_THAT(report("1"), testing::Not(HasSubstr("in_parallel")));
+  }
+}
+
 TEST_F(AppendPipeline, NumbersRowsAfterGaps) {
   for (const int number : {401, 450, 500}) {
     EXPECT_EQ(expect_as_on_one_thread(input(at(number, row(0, R"("seq":9000,)")))).exit_code, 0);

@@ -9,119 +9,189 @@
 #include "jss/codec/names.hpp"
 #include "jss/commands/append_groups.hpp"
 #include "jss/commands/view.hpp"
-#include "jss/payload/event_line.hpp"
-#include "jss/payload/log_schema.hpp"
-#include "jss/payload/stream_line.hpp"
+#include "jss/payload/row_identity.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
+#include "jss/write/whole_blocks.hpp"
 #include "model/options.hpp"
 
 namespace varve::jss {
 
 namespace {
 
-// The latest witnessed_at among the last rows of a store; nullopt if it has no rows.
-Result<std::optional<std::int64_t>> latest_time(io::FileSystem& files, const std::string& path) {
-  struct Latest final : BatchSink {
-    Result<bool> consume(Batch batch) override {
-      for (std::size_t row = 0; row < batch.rows; ++row) {
-        time = std::max(time,
-                        std::optional(batch.columns[k_log_witnessed_at].value<std::int64_t>(row)));
-      }
-      return true;
-    }
-    std::optional<std::int64_t> time;
-  } latest;
-  ScanRequest request;
-  request.columns = {"witnessed_at"};
-  request.reverse = true;
-  request.limit = 4096;
-  request.threads = 1;
-  FindingList ignored(0);
-  VARVE_ASSIGN(const auto view, format().open(files, path, {}));
-  VARVE_TRY(view->scan(request, latest, ignored));
-  return latest.time;
-}
-
 // Lines of CONTRACT section 5, or of either stream, into a writer.
 class LineAppender final : public Appender, public BlockGroups {
  public:
   LineAppender(std::unique_ptr<Writer> writer, io::Environment& environment, io::FileSystem& files,
-               std::string path)
-      : BlockGroups(*writer, environment),
+               std::string path, StorePlace place, StreamLineParser::UnknownKeys keys)
+      : BlockGroups(*writer, environment, keys),
         writer_(std::move(writer)),
         environment_(environment),
-        files_(files),
-        path_(std::move(path)) {}
+        files_(files.anchored()),
+        path_(std::move(path)),
+        place_(std::move(place)),
+        parser_(keys),
+        written_seq_(writer_->next_seq() - 1),
+        ledger_(
+            *place_.directory,
+            [this](const Predicate& rows, const EventVisitor& visit) {
+              return read(rows, UINT64_MAX, visit);
+            },
+            written_seq_) {}
 
   Result<void> append_line(std::string_view json) override {
-    // The form of the previous line is tried first, so that most lines are parsed once.
-    if (reads_stream_ && stream_parser_.recognizes(json)) {
-      return append_stream_line();
+    warning_ = nullptr;
+    VARVE_ASSIGN(auto event, parser_.parse(json, environment_.now_us()));
+    if (!event) {
+      return skip(nullptr);
     }
-    const auto event = parser_.parse(json, environment_.now_us());
-    reads_stream_ = !event && stream_parser_.recognizes(json);
-    if (reads_stream_) {
-      return append_stream_line();
+    warning_ = parser_.warning(*event);
+    if (parser_.reads_stream()) {
+      return append_streamed(*event);
     }
-    VARVE_TRY(event);
-    return append(*event);
+    VARVE_ASSIGN(const std::uint64_t seq, writer_->append(*event));
+    ledger_.pass(seq, event->witnessed_at);
+    return {};
   }
   std::uint64_t skipped_lines() const override { return skipped_; }
   model::BulkAppender* bulk_appender() override { return this; }
   Result<std::uint64_t> sync() override {
     VARVE_TRY(writer_->sync());
+    written_seq_ = writer_->next_seq() - 1;
     return writer_->acknowledged();
   }
   Result<std::uint64_t> flush() override {
     VARVE_TRY(writer_->flush());
+    written_seq_ = writer_->next_seq() - 1;
     return writer_->appended();
+  }
+  Result<void> end_of_input() override {
+    ledger_.begin_input();
+    return {};
   }
   std::span<const WriteReport::Action> opening() const override { return writer_->opening(); }
   Result<void> close() override { return writer_->close(); }
-  const char* last_warning() const override { return reads_stream_ ? nullptr : parser_.breach(); }
+  const char* last_warning() const override { return warning_; }
 
  private:
-  Result<void> append(const Event& event) {
-    VARVE_TRY(writer_->append(event));
-    appended_up_to(event.witnessed_at);
-    return {};
-  }
-  void appended_up_to(std::int64_t witnessed_at) override {
-    latest_ = std::max(latest_, std::optional(witnessed_at));
-  }
-
-  // Streams deliver at least once, so an event with a used seq is a repeat. If it is newer than the
-  // store's rows it comes from a server with other numbers, and dropping it would lose it.
-  Result<void> append_stream_line() {
-    VARVE_ASSIGN(const auto event, stream_parser_.take());
-    if (event && (event->seq == 0 || event->seq >= writer_->next_seq())) {
-      return append(*event);
-    }
-    if (event && event->witnessed_at > latest_ && !read_store_) {
-      VARVE_ASSIGN(const auto stored, latest_time(files_, path_));
-      latest_ = std::max(latest_, stored);
-      read_store_ = true;
-    }
-    if (event && event->witnessed_at > latest_) {
-      return fail(ErrorCode::invalid_argument, "seq",
-                  "seq " + std::to_string(event->seq) +
-                      " is already used, but the event is newer than the store's last row; record "
-                      "another server's stream into a new archive");
-    }
+  Result<void> skip(const char* warning) {
+    warning_ = warning;
     ++skipped_;
     return {};
+  }
+
+  // Visits the last `limit` rows that match. A damaged row counts as absent.
+  Result<void> read(const Predicate& rows, std::uint64_t limit, const EventVisitor& visit) {
+    if (rows.seq_last > written_seq_) {
+      VARVE_TRY(flush());
+    }
+    ScanRequest request;
+    request.predicate = rows;
+    request.limit = limit;
+    request.reverse = limit != UINT64_MAX;
+    request.threads = 1;
+    FindingList ignored(0);
+    VARVE_ASSIGN(const auto view, format().open(files_, path_, {}));
+    return scan_events(*view, std::move(request), ignored, visit);
+  }
+
+  // An earlier run may have ended within a resync.
+  Result<void> load_resyncs() {
+    ResyncTracker found;
+    VARVE_TRY(read({}, k_max_rows_between_chunks, [&](std::span<const Event> rows) -> Result<bool> {
+      for (const Event& row : rows) {
+        found.add(row);
+      }
+      return true;
+    }));
+    resyncs_ = std::move(found);
+    return {};
+  }
+
+  Result<void> append_streamed(Event event) {
+    if (!resyncs_) {
+      VARVE_TRY(load_resyncs());
+    }
+    const bool is_used = event.seq != 0 && event.seq < writer_->next_seq();
+    const Event as_sent = event;
+    resyncs_->mark(event);
+    ImportKeys keys = ImportKeys::of(event);
+    // An unused seq shows that the event is new.
+    if (event.seq == 0 || is_used) {
+      VARVE_ASSIGN(const auto found, ledger_.find(keys));
+      if (found == ImportLedger::Finding::repeat) {
+        return skip(nullptr);
+      }
+      if (found == ImportLedger::Finding::outdated) {
+        return skip(is_used ? nullptr
+                            : "the store has a later change of this record or account, which the "
+                              "event would undo");
+      }
+    }
+    if (is_used) {
+      return skip_used_seq(as_sent);
+    }
+    VARVE_ASSIGN(keys.seq, writer_->append(event));
+    ledger_.add(keys);
+    return {};
+  }
+
+  Result<void> skip_used_seq(Event event) {
+    // The input may begin within a resync, and earlier releases stored its rows as creates.
+    if (is_kind(event.kind, Kind::create)) {
+      event.kind =
+          static_cast<std::uint8_t>(resyncs_->restates(event) ? Kind::create : Kind::create_resync);
+      VARVE_ASSIGN(const auto found, ledger_.find(ImportKeys::of(event)));
+      if (found == ImportLedger::Finding::repeat) {
+        return skip(nullptr);
+      }
+    }
+    if (clamped_time(event.witnessed_at) <= ledger_.latest_us()) {
+      return skip(
+          "the store lacks this event, but is past its seq; append the files in their order to a "
+          "new archive");
+    }
+    return fail(ErrorCode::invalid_argument, "seq",
+                "seq " + std::to_string(event.seq) +
+                    " is already used, but the event is newer than the store's last row; record "
+                    "another server's stream into a new archive");
+  }
+
+  Result<bool> append_block(const PressedBlock& block, const BlockColumns& rows,
+                            std::span<const ImportKeys> streamed) override {
+    const auto append = [&] { return WholeBlocks::append(*writer_, block); };
+    if (streamed.empty()) {
+      VARVE_ASSIGN(const bool appended, append());
+      if (appended) {
+        ledger_.pass(block.entry.max_seq, block.entry.max_witnessed_at);
+      }
+      return appended;
+    }
+    // The group knew only its own resyncs.
+    for (std::uint32_t row = 0; row < rows.rows; ++row) {
+      if (!resyncs_ || (!resyncs_->empty() && resyncs_->restates(event_at(rows, row)))) {
+        return false;
+      }
+    }
+    VARVE_ASSIGN(const bool appended, ledger_.add_if_new(streamed, append));
+    for (std::uint32_t row = 0; appended && row < rows.rows; ++row) {
+      if (is_kind(rows.kind[row], Kind::sync)) {
+        resyncs_->add(event_at(rows, row));
+      }
+    }
+    return appended;
   }
 
   std::unique_ptr<Writer> writer_;
   io::Environment& environment_;
   io::FileSystem& files_;
   std::string path_;
-  EventLineParser parser_;
-  StreamLineParser stream_parser_;
-  bool reads_stream_ = false;
-  std::optional<std::int64_t> latest_;  // witnessed_at of the rows appended...
-  bool read_store_ = false;             // ...and of the last ones that were there before
+  StorePlace place_;
+  AnyLineParser parser_;
+  std::uint64_t written_seq_;  // a reader sees the rows up to this one
+  ImportLedger ledger_;
+  std::optional<ResyncTracker> resyncs_;  // from the first line of a stream on
+  const char* warning_ = nullptr;
   std::uint64_t skipped_ = 0;
 };
 
@@ -177,7 +247,11 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
   VARVE_ASSIGN(auto writer, Writer::open(files, path, options));
   io::Environment& environment =
       request.environment != nullptr ? *request.environment : io::system_environment();
-  return std::make_unique<LineAppender>(std::move(writer), environment, files, path);
+  VARVE_ASSIGN(StorePlace place, open_place(files, path));
+  using enum StreamLineParser::UnknownKeys;
+  return std::make_unique<LineAppender>(std::move(writer), environment, files, path,
+                                        std::move(place),
+                                        request.options.contains("set-aside") ? ignore : refuse);
 }
 
 }  // namespace varve::jss

@@ -3,28 +3,52 @@
 
 #include <algorithm>
 
-#include "jss/payload/event_line.hpp"
-#include "jss/payload/stream_line.hpp"
+#include "jss/payload/row_identity.hpp"
 #include "jss/write/whole_blocks.hpp"
 
 namespace varve::jss {
 
-struct BlockGroups::Worker {
-  // The row of a line in any of the accepted forms; nullopt if it is none.
-  std::optional<Event> parse(std::string_view line, std::int64_t default_time) {
-    if (!reads_stream || !stream_parser.recognizes(line)) {
-      const auto event = parser.parse(line, default_time);
-      reads_stream = !event && stream_parser.recognizes(line);
-      if (!reads_stream) {
-        return event ? std::optional(*event) : std::nullopt;
-      }
+Result<std::optional<Event>> AnyLineParser::parse(std::string_view line,
+                                                  std::int64_t default_time) {
+  // The form of the previous line is tried first, so that most lines are parsed once.
+  if (!reads_stream_ || !stream_parser_.recognizes(line)) {
+    auto event = parser_.parse(line, default_time);
+    reads_stream_ = !event && stream_parser_.recognizes(line);
+    if (!reads_stream_) {
+      VARVE_TRY(event);
+      return *event;
     }
-    return stream_parser.take().value_or(std::nullopt);
   }
+  return stream_parser_.take();
+}
 
-  EventLineParser parser;
-  StreamLineParser stream_parser;
-  bool reads_stream = false;  // the form of the previous line is tried first
+const char* AnyLineParser::warning(const Event& row) const {
+  if (!reads_stream_ && (parser_.breach() != nullptr || parser_.is_from_cat())) {
+    return parser_.breach();
+  }
+  if (is_commit(row.kind) && row.collection.empty()) {
+    return R"(the commit has no "collection", so it is in no table)";
+  }
+  if (is_commit(row.kind) && row.rkey.empty()) {
+    return R"(the commit has no "rkey", so it replaces the account's previous record without one)";
+  }
+  // A time since 1973, if it is read in seconds or milliseconds, or in nanoseconds.
+  const auto has_other_unit = [](std::int64_t time) {
+    return (time >= 100'000'000 && time < 100'000'000'000'000) || time >= 100'000'000'000'000'000;
+  };
+  if (has_other_unit(row.witnessed_at) || has_other_unit(row.indexed_at)) {
+    return "the time seems to be in seconds, milliseconds or nanoseconds, but is read as "
+           "microseconds since 1970";
+  }
+  return reads_stream_ && stream_parser_.unknown_key()
+             ? "keys that a stream does not have are left out"
+             : nullptr;
+}
+
+struct BlockGroups::Worker {
+  explicit Worker(StreamLineParser::UnknownKeys keys) : parser(keys) {}
+
+  AnyLineParser parser;
   base::ZstdEncoder encoder{k_compression_level};
   base::Bytes body;
 };
@@ -42,13 +66,15 @@ class BlockGroups::Group final : public model::LineGroup {
   void prepare(std::span<const std::string_view> lines, unsigned worker) override {
     std::unique_ptr<Worker>& own = owner_.workers_[worker];
     if (!own) {
-      own = std::make_unique<Worker>();
+      own = std::make_unique<Worker>(owner_.unknown_keys_);
     }
     rows_.clear();
     warnings_.clear();
+    streamed_.clear();
+    ResyncTracker resyncs;
     std::uint64_t next_seq = 0;
     for (std::size_t line = 0; line < lines.size(); ++line) {
-      auto event = own->parse(lines[line], default_time_);
+      auto event = own->parser.parse(lines[line], default_time_).value_or(std::nullopt);
       if (!event) {
         return;
       }
@@ -57,28 +83,28 @@ class BlockGroups::Group final : public model::LineGroup {
         next_seq = numbered_ ? expected_seq_ : event->seq;
       }
       event->seq = event->seq != 0 ? event->seq : next_seq;
+      if (own->parser.reads_stream()) {
+        resyncs.mark(*event);
+        streamed_.push_back(ImportKeys::of(*event));
+      }
       if (next_seq == 0 || event->seq < next_seq || rows_.append(*event)) {
         return;
       }
       next_seq = event->seq + 1;
-      const char* const breach = own->reads_stream ? nullptr : own->parser.breach();
+      const char* const breach = own->parser.warning(*event);
       if (breach != nullptr && std::ranges::count(warnings_, breach, &Warning::text) == 0) {
         warnings_.push_back({line, breach});
       }
     }
     press_block(rows_, own->encoder, own->body, block_);
-    ready_ = true;
+    ready_ = streamed_.empty() || streamed_.size() == lines.size();
   }
 
   Result<bool> append() override {
     if (!ready_ || (numbered_ && expected_seq_ != owner_.block_writer_.next_seq())) {
       return false;
     }
-    VARVE_ASSIGN(const bool appended, WholeBlocks::append(owner_.block_writer_, block_));
-    if (appended) {
-      owner_.appended_up_to(block_.entry.max_witnessed_at);
-    }
-    return appended;
+    return owner_.append_block(block_, rows_.columns(), streamed_);
   }
 
   std::span<const Warning> warnings() const override { return warnings_; }
@@ -91,11 +117,13 @@ class BlockGroups::Group final : public model::LineGroup {
   bool ready_ = false;
   BlockBuilder rows_;
   PressedBlock block_;
+  std::vector<ImportKeys> streamed_;
   std::vector<Warning> warnings_;
 };
 
-BlockGroups::BlockGroups(Writer& writer, io::Environment& environment)
-    : block_writer_(writer), clock_(environment) {}
+BlockGroups::BlockGroups(Writer& writer, io::Environment& environment,
+                         StreamLineParser::UnknownKeys keys)
+    : block_writer_(writer), clock_(environment), unknown_keys_(keys) {}
 BlockGroups::~BlockGroups() = default;
 
 std::size_t BlockGroups::group_lines() const { return WholeBlocks::block_rows(block_writer_); }

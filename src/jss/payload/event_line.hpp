@@ -27,6 +27,8 @@ class EventLineParser {
   // The rule of the atproto data model that the last row's "record" breaks, or nullptr. A payload
   // given as bytes is not checked.
   const char* breach() const { return breach_; }
+  // Whether `cat` printed the last line, which thus copies a stored row.
+  bool is_from_cat() const { return from_cat_; }
 
   void set_odd_values(OddValues odd) { odd_ = odd; }
 

@@ -44,15 +44,9 @@ class JssStreamLines : public testing::Test {
   std::unique_ptr<Appender> appender;
 };
 
-TEST_F(JssStreamLines, V2LinesGiveTheRowsBackExceptForResyncs) {
+TEST_F(JssStreamLines, V2LinesGiveTheRowsBack) {
   append_all(printed(test::fixture("all_kinds.jss"), "v2"));
-  std::vector<std::string> expected = printed(test::fixture("all_kinds.jss"), "");
-  for (std::string& line : expected) {
-    if (const std::size_t at = line.find("_resync"); at != std::string::npos) {
-      line.erase(at, std::string_view("_resync").size());
-    }
-  }
-  EXPECT_EQ(printed(path, ""), expected);
+  EXPECT_EQ(printed(path, ""), printed(test::fixture("all_kinds.jss"), ""));
 }
 
 TEST_F(JssStreamLines, BothCapturesOfARelayGiveItsRows) {

@@ -42,7 +42,7 @@ bool JsonInput::find_start() {
   bool found = false;
   while (!found && begin_ < buffer_.size()) {
     const char next = buffer_[begin_];
-    if (next == (in_array_ ? ']' : '[')) {
+    if (next == (in_array_ ? ']' : '[') && !(expects_cut_lines_ && seen_json_line_)) {
       in_array_ = !in_array_;
       elements_ = 0;
       ++begin_;
@@ -77,7 +77,7 @@ std::optional<std::size_t> JsonInput::find_end() {
   }
   const std::size_t last = text.find_last_not_of(k_json_space, feed);
   // Within JSON Lines an incomplete line is refused at once, without waiting for the next one.
-  if (text.front() != '{' || (seen_json_line_ && last != 0)) {
+  if (text.front() != '{' || (seen_json_line_ && (last != 0 || expects_cut_lines_))) {
     return feed;
   }
   scan.offset = 0;

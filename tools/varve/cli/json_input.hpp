@@ -36,6 +36,8 @@ class JsonInput {
   // The next document, with its line breaks replaced by spaces. Malformed JSON is returned too, cut
   // where it cannot continue, for the caller's parser to refuse.
   Result<InputEvent> next(Deadline deadline);
+  // Once a line was a complete object, every later line is one document, however it begins.
+  void expect_cut_lines() { expects_cut_lines_ = true; }
   // Of the document returned last; after an error, of the one that was being read.
   const InputPlace& place() const { return place_; }
   const std::string& name() const { return input_.name(); }
@@ -58,6 +60,7 @@ class JsonInput {
   std::uint64_t elements_ = 0;  // returned from the current array
   bool in_array_ = false;
   bool seen_json_line_ = false;
+  bool expects_cut_lines_ = false;
   bool ended_ = false;
 
   // Progress within the current document.

@@ -94,9 +94,12 @@ void say_result(Session& session, const Target& target, const Appender& appender
                                 action.file.empty() ? "" : ", ", action.file));
   }
   if (feed.skipped() != 0) {
-    session.message(
-        fmt::format("{}: skipped {} (stream notices, or events at or below the last seq)",
-                    target.path, terminal::counted(feed.skipped(), "line")));
+    session.message(fmt::format(
+        "{}: skipped {} (stream notices and repeated events{})", target.path,
+        terminal::counted(feed.skipped(), "line"),
+        feed.outdated() == 0
+            ? ""
+            : ", and " + terminal::counted(feed.outdated(), "event") + " out of order"));
   }
   if (failed) {
     session.message(fmt::format("{}: {} durable; {} more may or may not be stored", target.path,
@@ -133,6 +136,13 @@ Result<int> append(Session& session, const std::string& path) {
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   settings.threads = target.threads;
   VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
+  settings.offers_set_aside =
+      std::ranges::count(target.format->options(), "set-aside", &OptionSpec::name) != 0;
+  std::optional<SetAsideFile> set_aside;
+  if (const auto file = target.options.find("set-aside"); file != target.options.end()) {
+    VARVE_ASSIGN(set_aside, SetAsideFile::open(session, file->second, inputs));
+    settings.set_aside = &*set_aside;
+  }
   const SignalGuard guard;
   VARVE_ASSIGN(const auto appender,
                target.format->open_appender(session.context().files, target.path,
@@ -169,6 +179,18 @@ Result<int> append(Session& session, const std::string& path) {
   if (feed.skipped() != 0) {
     report.detail.set("skipped", feed.skipped());
   }
+  if (feed.outdated() != 0) {
+    report.detail.set("out_of_order", feed.outdated());
+  }
+  if (feed.in_parallel() != 0) {
+    report.detail.set("in_parallel", feed.in_parallel());
+  }
+  if (set_aside && set_aside->lines() != 0) {
+    report.detail.set("set_aside", set_aside->lines());
+    session.warn_once(fmt::format("set aside {} in {}",
+                                  terminal::counted(set_aside->lines(), "invalid line"),
+                                  set_aside->path()));
+  }
   if (!unknown.empty()) {
     report.detail.set("possibly_stale", Json::Array(unknown.begin(), unknown.end()));
   }
@@ -179,6 +201,9 @@ Result<int> append(Session& session, const std::string& path) {
     Error error = read ? closed.error() : read.error();
     error.path = error.path.empty() ? path : error.path;
     session.message(error.text());
+    if (feed.could_set_aside()) {
+      session.message("--set-aside FILE saves such lines and continues");
+    }
     say_first_not_kept(session, feed, !closed, report.detail);
     const int code = exit_code(error);
     if (session.json()) {
@@ -218,7 +243,8 @@ const Registration k_append({
         "every --batch records, and within a second of a record's arrival however slow the input "
         "is. none leaves syncing to the system. A kladde transaction waits for the line that ends "
         "it. --ack prints {\"acknowledged\":N} after each sync: N records in total are durable.\n\n"
-        "An invalid record ends the run with code 64, and one over a limit with 3. The complete "
+        "A record that is invalid, or too large for its format, ends the run with code 64, and one "
+        "over the memory limit with 3. The complete "
         "transactions before it are kept, and the message names the first line that was not. "
         "Ctrl-C syncs what was read, then ends with 130. To add a job to a tay store, use `varve "
         "job add`.",

@@ -25,11 +25,11 @@ std::unexpected<Error> Feed::out_of_memory() {
               "out of memory; allow the process more, or shorten the line");
 }
 
-void Feed::warn(const Origin& origin, const char* warning) {
+void Feed::warn(const Origin& origin, const char* warning, const char* outcome) {
   if (warning != nullptr && warned_.insert(warning).second) {
     progress_.finish();
-    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are stored as given",
-                                   origin.input_name(), origin.place.text(), warning));
+    session_.warn_once(fmt::format("{}: {}: {}; this and later such records are {}",
+                                   origin.input_name(), origin.place.text(), warning, outcome));
   }
 }
 
@@ -49,6 +49,9 @@ void Feed::show_progress(const JsonInput& input) {
 // waits for its end.
 Result<void> Feed::settle() {
   deadline_ = Deadline::max();
+  if (settings_.set_aside != nullptr && settings_.mode != SyncMode::none) {
+    VARVE_TRY(settings_.set_aside->sync());
+  }
   if (!has_complete_records()) {
     return {};
   }
@@ -70,6 +73,18 @@ Result<void> Feed::settle() {
   return {};
 }
 
+// Only a fault of the line itself can be passed. One of the store would recur with every line.
+Result<void> Feed::refuse(std::string_view document, Error error) {
+  if (settings_.offers_set_aside &&
+      (error.reason == "line" || error.reason == "FieldTooLong" || error.reason == "InvalidKind")) {
+    if (settings_.set_aside != nullptr) {
+      return settings_.set_aside->add(*next_.path, next_.place, error, document);
+    }
+    could_set_aside_ = true;
+  }
+  return std::unexpected(std::move(error));
+}
+
 Result<void> Feed::take(std::string_view document) {
   // If memory runs out within the appender, whatever it has buffered is lost.
   if (!reserve_.covers(document.size())) {
@@ -79,9 +94,14 @@ Result<void> Feed::take(std::string_view document) {
   within_appender_ = true;
   auto accepted = appender_.append_line(document);
   within_appender_ = false;
-  VARVE_TRY(accepted);
+  if (!accepted) {
+    return refuse(document, std::move(accepted).error());
+  }
   if (appender_.skipped_lines() != skipped_) {
     skipped_ = appender_.skipped_lines();
+    outdated_ += appender_.last_warning() != nullptr ? 1U : 0U;
+    warn(next_, appender_.last_warning(), "skipped");
+    streak_ = 0;  // more are likely to follow, and a group with one would be declined
     return std::chrono::steady_clock::now() >= deadline_ ? settle() : Result<void>();
   }
   ++taken_;
@@ -149,6 +169,9 @@ Result<void> Feed::read(const std::string& path) {
   Result<void> outcome;
   {
     JsonInput input(path, session_.context().input, settings_.max_line_bytes);
+    if (settings_.set_aside != nullptr) {
+      input.expect_cut_lines();
+    }
     try {
       outcome = read_all(input);
     } catch (const std::bad_alloc&) {

@@ -11,6 +11,7 @@
 #include "cli/session.hpp"
 #include "model/bulk_appender.hpp"
 #include "verbs/write/memory_reserve.hpp"
+#include "verbs/write/set_aside_file.hpp"
 
 namespace varve::cli {
 
@@ -21,6 +22,8 @@ struct FeedSettings {
   std::uint64_t max_line_bytes = std::uint64_t{1} << 30;
   unsigned threads = 0;                      // 0: all cores
   std::optional<std::uint64_t> input_bytes;  // of all inputs, if they are regular files
+  bool offers_set_aside = false;             // the format has that option
+  SetAsideFile* set_aside = nullptr;         // outlives the feed
 };
 
 class Feed {
@@ -53,8 +56,14 @@ class Feed {
   std::uint64_t bytes_read() const { return bytes_read_; }
   // Lines that were accepted but are not records.
   std::uint64_t skipped() const { return skipped_; }
+  // Those of them that were neither notices nor repeats.
+  std::uint64_t outdated() const { return outdated_; }
+  // The records that were appended in groups, on several threads.
+  std::uint64_t in_parallel() const { return in_parallel_; }
   // Records that may or may not be in the store after close() failed.
   std::uint64_t in_doubt() const { return taken_ - durable_; }
+  // Whether --set-aside would have passed the line that was refused.
+  bool could_set_aside() const { return could_set_aside_; }
   // After an incomplete run: the first record that is not known to be in the store.
   Origin first_not_kept(bool write_failed) const;
 
@@ -69,7 +78,8 @@ class Feed {
   Result<void> pipeline(JsonInput& input, std::optional<Result<InputEvent>>& last_event);
   Result<void> read_all(JsonInput& input);
   Result<void> take(std::string_view document);
-  void warn(const Origin& origin, const char* warning);
+  void warn(const Origin& origin, const char* warning, const char* outcome = "stored as given");
+  Result<void> refuse(std::string_view document, Error error);
   void show_progress(const JsonInput& input);
   Result<void> settle();
   bool has_complete_records() const { return pending_ > appender_.held(); }
@@ -86,6 +96,8 @@ class Feed {
   std::uint64_t bytes_shown_ = 0;
   std::uint64_t taken_ = 0;
   std::uint64_t skipped_ = 0;
+  std::uint64_t outdated_ = 0;
+  std::uint64_t in_parallel_ = 0;
   std::size_t unclocked_bytes_ = 0;
   std::uint64_t streak_ = 0;   // lines taken one by one since the input last paused
   std::uint64_t pending_ = 0;  // taken since the last settle(), or held
@@ -94,6 +106,7 @@ class Feed {
   Origin next_;        // the first record that the appender has not accepted
   Origin first_held_;  // of the open transaction
   std::optional<Origin> first_unsynced_;
+  bool could_set_aside_ = false;
   bool within_appender_ = false;  // still set after an exception: its state is then unknown
 };
 

@@ -197,6 +197,7 @@ class Feed::Pipeline {
     feed_.first_unsynced_ = feed_.first_unsynced_.value_or(feed_.next_);
     feed_.deadline_ = std::min(feed_.deadline_, group.due);
     VARVE_TRY(appended);
+    feed_.in_parallel_ += group.lines.size();
     for (const model::LineGroup::Warning& warning : group.work->warnings()) {
       feed_.warn({feed_.next_.path, group.lines[warning.line].place}, warning.text);
     }

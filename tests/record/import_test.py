@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve append` on the files of a collector: overlapping, repeated, out of order and cut."""
+
+import json
+import random
+import unittest
+
+from history_test import did, log, resync, row, tid, time_us, write
+from recording import RecordTest, rows, varve
+from unattended_test import POST
+
+
+def line(second, key=None, operation="create", late_us=0, **more):
+    """As a legacy server sends it, without a seq."""
+    key = second if key is None else key
+    body = {"rev": tid(second), "operation": operation, "collection": POST, "rkey": f"k{key}"}
+    body |= {} if operation == "delete" else {"record": {"text": str(second)}}
+    return json.dumps({"did": did(key % 50), "time_us": time_us(second) + late_us, "kind": "commit",
+                       "commit": body} | more)
+
+
+def status(second, account, **body):
+    return json.dumps({"did": did(account), "time_us": time_us(second), "kind": "account",
+                       "account": body})
+
+
+def stream(count, late_us=0):
+    changes = {3: "delete", 7: "update"}
+    return [line(n, n // 2, changes[n % 10], late_us) if n % 10 in changes
+            else line(n, late_us=late_us) for n in range(count)]
+
+
+class Imports(RecordTest):
+    def load(self, *parts, archive=None, options=(), code=0):
+        """Appends a file for each part. Returns the report's detail, with the messages."""
+        archive = archive or self.copy
+        write(archive, [])
+        files = [self.directory / f"{n}.jsonl" for n in range(len(parts))]
+        for file, lines in zip(files, parts, strict=True):
+            file.write_text("".join(one + "\n" for one in lines))
+        run = varve("append", "--json", archive, *files, *options, code=code)
+        return json.loads(run.stdout).get("detail", {}) | {"log": run.stderr}
+
+    def test_overlapping_and_repeated_files_give_the_log_of_one_import(self):
+        lines, dice = stream(3000), random.Random(1)
+        self.load(lines, archive=self.source)
+        for threads in (1, 3):
+            parts = []
+            for end in range(500, 3001, 500):
+                parts.append(lines[max(0, end - 500 - dice.randrange(300)):end])
+                parts.append(dice.choice(parts))
+            archive = self.directory / f"copy{threads}"
+            how = {"archive": archive, "options": ("--threads", threads, "--batch", 100)}
+            reports = [self.load(*parts[:3], **how), self.load(sum(parts[3:], []), **how)]
+            self.assertEqual(sum(one["skipped"] for one in reports), sum(map(len, parts)) - 3000)
+            self.assertEqual([one["log"] for one in reports], ["", ""])
+            self.assertEqual(rows(archive), rows(self.source))
+
+    def test_finds_repeats_beyond_the_rows_that_it_keeps_in_memory(self):
+        lines = stream(67_000)
+        report = self.load(lines, lines[32_000:33_000], lines[:100], options=("--batch", 10**6))
+        self.assertEqual((report["appended"], report["skipped"], report["log"]), (67_000, 1100, ""))
+
+    def test_a_repeat_may_have_the_time_of_another_server(self):
+        self.load(stream(50))
+        self.assertEqual(self.load(stream(60, late_us=20 * 10**6)[45:])["appended"], 10)
+
+    def test_the_same_statement_at_another_time_is_no_repeat(self):
+        lines = [status(n, 1, active=n != 1) for n in range(3)]
+        self.assertEqual(self.load(lines, lines)["appended"], 3)
+
+    def test_an_old_file_undoes_nothing(self):
+        old = [line(1), line(2), line(3), line(4, 5, "delete"), line(6)]
+        self.load([line(901, 1, "delete"), line(902, 2, "update"), line(903, 5),
+                   status(904, 3, active=False, status="deleted")])
+        report = self.load(old)
+        self.assertEqual((report["appended"], report["out_of_order"]), (1, 4))
+        self.assertEqual(report["log"].count("warning"), 1)
+        state = map(json.loads, varve("state", self.copy).stdout.splitlines())
+        self.assertEqual([one["record"]["text"] for one in state], ["902", "903", "6"])
+
+    def test_warns_of_an_event_that_its_seq_excludes(self):
+        lines = [line(n, cursor=n) for n in range(1, 5)]
+        report = self.load(lines[2:], lines)
+        self.assertEqual((report["skipped"], report["out_of_order"]), (4, 2))
+        self.assertIn("lacks this event", report["log"])
+
+    def test_a_resync_keeps_its_kind_across_groups_and_runs(self):
+        write(self.source, [*(row(0, n) for n in range(250)), *resync(1, 300, *range(-700, 0)),
+                            row(1, 301)])
+        lines = varve("cat", "--as", "v2", self.source).stdout.splitlines()
+        for part in (lines[:600], lines[500:]):
+            self.assertEqual(self.load(part, options=("--threads", 3, "--batch", 100))["log"], "")
+        self.assertEqual(rows(self.copy), rows(self.source))
+
+    def test_sets_aside_a_line_that_is_cut_anywhere(self):
+        whole = line(0, extra=[{"a": [1]}])
+        lines = [line(0, host="a")]
+        for at in range(1, len(whole)):
+            lines += [whole[:at], whole[at:], line(at)]
+        self.assertIn("--set-aside", self.load(lines, code=64)["log"])
+        file = self.directory / "bad.jsonl"
+        self.assertEqual(self.load(lines, options=("--set-aside", file))["appended"], len(whole))
+        saved = [json.loads(one) for one in file.read_text().splitlines()]
+        self.assertEqual([(one["line"], one["text"]) for one in saved],
+                         [(n + 1, text.lstrip()) for n, text in enumerate(lines) if n % 3])
+        before = (self.directory / "0.jsonl").read_bytes()
+        varve("append", self.copy, "--set-aside", self.directory / "0.jsonl", text="{", code=73)
+        self.assertEqual((self.directory / "0.jsonl").read_bytes(), before)
+
+    def test_ordinary_mistakes_warn_once_and_leave_the_tables_readable(self):
+        for change, words in (({"rkey": ""}, '"rkey"'), ({"collection": ""}, '"collection"'),
+                              *(({"witnessed_at": time_us(0) * 1000 // unit}, "microseconds")
+                                for unit in (1, 10**6, 10**9))):
+            said = self.load([json.dumps(row(0, 1) | change)] * 2)["log"]
+            self.assertEqual((said.count("warning"), words in said), (1, True), said)
+        self.assertEqual(len(log(self.copy)), 10)
+        for table, count in (("posts", 2), ("likes", 0)):
+            run = varve("sql", "--json", self.copy, f"select count(*) as n from {table}")
+            self.assertEqual(json.loads(run.stdout), {"n": count})
+
+
+if __name__ == "__main__":
+    unittest.main()

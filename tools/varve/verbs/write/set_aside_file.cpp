@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/write/set_aside_file.hpp"
+
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "cli/output_place.hpp"
+
+namespace varve::cli {
+
+Result<SetAsideFile> SetAsideFile::open(const Session& session, const std::string& path,
+                                        const std::vector<std::string>& inputs) {
+  constexpr std::string_view k_line_start = R"({"file":)";
+  if (path.empty() || path == "-") {
+    return fail(ErrorCode::invalid_argument, "usage", "--set-aside needs the name of a file");
+  }
+  VARVE_TRY(keep_out_of_stores(session, path));
+  io::FileSystem& files = session.context().files;
+  SetAsideFile out;
+  VARVE_ASSIGN(out.file_, files.open_file(path, io::OpenMode::create));
+  VARVE_TRY(out.file_->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(const io::FileIdentity identity, out.file_->identity());
+  for (const std::string& input : inputs) {
+    if (const auto other = files.identity_of(input); other && other->same_object(identity)) {
+      return fail(ErrorCode::invalid_argument, "usage", "--set-aside names an input", path);
+    }
+  }
+  out.size_bytes_ = identity.size_bytes;
+  std::string start(k_line_start);
+  VARVE_TRY(out.file_->read_at(std::as_writable_bytes(std::span(start)), 0));
+  if (start != k_line_start) {
+    Error error = fail_errno(EEXIST, "append", path).error();
+    error.message = "the file has other content; give --set-aside a new file";
+    return std::unexpected(std::move(error));
+  }
+  const std::string parent = std::filesystem::path(path).parent_path();
+  VARVE_ASSIGN(const auto directory, files.open_directory(parent.empty() ? "." : parent));
+  VARVE_TRY(directory->sync());
+  return out;
+}
+
+Result<void> SetAsideFile::add(const std::string& input, const InputPlace& place,
+                               const Error& reason, std::string_view text) {
+  Json entry = Json::object().set("file", input).set("line", place.line);
+  if (place.element != 0) {
+    entry.set("element", place.element);
+  }
+  const std::string line = entry.set("reason", reason.message).set("text", text).text() + '\n';
+  VARVE_TRY(file_->write_at(base::as_bytes(line), size_bytes_));
+  size_bytes_ += line.size();
+  ++lines_;
+  return {};
+}
+
+Result<void> SetAsideFile::sync() {
+  return std::exchange(synced_lines_, lines_) == lines_ ? Result<void>() : file_->sync();
+}
+
+}  // namespace varve::cli

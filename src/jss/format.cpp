@@ -49,7 +49,7 @@ constexpr OptionSpec k_options[] = {
     {"active-only",
      "",
      "leave out the records of accounts that are deactivated, suspended or taken down",
-     "state export sql",
+     "state export follow sql",
      {}},
     {"unordered",
      "",
@@ -91,7 +91,7 @@ constexpr OptionSpec k_options[] = {
     {"lexicon",
      "PATH...",
      "a lexicon or a directory of them; adds a table for each record type",
-     "export sql",
+     "export follow sql",
      {}},
     // For the bindings; `export` has a --table of its own.
     {model::k_table_option,

@@ -8,7 +8,7 @@ import unittest
 
 import varve
 from changing import SEEDS, ChangingArchive, status
-from query_support import ENGINES, LIKE, commit, marker, printed, run, sql
+from query_support import ENGINES, LIKE, commit, marker, printed, run, sql, uri
 
 
 class Feed(ChangingArchive):
@@ -43,6 +43,11 @@ class Feed(ChangingArchive):
         self.append(*(row | {"rev": "s", "witnessed_at": 10**15} for row in resync), commit(0, 2))
         kinds = [row["kind"] for row in self.follow("--limit", 2) + self.follow()]
         self.assertEqual(kinds, ["sync", "create_resync", "create_resync", "create"])
+
+    def test_a_limit_does_not_cut_a_return(self):
+        self.append(status(0, "takendown"), commit(0, 0), commit(0, 1), status(0))
+        rows = self.follow("--active-only", "--limit", 3) + self.follow("--active-only")
+        self.assertEqual([row["uri"] for row in rows if "uri" in row], [uri(0, 0), uri(0, 1)])
 
     def test_a_cursor_stays_valid_when_columns_are_named(self):
         store = varve.open(self.feed)

@@ -47,3 +47,18 @@ function(varve_batch target)
     endforeach()
   endforeach()
 endfunction()
+
+# Adds a compiler option to the batches of the given folders of src/. An option on one of their
+# sources would take it out of its batch.
+function(varve_batch_option target option)
+  list(JOIN ARGN "|" folders)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source ${sources})
+    get_source_file_property(batch "${source}" UNITY_GROUP)
+    if(batch MATCHES "^src_(${folders})_")
+      set_source_files_properties(
+        "${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${batch}_cxx.cxx"
+        PROPERTIES COMPILE_OPTIONS "${option}")
+    endif()
+  endforeach()
+endfunction()

@@ -37,6 +37,8 @@ set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)
+# At -O2 these take up to 13 % more instructions per record; jss takes under 1 % more.
+varve_batch_option(varve_objects "$<$<CONFIG:Release>:-O3>" base model arena kladde tay)
 # It sets up a library's header by a macro, before anybody else may have read it.
 set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
@@ -123,5 +125,6 @@ if(VARVE_BUILD_TOOL)
   target_link_libraries(varve_serve PUBLIC varve_remote PRIVATE varve_settings wslay)
   varve_precompile(varve_serve)
   varve_batch(varve_serve)
+  varve_batch_option(varve_serve "${varve_lightly_optimised}" explorer)
   varve_unoptimised_when_sanitized(varve_serve)
 endif()

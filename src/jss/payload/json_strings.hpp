@@ -14,7 +14,8 @@
 namespace varve::jss {
 
 // Takes `value` if it is a string without escapes. Otherwise it can still be read.
-inline bool take_plain_string(simdjson::ondemand::value& value, std::string_view& out) {
+[[gnu::always_inline]] inline bool take_plain_string(simdjson::ondemand::value& value,
+                                                     std::string_view& out) {
   const std::string_view token = value.raw_json_token();
   if (!token.starts_with('"') || !token.ends_with('"') || token.contains('\\')) {
     return false;

@@ -32,8 +32,9 @@ struct TracedValue {
   bool digits = false;     // text from the digits of a time
   bool bare_date = false;  // a year minus a month or day
   bool constant = false;
-  bool optional = false;  // a time only in some branches
-  int date_call = 0;      // not 0: the address of the date function that made this of a time
+  bool optional = false;   // a time only in some branches
+  int date_call = 0;       // not 0: the address of the date function that made this of a time
+  bool subsecond = false;  // a time in one of several units, all shorter than a second
 };
 using TracedRow = std::vector<TracedValue>;
 
@@ -82,7 +83,8 @@ TracedValue either_of(const TracedRow& branches) {
   TracedValue value = time == branches.end() ? branches.back() : *time;
   for (const TracedValue& other : branches) {
     if (other.per_second != 0 && !same_unit(value.per_second, other.per_second)) {
-      return {};
+      const auto is_subsecond = [](const TracedValue& branch) { return branch.per_second >= 2; };
+      return {.text = value.text, .subsecond = std::ranges::all_of(branches, is_subsecond)};
     }
     value.optional |= other.optional || (other.per_second == 0 && !other.constant);
     value.number = other.number == value.number ? value.number : 0;
@@ -321,7 +323,10 @@ class UnitTracer {
     }
     const TracedRow given = registers(first + (formats ? 1 : 0), 2);
     const TracedValue& time = given[0];
-    if (!time.scaled && time.per_second > 1) {
+    if (time.subsecond && !time.scaled) {
+      refusal_ =
+          fmt::format("{}() needs seconds, but no branch converts {} to seconds", name, time.text);
+    } else if (!time.scaled && time.per_second > 1) {
       date_faults_[address] = {
           fmt::format(
               "{0} is in {1}, which {2}() does not take; write {2}({3}{0} / {4:.0f}, 'unixepoch')",

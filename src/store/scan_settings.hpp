@@ -47,6 +47,7 @@ inline Result<std::vector<std::string>> unused_scan_options(const Format& format
     if (selects_rows(option, given->second, opened, request.face)) {
       return fail(ErrorCode::invalid_argument, name, warnings.back());
     }
+    warnings.back() += "; it was ignored";
   }
   return warnings;
 }

@@ -363,6 +363,8 @@ class Times(unittest.TestCase):
                 self.assertEqual((done.stdout.split()[-1], done.stderr), ("1", ""), right)
         short = "select date(created_at / 1000, 'unixepoch') from posts"
         self.assertIn("/ 1000000", run("sql", self.posts, short, code=64).stderr)
+        neither = "select date(iif(seq, created_at / 1000, created_at), 'unixepoch') from posts"
+        self.assertIn("no branch", run("sql", self.posts, neither, code=64).stderr)
         old = "select 1 from state where inserted_at < varve_time('30 days ago')"
         self.assertIn("/ 1000", run("sql", self.jobs, old, code=64).stderr)
         self.assertEqual(sql(self.jobs, "sqlite", old + " / 1000"), [])

@@ -139,7 +139,8 @@ const Registration k_sql({
                 {"allow-read", "PATH", "duckdb: let the statement read this file or directory", 0,
                  true, "", false, true},
                 {"duckdb-memory", "SIZE",
-                 "duckdb: its own limit, instead of --max-memory; 0 is 80 % of the memory"},
+                 "duckdb: its own limit, instead of --max-memory: at least 64M per thread, or 0 "
+                 "for 80 % of the memory"},
                 {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},

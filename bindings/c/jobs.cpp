@@ -197,6 +197,26 @@ varve_code varve_job_store_schedule(varve_job_store* store, const char* id,
   });
 }
 
+varve_code varve_job_store_set_policy(varve_job_store* store, const char* queue,
+                                      const varve_job_policy* policy, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr, "store"));
+    VARVE_ASSIGN(const varve_job_policy given, c::read_options(policy));
+    tay::QueuePolicy native{.concurrency = given.concurrency,
+                            .rate = given.rate,
+                            .priority = given.priority,
+                            .paused = given.paused != 0,
+                            .backoff_ms = given.backoff_ms};
+    if (given.rate_period_ms != 0) {
+      native.rate_period_ms = given.rate_period_ms;
+    }
+    if (given.max_backoff_ms != 0) {
+      native.max_backoff_ms = given.max_backoff_ms;
+    }
+    return store->jobs->set_policy(queue != nullptr ? queue : "default", native);
+  });
+}
+
 void varve_job_store_stop(varve_job_store* store) {
   // In a child, waking a waiter of the parent could block on a mutex that nobody will release.
   if (store != nullptr && !store->process.inherited()) {
@@ -266,6 +286,30 @@ varve_code varve_job_finish(varve_job_store* store, varve_job_id id, uint64_t ex
       return fail(ErrorCode::invalid_argument, "outcome", "the outcome is not a varve_job_outcome");
     }
     return jobs.finish(native_job_id(id), execution, static_cast<tay::Outcome>(outcome));
+  });
+}
+
+varve_code varve_job_fail(varve_job_store* store, varve_job_id id, uint64_t execution,
+                          const char* message, const char* traceback, varve_job** job,
+                          varve_error** error) {
+  return with_job(store, job, error, [&](tay::JobStore& jobs) -> Result<tay::JobInfo> {
+    VARVE_TRY(c::require(message != nullptr, "message"));
+    return jobs.finish_with_error(native_job_id(id), execution, message,
+                                  traceback != nullptr ? traceback : "");
+  });
+}
+
+varve_code varve_job_last_error(varve_job_store* store, varve_job_id id,
+                                void (*take)(void* user, const char* message,
+                                             const char* traceback),
+                                void* user, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(store != nullptr && take != nullptr, "store and take"));
+    VARVE_ASSIGN(const auto last, store->jobs->last_error(native_job_id(id)));
+    if (last) {
+      take(user, last->message.c_str(), last->traceback.c_str());
+    }
+    return {};
   });
 }
 

@@ -12,6 +12,7 @@
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"
 
@@ -131,6 +132,26 @@ class SharedJobStore {
         unwrap(store_->finish(parse_job_id(id), execution, static_cast<tay::Outcome>(outcome))));
   }
 
+  JobFields finish_with_error(const std::string& id, std::uint64_t execution, std::uint8_t outcome,
+                              const std::string& message, const std::string& traceback) {
+    const auto lock = use();
+    return job_fields(unwrap(store_->finish_with_error(
+        parse_job_id(id), execution, message, traceback, static_cast<tay::Outcome>(outcome))));
+  }
+
+  void set_policy(const std::string& queue, const std::string& changes) {
+    const auto lock = use();
+    base::Bytes value;
+    unwrap(tay::encode_json(changes, false, value));
+    unwrap(store_->set_policy(
+        queue, unwrap(tay::changed_policy(unwrap(store_->policies())[queue], value))));
+  }
+
+  std::string policies() {
+    const auto lock = use();
+    return tay::policies_json(unwrap(store_->policies())).text();
+  }
+
   JobFields complete(const std::string& id, std::uint64_t execution, const std::string& result) {
     const auto lock = use();
     return job_fields(unwrap(store_->complete(parse_job_id(id), execution, result)));
@@ -166,11 +187,13 @@ class SharedJobStore {
   }
 
   std::string listen(const std::string& socket_path, std::uint32_t mode, bool fair_queues,
-                     bool isolate_crashes, bool cancel_replaced_schedules, bool legacy_defaults) {
+                     bool isolate_crashes, bool cancel_replaced_schedules, bool legacy_defaults,
+                     std::uint32_t schedule_timeout_ms) {
     const auto lock = use();
     tay::ListenOptions options;
     options.socket_path = socket_path;
     options.socket_mode = mode;
+    options.schedule_timeout_ms = schedule_timeout_ms;
     options.legacy_defaults = legacy_defaults;
     options.fair_queues = fair_queues;
     options.isolate_crashes = isolate_crashes;
@@ -278,6 +301,9 @@ void define_jobs(py::module_& module) {
       .def("insert", &SharedJobStore::insert, without_gil)
       .def("start_next", &SharedJobStore::start_next, without_gil)
       .def("finish", &SharedJobStore::finish, without_gil)
+      .def("finish_with_error", &SharedJobStore::finish_with_error, without_gil)
+      .def("set_policy", &SharedJobStore::set_policy, without_gil)
+      .def("policies", &SharedJobStore::policies, without_gil)
       .def("complete", &SharedJobStore::complete, without_gil)
       .def("result", &SharedJobStore::result, without_gil)
       .def("schedule", &SharedJobStore::schedule, without_gil)

@@ -20,6 +20,7 @@
 #include "varve/tay_job.hpp"
 #include "varve/tay_listen.hpp"
 #include "varve/tay_options.hpp"
+#include "varve/tay_policy.hpp"
 #include "varve/tay_schedule.hpp"
 
 namespace varve::tay {
@@ -136,6 +137,12 @@ class JobStore {
   // more of Outcome::worker_failure.
   VARVE_NODISCARD Result<JobInfo> finish(const JobId& id, std::uint64_t execution, Outcome outcome,
                                          Failure failure = Failure::returned_error);
+  // Ends the run as a failure or timeout, and keeps up to 8 KiB of each text for last_error(). The
+  // run ends even if the texts cannot be written.
+  VARVE_NODISCARD Result<JobInfo> finish_with_error(const JobId& id, std::uint64_t execution,
+                                                    std::string_view message,
+                                                    std::string_view traceback = {},
+                                                    Outcome outcome = Outcome::worker_failure);
   // Store v2: ends the run successfully and stores its result, any JSON value of up to 512 KiB, in
   // the same record. The result expires with its job. If it is refused, the run continues.
   VARVE_NODISCARD Result<JobInfo> complete(const JobId& id, std::uint64_t execution,
@@ -143,7 +150,7 @@ class JobStore {
   // The stored result as JSON. If there is none, invalid_argument with the reason `unknown_job`,
   // `result_not_ready`, `task_failed`, `task_cancelled` or `result_missing`.
   VARVE_NODISCARD Result<std::string> result(const JobId& id) const;
-  // Why the job last failed on a connected worker, if it has. It expires with the job.
+  // Why the job last failed, if its worker said so. It expires with the job.
   VARVE_NODISCARD Result<std::optional<JobError>> last_error(const JobId& id) const;
   // Of any job that has not ended, running or not.
   VARVE_NODISCARD Result<JobInfo> cancel(const JobId& id);
@@ -161,6 +168,11 @@ class JobStore {
   // The jobs that it has inserted stay. Refusal: `unknown_schedule`.
   VARVE_NODISCARD Result<ScheduleInfo> cancel_schedule(const std::string& id);
   VARVE_NODISCARD Result<std::vector<ScheduleInfo>> schedules() const;  // sorted by id
+
+  // Replaces the policy of a queue, durably; `{}` removes it. It applies to connected workers and
+  // to every call that chooses a job, but not to start(). Refusal: `invalid_policy`.
+  VARVE_NODISCARD Result<void> set_policy(const std::string& queue_key, const QueuePolicy& policy);
+  VARVE_NODISCARD Result<QueuePolicies> policies() const;
 
   // Lets other processes enqueue and run jobs, with Tay's executor protocol on a Unix socket, until
   // the store is destroyed. Returns the socket's absolute path. Their runs always have timeouts.

@@ -82,6 +82,18 @@ typedef struct varve_job_schedule {
   uint64_t start_at_ms;            /* 0: now */
 } varve_job_schedule;
 
+/* See QueuePolicy in varve/tay_policy.hpp. */
+typedef struct varve_job_policy {
+  size_t size;
+  uint32_t concurrency;    /* 0: no limit */
+  uint32_t rate;           /* 0: no limit */
+  uint64_t rate_period_ms; /* 0: a second */
+  int32_t priority;
+  int paused;
+  uint64_t backoff_ms;     /* 0: from a second up to a minute */
+  uint64_t max_backoff_ms; /* 0: a day */
+} varve_job_policy;
+
 /* A job at one moment. Its strings live as long as it does. Absent numbers are 0; times are
  * milliseconds since 1970. */
 typedef struct varve_job {
@@ -131,6 +143,10 @@ varve_code varve_job_store_listen(varve_job_store* store, const char* socket_pat
 varve_code varve_job_store_schedule(varve_job_store* store, const char* id,
                                     const varve_job_schedule* schedule, varve_error** error);
 
+/* Replaces the policy of `queue` (NULL: "default"). A NULL `policy` removes it. Since 0.4. */
+varve_code varve_job_store_set_policy(varve_job_store* store, const char* queue,
+                                      const varve_job_policy* policy, varve_error** error);
+
 /* Makes every waiting and future varve_job_start_next() return without a job. Since 0.2. */
 void varve_job_store_stop(varve_job_store* store);
 
@@ -165,6 +181,18 @@ varve_code varve_job_start_next(varve_job_store* store, const char* queue, uint3
 /* Ends the run `execution` with a varve_job_outcome. Since 0.2. */
 varve_code varve_job_finish(varve_job_store* store, varve_job_id id, uint64_t execution,
                             int outcome, varve_job** job, varve_error** error);
+
+/* Ends the run as a failure, and stores why. `traceback` may be NULL. Since 0.4. */
+varve_code varve_job_fail(varve_job_store* store, varve_job_id id, uint64_t execution,
+                          const char* message, const char* traceback, varve_job** job,
+                          varve_error** error);
+
+/* Calls `take` with the job's last error, if it has one. The texts are valid until it returns.
+ * Since 0.4. */
+varve_code varve_job_last_error(varve_job_store* store, varve_job_id id,
+                                void (*take)(void* user, const char* message,
+                                             const char* traceback),
+                                void* user, varve_error** error);
 
 /* Store v2: ends the run successfully and stores any JSON value as its result. Since 0.2. */
 varve_code varve_job_complete(varve_job_store* store, varve_job_id id, uint64_t execution,

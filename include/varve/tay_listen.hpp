@@ -34,6 +34,9 @@ struct ListenOptions {
   bool cancel_replaced_schedules = false;
   // How long a run that timed out or was cancelled keeps its worker's slot without a report.
   std::uint32_t report_grace_ms = 10'000;
+  // For the jobs of a schedule that an SDK declares without a timeout; 1..86400000.
+  std::uint32_t schedule_timeout_ms = 30'000;
+  bool starts_jobs = true;  // false: only producers are served
 };
 
 // What a listener is doing. The totals count from listen().
@@ -43,10 +46,11 @@ struct ListenerStatistics {
   std::uint64_t workers = 0;
   std::uint64_t slots = 0;         // of all workers
   std::uint64_t open_runs = 0;     // not reported by their workers, of jobs that have not ended
-  std::uint64_t overdue_runs = 0;  // timed out or cancelled, and not reported
+  std::uint64_t overdue_runs = 0;  // cancelled or past their timeouts, and not reported
   std::uint64_t runs_started = 0;
   std::uint64_t runs_failed = 0;
-  bool stalled = false;  // jobs cannot start or end, as on a full disk
+  bool stalled = false;            // jobs cannot start or end, as on a full disk
+  std::uint64_t jobs_refused = 0;  // requests to enqueue that failed
 };
 
 }  // namespace varve::tay

@@ -174,9 +174,10 @@ class RecordList {
       const auto column = [&](const char* name) -> const Column& {
         return one.columns[static_cast<std::size_t>(view_->schema(face_).find(name))];
       };
-      row.error =
-          job_failure_(column("job_id").bytes(0), column("inserted_at").value<std::uint64_t>(0))
-              .message;
+      model::ListedJob job;
+      job.id = column("job_id").bytes(0);
+      job.inserted_at = column("inserted_at").value<std::uint64_t>(0);
+      row.error = job_failure_(job).message;
     }
     return row;
   }

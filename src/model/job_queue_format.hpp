@@ -2,6 +2,8 @@
 // What a format whose stores are job queues offers besides the Format interface.
 #pragma once
 
+#include <algorithm>
+#include <cctype>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -25,14 +27,21 @@ struct JobFilter {
   std::vector<std::string> queues;
   std::string worker;
   std::string id;
+  std::string error = {};  // see error_mentions()
 };
 
-// Why a job last failed on a connected worker; `message` is empty if it has not.
+// Whether the message of a job's last error contains `text`, in either case.
+inline bool error_mentions(std::string_view message, std::string_view text) {
+  const auto lower = [](unsigned char letter) { return std::tolower(letter); };
+  return text.empty() || !std::ranges::search(message, text, {}, lower, lower).empty();
+}
+
+// Why a job last failed; `message` is empty if it has not.
 struct JobFailure {
   std::string message;
   std::string traceback;
+  std::optional<std::uint64_t> retry_at = std::nullopt;  // replaces a retryable job's `eligible_at`
 };
-using FindJobFailure = std::function<JobFailure(std::string_view id, std::uint64_t inserted_at)>;
 
 // Times, here and below, are milliseconds since 1970.
 struct ListedJob {
@@ -42,14 +51,18 @@ struct ListedJob {
   std::string worker;
   std::string args_json;
   std::uint64_t attempt = 0;
+  std::uint32_t next_attempt = 0;  // only in the rows of a scan
   std::uint64_t max_attempts = 0;
   std::uint64_t inserted_at = 0;
   std::optional<std::uint64_t> eligible_at;
   std::optional<std::uint64_t> attempted_at;
   std::optional<std::uint64_t> completed_at;
   JobFailure failure;
-  std::string line;  // as `varve state` prints it, if that was asked for
+  std::string line;         // as `varve state` prints it, if that was asked for
+  std::string result_json;  // only if the filter has an id; empty if there is none
 };
+// What the log does not store about a job. The error needs only its `id` and `inserted_at`.
+using FindJobFailure = std::function<JobFailure(const ListedJob& job)>;
 
 struct JobListing {
   JobFilter filter;
@@ -57,6 +70,7 @@ struct JobListing {
   bool lines = false;
   bool int64_as_string = false;
   std::function<void(ListedJob)> take;
+  bool newest_first = false;  // instead of sorted by id
 };
 
 struct ListedSchedule {
@@ -82,9 +96,17 @@ struct JobServerStatus {
 
 // A change to jobs or to a schedule. Unset fields get the format's defaults.
 struct JobChange {
-  enum class Action : std::uint8_t { add, retry, cancel, retry_matching, unschedule };
+  enum class Action : std::uint8_t {
+    add,
+    retry,
+    cancel,
+    retry_matching,
+    cancel_matching,
+    unschedule,
+    policy
+  };
   Action action = Action::add;
-  std::string id;  // add: empty for a random one
+  std::string id;  // add: empty for a random one; policy: the queue
   // The rest is for `add`.
   std::string worker;
   std::optional<std::string> queue;
@@ -93,14 +115,25 @@ struct JobChange {
   std::optional<std::uint64_t> timeout_ms;
   std::optional<std::uint64_t> scheduled_at_ms;
   bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
-  // For `retry_matching`.
+  // For `retry_matching` and `cancel_matching`.
   JobFilter filter;
-  std::string error_text;  // a part of the last error, in either case
   bool only_count = false;
+  // For `policy`: the members to change, after all have been reset or not. With neither, the
+  // policies are only read.
+  Json policy = Json::object();
+  bool resets_policy = false;
 };
 
 // How to serve a store's jobs to other processes.
 struct JobService {
+  // A server makes way for one of a later rank. The first two create a missing store.
+  enum class Rank : std::uint8_t {
+    for_producer,  // starts no jobs, and exits if the store has another owner
+    for_worker,    // waits for as long as the store has another owner
+    permanent,
+  };
+  Rank rank = Rank::permanent;
+  std::uint32_t schedule_timeout_ms = 30'000;
   std::string socket_path;  // empty: the format's default
   std::uint32_t socket_mode = 0600;
   bool crash_counts_as_attempt = false;
@@ -127,11 +160,12 @@ class JobQueueFormat {
   virtual Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
                                   const JobService& service, const WriteRequest& request) const = 0;
   // Makes the change durable, through the store's owner if one listens. The report's detail has the
-  // text members `job_id` and `state`, the number `retried`, or the text `schedule_id`.
+  // text members `job_id` and `state`, the number `retried` or `cancelled`, the text `schedule_id`,
+  // or the array `policies`.
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;
-  // Asks the store's owner for the jobs, sorted by id. Returns false, having delivered none, if the
+  // Asks the store's owner for the jobs. Returns false, having delivered none, if the
   // caller is to scan the state instead: no owner answers, or a scan is faster for so many jobs.
   virtual Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
                                     const JobListing& listing) const = 0;

@@ -16,6 +16,10 @@ static void check_result(void* user, const char* result_json) {
   *(int*)user += strcmp(result_json, "[1,2]") == 0;
 }
 
+static void check_last_error(void* user, const char* message, const char* traceback) {
+  *(int*)user += strcmp(message, "not UTF-8: ?") == 0 && *traceback == 0;
+}
+
 /* Checks the state of a job that a call returned, and frees it. */
 static void check_state(varve_job* job, varve_job_state state) {
   CHECK(job != NULL && job->state == state);
@@ -76,7 +80,34 @@ int main(int argc, char** argv) {
   int listed = 0;
   check_ok(varve_job_list(store, count_job, &listed, &error), &error, "list");
   CHECK(listed == 2);
+  const varve_job_policy paused = {.size = sizeof paused, .paused = 1};
+  check_ok(varve_job_store_set_policy(store, NULL, &paused, &error), &error, "pause");
+  CHECK(varve_job_start_next(store, NULL, 0, &job, NULL) == VARVE_OK && job == NULL);
+  check_ok(varve_job_store_set_policy(store, NULL, NULL, &error), &error, "resume");
+  check_ok(varve_job_start_next(store, NULL, 0, &job, &error), &error, "start after the pause");
+  if (job == NULL) {
+    return 1;
+  }
+  int errors = 0;
+  check_ok(varve_job_fail(store, job->id, job->execution, "not UTF-8: \xff", NULL, NULL, &error),
+           &error, "fail with an error");
+  check_ok(varve_job_last_error(store, job->id, check_last_error, &errors, &error), &error,
+           "last error");
+  CHECK(errors == 1);
+  varve_job_free(job);
   varve_job_store_close(store);
+
+  snprintf(path, sizeof path, "%s/cut", argv[1]);
+  check_ok(varve_job_store_create(path, NULL, &store, &error), &error, "create a Store v1");
+  varve_job_store_close(store);
+  char segment[4200];
+  snprintf(segment, sizeof segment, "%s/segments/00000000000000000001.tay", path);
+  FILE* file = fopen(segment, "a");
+  CHECK(file != NULL && fputc('T', file) == 'T' && fclose(file) == 0);
+  CHECK(varve_job_store_open(path, NULL, &store, &error) == VARVE_TORN &&
+        strstr(error->text, "salvage_torn_tail in varve_job_store_options") != NULL);
+  varve_error_free(error);
+  error = NULL;
 
   snprintf(path, sizeof path, "%s/more", argv[1]);
   check_ok(varve_job_store_open_or_create(path, &options, &store, &error), &error, "new");

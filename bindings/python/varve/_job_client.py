@@ -11,7 +11,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from . import _varve
-from ._jobs import Job, JobFailure, Schedule, Schedules, _arguments, _milliseconds, _schedule
+from ._jobs import (
+    Job,
+    JobFailure,
+    Schedule,
+    Schedules,
+    _arguments,
+    _milliseconds,
+    _policies,
+    _schedule,
+)
 
 _RECONNECT_SECONDS = 0.02
 # Repeating one of these after a lost reply could be refused, or run a job once more.
@@ -87,13 +96,21 @@ class JobClient(Schedules):
         return self._ask("result", job_id=job_id, full=True)["result"]
 
     def last_error(self, job_id: str) -> JobFailure | None:
-        """Why the job last failed on a connected worker, or None."""
+        """Why the job last failed, or None."""
         found = self._ask("status", job_id=job_id, full=True)["job"].get("last_error")
         return None if found is None else JobFailure._make(found[key] for key in JobFailure._fields)
 
     def counts(self) -> dict[str, int]:
         """The number of jobs in each state."""
         return dict(self._ask("counts")["counts"])
+
+    def set_policy(self, queue: str, **changes: int) -> None:
+        """Changes the given members of a queue's policy; see JobStore.set_policy."""
+        self._ask("set_policy", queue=queue, policy=changes)
+
+    def policies(self) -> dict[str, dict[str, int]]:
+        """The policy of each queue that has one."""
+        return _policies(self._ask("policies"))
 
     def _put_schedule(self, schedule_id: str, request: dict[str, Any]) -> Schedule:
         return _schedule(self._ask("schedule", declaration_id=schedule_id, **request)["schedule"])

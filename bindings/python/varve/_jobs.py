@@ -8,6 +8,7 @@ import json
 import math
 import os
 import time
+import traceback
 import warnings
 from collections.abc import Mapping
 from typing import Any, Literal, NamedTuple
@@ -43,7 +44,7 @@ class Job(NamedTuple):
 
 
 class JobFailure(NamedTuple):
-    """Why a run on a connected worker failed."""
+    """Why a run failed."""
 
     message: str
     traceback: str
@@ -95,6 +96,18 @@ def _job(fields: tuple[Any, ...]) -> Job:
     return Job._make((*fields[:4], json.loads(fields[4]), *fields[5:]))
 
 
+def _error_texts(error: BaseException | str) -> tuple[bytes, bytes]:
+    message, lines = str(error), []
+    if isinstance(error, BaseException):
+        message = f"{type(error).__name__}: {message}"
+        lines = traceback.format_exception(type(error), error, error.__traceback__)
+    return message.encode(errors="replace"), "".join(lines).encode(errors="replace")
+
+
+def _policies(reply: dict[str, Any]) -> dict[str, dict[str, int]]:
+    return {one["queue"]: one["policy"] for one in reply["policies"]}
+
+
 def _minutes(retention: datetime.timedelta | Literal["infinity"]) -> int:
     if not isinstance(retention, datetime.timedelta):
         if retention != "infinity":
@@ -142,7 +155,7 @@ class JobStore(Schedules):
     `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist,
     unless `exist_ok=True`; see `open_or_create`.
     Only a Store v2 removes ended jobs, once they are older than its `retention`. The other options
-    are those of the C++ JobStoreOptions; see docs/queue/states.md."""
+    are those of the C++ JobStoreOptions; see docs/queue/embed.md."""
 
     def __init__(self, path: str | bytes | os.PathLike[str], *, create: bool = False,
                  format_version: int = 1,
@@ -173,13 +186,15 @@ class JobStore(Schedules):
 
     def listen(self, socket_path: str | os.PathLike[str] | None = None, *,
                mode: int = 0o600, fair_queues: bool = False, isolate_crashes: bool = False,
-               cancel_replaced_schedules: bool = False, legacy_defaults: bool = False) -> str:
+               cancel_replaced_schedules: bool = False, legacy_defaults: bool = False,
+               schedule_timeout_ms: int = 30_000) -> str:
         """Serves JobClient, `varve job` and Tay's SDK on a Unix socket until the store is closed.
         Returns the socket's path, by default the one that the SDK looks for. Any process that
         `mode` (0o600 or 0o660) admits can read, change and run every job. The other options are
         those of `varve job serve`."""
         return self._native.listen(os.fsencode(socket_path or ""), mode, fair_queues,
-                                   isolate_crashes, cancel_replaced_schedules, legacy_defaults)
+                                   isolate_crashes, cancel_replaced_schedules, legacy_defaults,
+                                   schedule_timeout_ms)
 
     def drain(self, timeout: float = 30) -> int:
         """Prepares for closing: gives connected workers no more jobs, waits up to `timeout` seconds
@@ -192,7 +207,7 @@ class JobStore(Schedules):
                 return runs
 
     def last_error(self, job_id: str) -> JobFailure | None:
-        """Why the job last failed on a connected worker, or None."""
+        """Why the job last failed, or None."""
         found = self._native.last_error(job_id)
         return None if found is None else JobFailure._make(found)
 
@@ -226,16 +241,22 @@ class JobStore(Schedules):
 
     def finish(self, job: Job,
                outcome: Literal["success", "failure", "timeout", "interrupted"] = "success", *,
-               result: Any = _NO_RESULT) -> Job:
+               result: Any = _NO_RESULT, error: BaseException | str | None = None) -> Job:
         """Ends the run that `start_next` returned. After a failure or timeout the job is retried
         later, or discarded after its last attempt. An interruption uses up no attempt. A Store v2
-        stores the `result` of a success, which may be anything that JSON can represent."""
+        stores the `result` of a success, which may be anything that JSON can represent. The `error`
+        of another outcome is kept for `last_error` and `varve job show`."""
         if outcome not in _OUTCOMES:
             raise ValueError(f"outcome must be one of {', '.join(_OUTCOMES)}")
-        if result is _NO_RESULT:
-            return _job(self._native.finish(job.id, job.execution or 0, _OUTCOMES.index(outcome)))
-        if outcome != "success":
+        if result is not _NO_RESULT and outcome != "success":
             raise ValueError("only a success has a result")
+        run = job.id, job.execution or 0, _OUTCOMES.index(outcome)
+        if error is not None:
+            if outcome == "success":
+                raise ValueError('a success has no error; pass the outcome "failure"')
+            return _job(self._native.finish_with_error(*run, *_error_texts(error)))
+        if result is _NO_RESULT:
+            return _job(self._native.finish(*run))
         text = json.dumps(result, allow_nan=False)
         return _job(self._native.complete(job.id, job.execution or 0, text))
 
@@ -255,6 +276,15 @@ class JobStore(Schedules):
     def schedules(self) -> list[Schedule]:
         """All schedules, cancelled ones included, sorted by id."""
         return [_schedule(json.loads(text)) for text in self._native.schedules()]
+
+    def set_policy(self, queue: str, **changes: int) -> None:
+        """Changes the given members of a queue's policy: `concurrency`, `rate`, `rate_period_ms`,
+        `priority`, `paused`, `backoff_ms` and `max_backoff_ms`. See docs/queue/policies.md."""
+        self._native.set_policy(queue, json.dumps(changes))
+
+    def policies(self) -> dict[str, dict[str, int]]:
+        """The policy of each queue that has one."""
+        return _policies(json.loads(self._native.policies()))
 
     def cancel(self, job_id: str) -> Job:
         """Cancels a job that has not ended."""

@@ -24,6 +24,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {".varve-socket", model::EntryKind::saved},
     {".varve-errors", model::EntryKind::saved},
     {".varve-errors.tmp", model::EntryKind::temporary},
+    {".varve-policies", model::EntryKind::saved},
+    {".varve-policies.tmp", model::EntryKind::temporary},
 };
 
 }  // namespace varve::tay

@@ -17,6 +17,8 @@ inline constexpr std::uint64_t k_time_max = k_u64_max >> 1;
 // Section 3: the data directory.
 inline constexpr std::string_view k_errors_name = ".varve-errors";  // see queue/error_log.hpp
 inline constexpr std::string_view k_errors_stage_name = ".varve-errors.tmp";
+inline constexpr std::string_view k_policies_name = ".varve-policies";  // see queue/policy_file.hpp
+inline constexpr std::string_view k_policies_stage_name = ".varve-policies.tmp";
 inline constexpr std::string_view k_lock_name = ".tay-owner.lock";
 inline constexpr std::string_view k_store_name = "STORE";
 inline constexpr std::string_view k_segments_name = "segments";

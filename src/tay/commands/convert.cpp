@@ -12,6 +12,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/v2_records.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/read/window.hpp"
 #include "tay/state/replay.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -75,6 +76,7 @@ Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path
                 "the store is already a Store v2; `varve backup` copies it", path);
   }
   source.jobs = JobTable();  // frees its memory
+  VARVE_ASSIGN(const QueuePolicies policies, read_policies(source.owner.root()));
   InitialJobs initial;
   initial.budgets = options.budgets;
   initial.source_frontier = source.facts.totals.records;
@@ -89,8 +91,8 @@ Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path
   initialize_with.initial = &initial;
   model::Replacement replacement{.target = target, .dry_run = request.dry_run};
   replacement.build = [&](const std::string& staged) -> Result<void> {
-    VARVE_TRY(initialize(files, staged, initialize_with));
-    return {};
+    VARVE_ASSIGN(auto owner, initialize(files, staged, initialize_with));
+    return policies.empty() ? Result<void>() : write_policies(owner.root(), policies);
   };
   replacement.verify = [&](const std::string& staged) -> Result<void> {
     VARVE_ASSIGN(const Candidate made, recovered(files, staged, options, Replayed::nothing));

@@ -106,7 +106,7 @@ model::Treatment epoch_treatment(const Snapshot& snapshot, const model::TreeEntr
   if (is_in(snapshot.listing.staging)) {
     return {Treatment::leave, "temporary"};
   }
-  if (entry.is_file() && entry.path == k_errors_name) {
+  if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {
     return {Treatment::foreign};
   }
   const bool in_epochs = entry.path.substr(0, entry.path.find('/')) == k_epochs_name;

@@ -1,24 +1,21 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `job serve`, and the actions of `job` that make a change themselves or ask
+// The actions of `job` that make a change themselves or ask
 // the store's owner to.
 #include <algorithm>
 #include <cerrno>
 #include <limits>
-#include <thread>
 #include <utility>
 
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
-#include "io/range_lock.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
+#include "tay/commands/job_lock_wait.hpp"
 #include "tay/commands/scan.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
-#include "tay/queue/torn_tail.hpp"
-#include "varve/tay.hpp"
 
 namespace varve::tay {
 
@@ -28,39 +25,10 @@ using JobAction = model::JobChange::Action;
 
 // Long enough for an owner that is opening or compacting a large store.
 constexpr std::chrono::seconds k_owner_reply_timeout(60);
-// How long a lock is awaited whose holder does not listen, such as another `job add`.
-constexpr std::chrono::seconds k_lock_wait(2);
-constexpr std::chrono::milliseconds k_job_poll_interval(20);
-// On the store's directory: a server runs, and so will listen; a server is about to exit.
-constexpr std::uint64_t k_serving_signal = 16;
-constexpr std::uint64_t k_draining_signal = 18;
-
-// Waits for the store's lock: briefly, or up to `longest` while another process gives `signal`.
-class LockWait {
- public:
-  LockWait(io::FileSystem& files, const std::string& path, std::uint64_t signal,
-           std::chrono::milliseconds longest)
-      : root_(files.open_directory(path)), signal_(signal), end_(seen_at_ + longest) {}
-
-  // Sleeps a moment; false if the time is up.
-  bool again() {
-    const auto now = std::chrono::steady_clock::now();
-    if (root_ && now < end_ && io::RangeLocks(**root_).held_elsewhere(signal_, signal_ + 1)) {
-      seen_at_ = now;
-    }
-    std::this_thread::sleep_for(k_job_poll_interval);
-    return now < seen_at_ + k_lock_wait;
-  }
-
- private:
-  Result<std::unique_ptr<io::Directory>> root_;
-  std::uint64_t signal_;
-  std::chrono::steady_clock::time_point seen_at_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point end_;
-};
 
 bool is_on_one_job(const model::JobChange& change) {
-  return change.action != JobAction::retry_matching && change.action != JobAction::unschedule;
+  return change.action == JobAction::add || change.action == JobAction::retry ||
+         change.action == JobAction::cancel;
 }
 
 // The other changes are requests, to the owner or to a protocol of our own.
@@ -79,35 +47,42 @@ Result<WriteReport> change_by_requests(
     report.detail.set("schedule_id", change.id);
     return report;
   }
-  std::uint64_t retried = 0;
+  if (change.action == JobAction::policy) {
+    VARVE_TRY(ask("set_policy", Json::object()
+                                    .set("queue", change.id)
+                                    .set("policy", change.policy)
+                                    .set("reset", change.resets_policy)));
+
+    return report;
+  }
+  const bool cancels = change.action == JobAction::cancel_matching;
+  const std::string done = cancels ? "cancelled" : "retried";
+  std::uint64_t count = 0;
   std::string after;
   do {
-    auto reply = ask("retry_jobs", page_request(change.filter, after)
-                                       .set("error", change.error_text)
-                                       .set("dry_run", change.only_count));
-    if (!reply && reply.error().reason == reasons::k_unknown_type) {
-      reply.error().message =
-          "the running server is from an earlier release, which cannot retry by a filter; restart "
-          "it";
-    }
-    if (!reply && retried != 0 && !change.only_count) {
+    auto reply = ask(cancels ? "cancel_jobs" : "retry_jobs",
+                     page_request(change.filter, after).set("dry_run", change.only_count));
+    if (!reply && count != 0 && !change.only_count) {
       // Beginning again could retry a job that has failed once more meanwhile.
-      reply.error().reason = "partly_retried";
-      reply.error().message += "; at least " + std::to_string(retried) + " jobs were retried";
+      reply.error().reason = "partly_" + done;
+      reply.error().message += "; at least " + std::to_string(count) + " jobs were " + done;
     }
     VARVE_TRY(reply);
     MapFields in(*reply);
-    retried += in.integer("retried");
+    count += in.integer(done);
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty());
   report.dry_run = change.only_count;
-  report.detail.set("retried", retried);
+  report.detail.set(done, count);
   return report;
 }
 
 Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobChange& change) {
-  if (!change.error_text.empty()) {
+  if (!change.filter.error.empty()) {
     VARVE_TRY(engine.errors().load(&engine.jobs()));
+  }
+  if (change.action == JobAction::policy) {
+    VARVE_TRY(engine.load_policies());
   }
   Scheduler scheduler(engine);
   JobProtocol protocol(engine, scheduler, {}, false, {});
@@ -243,78 +218,8 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   return report;
 }
 
-model::JobServerStatus server_status(const JobStoreStatistics& now, bool stopping) {
-  const ListenerStatistics& socket = now.listener;
-  model::JobServerStatus out;
-  out.heartbeat = socket.rounds;
-  out.stopping = stopping;
-  out.problem = stopping ? "stopping" : socket.stalled ? "jobs cannot start or end" : "";
-  const auto add = [&out](const std::string& name, std::string help, auto value) {
-    out.metrics.push_back({"varve_jobs_" + name, std::move(help), static_cast<double>(value)});
-  };
-  for (std::size_t i = 0; i < k_job_states; ++i) {
-    const std::string state(to_text(static_cast<JobState>(i)));
-    add(state, "Jobs that are " + state + '.', now.states[i]);
-  }
-  add("longest_wait_seconds", "How long the oldest available job has waited.",
-      static_cast<double>(now.longest_wait_ms) / 1000);
-  add("connections", "Open connections.", socket.connections);
-  add("workers", "Connected workers.", socket.workers);
-  add("slots", "Jobs that the connected workers can run at once.", socket.slots);
-  add("overdue_runs", "Unreported runs that timed out or were cancelled.", socket.overdue_runs);
-  add("runs_started_total", "Runs sent to workers.", socket.runs_started);
-  add("runs_failed_total", "Runs that failed, timed out or lost their worker.", socket.runs_failed);
-  add("log_bytes", "The size of the log.", now.log_bytes);
-  add("compacting", "1 during a compaction.", now.compacting);
-  add("compactions_total", "Compactions that succeeded.", now.compactions);
-  add("failed_compactions_total", "Compactions that failed.", now.failed_compactions);
-  add("healthy", "1 while /healthz answers 200.", out.problem.empty());
-  return out;
-}
-
-// Runs until a stop was requested and the running jobs have ended, or their time is up.
-Result<void> supervise_jobs(JobStore& jobs, const model::JobService& service,
-                            const io::RangeLocks& signals) {
-  std::optional<std::chrono::steady_clock::time_point> stop_at;
-  for (;; std::this_thread::sleep_for(k_job_poll_interval)) {
-    if (auto failure = jobs.listener_error()) {
-      return std::unexpected(*std::move(failure));
-    }
-    const bool stopping = service.stop();
-    const auto statistics = jobs.statistics();
-    if (statistics) {  // else the listener is about to say why
-      service.tick(server_status(*statistics, stopping));
-    }
-    if (!stopping) {
-      continue;
-    }
-    VARVE_ASSIGN(const std::uint64_t open, jobs.drain({}));
-    if (open == 0) {
-      if (statistics && statistics->listener.overdue_runs != 0) {
-        service.log(
-            "a run that timed out or was cancelled may still occupy its worker, and the next "
-            "server will not know of it; restart the workers if it hangs");
-      }
-      return {};
-    }
-    const auto now = std::chrono::steady_clock::now();
-    const std::string runs = std::to_string(open) + (open == 1 ? " running job" : " running jobs");
-    if (now >= stop_at.value_or(now + service.drain)) {
-      service.log("stopped without waiting longer for " + runs + ", which will run again");
-      return {};
-    }
-    if (!stop_at) {
-      stop_at = now + service.drain;
-      signals.hold(k_draining_signal);
-      service.log("waiting for " + runs + "; a second signal stops the server at once");
-    }
-  }
-}
-
-}  // namespace
-
-Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
-                               const model::JobChange& change, const WriteRequest& request) {
+Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& path,
+                                     const model::JobChange& change, const WriteRequest& request) {
   if (request.options.contains("retention")) {
     return fail(ErrorCode::invalid_argument, "usage", "--retention applies only to job serve");
   }
@@ -346,47 +251,20 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
   }
 }
 
-Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
-                        const model::JobService& service, const WriteRequest& request) {
-  VARVE_ASSIGN(const LogWriterOptions writing, requested_options(request));
-  JobStoreOptions options;
-  options.budgets = writing.budgets;
-  options.threads = writing.threads;
-  options.environment = request.environment;
-  options.crash_counts_as_attempt = service.crash_counts_as_attempt;
-  options.salvage_torn_tail = service.salvage_torn_tail;
-  VARVE_ASSIGN(options.retention, requested_retention(request.options));
-  const auto root = files.open_directory(path);  // opening the store reports a failure
-  const io::RangeLocks signals = root ? io::RangeLocks(**root) : io::RangeLocks();
-  signals.hold(k_serving_signal);
-  // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
-  LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
-  auto store = JobStore::open(files, path, options);
-  while (!store && store.error().reason == reasons::k_store_busy && !service.stop() &&
-         wait.again()) {
-    store = JobStore::open(files, path, options);
+}  // namespace
+
+Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
+                               const model::JobChange& change, const WriteRequest& request) {
+  if (change.action != JobAction::policy) {
+    return apply_job_change(files, path, change, request);
   }
-  store = with_torn_tail_remedy(std::move(store), "leave out --no-salvage");
-  VARVE_TRY(store);
-  JobStore& jobs = **store;
-  if (!jobs.original_path().empty()) {
-    service.log(
-        "the log ended in an incomplete record; the store is now a copy without it, and "
-        "the original is " +
-        jobs.original_path());
+  if (change.resets_policy || !change.policy.as_object()->empty()) {
+    VARVE_TRY(apply_job_change(files, path, change, request));
   }
-  VARVE_TRY(service.opened());
-  ListenOptions socket;
-  socket.socket_path = service.socket_path;
-  socket.socket_mode = service.socket_mode;
-  socket.log = service.log;
-  socket.legacy_defaults = service.legacy_defaults;
-  socket.fair_queues = service.fair_queues;
-  socket.isolate_crashes = service.isolate_crashes;
-  socket.cancel_replaced_schedules = service.cancel_replaced_schedules;
-  VARVE_ASSIGN(const std::string socket_path, jobs.listen(socket));
-  service.listening(socket_path);
-  return supervise_jobs(jobs, service, signals);
+  VARVE_ASSIGN(Json::Array policies, list_policies(files, path));
+  WriteReport report;
+  report.detail.set("policies", std::move(policies));
+  return report;
 }
 
 }  // namespace varve::tay

@@ -11,6 +11,7 @@
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/state/recurrence.hpp"
 
@@ -40,6 +41,7 @@ model::ListedJob listed_job(MapFields in) {
   out.attempted_at = time("attempted_at");
   out.completed_at = time("completed_at");
   out.line = in.has("line") ? in.text("line") : "";
+  out.result_json = in.has("result") ? value_json(in.value("result")) : "";
   if (in.has("last_error")) {
     MapFields error(in.map("last_error"));
     out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
@@ -84,6 +86,7 @@ Json page_request(const model::JobFilter& filter, std::string_view after) {
       .set("queues", Json::Array(filter.queues.begin(), filter.queues.end()))
       .set("task", unless_empty(filter.worker))
       .set("job_id", unless_empty(filter.id))
+      .set("error", unless_empty(filter.error))
       .set("after", unless_empty(after));
   return out;
 }
@@ -93,20 +96,27 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
   std::string after;
   std::uint64_t left = listing.limit;
   do {
-    Json fields = page_request(listing.filter, after).set("limit", left);
+    // The owner's limit counts jobs before it looks at their errors.
+    const std::uint64_t asked = listing.filter.error.empty() ? left : k_no_limit;
+    Json fields =
+        page_request(listing.filter, after).set("limit", asked).set("newest", listing.newest_first);
     if (listing.lines) {
       fields.set("line", listing.int64_as_string ? "string" : "number");
     }
     const auto reply = ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout);
+    // A reply without `newest` is from an earlier release, which ignores a part of the request.
     if (after.empty() &&
-        (!reply || std::min(left, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
+        (!reply || !MapFields(*reply).has("newest") ||
+         std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
       return false;
     }
     VARVE_TRY(reply);
     MapFields in(*reply);
     for (const ByteSpan job : in.list("jobs")) {
-      listing.take(listed_job(MapFields(job)));
-      --left;
+      if (left != 0) {
+        listing.take(listed_job(MapFields(job)));
+        --left;
+      }
     }
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty() && left != 0);
@@ -115,13 +125,37 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
 
 Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::string& path) {
   VARVE_ASSIGN(const std::shared_ptr<io::Directory> root, files.open_directory(path));
-  const auto errors = std::make_shared<ErrorLog>(*root);
-  VARVE_TRY(errors->load(nullptr));
-  return [root, errors](std::string_view id, std::uint64_t inserted_at) {
-    JobError error =
-        errors->find(job_id_of(id).value_or(JobId{}), inserted_at).value_or(JobError());
-    return model::JobFailure{std::move(error.message), std::move(error.traceback)};
+  const auto notes = std::make_shared<ErrorLog>(*root);
+  VARVE_TRY(notes->load(nullptr));
+  // Errors are worth showing even if the policies are damaged.
+  const QueuePolicies policies = read_policies(*root).value_or(QueuePolicies());
+  return [root, notes, policies](const model::ListedJob& listed) {
+    model::JobFailure out;
+    Job job;
+    job.id = job_id_of(listed.id).value_or(JobId{});
+    if (auto error = notes->find(job.id, listed.inserted_at)) {
+      out = {std::move(error->message), std::move(error->traceback)};
+    }
+    if (listed.state == to_text(JobState::retryable)) {
+      job.eligible_at = listed.eligible_at.value_or(0);
+      job.attempt = static_cast<std::uint32_t>(listed.attempt);
+      job.next_attempt = listed.next_attempt;
+      const auto policy = policies.find(listed.queue);
+      out.retry_at =
+          retry_due_ms(job, policy != policies.end() ? &policy->second : nullptr, *notes);
+    }
+    return out;
   };
+}
+
+Result<std::vector<Json>> list_policies(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const auto root, files.open_directory(path));
+  VARVE_ASSIGN(const QueuePolicies policies, read_policies(*root));
+  std::vector<Json> out;
+  for (const auto& [queue, policy] : policies) {
+    out.push_back(policy_json(policy).set("queue", queue));
+  }
+  return out;
 }
 
 Result<std::vector<model::ListedSchedule>> list_schedules(io::FileSystem& files,

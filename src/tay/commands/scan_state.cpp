@@ -23,12 +23,16 @@ struct StateFilter {
   std::vector<JobState> states;
   std::vector<std::string> queues;
   std::vector<Id> jobs;
+  // These two are offered only by `job list`.
+  std::vector<std::string> workers;
+  bool newest_first = false;
 
   bool takes(const Job& job, const JobTable& table) const {
     const auto in = [](const auto& wanted, const auto& value) {
       return wanted.empty() || std::ranges::find(wanted, value) != wanted.end();
     };
-    return in(states, job.state) && in(queues, table.text(job.queue)) && in(jobs, job.id);
+    return in(states, job.state) && in(queues, table.text(job.queue)) && in(jobs, job.id) &&
+           in(workers, table.text(job.worker));
   }
 };
 
@@ -48,6 +52,10 @@ Result<StateFilter> state_filter(const Predicate& predicate) {
       out.states.push_back(*state);
     } else if (term.name == "queue") {
       out.queues.push_back(term.value);
+    } else if (term.name == "worker") {
+      out.workers.push_back(term.value);
+    } else if (term.name == "newest") {
+      out.newest_first = true;
     } else if (term.name == "job") {
       const auto id = parse_id(term.value);
       if (!id) {
@@ -129,6 +137,11 @@ Result<ScanSummary> scan_state(const Snapshot& snapshot, const ScanRequest& requ
   const JobList& jobs = found.jobs.jobs();
   std::vector<std::uint32_t> order = found.jobs.sorted();
   std::erase_if(order, [&](std::uint32_t index) { return !filter.takes(jobs[index], found.jobs); });
+  if (filter.newest_first) {
+    std::ranges::sort(order, {}, [&jobs](std::uint32_t index) {
+      return std::pair(~jobs[index].inserted_at, jobs[index].id);
+    });
+  }
   if (request.reverse) {
     std::ranges::reverse(order);
   }

@@ -5,6 +5,7 @@
 #include "engine/verify_progress.hpp"
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/state/other_epochs.hpp"
 
@@ -43,6 +44,18 @@ void warn_of_kept_epochs(const Snapshot& snapshot, const Examination& found, con
   }
 }
 
+// A warning, because every record may be intact, and no salvage is needed.
+void warn_of_damaged_policies(const Snapshot& snapshot, FindingSink& findings) {
+  if (const auto policies = read_policies(*snapshot.root); !policies) {
+    Finding finding;
+    finding.severity = Severity::warning;
+    finding.code = "damaged_policies";
+    finding.file = k_policies_name;
+    finding.message = policies.error().message;
+    findings.add(std::move(finding));
+  }
+}
+
 }  // namespace
 
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
@@ -71,6 +84,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   examine_with.proven = std::move(since.proven);
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   tell_surroundings(snapshot_, false, findings);
+  warn_of_damaged_policies(snapshot_, findings);
   if (examine_with.replay) {
     warn_of_kept_epochs(snapshot_, found, budgets_.budgets, findings);
   }

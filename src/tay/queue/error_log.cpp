@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::size_t k_error_head_bytes = 40;
 constexpr std::uint32_t k_max_error_entry_bytes = 32'768;
+constexpr std::size_t k_max_error_text_part_bytes = 8192;
 constexpr std::size_t k_error_part_bytes = std::size_t{1} << 20;
 
 // The entry at the start of `bytes`, if there is one.
@@ -26,6 +27,17 @@ std::optional<DecodedRecord> error_entry(ByteSpan bytes) {
   const bool is_entry =
       record.status == RecordStatus::record && record.payload.size() >= k_id_bytes;
   return is_entry ? std::optional(record) : std::nullopt;
+}
+
+std::string storable_text(std::string_view text) {
+  std::string out(text.substr(0, k_max_error_text_part_bytes));
+  if (!base::is_utf8(text)) {
+    std::ranges::replace_if(out, [](unsigned char byte) { return byte >= 0x80; }, '?');
+  }
+  while (!base::is_utf8(out)) {
+    out.pop_back();  // the cut fell inside a character
+  }
+  return out;
 }
 
 }  // namespace
@@ -56,7 +68,10 @@ void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
   entry.bytes = static_cast<std::uint32_t>(bytes);
 }
 
-void ErrorLog::forget(const Id& id) { drop({id, NoteType::error}); }
+void ErrorLog::forget(const Id& id) {
+  drop({id, NoteType::error});
+  drop({id, NoteType::retry});
+}
 
 void ErrorLog::drop(const Key& key) {
   if (const auto entry = entries_.extract(key)) {
@@ -150,9 +165,10 @@ Result<void> ErrorLog::put(const Job& job, const JobError& error) {
   out.u64be(job.inserted_at);
   out.u64be(error.at_ms);
   out.u32be(error.attempt);
-  out.u32be(static_cast<std::uint32_t>(error.message.size()));
-  out.text(error.message);
-  out.text(error.traceback);
+  const std::string message = storable_text(error.message);
+  out.u32be(static_cast<std::uint32_t>(message.size()));
+  out.text(message);
+  out.text(storable_text(error.traceback));
   return append({job.id, NoteType::error}, payload);
 }
 

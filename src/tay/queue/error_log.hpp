@@ -28,6 +28,7 @@ namespace varve::tay {
 // The types of the records.
 enum class NoteType : std::uint8_t {
   error = 1,
+  retry = 2,  // the `eligible_at` of a retryable job, and the time that its worker chose instead
   schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
 };
 
@@ -40,6 +41,7 @@ class ErrorLog {
   // Indexes the file, if there is one and that has not been done; with `jobs`, only their entries.
   Result<void> load(const JobTable* jobs);
   std::optional<JobError> find(const Id& id, std::uint64_t inserted_at) const;
+  // Cuts each text to 8 KiB, and replaces the bytes of one that is not UTF-8.
   Result<void> put(const Job& job, const JobError& error);
   // Empty if there is no such note.
   std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;

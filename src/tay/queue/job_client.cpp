@@ -114,6 +114,10 @@ Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, st
   auto out = accepted_reply(*reply);
   if (!out) {
     out.error().path = store_path;
+    if (out.error().reason == reasons::k_unknown_type) {
+      out.error().message =
+          "the running server is from an earlier release, which cannot do this; restart it";
+    }
   }
   return out;
 }

@@ -70,6 +70,7 @@ JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& lim
       opened_compacted_(writer_.manifest() && writer_.manifest()->source_epoch_id) {
   for (Index i = 0; i < jobs_.size(); ++i) {
     first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
+    track_key(job(i));
   }
 }
 
@@ -97,6 +98,14 @@ Result<void> JobEngine::before_change(Index index) {
 
 void JobEngine::after_change(const Job& job) {
   forget_deadline(job.id);
+  track_key(job);
+  if (const auto gate = gates_.find(jobs_.text(job.queue)); gate != gates_.end()) {
+    if (job.state == JobState::executing) {
+      gate->second.start(job.id, elapsed_ms());
+    } else if (!held_.contains(job.id)) {
+      gate->second.end(job.id, elapsed_ms());
+    }
+  }
   first_end_ms_ = std::min(first_end_ms_, job.terminal_at);
   if (frozen_ != nullptr) {
     frozen_->first_end_ms = std::min(frozen_->first_end_ms, job.terminal_at);
@@ -355,13 +364,15 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
 Result<std::uint64_t> JobEngine::make_due_available(std::uint64_t max_jobs) {
   const std::uint64_t now = now_ms();
   std::uint64_t count = 0;
-  for (auto first = first_waiting(); first && job(*first).eligible_at <= now && count < max_jobs;
+  for (auto first = first_waiting(); first && first->first <= now && count < max_jobs;
        first = first_waiting()) {
+    const Index index = first->second;
     Event event;
     event.type = EventType::available;
     event.at = now;
-    event.due_at = job(*first).eligible_at;
-    VARVE_TRY(emit(event, job(*first)));
+    event.due_at = job(index).eligible_at;
+    // A backoff may be shorter than the format's.
+    VARVE_TRY(event.due_at <= now ? emit(event, job(index)) : retry(index));
     ++count;
   }
   return count;
@@ -373,7 +384,7 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   };
   std::optional<std::uint64_t> idle;
   if (const auto first = first_waiting()) {
-    idle = until(job(*first).eligible_at, now_ms());
+    idle = until(first->first, now_ms());
   }
   return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
 }
@@ -387,7 +398,16 @@ Result<void> JobEngine::expire_overdue() {
   return {};
 }
 
-Result<void> JobEngine::start(Index index, bool timed) {
+void JobEngine::time_run(const Id& id, std::uint64_t timeout_ms) {
+  forget_deadline(id);
+  if (timeout_ms != k_nil) {
+    const std::uint64_t deadline = elapsed_ms() + timeout_ms;
+    deadlines_.emplace(deadline, id);
+    deadline_of_.emplace(id, deadline);
+  }
+}
+
+Result<void> JobEngine::start(Index index) {
   VARVE_ASSIGN(const ByteSpan stored, load(index));
   Event event;
   event.type = EventType::started;
@@ -399,13 +419,11 @@ Result<void> JobEngine::start(Index index, bool timed) {
   event.attempt = std::max(job(index).next_attempt, 1U);
   event.token = job(index).cycle;
   VARVE_TRY(emit(event, job(index)));
-  if (!enforce_timeouts_ && !timed) {
+  if (!enforce_timeouts_) {
     return {};
   }
   if (const auto view = decode_definition(stored, {k_u64_max, k_u64_max, k_u64_max})) {
-    const std::uint64_t deadline = elapsed_ms() + view->timeout_ms;
-    deadlines_.emplace(deadline, job(index).id);
-    deadline_of_.emplace(job(index).id, deadline);
+    time_run(job(index).id, view->timeout_ms);
   }
   return {};
 }

@@ -16,6 +16,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "tay/queue/error_log.hpp"
+#include "tay/queue/queue_gate.hpp"
 #include "tay/queue/value_files.hpp"
 #include "tay/state/ready_index.hpp"
 #include "tay/write/log_writer.hpp"
@@ -37,9 +38,21 @@ struct NewJob {
 
 // A job as it was at one moment.
 struct JobCopy {
-  Job job;  // with `execution` as JobInfo has it
+  Job job;  // with `execution` and `eligible_at` as JobInfo has them
   Bytes definition;
 };
+
+// Which jobs a connected worker runs.
+struct JobDemand {
+  std::set<std::string, std::less<>> tasks;
+  bool all_tasks = false;
+  std::set<std::string, std::less<>> queues;  // empty: all
+  std::uint32_t last_queue = ~0U;             // a Job::queue; the first turn is that of queue 0
+};
+
+// The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
+// the end of `random`. The key thus needs no place in the format.
+Id keyed_job_id(std::string_view task, std::string_view key, const Id& random);
 
 // The shorter of two waits, where unset means for ever.
 inline std::optional<std::uint64_t> sooner(std::optional<std::uint64_t> a,
@@ -74,18 +87,34 @@ class JobEngine {
   Result<std::optional<Index>> next_ready(std::string_view queue_key);
   // Builds the index for first_ready_for().
   void index_by_worker(bool queues_take_turns);
-  // The first available job that has one of these worker keys. If queues take turns, it is from the
-  // next queue after `last_queue` (a Job::queue) that has one.
-  std::optional<Index> first_ready_for(const std::set<std::string>& workers,
-                                       std::uint32_t last_queue) const;
+  // The next job for a worker, from the queues of the highest priority that may start one. If
+  // queues take turns, it is from the next of them after `last_queue`.
+  std::optional<Index> first_ready_for(const JobDemand& demand);
+  // Whether the worker runs such jobs, and the policy of the job's queue lets it start now.
+  bool may_run(const JobDemand& demand, const Job& job);
+
+  // Reads the policies and the notes. Until then no queue has a policy.
+  Result<void> load_policies();
+  QueuePolicies policies() const;
+  // Durable when it returns, without a commit.
+  Result<void> set_policy(const std::string& queue, const QueuePolicy& policy);
+  std::uint64_t policy_changes() const { return policy_changes_; }
+  // Milliseconds from `time`, of elapsed_ms(), until a rate that was used up then admits a job.
+  std::optional<std::uint64_t> rate_wait_ms(std::uint64_t time) const;
+  // Replaces the wait of a retryable job.
+  Result<void> retry_in(Index job, std::uint64_t wait_ms);
+  // A job that has not ended, and has the key of this keyed_job_id().
+  std::optional<Index> live_job_with_key(const Id& id) const;
+
   // A held job is not offered as ready, whatever its state. This is not stored.
   void set_held(const Id& id, bool held);
   const std::set<Id>& held() const { return held_; }
   // Reads the definition before a change, so that copy() cannot fail after it. A job whose
   // definition is damaged is held, so that it does not block its queue.
   Result<ByteSpan> load(Index job);
-  // With `timed`, the run has a deadline even without enforce_timeouts().
-  Result<void> start(Index job, bool timed = false);
+  Result<void> start(Index job);
+  // Replaces the deadline of an executing job's run; k_nil for none.
+  void time_run(const Id& id, std::uint64_t timeout_ms);
   // `execution`, here and below: as in JobInfo.
   bool is_current_run(Index job, std::uint64_t execution) const;
   Result<void> finish(Index job, std::uint64_t execution, Outcome outcome, Failure failure);
@@ -163,9 +192,10 @@ class JobEngine {
   const Job& job(Index index) const { return jobs_.jobs()[index]; }
   const JobTable& jobs() const { return jobs_; }
   Result<JobCopy> copy(Index index) const;
-  // The scheduled or retryable job that becomes due first.
-  std::optional<Index> first_waiting() const { return waiting_->first(0, 0); }
-  // Since when the oldest available job has been eligible; k_nil if there is none.
+  // The scheduled or retryable job that becomes due first, after the time at which it does.
+  std::optional<std::pair<std::uint64_t, Index>> first_waiting() const;
+  // Since when the oldest available job outside the paused queues has been eligible; k_nil if there
+  // is none.
   std::uint64_t oldest_ready_ms();
   LogWriter& writer() { return writer_; }
   const LogWriter& writer() const { return writer_; }
@@ -187,6 +217,12 @@ class JobEngine {
   Result<ByteSpan> read_value(const Id& id, SegmentPlace place, std::uint32_t length) const;
   ReadyIndex make_index(ReadyIndex::Kind kind) const;
   const ReadyIndex& by_queue();
+  const ReadyIndex& by_worker(bool and_queue);
+  const QueueGate* gate_of(const Job& job) const;
+  std::uint64_t start_wait_ms(const Job& job);
+  void apply_policies(const QueuePolicies& policies);
+  std::uint64_t due_ms(const Job& job) const;
+  void track_key(const Job& job);
   bool is_listed(const Job& job) const;
   void list(Index job);
   void unlist(Index job);
@@ -215,6 +251,13 @@ class JobEngine {
   std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
   std::optional<ReadyIndex> by_queue_;
   std::optional<ReadyIndex> by_worker_;
+  bool queues_take_turns_ = false;
+  // The retryable jobs that are not due at their `eligible_at`, and therefore not in `waiting_`.
+  std::set<std::pair<std::uint64_t, Index>> deferred_;
+  std::map<Index, std::uint64_t> deferred_until_;
+  std::map<std::string, QueueGate, std::less<>> gates_;
+  std::uint64_t policy_changes_ = 0;
+  std::set<Id> keyed_;        // the live jobs whose ids have the mark of keyed_job_id()
   Frozen* frozen_ = nullptr;  // during a compaction
   Bytes payload_;             // used again
   bool enforce_timeouts_ = false;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Which of a JobEngine's jobs runs next.
+#include <algorithm>
 #include <limits>
 
 #include "tay/queue/job_engine.hpp"
@@ -21,6 +22,11 @@ ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind) const {
 }
 
 void JobEngine::list(Index index) {
+  if (const std::uint64_t due = due_ms(job(index)); due != job(index).eligible_at) {
+    deferred_.emplace(due, index);
+    deferred_until_.emplace(index, due);
+    return;
+  }
   for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_}) {
     if (*one && is_listed(job(index))) {
       (*one)->add(jobs_.jobs(), index);
@@ -29,6 +35,9 @@ void JobEngine::list(Index index) {
 }
 
 void JobEngine::unlist(Index index) {
+  if (const auto until = deferred_until_.extract(index)) {
+    deferred_.erase({until.mapped(), index});
+  }
   for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_}) {
     if (*one) {
       (*one)->remove(jobs_.jobs(), index);
@@ -41,6 +50,13 @@ void JobEngine::set_held(const Id& id, bool held) {
     held_.insert(id);
   } else {
     held_.erase(id);
+    if (const Job* const one = jobs_.find(id);
+        one == nullptr || one->state != JobState::executing) {
+      const std::uint64_t now = elapsed_ms();
+      for (auto& [queue, gate] : gates_) {  // a job that has expired no longer names its queue
+        gate.end(id, now);
+      }
+    }
   }
   if (const auto index = jobs_.index_of(id)) {
     unlist(*index);
@@ -55,49 +71,96 @@ const ReadyIndex& JobEngine::by_queue() {
   return *by_queue_;
 }
 
+// Queues get groups of their own only once they must be distinguished.
+const ReadyIndex& JobEngine::by_worker(bool and_queue) {
+  const auto kind = and_queue ? ReadyIndex::Kind::by_worker_and_queue : ReadyIndex::Kind::by_worker;
+  if (!by_worker_ || (and_queue && by_worker_->kind() != kind)) {
+    by_worker_ = make_index(kind);
+  }
+  return *by_worker_;
+}
+
 void JobEngine::index_by_worker(bool queues_take_turns) {
-  by_worker_ = make_index(queues_take_turns ? ReadyIndex::Kind::by_worker_and_queue
-                                            : ReadyIndex::Kind::by_worker);
+  queues_take_turns_ = queues_take_turns;
+  by_worker(queues_take_turns || !gates_.empty());
 }
 
 std::uint64_t JobEngine::oldest_ready_ms() {
-  return (by_worker_ ? *by_worker_ : by_queue()).earliest(jobs_.jobs());
+  std::uint64_t out = k_nil;
+  const ReadyIndex& ready = by_worker_ ? by_worker(!gates_.empty()) : by_queue();
+  ready.for_each_first(0, k_u64_max, [&](Index index) {
+    if (const QueueGate* const gate = gate_of(job(index));
+        gate == nullptr || !gate->policy().paused) {
+      out = std::min(out, job(index).eligible_at);
+    }
+  });
+  return out;
+}
+
+std::optional<std::pair<std::uint64_t, JobEngine::Index>> JobEngine::first_waiting() const {
+  const auto first = waiting_->first(0, 0);
+  if (!deferred_.empty() && (!first || deferred_.begin()->first < job(*first).eligible_at)) {
+    return *deferred_.begin();
+  }
+  return first ? std::optional(std::pair(job(*first).eligible_at, *first)) : std::nullopt;
 }
 
 Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
   VARVE_TRY(make_due_available());
   const auto queue = jobs_.text_index(queue_key);
-  return queue ? by_queue().first(*queue, *queue) : std::nullopt;
+  const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
+  return first && start_wait_ms(job(*first)) == 0 ? first : std::nullopt;
 }
 
 std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
   const auto queue = jobs_.text_index(queue_key);
-  return queue && by_queue().first(*queue, *queue) ? 0 : idle_ms();
+  const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
+  const std::uint64_t wait = first ? start_wait_ms(job(*first)) : k_nil;
+  return wait == k_nil ? idle_ms() : sooner(wait, idle_ms());
 }
 
-std::optional<JobEngine::Index> JobEngine::first_ready_for(const std::set<std::string>& workers,
-                                                           std::uint32_t last_queue) const {
-  const bool takes_turns = by_worker_->kind() == ReadyIndex::Kind::by_worker_and_queue;
-  const std::uint32_t next_queue = takes_turns ? last_queue + 1 : 0;
+bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
+  return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
+         (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&
+         start_wait_ms(one) == 0;
+}
+
+std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {
+  const bool queues_differ = !gates_.empty() || !demand.queues.empty();
+  const ReadyIndex& ready = by_worker(queues_differ);
+  const std::uint32_t next_queue = demand.last_queue + 1;
+  const auto rank = [&](const Job& one) {
+    const QueueGate* const gate = gate_of(one);
+    // The difference wraps around, which puts the queues before `next_queue` last.
+    return std::pair(-std::int64_t{gate != nullptr ? gate->policy().priority : 0},
+                     queues_take_turns_ ? one.queue - next_queue : 0);
+  };
   const auto precedes = [&](const Job& a, const Job& b) {
-    // The differences wrap around, which puts the queues before `next_queue` last.
-    return takes_turns && a.queue != b.queue ? a.queue - next_queue < b.queue - next_queue
-                                             : runs_before(a, b);
+    return rank(a) != rank(b) ? rank(a) < rank(b) : runs_before(a, b);
   };
   std::optional<Index> best;
-  for (const std::string& key : workers) {
+  const auto consider = [&](std::optional<Index> index) {
+    if (index && (!best || precedes(job(*index), job(*best))) && may_run(demand, job(*index))) {
+      best = index;
+    }
+  };
+  if (demand.all_tasks) {
+    ready.for_each_first(0, k_u64_max, consider);
+    return best;
+  }
+  for (const std::string& key : demand.tasks) {
     const auto worker = jobs_.text_index(key);
     if (!worker) {
       continue;
     }
+    const std::uint64_t low = ReadyIndex::group(*worker, 0);
     const std::uint64_t high =
         ReadyIndex::group(*worker, std::numeric_limits<std::uint32_t>::max());
-    auto first = by_worker_->first(ReadyIndex::group(*worker, next_queue), high);
-    if (!first) {
-      first = by_worker_->first(ReadyIndex::group(*worker, 0), high);
-    }
-    if (first && (!best || precedes(job(*first), job(*best)))) {
-      best = first;
+    if (queues_take_turns_ && !queues_differ) {  // then only these two can be next
+      consider(ready.first(ReadyIndex::group(*worker, next_queue), high));
+      consider(ready.first(low, high));
+    } else {
+      ready.for_each_first(low, high, consider);
     }
   }
   return best;

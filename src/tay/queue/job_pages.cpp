@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The requests on many jobs. Each handles one page, sorted by id, so that other requests do not
-// wait long. `states`, `queues`, `task` and `job_id` select jobs; `after` is the last reply's
-// `next`.
+// The requests on many jobs. Each handles one page, sorted by id or with `newest` by age, so that
+// other requests do not wait long. `states`, `queues`, `task`, `job_id` and `error` select jobs;
+// `after` is the last reply's `next`. `error` is applied within the page, which may thus be empty
+// although more follow.
 #include <algorithm>
-#include <cctype>
+#include <array>
 #include <utility>
 
+#include "base/cursor.hpp"
 #include "base/text_coding.hpp"
+#include "model/job_queue_format.hpp"
 #include "tay/payload/job_options.hpp"
+#include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "tay/read/job_values.hpp"
 
@@ -17,9 +21,32 @@ namespace {
 
 constexpr std::uint64_t k_max_listed_jobs = 500;
 constexpr std::size_t k_max_listed_bytes = std::size_t{2} << 20;
-constexpr std::uint64_t k_max_retried_jobs = 2000;
+constexpr std::uint64_t k_max_changed_jobs = 2000;
+
+// Ascending in the order of the pages.
+using JobRank = std::array<std::uint64_t, 3>;
+
+JobRank job_rank(const JobId& id, std::uint64_t inserted_at, bool newest) {
+  return {newest ? ~inserted_at : 0, base::u64be(id.data()), base::u64be(id.data() + 8)};
+}
+
+// `after` is the hex digits of an id, and with `newest` of its time of insertion too.
+JobRank rank_after(MapFields& in, bool newest) {
+  if (!is_given(in, "after")) {
+    return {};
+  }
+  const auto bytes = base::from_hex(in.text("after"));
+  if (!bytes || bytes->size() != k_id_bytes + (newest ? sizeof(std::uint64_t) : 0)) {
+    in.require(false);
+    return {};
+  }
+  return job_rank(load_id(bytes->data()), newest ? base::u64be(bytes->data() + k_id_bytes) : 0,
+                  newest);
+}
 
 struct JobPage {
+  bool newest = false;
+  std::string_view error;
   std::vector<JobEngine::Index> jobs;
   std::uint64_t matches = 0;  // on this and all later pages
 };
@@ -45,10 +72,10 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
   }
   const bool any_task = !is_given(in, "task");
   const auto task = table.text_index(any_task ? "" : in.text("task"));
-  const auto rank = [](const JobId& id) {
-    return std::pair(base::u64be(id.data()), base::u64be(id.data() + 8));
-  };
-  const auto after = rank(id_of("after"));
+  JobPage out;
+  out.newest = is_given(in, "newest") && in.boolean("newest");
+  out.error = is_given(in, "error") ? in.text("error") : "";
+  const JobRank after = rank_after(in, out.newest);
   const std::uint64_t limit =
       is_given(in, "limit") ? std::min(in.integer("limit", 1), max_jobs) : max_jobs;
   JobEngine::Index index = 0;
@@ -62,23 +89,22 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
                 "`states` and `queues` must be lists of names, `job_id` and `after` job ids, and "
                 "`limit` a positive integer");
   }
-  JobPage out;
-  std::vector<std::pair<std::pair<std::uint64_t, std::uint64_t>, JobEngine::Index>>
-      lowest;  // a heap
+  std::vector<std::pair<JobRank, JobEngine::Index>> lowest;  // a heap
   for (; index < end; ++index) {
     const Job& job = table.jobs()[index];
-    if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) ||
-        rank(job.id) <= after || (!any_task && task != job.worker) ||
+    const JobRank rank = job_rank(job.id, job.inserted_at, out.newest);
+    if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) || rank <= after ||
+        (!any_task && task != job.worker) ||
         (!queues.empty() && std::ranges::count(queues, std::optional(job.queue)) == 0)) {
       continue;
     }
     ++out.matches;
-    if (lowest.size() == limit && rank(job.id) < lowest.front().first) {
+    if (lowest.size() == limit && rank < lowest.front().first) {
       std::ranges::pop_heap(lowest);
       lowest.pop_back();
     }
     if (lowest.size() < limit) {
-      lowest.emplace_back(rank(job.id), index);
+      lowest.emplace_back(rank, index);
       std::ranges::push_heap(lowest);
     }
   }
@@ -90,17 +116,25 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
 }
 
 Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled) {
+  Bytes next;
+  if (handled < page.matches) {
+    const Job& last = table.jobs()[page.jobs[handled - 1]];
+    base::ByteWriter cursor(next);
+    cursor.bytes(last.id);
+    if (page.newest) {
+      cursor.u64be(last.inserted_at);
+    }
+  }
   Json out = Json::object();
   out.set("matches", page.matches)
-      .set("next", handled < page.matches
-                       ? Json(base::to_hex(table.jobs()[page.jobs[handled - 1]].id))
-                       : Json());
+      .set("newest", page.newest)
+      .set("next", next.empty() ? Json() : Json(base::to_hex(next)));
   return out;
 }
 
-bool mentions_text(std::string_view message, std::string_view text) {
-  const auto lower = [](char letter) { return std::tolower(static_cast<unsigned char>(letter)); };
-  return !std::ranges::search(message, text, {}, lower, lower).empty();
+bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::Index index) {
+  return page.error.empty() ||
+         model::error_mentions(engine.last_error(index).value_or(JobError()).message, page.error);
 }
 
 // The job's line in `varve state`.
@@ -129,7 +163,14 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
   Json jobs = Json::array();
   std::size_t count = 0;
   for (std::size_t bytes = 0; count < page.jobs.size() && bytes < k_max_listed_bytes; ++count) {
+    if (!has_wanted_error(engine_, page, page.jobs[count])) {
+      continue;
+    }
     VARVE_ASSIGN(Json job, job_json(page.jobs[count], true));
+    if (is_given(request.in, "job_id") && engine_.epoch().result(page.jobs[count]).length != 0) {
+      VARVE_ASSIGN(const ByteSpan value, engine_.result(page.jobs[count]));
+      job.set("result", Json::raw(value_json(value)));
+    }
     if (is_given(request.in, "line")) {
       VARVE_ASSIGN(std::string line,
                    job_state_line(engine_, page.jobs[count], request.in.text("line") == "string"));
@@ -142,28 +183,29 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
   return std::move(page_reply(engine_.jobs(), page, count).set("jobs", std::move(jobs)));
 }
 
-// With `error`, only the jobs whose last error contains that text, in either case. With
-// `dry_run`, the jobs are only counted.
-Result<Json> JobProtocol::retry_jobs(Request& request) {
-  const std::string_view text = is_given(request.in, "error") ? request.in.text("error") : "";
+// `retry_jobs` and `cancel_jobs`. With `dry_run`, the jobs are only counted.
+Result<Json> JobProtocol::change_jobs(Request& request) {
+  const bool cancels = request.message.type == "cancel_jobs";
+  const char* const change = cancels ? "cancelled" : "retried";
   const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
-  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_retried_jobs));
-  std::uint64_t retried = 0;
+  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_changed_jobs));
+  std::uint64_t changed = 0;
   for (const JobEngine::Index index : page.jobs) {
-    if (!text.empty() &&
-        !mentions_text(engine_.last_error(index).value_or(JobError()).message, text)) {
+    if (!has_wanted_error(engine_, page, index)) {
       continue;
     }
-    // A job that cannot be retried, or has just expired, is passed over.
-    if (auto done = only_count ? Result<void>() : engine_.retry(index)) {
-      ++retried;
+    // A job that cannot be changed, or has just expired, is passed over.
+    if (auto done = only_count ? Result<void>()
+                    : cancels  ? engine_.cancel(index)
+                               : engine_.retry(index)) {
+      ++changed;
     } else if (done.error().code != ErrorCode::invalid_argument) {
       done.error().message +=
-          "; the selected jobs before " + base::to_hex(engine_.job(index).id) + " were retried";
+          "; the selected jobs before " + base::to_hex(engine_.job(index).id) + " were " + change;
       return std::unexpected(std::move(done).error());
     }
   }
-  return std::move(page_reply(engine_.jobs(), page, page.jobs.size()).set("retried", retried));
+  return std::move(page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed));
 }
 
 }  // namespace varve::tay

@@ -20,6 +20,13 @@
 // (*) The SDK loses some reports, and has no request that asks about a run. But it starts nothing
 // for an execution id that is still running, and then omits `job_id` from `started`. The next
 // attempt is therefore sent under the same id. If the worker answers in that way, it is taken back.
+//
+// A run's timeout counts from `started`, if its worker is known to send that. Until then the run
+// stays current, so a stuck worker costs the job no attempt, and may still run it, once.
+//
+// The workers of varve.tasks report every run, so theirs never become silent. They add members to
+// `started` and `failed`: `timeout_ms`, `retry_in_ms` and `last` replace the job's own timeout,
+// backoff and remaining attempts, and with `keep_attempt` the run counts as interrupted.
 #pragma once
 
 #include <list>
@@ -52,17 +59,22 @@ struct JobPeer {
     std::uint64_t overdue_at_ms = 0;
     std::string reservation = {};
     std::string earlier_reservation = {};  // of the silent run with the same id
+    std::uint64_t sent_at_ms = 0;
+    std::uint64_t timeout_ms = 0;
+    bool stuck = false;  // not started within its timeout
+    std::optional<std::uint64_t> retry_in_ms = std::nullopt;
+    bool last = false;
   };
   std::string output;
   bool greeted = false;
   std::uint64_t capacity = 0;
-  std::set<std::string> tasks;
+  JobDemand demand;
+  bool sends_started = false;
   std::map<std::string, Run, std::less<>> runs;  // by execution id
   std::size_t silent_runs = 0;
-  std::optional<JobId> alone;      // a job that runs, or waits to run, with no other on this worker
-  std::uint32_t last_queue = ~0U;  // so that the first turn is that of queue 0
+  std::optional<JobId> alone;  // a job that runs, or waits to run, with no other on this worker
   std::set<std::string> schedules;  // that it has declared
-  bool is_varve = false;            // JobClient or `varve job`, and not an SDK
+  bool is_varve = false;            // one of Varve's own clients, and not an SDK
   // These and a run's times are of JobEngine::elapsed_ms().
   std::uint64_t paused_until_ms = 0;
   std::uint64_t heard_at_ms = 0;
@@ -118,7 +130,8 @@ class JobProtocol {
   Result<Json> list_schedules(Request& request);
   Result<Json> schedule_status(Request& request);
   Result<Json> list_jobs(Request& request);
-  Result<Json> retry_jobs(Request& request);
+  Result<Json> change_jobs(Request& request);
+  Result<Json> policies(Request& request);
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
 
@@ -129,12 +142,15 @@ class JobProtocol {
     return !peer.is_varve && !options_.legacy_defaults;
   }
   void check_declarations();
+  void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
   void note_failure(const JobId& id, const std::string& summary, const std::string& detail = {});
   // The job's index, if the run is still its current one.
   std::optional<JobEngine::Index> running(const JobPeer::Run& run) const;
   Result<void> record(const Ending& ending);
   void end(Ending ending);
+  void plan_retry(const JobPeer::Run& run);
+  Ending ending_at_disconnect(const JobPeer& peer, const JobPeer::Run& run, bool lost);
   void set_state(JobPeer& peer, JobPeer::Run& run, JobPeer::Run::State state);
   void acknowledge(Request& request, JobPeer::Run& run);
   void release(JobPeer& peer, JobPeer::Run& run);
@@ -159,6 +175,7 @@ class JobProtocol {
   std::size_t next_peer_ = 0;
   std::list<Ending> unrecorded_;  // for lack of disk space
   std::vector<std::string> notes_;
+  std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal
 };
 
 // A schedule as replies and the Python binding show it.

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The requests of producers. `retry`, `counts`, `jobs` and `retry_jobs`, the member `store` of
-// `hello`, and the member `full` are Varve's additions to the protocol.
+// The requests of producers. docs/internals/queue.md lists Varve's additions to the protocol.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/policy_file.hpp"
 
 namespace varve::tay {
 
@@ -19,6 +19,8 @@ constexpr std::size_t k_max_tasks_per_peer = 4096;
 constexpr std::size_t k_max_schedule_id_bytes = 128;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
 constexpr std::uint32_t k_max_sdk_items = 10'000;
+// Refusals for one reason are logged this often.
+constexpr std::uint64_t k_refusal_note_interval_ms = 10'000;
 // From here to a thousand times as much, a time is after 1973 in seconds and before in
 // milliseconds.
 constexpr std::uint64_t k_min_seconds_like = 100'000'000;
@@ -111,7 +113,10 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"schedules", "schedules", &JobProtocol::list_schedules},
       Route{"schedule_status", "schedule_status", &JobProtocol::schedule_status},
       Route{"jobs", "jobs", &JobProtocol::list_jobs},
-      Route{"retry_jobs", "jobs_retried", &JobProtocol::retry_jobs},
+      Route{"retry_jobs", "jobs_retried", &JobProtocol::change_jobs},
+      Route{"cancel_jobs", "jobs_cancelled", &JobProtocol::change_jobs},
+      Route{"policies", "policies", &JobProtocol::policies},
+      Route{"set_policy", "policies", &JobProtocol::policies},
       Route{"started", "accepted", &JobProtocol::report},
       Route{"succeeded", "accepted", &JobProtocol::report},
       Route{"failed", "accepted", &JobProtocol::report},
@@ -134,10 +139,23 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   if (reply) {
     append_frame(peer.output, route->reply, message.request_id, *std::move(reply));
   } else {
+    if (message.type == "enqueue") {
+      note_refusal(reply.error());
+    }
     append_frame(peer.output, "error", message.request_id,
                  Json::object().set("error", error_json(reply.error())));
   }
   return {};
+}
+
+void JobProtocol::note_refusal(const Error& error) {
+  ++statistics_.jobs_refused;
+  const std::uint64_t now = engine_.elapsed_ms();
+  if (std::uint64_t& until = quiet_until_ms_[error.reason]; now >= until) {
+    until = now + k_refusal_note_interval_ms;
+    notes_.push_back("refused a job (" + std::to_string(statistics_.jobs_refused) +
+                     " since the start): " + error.text());
+  }
 }
 
 Result<Json> JobProtocol::hello(Request& request) {
@@ -157,14 +175,27 @@ Result<Json> JobProtocol::hello(Request& request) {
   request.peer.greeted = true;
   request.peer.is_varve = is_given(in, "store");
   request.peer.capacity = capacity;
-  return Json::object();
+  // That is how Tay's SDK names itself. Any other worker shows it with its first run.
+  request.peer.sends_started =
+      request.peer.is_varve || in.text("runtime_id").starts_with("python-");
+  return request.peer.is_varve ? Json::object().set("serves_tasks", true) : Json::object();
 }
 
 Result<Json> JobProtocol::heartbeat(Request& /*request*/) { return Json::object(); }
 
 Result<Json> JobProtocol::change_tasks(Request& request) {
   MapFields& in = request.in;
-  std::set<std::string> tasks = request.peer.tasks;
+  JobDemand demand = request.peer.demand;
+  auto& tasks = demand.tasks;
+  if (is_given(in, "all_tasks")) {
+    demand.all_tasks = in.boolean("all_tasks");
+  }
+  if (is_given(in, "queues")) {
+    demand.queues.clear();
+    for (const ByteSpan item : in.list("queues")) {
+      demand.queues.emplace(in.text_of(item));
+    }
+  }
   for (const ByteSpan item : in.list("tasks")) {
     const std::string task(in.text_of(item));
     in.require(is_key(task));
@@ -178,7 +209,7 @@ Result<Json> JobProtocol::change_tasks(Request& request) {
     return bad_request("invalid_tasks",
                        "a worker can register up to 4096 `tasks`, each of 1 to 255 bytes");
   }
-  request.peer.tasks = std::move(tasks);
+  request.peer.demand = std::move(demand);
   return Json::object();
 }
 
@@ -213,7 +244,8 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
         .set("eligible_at", optional_json(info.eligible_at_ms))
         .set("inserted_at", info.inserted_at_ms)
         .set("attempted_at", optional_json(info.attempted_at_ms))
-        .set("completed_at", optional_json(info.completed_at_ms));
+        .set("completed_at", optional_json(info.completed_at_ms))
+        .set("ended_at", copy.job.terminal_at == k_nil ? Json() : Json(copy.job.terminal_at));
     if (const auto error = engine_.last_error(index)) {
       job.set("last_error", Json::object()
                                 .set("message", error->message)
@@ -239,7 +271,17 @@ Result<Json> JobProtocol::enqueue(Request& request) {
   VARVE_ASSIGN(JobRequest wanted,
                read_job_request(
                    request.in, has_tay_defaults(request.peer) ? k_tay_attempts : k_varve_attempts));
-  const JobId id = wanted.id ? *wanted.id : engine_.new_id();
+  JobId id = wanted.id ? *wanted.id : engine_.new_id();
+  if (is_given(request.in, "unique")) {
+    id = keyed_job_id(wanted.definition.worker_key, request.in.text("unique"), id);
+    if (!request.in.good()) {
+      return bad_request("invalid_options", "`unique` must be text");
+    }
+    if (const auto live = engine_.live_job_with_key(id)) {
+      VARVE_ASSIGN(Json reply, job_reply(request, *live));
+      return std::move(reply.set("existed", true));
+    }
+  }
   // A repeated submission is the same job, whichever default applied to the first.
   if (const Job* const first = engine_.jobs().find(id);
       first != nullptr &&
@@ -300,6 +342,19 @@ Result<Json> JobProtocol::counts(Request& /*request*/) {
   return std::move(Json::object().set("counts", std::move(states)));
 }
 
+// `set_policy` first changes the given members of one queue's policy.
+Result<Json> JobProtocol::policies(Request& request) {
+  if (request.message.type == "set_policy") {
+    const std::string queue(request.in.text("queue"));
+    const bool resets = is_given(request.in, "reset") && request.in.boolean("reset");
+    VARVE_ASSIGN(const QueuePolicy policy,
+                 changed_policy(resets ? QueuePolicy() : engine_.policies()[queue],
+                                request.in.map("policy")));
+    VARVE_TRY(engine_.set_policy(queue, policy));
+  }
+  return policies_json(engine_.policies());
+}
+
 Result<Json> JobProtocol::schedule(Request& request) {
   MapFields& in = request.in;
   VARVE_ASSIGN(ScheduleDefinition definition, read_schedule_request(in, 0));
@@ -316,6 +371,10 @@ Result<Json> JobProtocol::schedule(Request& request) {
   if (has_tay_defaults(request.peer)) {
     VARVE_ASSIGN(definition, read_schedule_request(in, 0, k_tay_attempts));
     start.at_once = true;
+  }
+  if (MapFields given(is_given(in, "options") ? in.value("options") : ByteSpan());
+      !is_given(given, "timeout") && !is_given(given, "timeout_ms")) {
+    definition.job.timeout_ms = options_.schedule_timeout_ms;
   }
   if (is_given(in, "delay")) {
     start.delay_ms = std::exchange(definition.start_at_ms, std::nullopt);

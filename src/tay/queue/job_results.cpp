@@ -83,6 +83,7 @@ Result<JobCopy> JobEngine::copy(Index index) const {
   VARVE_ASSIGN(const ByteSpan bytes, definition(index));
   JobCopy out{job(index), Bytes(bytes.begin(), bytes.end())};
   out.job.execution = run_name(out.job);
+  out.job.eligible_at = due_ms(out.job);
   return out;
 }
 

@@ -40,6 +40,18 @@ std::string reported_text(MapFields& error, std::string_view key) {
   return std::string(text);
 }
 
+void read_run_terms(MapFields& in, JobPeer::Run& run) {
+  if (is_given(in, "timeout_ms")) {
+    run.timeout_ms = in.time("timeout_ms");
+  }
+  if (is_given(in, "retry_in_ms")) {
+    run.retry_in_ms = in.time("retry_in_ms");
+  }
+  if (is_given(in, "last")) {
+    run.last = in.boolean("last");
+  }
+}
+
 }  // namespace
 
 JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
@@ -49,6 +61,7 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
       store_token_(std::move(store_token)),
       crash_counts_as_attempt_(crash_counts_as_attempt),
       options_(std::move(options)),
+      draining_(!options_.starts_jobs),
       run_prefix_(base::to_hex(engine.new_id()) + '-') {}
 
 std::optional<JobEngine::Index> JobProtocol::running(const JobPeer::Run& run) const {
@@ -81,7 +94,27 @@ Result<void> JobProtocol::record(const Ending& ending) {
     return engine_.complete(*index, ending.run.execution, ending.result);
   }
   VARVE_TRY(engine_.finish(*index, ending.run.execution, ending.outcome, ending.failure));
-  return ending.again_now ? engine_.retry(*index) : Result<void>();
+  if (ending.again_now) {
+    return engine_.retry(*index);
+  }
+  plan_retry(ending.run);
+  return {};
+}
+
+// The format discards a job only after its last attempt, so one that gives up is cancelled.
+void JobProtocol::plan_retry(const JobPeer::Run& run) {
+  const auto index = engine_.jobs().index_of(run.job);
+  if (!index || engine_.job(*index).state != JobState::retryable ||
+      (!run.last && !run.retry_in_ms)) {
+    return;
+  }
+  if (const auto done =
+          run.last ? engine_.cancel(*index) : engine_.retry_in(*index, *run.retry_in_ms);
+      !done) {
+    notes_.push_back(
+        "job " + base::to_hex(run.job) +
+        " gets the ordinary retry, and not what its task asked for: " + done.error().text());
+  }
 }
 
 void JobProtocol::end(Ending ending) {
@@ -110,6 +143,9 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
     const ByteSpan value = in.value("result");
     return {run, Outcome::success, Failure::returned_error,
             value.empty() ? Bytes{std::byte{k_tag_nil}} : Bytes(value.begin(), value.end())};
+  }
+  if (is_given(in, "keep_attempt") && in.boolean("keep_attempt")) {
+    return {run, Outcome::interrupted};
   }
   MapFields error(in.value("error"));
   const std::string message = reported_text(error, "message");
@@ -150,7 +186,10 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
 }
 
 void JobProtocol::acknowledge(Request& request, JobPeer::Run& run) {
-  run.started = true;
+  request.peer.sends_started = true;
+  if (!std::exchange(run.started, true) && running(run)) {
+    engine_.time_run(run.job, run.timeout_ms);
+  }
   if (request.in.has("job_id")) {
     run.repeatable = true;
   } else if (!run.earlier_reservation.empty()) {
@@ -178,6 +217,9 @@ Result<Json> JobProtocol::report(Request& request) {
                 "a report must repeat the `execution_id` and `reservation_id` of `execute`");
   }
   const bool current = found != peer.runs.end() && running(found->second);
+  if (current && peer.is_varve) {
+    read_run_terms(request.in, found->second);
+  }
   if (found == peer.runs.end()) {
     peer.paused_until_ms = 0;
   } else if (request.message.type == "started") {
@@ -196,23 +238,39 @@ Result<Json> JobProtocol::report(Request& request) {
   return std::move(Json::object().set("stale", !current));
 }
 
+JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const JobPeer::Run& run,
+                                                      bool lost) {
+  // Without the worker's terms, which are for a failed attempt.
+  Ending interruption{{run.job, run.execution}, Outcome::interrupted, Failure::died};
+  if (!lost || (peer.sends_started && !run.started)) {
+    return interruption;
+  }
+  // Such a worker is killed at its timeout, perhaps a moment before the deadline here.
+  if (peer.is_varve && !run.stuck && engine_.elapsed_ms() - run.sent_at_ms >= run.timeout_ms) {
+    note_failure(run.job, "the run exceeded its timeout");
+    return {run, Outcome::timeout};
+  }
+  const bool was_alone = peer.alone == run.job;
+  note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
+                                  : "the worker disconnected during the run");
+  if (options_.isolate_crashes) {
+    suspects_.insert(run.job);
+  }
+  if (options_.isolate_crashes ? was_alone : crash_counts_as_attempt_) {
+    return {run, Outcome::worker_failure, Failure::died};
+  }
+  return interruption;
+}
+
 void JobProtocol::disconnect(JobPeer& peer, bool lost) {
   if (!peer.runs.empty()) {
     std::erase_if(suspects_,
                   [this](const JobId& id) { return engine_.jobs().find(id) == nullptr; });
   }
   for (auto& [id, run] : std::exchange(peer.runs, {})) {
-    const bool was_alone = peer.alone == run.job;
-    if (lost && running(run)) {
-      note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
-                                      : "the worker disconnected during the run");
-      if (options_.isolate_crashes) {
-        suspects_.insert(run.job);
-      }
+    if (running(run)) {
+      end(ending_at_disconnect(peer, run, lost));
     }
-    const bool counts_as_attempt =
-        lost && (options_.isolate_crashes ? was_alone : crash_counts_as_attempt_);
-    end({run, counts_as_attempt ? Outcome::worker_failure : Outcome::interrupted, Failure::died});
     release(peer, run);
   }
   if (const auto waiting = std::exchange(peer.alone, std::nullopt)) {
@@ -227,6 +285,13 @@ void JobProtocol::watch_runs(JobPeer& peer) {
     const auto at = next++;
     auto& [id, run] = *at;
     if (running(run)) {
+      if (peer.sends_started && !run.started &&
+          engine_.elapsed_ms() - run.sent_at_ms >= run.timeout_ms &&
+          !std::exchange(run.stuck, true)) {
+        notes_.push_back(
+            "job " + base::to_hex(run.job) +
+            " waits for a worker that has not started it; restart that worker if it hangs");
+      }
       continue;
     }
     const Job* const job = engine_.jobs().find(run.job);
@@ -234,6 +299,7 @@ void JobProtocol::watch_runs(JobPeer& peer) {
       set_state(peer, run, RunState::overdue);
       if (job != nullptr && job->state != JobState::cancelled) {
         note_failure(run.job, "the run exceeded its timeout");
+        plan_retry(run);
       }
     }
     // The SDK never reports a run that is cancelled before it began.
@@ -243,7 +309,8 @@ void JobProtocol::watch_runs(JobPeer& peer) {
     // A worker that has stopped reading must not get, and fail, one job after another.
     const bool responds = run.started || peer.heard_at_ms > run.overdue_at_ms;
     const std::uint64_t silence_ms = engine_.elapsed_ms() - run.overdue_at_ms;
-    if (run.state == RunState::overdue && responds && silence_ms >= options_.report_grace_ms) {
+    if (run.state == RunState::overdue && responds && !peer.is_varve &&
+        silence_ms >= options_.report_grace_ms) {
       set_state(peer, run, RunState::silent);
     } else if (run.state == RunState::silent && silence_ms >= k_max_silence_ms &&
                (job == nullptr || is_terminal(job->state))) {
@@ -255,8 +322,8 @@ void JobProtocol::watch_runs(JobPeer& peer) {
 
 std::optional<JobEngine::Index> JobProtocol::available(const JobPeer& peer, const JobId& id) const {
   const Job* const job = engine_.jobs().find(id);
-  const bool can_run = job != nullptr && job->state == JobState::available &&
-                       peer.tasks.contains(std::string(engine_.jobs().text(job->worker)));
+  const bool can_run =
+      job != nullptr && job->state == JobState::available && engine_.may_run(peer.demand, *job);
   return can_run ? engine_.jobs().index_of(id) : std::nullopt;
 }
 
@@ -277,7 +344,7 @@ std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
       return engine_.jobs().index_of(run.job);
     }
   }
-  const auto index = engine_.first_ready_for(peer.tasks, peer.last_queue);
+  const auto index = engine_.first_ready_for(peer.demand);
   if (index && suspects_.contains(engine_.job(*index).id)) {
     // This worker finishes its other runs first, while the other workers continue.
     peer.alone = engine_.job(*index).id;
@@ -296,12 +363,15 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
   if (!index) {
     return false;
   }
-  VARVE_TRY(engine_.start(*index, true));
+  VARVE_TRY(engine_.start(*index));
   VARVE_ASSIGN(const JobCopy copy, engine_.copy(*index));
   const JobInfo job = job_info(copy);
-  peer.last_queue = copy.job.queue;
+  peer.demand.last_queue = copy.job.queue;
   JobPeer::Run run{job.id, job.execution.value_or(0)};
   run.reservation = run_prefix_ + std::to_string(++statistics_.runs_started);
+  run.sent_at_ms = engine_.elapsed_ms();
+  run.timeout_ms = job.definition.timeout_ms;
+  engine_.time_run(job.id, peer.sends_started ? k_nil : run.timeout_ms);
   std::string id = run.reservation;
   for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
     if (at->second.job == job.id) {
@@ -317,6 +387,9 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
       .set("timeout_ms", job.definition.timeout_ms)
       .set("queue", job.definition.queue_key)
       .set("attempt", job.attempt);
+  if (peer.is_varve) {
+    fields.set("inserted_at", job.inserted_at_ms);
+  }
   const std::size_t before = peer.output.size();
   if (append_frame(peer.output, "execute", id, std::move(fields)) <= k_max_frame_bytes) {
     peer.runs.insert_or_assign(id, run);
@@ -356,7 +429,7 @@ void JobProtocol::count_runs(std::span<JobPeer* const> peers) {
     for (const auto& [id, run] : peer->runs) {
       const Job* const job = engine_.jobs().find(run.job);
       out.open_runs += job != nullptr && !is_terminal(job->state) ? 1 : 0;
-      out.overdue_runs += run.state != RunState::current ? 1 : 0;
+      out.overdue_runs += run.state != RunState::current || (run.stuck && !run.started) ? 1 : 0;
     }
   }
 }
@@ -376,6 +449,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   for (JobPeer* peer : peers) {
     watch_runs(*peer);
   }
+  const std::uint64_t begun_ms = engine_.elapsed_ms();
   // The peers take turns, one job each, until none of them takes one.
   for (std::size_t passed = 0; passed < peers.size() && !draining_;) {
     JobPeer& peer = *peers[(next_peer_ + passed) % peers.size()];
@@ -390,6 +464,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
     }
   }
   std::optional<std::uint64_t> idle = sooner(engine_.idle_ms(), scheduler_.idle_ms());
+  idle = sooner(idle, engine_.rate_wait_ms(begun_ms));
   const std::uint64_t now = engine_.elapsed_ms();
   for (JobPeer* peer : peers) {
     if (peer->paused_until_ms > now) {

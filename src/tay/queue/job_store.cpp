@@ -40,9 +40,10 @@ Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
     mutex.assume_held();
     const std::size_t held = engine.held().size();
     const std::uint64_t before = engine.writer().next_sequence();
+    const std::uint64_t policy_changes = engine.policy_changes();
     auto done = perform_all(batch);
-    const bool has_news =
-        !done || engine.writer().next_sequence() != before || engine.held().size() != held;
+    const bool has_news = !done || engine.writer().next_sequence() != before ||
+                          engine.held().size() != held || engine.policy_changes() != policy_changes;
     if (done) {
       guard.after_commit([this] {
         mutex.assume_held();
@@ -308,6 +309,28 @@ Result<JobInfo> JobStore::finish(const JobId& id, std::uint64_t execution, Outco
   return impl_->submit_for_job(std::move(operation));
 }
 
+Result<JobInfo> JobStore::finish_with_error(const JobId& id, std::uint64_t execution,
+                                            std::string_view message, std::string_view traceback,
+                                            Outcome outcome) {
+  if (outcome == Outcome::success) {
+    return fail(ErrorCode::invalid_argument, "outcome", "a success has no error");
+  }
+  const auto step = [&]() -> Result<JobCopy> {
+    impl_->mutex.assume_held();
+    JobEngine& engine = impl_->engine;
+    VARVE_TRY(engine.expire_overdue());
+    VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
+    VARVE_TRY(engine.load(index));
+    VARVE_TRY(engine.finish(index, execution, outcome, Failure::returned_error));
+    const Job& job = engine.job(index);
+    std::ignore = engine.errors().put(
+        job, {std::string(message), std::string(traceback), job.attempt, engine.now_ms()});
+    return engine.copy(index);
+  };
+  VARVE_ASSIGN(const JobCopy job, impl_->transact_for(step));
+  return job_info(job);
+}
+
 Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
                                    std::string_view result_json) {
   Bytes result;
@@ -410,7 +433,7 @@ Result<std::optional<std::uint64_t>> JobStore::next_due_ms() const {
   VARVE_ASSIGN(const auto lock, impl_->hold());
   VARVE_TRY(impl_->check_poison());
   const auto first = impl_->engine.first_waiting();
-  return first ? std::optional(impl_->engine.job(*first).eligible_at) : std::nullopt;
+  return first ? std::optional(first->first) : std::nullopt;
 }
 
 std::uint64_t JobStore::settled() const { return impl_->settled; }

@@ -89,7 +89,7 @@ Result<JobEngine> start_engine(std::expected<Candidate, Refusal> candidate,
   }
   JobEngine engine(std::move(candidate->jobs), *std::move(writer), options.insertion,
                    std::move(candidate->epoch), std::move(candidate->value_files));
-  std::ignore = engine.errors().load(&engine.jobs());  // reported when an error is to be stored
+  VARVE_TRY(engine.load_policies());
   if (options.enforce_timeouts) {
     engine.enforce_timeouts();
   }

@@ -223,7 +223,25 @@ Result<std::vector<ScheduleInfo>> JobStore::schedules() const {
   return impl_->scheduler.list();
 }
 
+Result<void> JobStore::set_policy(const std::string& queue_key, const QueuePolicy& policy) {
+  return impl_->transact_for([&] {
+    impl_->mutex.assume_held();
+    return impl_->engine.set_policy(queue_key, policy);
+  });
+}
+
+Result<QueuePolicies> JobStore::policies() const {
+  VARVE_ASSIGN(const auto lock, impl_->hold());
+  VARVE_TRY(impl_->check_poison());
+  return impl_->engine.policies();
+}
+
 Result<std::string> JobStore::listen(const ListenOptions& options) {
+  if (options.schedule_timeout_ms == 0 ||
+      std::chrono::milliseconds(options.schedule_timeout_ms) > std::chrono::days(1)) {
+    return fail(ErrorCode::invalid_argument, "schedule_timeout",
+                "the timeout of scheduled jobs must be from 1 ms to 24 hours");
+  }
   Impl& store = *impl_;
   return store.change([&]() -> Result<std::string> {
     store.mutex.assume_held();

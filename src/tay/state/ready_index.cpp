@@ -73,12 +73,4 @@ std::optional<std::uint32_t> ReadyIndex::first(std::uint64_t low, std::uint64_t 
                                                        : std::nullopt;
 }
 
-std::uint64_t ReadyIndex::earliest(const JobList& jobs) const {
-  std::uint64_t out = k_nil;
-  for (const auto& [key, heap] : heaps_) {
-    out = std::min(out, jobs[heap.front()].eligible_at);
-  }
-  return out;
-}
-
 }  // namespace varve::tay

@@ -38,8 +38,13 @@ class ReadyIndex {
 
   // The first job of the lowest group in [low, high] that has any.
   std::optional<std::uint32_t> first(std::uint64_t low, std::uint64_t high) const;
-  // The earliest time at which one of the jobs is eligible; k_nil if there is none.
-  std::uint64_t earliest(const JobList& jobs) const;
+  // Calls `take` with the first job of each such group.
+  template <class Take>
+  void for_each_first(std::uint64_t low, std::uint64_t high, Take take) const {
+    for (auto at = heaps_.lower_bound(low); at != heaps_.end() && at->first <= high; ++at) {
+      take(at->second.front());
+    }
+  }
 
  private:
   using Heap = std::vector<std::uint32_t>;

@@ -74,6 +74,9 @@ struct Command {
   std::string stdout_option = {};  // the output option for which `-` is stdout; others refuse it
   std::string no_dry_run = {};  // why a verb that writes has no --dry-run, and what to do instead
   std::string page = {};        // of the manual
+  // For a verb whose first operand is an action: their names, and the help of one of them.
+  std::string actions = {};
+  Command (*action_help)(const Command& verb, std::string_view action) = nullptr;
 };
 
 // Adds a verb to the table while the program starts.

@@ -93,6 +93,12 @@ std::string bash_completion(std::span<const Format* const> formats) {
   for (const Command* command : commands()) {
     const std::vector<Option> options = listed_options_of(*command, formats);
     values += bash_values(*command, options);
+    if (!command->actions.empty()) {
+      values += fmt::format(
+          "        {0}:{0}) [[ $current = -* ]] || {{ COMPREPLY=($(compgen -W '{1}' -- "
+          "\"$current\")); return; }} ;;\n",
+          command->name, command->actions);
+    }
     std::string names;
     for (const Option& option : options) {
       names += fmt::format("{}--{}", names.empty() ? "" : " ", option.name);
@@ -139,6 +145,9 @@ std::string zsh_completion(std::span<const Format* const> formats) {
     for (const Option& option : listed_options_of(*command, formats)) {
       cases += zsh_option(option) + " \\\n";
     }
+    if (!command->actions.empty()) {
+      cases += fmt::format("          '1:action:({})' \\\n", command->actions);
+    }
     const std::string words = operand_words(*command);
     cases += words.empty() ? "          '*:file:_files' ;;\n"
                            : fmt::format("          '1:word:({})' ;;\n", words);
@@ -171,6 +180,10 @@ std::string fish_completion(std::span<const Format* const> formats) {
     out += fmt::format("complete -c varve -f -n __fish_use_subcommand -a {} -d '{}'\n",
                        command->name, in_fish_quotes(command->summary));
     const std::string seen = fmt::format("'__fish_seen_subcommand_from {}'", command->name);
+    if (!command->actions.empty()) {
+      out += fmt::format("complete -c varve -f -n '__fish_prev_arg_in {}' -a '{}'\n", command->name,
+                         command->actions);
+    }
     if (const std::string words = operand_words(*command); !words.empty()) {
       out += fmt::format("complete -c varve -f -n {} -a '{}'\n", seen, words);
     }

@@ -21,7 +21,7 @@ namespace {
 constexpr std::string_view k_with_own_remedy =
     "frames-behind-end committed-end-ahead log-shorter-than-index key-missing key-mismatch "
     "decrypt-failed corrupt-transaction engine-refuses replace catalogue-missing "
-    "catalogue-mismatch catalogue-invalid";
+    "catalogue-mismatch catalogue-invalid damaged_policies";
 // The library checks the values of these options, and its messages know no command line.
 constexpr std::string_view k_checked_by_library =
     "did collection partition id table lexicon passphrase-file";

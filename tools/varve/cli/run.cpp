@@ -96,8 +96,12 @@ std::string program_help_text(const Session& session) {
   return program_help(session.context().formats, session.style(), session.width());
 }
 std::string command_help_text(const Session& session) {
-  return command_help(session.command(), session.context().formats, session.style(),
-                      session.width());
+  const Command& verb = session.command();
+  const std::vector<std::string>& operands = session.arguments().operands;
+  const bool names_action = verb.action_help != nullptr && !operands.empty() &&
+                            lists_word(verb.actions, operands.front());
+  return command_help(names_action ? verb.action_help(verb, operands.front()) : verb,
+                      session.context().formats, session.style(), session.width());
 }
 std::string version_output(const Session& session) {
   return version_text(session.context().formats);

@@ -4,8 +4,10 @@
 
 #include <array>
 #include <optional>
+#include <ranges>
 
 #include "cli/exit_codes.hpp"
+#include "io/text_file.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -17,22 +19,92 @@ namespace {
 
 struct JobUsage {
   std::string_view action;
-  std::string_view options;  // those of this command's own that apply
-  bool needs_id;
+  std::string_view operand;  // after the store
+  std::string_view description;
 };
 constexpr std::array k_job_usages = {
-    JobUsage{"serve",
-             "socket socket-mode crash-counts-as-attempt no-salvage drain metrics fair-queues "
-             "isolate-crashes cancel-replaced-schedules legacy-defaults",
-             false},
-    JobUsage{"add", "worker args queue id max-attempts timeout-ms at", false},
-    JobUsage{"list", "queue state limit long", false},
-    JobUsage{"show", "", true},
-    JobUsage{"retry", "state queue worker error dry-run", true},
-    JobUsage{"cancel", "", true},
-    JobUsage{"schedules", "", false},
-    JobUsage{"unschedule", "", true},
+    JobUsage{"add", "", "inserts a job and prints its id."},
+    JobUsage{"list", "",
+             "prints the jobs that match all filters, sorted by id. With --json it prints the "
+             "lines of `varve state`, to which --long adds `last_error`."},
+    JobUsage{"show", "ID", "prints a job with its result, and its last error with the traceback."},
+    JobUsage{"retry", "ID",
+             "makes a retryable or discarded job available now; with filters instead of an ID, all "
+             "that match."},
+    JobUsage{"cancel", "ID",
+             "ends a job that has not ended; with filters instead of an ID, all that match."},
+    JobUsage{"policy", "QUEUE",
+             "changes the given limits of a queue, and prints its policy. Without a QUEUE it "
+             "prints all policies."},
+    JobUsage{"pause", "QUEUE", "keeps the jobs of a queue from starting. Running jobs continue."},
+    JobUsage{"resume", "QUEUE", "lets the jobs of a paused queue start again."},
+    JobUsage{"schedules", "", "prints each schedule with its next due time."},
+    JobUsage{"unschedule", "ID", "ends a schedule. The jobs that it has inserted stay."},
+    JobUsage{"serve", "",
+             "owns the store until it is interrupted, runs its schedules, and serves varve.tasks "
+             "and Tay's SDK on a Unix socket. It prints failed runs and refused jobs to stderr. On "
+             "SIGTERM or SIGINT it starts no more jobs and waits for the running ones; a second "
+             "signal stops it at once. If a crash left an incomplete last record, it replaces the "
+             "store as `salvage --replace` does, which keeps the original."},
 };
+
+// An option's help has clauses of the form "list, retry: text", separated by "; ". Returns the text
+// for `action`; empty if the option does not apply to it.
+std::string job_option_help(const Option& option, std::string_view action) {
+  for (const auto part : std::views::split(option.help, std::string_view("; "))) {
+    const std::string clause(part.begin(), part.end());
+    const std::size_t colon = clause.find(": ");
+    if ((' ' + clause.substr(0, colon) + ',').contains(fmt::format(" {},", action))) {
+      return clause.substr(colon + 2);
+    }
+  }
+  return {};
+}
+
+std::string job_action_names(std::string_view separator) {
+  std::string out;
+  for (const JobUsage& usage : k_job_usages) {
+    out.append(out.empty() ? "" : separator).append(usage.action);
+  }
+  return out;
+}
+
+std::string job_description() {
+  std::string out =
+      "`varve job ACTION --help` describes one action. An action that changes the store returns "
+      "when the change is durable. While another process owns the store, it goes through that "
+      "process's socket, and exits with code 75 if there is none. The actions that only print take "
+      "no lock.";
+  for (const JobUsage& usage : k_job_usages) {
+    out += fmt::format("\n\n`{}` {}", usage.action, usage.description);
+  }
+  return out;
+}
+
+Command job_action_help(const Command& verb, std::string_view action) {
+  const JobUsage& usage = *std::ranges::find(k_job_usages, action, &JobUsage::action);
+  Command out = verb;
+  out.name = fmt::format("job {}", action);
+  out.description = fmt::format(
+      "`{}` {} `varve job --help` also lists the format's options, such as its budgets.", out.name,
+      usage.description);
+  out.operands = {{"STORE"}};
+  out.page = fmt::format("docs/queue/{}.md", usage.operand == "QUEUE"      ? "policies"
+                                             : action == "serve"           ? "server"
+                                             : action.contains("schedule") ? "schedules"
+                                                                           : "states");
+  if (!usage.operand.empty()) {
+    out.operands.push_back(
+        {std::string(usage.operand), "", lists_word("retry cancel policy", action)});
+  }
+  std::erase_if(out.examples,
+                [&](const Example& one) { return !one.arguments.starts_with(out.name + ' '); });
+  for (Option& option : out.options) {
+    option.help = job_option_help(option, action);
+  }
+  std::erase_if(out.options, [](const Option& option) { return option.help.empty(); });
+  return out;
+}
 
 std::unexpected<Error> job_usage_error(const std::string& message) {
   return fail(ErrorCode::invalid_argument, "usage", message + " (see `varve job --help`)");
@@ -43,12 +115,11 @@ Result<void> check_job_usage(const Session& session) {
   const std::string& action = operands.front();
   const auto usage = std::ranges::find(k_job_usages, action, &JobUsage::action);
   if (usage == k_job_usages.end()) {
-    return job_usage_error(fmt::format(
-        "'{}' is not serve, add, list, show, retry, cancel, schedules or unschedule", action));
+    return job_usage_error(fmt::format("'{}' is not one of {}", action, job_action_names(", ")));
   }
   bool has_filter = false;
   for (const char* name : {"state", "queue", "worker", "error"}) {
-    if (action == "retry" && session.has(name)) {
+    if (lists_word("retry cancel", action) && session.has(name)) {
       has_filter = true;
       // An unset shell variable must not select every job.
       if (session.arguments().value(name).empty()) {
@@ -58,17 +129,20 @@ Result<void> check_job_usage(const Session& session) {
   }
   if (!has_filter && session.has("dry-run")) {
     return job_usage_error(
-        "there is no --dry-run except for job retry with filters: the outcome depends on the state "
+        "there is no --dry-run except for job retry and cancel with filters: the outcome depends "
+        "on the state "
         "of the queue at that moment, which `job show` and `job list` print");
   }
   if (has_filter && operands.size() > 2) {
-    return job_usage_error("job retry takes an ID or filters, not both");
+    return job_usage_error("job " + action + " takes an ID or filters, not both");
   }
-  if (!has_filter && usage->needs_id != (operands.size() > 2 && !operands[2].empty())) {
-    return job_usage_error(usage->needs_id ? "ID is missing" : "job " + action + " takes no ID");
+  const bool has_operand = operands.size() > 2 && !operands[2].empty();
+  if (!has_filter && action != "policy" && usage->operand.empty() == has_operand) {
+    return job_usage_error(has_operand ? "job " + action + " takes no ID"
+                                       : fmt::format("{} is missing", usage->operand));
   }
   for (const Option& option : session.command().options) {
-    if (session.has(option.name) && !lists_word(usage->options, option.name)) {
+    if (session.has(option.name) && job_option_help(option, action).empty()) {
       return job_usage_error(fmt::format("--{} does not apply to job {}", option.name, action));
     }
   }
@@ -78,23 +152,37 @@ Result<void> check_job_usage(const Session& session) {
   return {};
 }
 
+Result<std::string> job_arguments(const Session& session) {
+  constexpr std::uint64_t k_max_args_text_bytes = std::uint64_t{4} << 20;
+  std::string text = session.arguments().value("args");
+  if (text.starts_with('@')) {
+    return io::read_text_file(session.context().files, text.substr(1), k_max_args_text_bytes);
+  }
+  return text;
+}
+
 Result<model::JobChange> job_change(const Session& session) {
   using Action = model::JobChange::Action;
   const Arguments& arguments = session.arguments();
   const std::string& action = arguments.operands.front();
   model::JobChange out;
-  if (action == "retry" && arguments.operands.size() == 2) {
-    out.action = Action::retry_matching;
+  if (action != "add" && arguments.operands.size() == 2) {
+    const bool cancels = action == "cancel";
+    const std::string_view states =
+        cancels ? "scheduled available executing retryable" : "discarded retryable";
+    out.action = cancels ? Action::cancel_matching : Action::retry_matching;
     out.filter = job_filter(arguments);
     out.only_count = arguments.has("dry-run");
-    out.error_text = arguments.value("error");
     for (const std::string& state : out.filter.states) {
-      if (state != "discarded" && state != "retryable") {
-        return job_usage_error("only discarded and retryable jobs can be retried");
+      if (!lists_word(states, state)) {
+        return job_usage_error(cancels ? "a job that has ended cannot be cancelled"
+                                       : "only discarded and retryable jobs can be retried");
       }
     }
     if (out.filter.states.empty()) {
-      out.filter.states = {"discarded", "retryable"};
+      for (const auto& state : split_words(states)) {
+        out.filter.states.emplace_back(state);
+      }
     }
     return out;
   }
@@ -111,7 +199,7 @@ Result<model::JobChange> job_change(const Session& session) {
     out.queue = arguments.value("queue");
   }
   if (arguments.has("args")) {
-    out.args_json = arguments.value("args");
+    VARVE_ASSIGN(out.args_json, job_arguments(session));
   }
   if (arguments.has("max-attempts")) {
     VARVE_ASSIGN(out.max_attempts, parse_count("max-attempts", arguments.value("max-attempts")));
@@ -138,9 +226,19 @@ Result<model::JobChange> job_change(const Session& session) {
   return out;
 }
 
+// A temporary server creates its store, so there may be no format to detect.
+Result<Target> job_target(Session& session, const std::string& path) {
+  for (const Format* format : session.context().formats) {
+    if (session.has("temporary") && format->descriptor().job_queue != nullptr) {
+      return target_of(session, *format, path);
+    }
+  }
+  return locate_target(session, path);
+}
+
 Result<int> perform_job_action(Session& session, const std::string& path) {
   const std::string& action = session.arguments().operands.front();
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const Target target, job_target(session, path));
   VARVE_ASSIGN(const auto* queue, model::as_job_queue(*target.format));
   if (action == "list" || action == "show") {
     return list_jobs(session, target, *queue,
@@ -149,17 +247,21 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
   if (action == "schedules") {
     return list_schedules(session, target, *queue);
   }
+  if (lists_word("policy pause resume", action)) {
+    return handle_policy(session, target, *queue);
+  }
   if (action == "serve") {
     return serve_jobs(session, target, *queue);
   }
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
   VARVE_ASSIGN(const WriteReport done, queue->change_job(session.context().files, target.path,
                                                          change, write_request(session, target)));
+  const std::string changed = action == "cancel" ? "cancelled" : "retried";
   if (session.json()) {
     print_write_report(session, target, done);
-  } else if (const Json* const retried = done.detail.find("retried")) {
-    session.out().print((done.dry_run ? "would retry " : "retried ") +
-                        terminal::counted(*retried->as_uint64(), "job") + '\n');
+  } else if (const Json* const count = done.detail.find(changed)) {
+    session.out().print((done.dry_run ? "would " + action : changed) + ' ' +
+                        terminal::counted(*count->as_uint64(), "job") + '\n');
   } else if (action == "unschedule") {
     if (const Json* const warning = done.detail.find("warning")) {
       session.warn_once(*warning->as_text());
@@ -191,29 +293,19 @@ const Registration k_job({
     .group = Group::write,
     .order = 9,
     .summary = "serve, add, list, retry or cancel jobs in a tay store",
-    .description =
-        "`serve` owns the store until it is interrupted, runs its schedules, and lets producers "
-        "and workers use it through a Unix socket, with the protocol of Tay's SDK tay-client. It "
-        "prints failed runs to stderr. On SIGTERM or SIGINT it starts no more jobs and waits for "
-        "the running ones; a second signal stops it at once. If a crash left an incomplete last "
-        "record, it replaces the "
-        "store as `salvage --replace` does, which keeps the original.\n\n"
-        "`add` inserts a job and prints its id. `retry` makes a retryable or discarded job "
-        "available now; with filters instead of an ID, all that match. `cancel` ends a job that "
-        "has not ended, and `unschedule` a schedule. Each returns when the change is durable. "
-        "While another process owns the store, they go through its socket; they exit with code 75 "
-        "if it does not listen.\n\n"
-        "`list`, `show` and `schedules` take no lock, and ask the server if one runs. `show` "
-        "includes the traceback of the job's last error. With --json, `list` prints the lines of "
-        "`varve state`; `show` and `list --long` add `last_error` to them.",
-    .operands = {{"ACTION", "serve, add, list, show, retry, cancel, schedules or unschedule"},
+    .description = job_description(),
+    .operands = {{"ACTION", job_action_names(", ")},
                  {"STORE", "a tay store"},
-                 {"ID", "show, retry, cancel: the job's id; unschedule: the schedule's", true}},
+                 {"ID", "the id of a job or a schedule, or the name of a queue", true}},
     .examples = {{"job add jobs --worker mail.send", "insert a job"},
                  {"job list jobs --state discarded", "show the jobs that failed every attempt"},
                  {"job serve jobs", "accept producers and workers on a socket"},
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
+                 {"job cancel jobs --worker newsletter", "cancel all jobs of one task"},
+                 {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
+                 {"job pause jobs bulk", "hold a queue back"},
+                 {"job resume jobs bulk", "let it continue"},
                  {"job schedules jobs", "show when each schedule runs next"}},
     .options =
         {{"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
@@ -231,25 +323,45 @@ const Registration k_job({
           "serve: cancel a task's old schedule when an SDK declares only a new one"},
          {"legacy-defaults", "",
           "serve: give an SDK's jobs ten attempts, and its intervals a first run after one period"},
+         {"schedule-timeout", "DURATION",
+          "serve: the timeout of jobs that an SDK schedules without one (default 30s)"},
+         {"temporary", "ROLE",
+          "serve: as varve.tasks does, create a missing store, make way for a permanent server, "
+          "and stop when the pipe on stdin is closed",
+          0, false, "producer worker"},
          {"metrics", "ADDR:PORT",
           "serve: serve Prometheus metrics at /metrics, and /healthz, on this address"},
-         {"worker", "KEY", "add: the worker that is to run the job; retry: only its jobs"},
-         {"args", "JSON", "add: the arguments, a JSON object (default {})"},
-         {"queue", "KEY", "add: the queue (default `default`); list, retry: only this queue"},
+         {"worker", "KEY",
+          "add: the task that the job runs; list, retry, cancel: only jobs of this task"},
+         {"args", "JSON", "add: the arguments, a JSON object or @FILE (default {})"},
+         {"queue", "KEY",
+          "add: the queue (default `default`); list, retry, cancel: only this queue"},
          {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},
          {"max-attempts", "N", "add: attempts before the job is discarded (default 10)"},
          {"timeout-ms", "DURATION",
-          "add: the time limit of one attempt (default 30s; a bare number is milliseconds)"},
+          "add: the time limit of one attempt (default 30s, and a bare number is milliseconds)"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
-         {"state", "STATE", "list, retry: only jobs in this state", 0, true,
+         {"state", "STATE", "list, retry, cancel: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},
-         {"error", "TEXT", "retry: only jobs whose last error contains TEXT, in either case"},
-         {"dry-run", "", "retry: only count the jobs that the filters select"},
+         {"error", "TEXT",
+          "list, retry, cancel: only jobs whose last error contains TEXT, in either case"},
+         {"dry-run", "", "retry, cancel: only count the jobs that the filters select"},
          {"long", "", "list: always a table, with times and errors"},
-         {"limit", "N", "list: at most N jobs"}},
+         {"limit", "N", "list: at most N jobs"},
+         {"newest", "", "list: the newest jobs first"},
+         {"concurrency", "N", "policy: run at most N jobs at once (0 for no limit)"},
+         {"rate", "N/PERIOD",
+          "policy: start at most N jobs in any period, such as 5/s or 100/15m (0 for no limit)"},
+         {"priority", "N", "policy: queues with a higher number run first (default 0)"},
+         {"backoff", "DURATION",
+          "policy: the wait after a first failure, which then doubles (0 for 1s up to 1m)"},
+         {"max-backoff", "DURATION", "policy: where that doubling ends (default 1d)"},
+         {"reset", "", "policy: remove the queue's limits and its pause first"}},
     .shared = k_json_option | k_open_options,
     .run = run_job,
-    .page = "docs/queue/first-job.md",
+    .page = "docs/queue/states.md",
+    .actions = job_action_names(" "),
+    .action_help = job_action_help,
 });
 
 }  // namespace

@@ -14,7 +14,11 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
 Result<int> list_schedules(Session& session, const Target& target,
                            const model::JobQueueFormat& queue);
 
-// From --state, --queue and --worker.
+// `policy`, `pause` and `resume`.
+Result<int> handle_policy(Session& session, const Target& target,
+                          const model::JobQueueFormat& queue);
+
+// From --state, --queue, --worker and --error.
 model::JobFilter job_filter(const Arguments& arguments);
 
 }  // namespace varve::cli

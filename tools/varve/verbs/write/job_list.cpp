@@ -16,6 +16,9 @@ namespace varve::cli {
 
 namespace {
 
+// A longer table is printed in parts, each with its own column widths.
+constexpr std::size_t k_table_part_bytes = std::size_t{4} << 20;
+
 // A pipe gets one line per row, however long.
 std::size_t listing_width(const Session& session) {
   return session.width() == terminal::k_pipe_width ? std::size_t{1} << 30 : session.width();
@@ -25,7 +28,7 @@ std::size_t listing_width(const Session& session) {
 class ListedJobSink final : public BatchSink {
  public:
   ListedJobSink(StoreView& view, const model::JobListing& listing, model::FindJobFailure failure)
-      : view_(view), listing_(listing), failure_(std::move(failure)) {}
+      : view_(view), listing_(listing), failure_(std::move(failure)), left_(listing.limit) {}
 
   Result<bool> consume(Batch batch) override {
     const auto column = [&](std::string_view name) -> const Column& {
@@ -38,7 +41,7 @@ class ListedJobSink final : public BatchSink {
       view_.render(Face::state, batch, options, lines);
     }
     std::string_view rest = lines;
-    for (std::size_t row = 0; row < batch.rows; ++row) {
+    for (std::size_t row = 0; row < batch.rows && left_ != 0; ++row) {
       const auto time = [&](std::string_view name) {
         const Column& values = column(name);
         return values.is_null(row) ? std::nullopt : std::optional(values.value<std::uint64_t>(row));
@@ -55,38 +58,53 @@ class ListedJobSink final : public BatchSink {
       job.eligible_at = time("eligible_at");
       job.attempted_at = time("attempted_at");
       job.completed_at = time("completed_at");
-      job.failure = failure_(job.id, job.inserted_at);
+      if (!listing_.filter.id.empty() && !column("result_json").is_null(row)) {
+        job.result_json = column("result_json").bytes(row);
+      }
+      job.next_attempt = column("next_attempt").value<std::uint32_t>(row);
+      job.failure = failure_(job);
+      if (job.failure.retry_at) {
+        job.eligible_at = job.failure.retry_at;
+      }
       job.line = rest.substr(0, rest.find('\n') + 1);
       rest.remove_prefix(job.line.size());
-      listing_.take(std::move(job));
+      if (model::error_mentions(job.failure.message, listing_.filter.error)) {
+        --left_;
+        listing_.take(std::move(job));
+      }
     }
-    return true;
+    return left_ != 0;
   }
 
  private:
   StoreView& view_;
   const model::JobListing& listing_;
   model::FindJobFailure failure_;
+  std::uint64_t left_;
 };
 
 Result<int> scan_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue,
                       ScanRequest request, const model::JobListing& listing) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
-  if (listing.lines && listing.filter.id.empty() && !session.has("long")) {
+  const bool by_error = !listing.filter.error.empty();
+  if (by_error) {
+    request.limit = ScanRequest().limit;  // the sink counts the matches
+  } else if (listing.lines && listing.filter.id.empty() && !session.has("long")) {
     return print_rows(session, target, *view, request);
   }
   for (const auto& field : view->schema(Face::state).fields) {
-    if (field.name != "result_json") {
+    if (field.name != "result_json" || !listing.filter.id.empty()) {
       request.columns.emplace_back(field.name);
     }
   }
-  auto failures = queue.job_failures(session.context().files, target.path);
-  if (!failures) {
-    session.warn_once("the jobs' errors are not shown: " + failures.error().text());
-    failures = [](std::string_view, std::uint64_t) { return model::JobFailure(); };
+  auto failure = queue.job_failures(session.context().files, target.path);
+  if (!failure && !by_error) {
+    session.warn_once("the jobs' errors are not shown: " + failure.error().text());
+    failure = [](const model::ListedJob&) { return model::JobFailure(); };
   }
+  VARVE_TRY(failure);
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  ListedJobSink sink(*view, listing, *std::move(failures));
+  ListedJobSink sink(*view, listing, *std::move(failure));
   FindingPrinter findings(session, target.path, limit);
   const auto summary = view->scan(request, sink, findings);
   findings.finish();
@@ -114,6 +132,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
       table.add({name, job_time(time)});
     }
   }
+  if (!job.result_json.empty()) {
+    table.add({"result", terminal::printable(job.result_json)});
+  }
   if (!job.failure.message.empty()) {
     table.add({"error", terminal::printable(job.failure.message)});
   }
@@ -128,7 +149,8 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
 }
 
 // Scripts rely on the first six columns.
-std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, std::size_t width) {
+std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool with_head,
+                      std::size_t width) {
   std::vector<std::string> head = {"id", "state", "attempt", "queue", "worker", "args"};
   if (always_long || std::ranges::any_of(jobs, [](const model::ListedJob& job) {
         return job.attempted_at || !job.failure.message.empty();
@@ -136,7 +158,9 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, std:
     head.insert(head.end(), {"max_attempts", "added", "started", "due", "error"});
   }
   terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));
-  table.add(head);
+  if (with_head) {
+    table.add(head);
+  }
   for (model::ListedJob& listed : jobs) {
     const model::ListedJob job = std::move(listed);
     std::vector<std::string> cells = {job.id,
@@ -167,7 +191,11 @@ std::string line_with_error(const model::ListedJob& job) {
 }  // namespace
 
 model::JobFilter job_filter(const Arguments& arguments) {
-  return {arguments.values("state"), arguments.values("queue"), arguments.value("worker"), {}};
+  return {arguments.values("state"),
+          arguments.values("queue"),
+          arguments.value("worker"),
+          {},
+          arguments.value("error")};
 }
 
 Result<int> list_jobs(Session& session, Target target, const model::JobQueueFormat& queue,
@@ -182,10 +210,17 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     target.predicate.terms.push_back({"job", id});
   }
   VARVE_ASSIGN(ScanRequest request, scan_request(session, target, Face::state));
+  for (const char* name : {"worker", "newest"}) {
+    if (session.has(name)) {
+      request.predicate.terms.push_back({name, session.arguments().value(name)});
+    }
+  }
   const bool is_long = session.has("long");
   const bool as_table =
       !shows && !session.json() && (is_long || session.width() == terminal::k_pipe_width);
   std::vector<model::ListedJob> rows;
+  std::size_t row_bytes = 0;
+  bool is_first_part = true;
   bool found = false;
   model::JobListing listing{job_filter(session.arguments()),
                             request.limit,
@@ -193,6 +228,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
                             session.int64_as_string(),
                             {}};
   listing.filter.id = id;
+  listing.newest_first = session.has("newest");
   listing.take = [&](model::ListedJob job) {
     found = true;
     if (session.json()) {
@@ -203,7 +239,13 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
       std::string().swap(job.failure.traceback);
     }
     if (as_table) {
+      row_bytes += sizeof job + job.args_json.size() + job.failure.message.size();
       rows.push_back(std::move(job));
+      if (row_bytes > k_table_part_bytes) {  // later jobs may need all columns
+        row_bytes = 0;
+        session.out().print(job_table(std::exchange(rows, {}), true,
+                                      std::exchange(is_first_part, false), listing_width(session)));
+      }
     } else {
       session.print_report(job_block(job, session.width()));
     }
@@ -218,7 +260,8 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     return fail(ErrorCode::invalid_argument, reasons::k_unknown_job, "the store has no job " + id);
   }
   if (as_table) {
-    session.out().print(job_table(std::move(rows), is_long, listing_width(session)));
+    session.out().print(job_table(std::move(rows), is_long || !is_first_part, is_first_part,
+                                  listing_width(session)));
   } else if (!found && !session.json()) {
     session.out().print("no jobs\n");
   }

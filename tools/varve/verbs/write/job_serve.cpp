@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve job serve`: its options, messages, metrics and notifications for systemd.
 #include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <mutex>
@@ -63,6 +65,11 @@ class JobMonitor {
   std::unique_ptr<serve::HttpServer> server_;  // last, because its handlers use the other members
 };
 
+bool has_stdin_ended() {
+  pollfd input{STDIN_FILENO, 0, 0};
+  return ::poll(&input, 1, 0) > 0;
+}
+
 }  // namespace
 
 Result<int> serve_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue) {
@@ -81,8 +88,23 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
       return fail(ErrorCode::invalid_argument, "drain", "--drain: the maximum is 24h");
     }
   }
+  if (session.has("schedule-timeout")) {
+    VARVE_ASSIGN(const auto timeout,
+                 parse_duration("schedule-timeout", session.arguments().value("schedule-timeout")));
+    // A value that is too large stays too large, so that the library refuses it.
+    service.schedule_timeout_ms = static_cast<std::uint32_t>(
+        std::min<std::chrono::milliseconds>(timeout, std::chrono::days(2)).count());
+  }
+  const bool temporary = session.has("temporary");
+  if (temporary) {
+    using enum model::JobService::Rank;
+    service.rank = session.arguments().value("temporary") == "worker" ? for_worker : for_producer;
+  }
   std::mutex printing;
   service.log = [&](std::string_view sentence) {
+    if (temporary) {  // its worker prints the traceback to the same stderr
+      sentence = sentence.substr(0, sentence.find('\n'));
+    }
     std::string lines;
     for (const auto line : std::views::split(sentence, '\n')) {
       if (!line.empty()) {
@@ -129,7 +151,9 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
     return bound;
   };
   const SignalGuard signals;
-  service.stop = [] { return SignalGuard::pending() != 0; };
+  service.stop = [temporary] {
+    return SignalGuard::pending() != 0 || (temporary && has_stdin_ended());
+  };
   VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service,
                              write_request(session, target)));
   return k_done;

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The policies of a store's queues, as JSON and on disk. The format has no place for them, so they
+// are in a file in the store's root, which the original engine ignores. It is one record whose
+// payload is the text {"policies": [...]}, and is replaced atomically.
+#pragma once
+
+#include <string_view>
+
+#include "tay/payload/map_fields.hpp"
+#include "varve/file_system.hpp"
+#include "varve/json.hpp"
+#include "varve/tay_policy.hpp"
+
+namespace varve::tay {
+
+// ErrorCode::invalid_argument, reason `invalid_policy`.
+Result<void> check_policy(std::string_view queue, const QueuePolicy& policy);
+// `policy` with the members of the map `changes`, which have the names of its fields. Errors as
+// above.
+Result<QueuePolicy> changed_policy(QueuePolicy policy, ByteSpan changes);
+Json policy_json(const QueuePolicy& policy);
+// Each element of `policies` has the members `queue` and `policy`.
+Json policies_json(const QueuePolicies& policies);
+
+// Empty without the file. ErrorCode::damaged, reason `damaged_policies`, unless it is intact.
+Result<QueuePolicies> read_policies(const io::Directory& root);
+// Durable when it returns. The caller holds the store's lock.
+Result<void> write_policies(io::Directory& root, const QueuePolicies& policies);
+
+}  // namespace varve::tay

@@ -19,7 +19,7 @@ set_target_properties(varve_python PROPERTIES OUTPUT_NAME _varve CXX_VISIBILITY_
   LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve")
 # What the static library has stays inside the module.
 target_link_options(varve_python PRIVATE -Wl,--exclude-libs,ALL)
-file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
+file(GLOB_RECURSE package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
      varve/*.py varve/*.pyi varve/py.typed)
 foreach(file ${package_files})
   configure_file("${file}" "${file}" COPYONLY)
@@ -31,6 +31,11 @@ foreach(extension sqlite/varve_sqlite.so duckdb/varve.duckdb_extension ../tools/
   file(CREATE_LINK "../../../../${extension}" "${CMAKE_CURRENT_BINARY_DIR}/varve/lib/varve/${name}"
        SYMBOLIC)
 endforeach()
+
+# Where varve.tasks looks for the job server.
+file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve/bin")
+file(CREATE_LINK ../../../../tools/varve/varve "${CMAKE_CURRENT_BINARY_DIR}/varve/bin/varve"
+     SYMBOLIC)
 
 # A wheel of the module alone, for this machine's libraries. It needs no packaging tools.
 set(VARVE_WHEEL_DIR "${CMAKE_CURRENT_BINARY_DIR}/wheel" CACHE INTERNAL "Where the wheel is put")

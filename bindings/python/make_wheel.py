@@ -40,9 +40,9 @@ def main():
     info = f"varve-{options.version}.dist-info"
 
     files = {}
-    for path in sorted(pathlib.Path(options.package).iterdir()):
-        if path.suffix in {".py", ".pyi", ".so", ".typed"}:
-            files[f"varve/{path.name}"] = path.read_bytes()
+    for path in sorted(pathlib.Path(options.package).rglob("*")):
+        if path.suffix in {".py", ".pyi", ".so", ".typed"} and not path.is_symlink():
+            files[f"varve/{path.relative_to(options.package)}"] = path.read_bytes()
     for name in ("LICENSE-MIT", "LICENSE-APACHE"):
         files[f"{info}/{name}"] = pathlib.Path(options.licenses, name).read_bytes()
     files[f"{info}/METADATA"] = METADATA.format(version=options.version).encode()

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""varve.tasks compared with huey on SQLite, each with its own worker command.
+
+Four processes enqueue, each waiting for one acknowledgement at a time, and four worker threads or
+processes run the jobs and store their results. Both queues sync before they acknowledge. The clock
+runs from the first enqueue until every result is stored. The same work is then done in a store
+that also has a paused queue of --paused jobs, and that queue is listed.
+"""
+import contextlib
+import itertools
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+
+from job_backlog import BATCH, Connection, server
+from measure import VARVE, Report, options, scratch_directory
+
+PRODUCERS = 4
+TASK = """
+@app.task()
+def send(to, order):
+    return f"{to} {order}"
+"""
+MODULES = {
+    "varve": f"""from varve.tasks import App
+app = App("jobs", timeout=600){TASK}
+enqueue, wait = send.enqueue, lambda job: job.result()""",
+    "huey": f"""from huey import SqliteHuey
+app = SqliteHuey(filename="huey.db", fsync=True, timeout=600){TASK}
+enqueue, wait = send, lambda job: job.get(blocking=True, max_delay=0.1)"""}
+PRODUCER = """import shop, sys
+shop.wait(shop.enqueue("", 0))
+print(flush=True)
+for order in range(int(input())):
+    job = shop.enqueue("ada@example.org", order)
+shop.wait(job)
+print(flush=True)
+input()"""
+
+
+@contextlib.contextmanager
+def python(directory: pathlib.Path, *arguments: str) -> Iterator["subprocess.Popen[bytes]"]:
+    with subprocess.Popen([sys.executable, "-B", *arguments], cwd=directory, bufsize=0,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+            process.wait()
+
+
+def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
+    (directory / "shop.py").write_text(MODULES[queue])
+    if not (package := directory / "varve").exists():  # the layer needs no native module
+        package.mkdir()
+        (package / "__init__.py").touch()
+        (package / "bin").symlink_to(pathlib.Path(VARVE).resolve().parent)
+        (package / "tasks").symlink_to(
+            pathlib.Path(__file__).resolve().parents[1] / "bindings/python/varve/tasks")
+    subprocess.run([sys.executable, "-Bc", "import shop"], cwd=directory, check=True)
+    worker = (f"varve.tasks shop --quiet --{kind} 4" if queue == "varve" else
+              "huey.bin.huey_consumer shop.app -q -n -w 4 -d 0.001 -m 0.01 -k "
+              + ("thread" if kind == "threads" else "process"))
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(python(directory, "-m", *worker.split()))
+        producers = [stack.enter_context(python(directory, "-c", PRODUCER))
+                     for _ in range(PRODUCERS)]
+        assert all(one.stdout and one.stdout.readline() for one in producers)
+        began = time.monotonic()
+        assert all(one.stdin and one.stdin.write(b"%d\n" % jobs) for one in producers)
+        assert all(one.stdout and one.stdout.readline() for one in producers)
+        seconds = time.monotonic() - began
+    return jobs * PRODUCERS / seconds
+
+
+def fill_paused(store: pathlib.Path, jobs: int) -> None:
+    for words in (["init", "--format", "tay", "--format-version", "2", str(store)],
+                  ["job", "pause", str(store), "bulk"]):
+        subprocess.run([VARVE, *words], check=True, stdout=subprocess.DEVNULL)
+    with server(str(VARVE), store):
+        client = Connection(store)
+        for _ in range(jobs // BATCH):
+            client.ask("enqueue", BATCH, task="shop.send", args={"to": "ada", "order": 1},
+                       options={"queue": "bulk"})
+
+
+def listing_mib(store: pathlib.Path, jobs: int) -> float:
+    with subprocess.Popen([VARVE, "job", "list", store, "--queue", "bulk", "--newest"],
+                          stdout=subprocess.PIPE) as process:
+        assert process.stdout and sum(1 for _ in process.stdout) == jobs + 1
+        return float(os.wait4(process.pid, 0)[2].ru_maxrss) / 1024
+
+
+def main() -> None:
+    parser = options(__doc__)
+    parser.add_argument("--jobs", type=int, default=2000, help="per producer")
+    parser.add_argument("--paused", type=int, default=1_000_000, help="a multiple of 1,000")
+    arguments = parser.parse_args()
+    report = Report("job_tasks")
+    rates: dict[str, list[float]] = {}
+    with scratch_directory() as kept:
+        store = pathlib.Path(kept, "jobs")
+        fill_paused(store, arguments.paused)
+        with server(str(VARVE), store, "--fair-queues", "--isolate-crashes"):
+            report.note("job list of the paused queue", listing_mib(store, arguments.paused), "MiB")
+            for _ in range(arguments.rounds):
+                rates.setdefault("varve, with the paused queue", []).append(
+                    rate(store.parent, "varve", "threads", arguments.jobs))
+                for kind, queue in itertools.product(("threads", "processes"), MODULES):
+                    with scratch_directory() as directory:
+                        rates.setdefault(f"{queue}, {kind}", []).append(
+                            rate(pathlib.Path(directory), queue, kind, arguments.jobs))
+    medians = {name: statistics.median(values) for name, values in rates.items()}
+    for name, values in rates.items():
+        report.note(name, medians[name], "jobs/s")
+        report.note(f"{name}, spread", (max(values) - min(values)) / medians[name], "of the median")
+    for kind in "threads", "processes":
+        report.note(f"time per job in {kind}, of huey's",
+                    medians[f"huey, {kind}"] / medians[f"varve, {kind}"], "times")
+    report.note("time per job with the paused queue",
+                medians["varve, threads"] / medians["varve, with the paused queue"], "times")
+    report.write(arguments.json)
+
+
+if __name__ == "__main__":
+    main()

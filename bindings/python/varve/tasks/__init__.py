@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Background tasks in a durable queue; see docs/queue/first-job.md.
+
+    app = App("jobs")
+
+    @app.task(retries=3)
+    def greet(name):
+        return f"Hello, {name}"
+
+    greet.enqueue("Ada").result(timeout=10)
+
+`python -m varve.tasks MODULE` runs the jobs."""
+from ._app import App, Task
+from ._client import QueueError
+from ._handle import JobFailed, JobHandle
+from ._run import CurrentJob, GiveUp, RetryLater, current_job
+from ._testing import MemoryJob, MemoryQueue
+
+__all__ = ["App", "CurrentJob", "GiveUp", "JobFailed", "JobHandle", "MemoryJob", "MemoryQueue",
+           "QueueError", "RetryLater", "Task", "current_job"]

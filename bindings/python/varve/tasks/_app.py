@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Declaring tasks and enqueueing their jobs."""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import copy
+import datetime
+import functools
+import inspect
+import os
+import pathlib
+import random
+import sys
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Generic, Protocol, TypeVar, overload
+
+from ._client import Client, QueueError, TemporaryServer, accepted, frame
+from ._handle import JobHandle
+from ._testing import MemoryQueue
+from ._values import Duration, Message, check_json, milliseconds
+
+if sys.version_info >= (3, 10):
+    from typing import ParamSpec
+else:
+    ParamSpec = TypeVar  # only type checkers need the difference
+
+P = ParamSpec("P")
+R = TypeVar("R")
+T = TypeVar("T")
+_DAY = 86_400
+_MAX_RETRIES = 65_534
+# Their replies must fit in what the server buffers, because they are read afterwards.
+_JOBS_PER_WRITE = 500
+_JITTER = 0.1  # so that jobs which failed together do not return together
+
+
+def _name_of(function: Callable[..., Any]) -> str:
+    module = function.__module__
+    if module in ("__main__", "__mp_main__"):  # the worker imports it under its real name
+        main = sys.modules[module]
+        module = (main.__spec__.name if main.__spec__
+                  else pathlib.Path(getattr(main, "__file__", module)).stem)
+    return f"{module}.{function.__qualname__}"
+
+
+class Task(Generic[P, R]):
+    """What `App.task` makes of a function. Calling it runs the function directly."""
+
+    name: str
+
+    def __init__(self, app: App, function: Callable[P, R], name: str, queue: str, retries: int,
+                 backoff_ms: int | None, max_backoff_ms: int, timeout_ms: int,
+                 schedule: Message | None) -> None:
+        functools.update_wrapper(self, function)
+        self.name, self._app, self._function = name, app, function
+        # A decorator may supply arguments of the function that it wraps.
+        self._signature = inspect.signature(function, follow_wrapped=False)
+        self._retries, self._timeout_ms, self._schedule = retries, timeout_ms, schedule
+        self._backoff_ms, self._max_backoff_ms = backoff_ms, max_backoff_ms
+        self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
+        self._unique: str | None = None
+        if schedule is not None:
+            self._request((), {})  # its jobs have no arguments
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return self._function(*args, **kwargs)
+
+    def using(self, *, delay: Duration | None = None, at: datetime.datetime | None = None,
+              unique: str | None = None, queue: str | None = None) -> Task[P, R]:
+        """A copy whose jobs start after `delay` or from `at`, or in another `queue`. While a job of
+        this task with the key `unique` has not ended, `enqueue` returns that job instead."""
+        other = copy.copy(self)
+        other._options = dict(self._options)
+        if delay is not None and at is not None:
+            raise ValueError("give either delay or at")
+        if delay is not None:
+            other._options.update(delay_ms=milliseconds("delay", delay), run_at=None)
+        if at is not None:
+            if not isinstance(at, datetime.datetime):
+                raise TypeError(f"at must be a datetime, not {at!r}")
+            other._options.update(delay_ms=None, run_at=max(round(at.timestamp() * 1000), 0))
+        if queue is not None:
+            other._options["queue"] = queue
+        if unique is not None:
+            if not isinstance(unique, str):
+                raise TypeError(f"unique must be a key as text, not {unique!r}")
+            other._unique = unique
+        return other
+
+    @overload
+    def enqueue(self: Task[P, Coroutine[Any, Any, T]], /, *args: P.args,
+                **kwargs: P.kwargs) -> JobHandle[T]: ...
+
+    @overload
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]: ...
+
+    def enqueue(self, /, *args: Any, **kwargs: Any) -> JobHandle[Any]:
+        """Adds a job, and returns when it is on disk. Raises TypeError or ValueError if the
+        arguments do not fit the function or are not JSON."""
+        (reply,) = self._app._exchange([self._request(args, kwargs)])
+        return self._app.job(accepted(reply)["job_id"])
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[Any]:
+        """As `enqueue`, without blocking the event loop."""
+        return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
+
+    def enqueue_many(
+            self, calls: Iterable[tuple[Any, ...] | Mapping[str, Any]]) -> list[JobHandle[Any]]:
+        """Adds a job for each tuple of arguments or dict of keyword arguments. All are checked
+        first, and hundreds share one sync. After a QueueError some may be stored."""
+        requests = []
+        for call in calls:
+            if not isinstance(call, (tuple, Mapping)):
+                raise TypeError("each call must be a tuple of arguments, such as (x,), or a dict "
+                                f"of keyword arguments, not {type(call).__name__}")
+            requests.append(self._request(call, {}) if isinstance(call, tuple)
+                            else self._request((), call))
+        ids: dict[int, str] = {}
+        try:
+            for first in range(0, len(requests), _JOBS_PER_WRITE):
+                replies = self._app._exchange(requests[first:first + _JOBS_PER_WRITE])
+                ids.update((position, reply["job_id"])
+                           for position, reply in enumerate(replies, first) if "job_id" in reply)
+                for reply in replies:
+                    accepted(reply)
+        except QueueError as error:
+            error.enqueued = ids
+            raise
+        return [self._app.job(job_id) for job_id in ids.values()]
+
+    def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+        """A job stores its arguments by name, as `varve job add` and Tay's SDK do."""
+        try:
+            bound = self._signature.bind(*args, **kwargs)
+        except TypeError as error:
+            raise TypeError(f"{self.name}: {error}") from None
+        named: Message = {}
+        for name, value in bound.arguments.items():
+            check_json(f"the argument {name} of {self.name}", value, 2)
+            if self._signature.parameters[name].kind is not inspect.Parameter.VAR_KEYWORD:
+                named[name] = value
+            elif taken := value.keys() & self._signature.parameters.keys() - {name}:
+                raise TypeError(f"{self.name}: the keyword {taken.pop()} names another parameter")
+            else:
+                named.update(value)
+        # With its own id, a request whose reply was lost can be repeated.
+        return frame("enqueue", task=self.name, args=named, unique=self._unique,
+                     options={**self._options, "id": os.urandom(16).hex()})
+
+    def _call(self, named: Message) -> Any:
+        args: list[Any] = []
+        for name, parameter in self._signature.parameters.items():
+            if name not in named or parameter.kind > parameter.VAR_POSITIONAL:
+                break
+            value = named.pop(name)
+            args += value if parameter.kind is parameter.VAR_POSITIONAL else [value]
+        return self._function(*args, **named)
+
+    def _terms(self, attempt: int) -> Message:
+        """Sent when a run starts, so that the options also hold for a job from another producer."""
+        wait = self._backoff_ms
+        if wait is not None:
+            wait = min(wait << attempt - 1, max(wait, self._max_backoff_ms))
+            wait += round(wait * _JITTER * random.random())
+        return {"timeout_ms": self._timeout_ms, "retry_in_ms": wait,
+                "last": attempt > self._retries}
+
+
+class _Decorator(Protocol):
+    def __call__(self, function: Callable[P, R], /) -> Task[P, R]: ...
+
+
+class App:
+    """The tasks of the queue in the directory `path`, which is created when it is first used.
+    Threads and forked processes may share an App. A duration is seconds or a timedelta.
+
+    A process that finds no server starts a temporary one, unless `start_server` is False. A call
+    waits up to `timeout` for a server. `retention` is how long that server keeps ended jobs; by
+    default it is the store's own, and seven days in a new store."""
+
+    def __init__(self, path: str | os.PathLike[str], *, retention: Duration | None = None,
+                 timeout: Duration = 20, start_server: bool = True) -> None:
+        self._path = os.path.abspath(path)
+        self._timeout = max(milliseconds("timeout", timeout), 1) / 1000
+        self._starts_server = start_server
+        self._server_options = (
+            [] if retention is None else [f"--retention={milliseconds('retention', retention)}ms"])
+        self._tasks: dict[str, Task[Any, Any]] = {}
+        self._policies: dict[str, Message] = {}
+        self._clients: dict[int, Client] = {}  # by process
+        self._memory: MemoryQueue | None = None
+
+    @overload
+    def task(self, function: Callable[P, R], /) -> Task[P, R]: ...
+
+    @overload
+    def task(self, /, *, name: str | None = ..., queue: str = ..., retries: int = ...,
+             backoff: Duration | None = ..., max_backoff: Duration = ..., timeout: Duration = ...,
+             cron: str | None = ..., every: Duration | None = ...,
+             timezone: str = ...) -> _Decorator: ...
+
+    def task(self, function: Callable[..., Any] | None = None, /, *, name: str | None = None,
+             queue: str = "default", retries: int = 0, backoff: Duration | None = None,
+             max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
+             every: Duration | None = None, timezone: str = "UTC") -> Any:
+        """Decorates a plain or async function. See docs/queue/tasks.md for the options."""
+        timeout_ms = milliseconds("timeout", timeout)
+        if not 1 <= timeout_ms <= _DAY * 1000:
+            raise ValueError("timeout must be from 1 ms to 24 hours")
+        if type(retries) is not int or not 0 <= retries <= _MAX_RETRIES:
+            raise ValueError(f"retries must be an integer from 0 to {_MAX_RETRIES}")
+        if cron is not None and every is not None:
+            raise ValueError("give either cron or every")
+        schedule: Message | None = None if cron is None else {"cron": cron, "timezone": timezone}
+        if every is not None:
+            schedule = {"every": {"seconds": milliseconds("every", every) / 1000}}
+
+        def decorate(decorated: Callable[..., Any]) -> Task[Any, Any]:
+            task: Task[Any, Any] = Task(
+                self, decorated, name or _name_of(decorated), queue, retries,
+                None if backoff is None else milliseconds("backoff", backoff),
+                milliseconds("max_backoff", max_backoff), timeout_ms, schedule)
+            if _name_of(self._tasks.get(task.name, task)._function) != _name_of(decorated):
+                raise ValueError(f"two tasks have the name {task.name}")
+            self._tasks[task.name] = task
+            return task
+
+        return decorate if function is None else decorate(function)
+
+    def queue(self, name: str, *, concurrency: int = 0, rate: int = 0, per: Duration = 1,
+              priority: int = 0, backoff: Duration = 0, max_backoff: Duration = 86_400) -> None:
+        """Declares the policy of a queue, which a worker stores when it starts. That does not end
+        a pause. See docs/queue/policies.md."""
+        self._policies[name] = {
+            "concurrency": concurrency, "rate": rate, "rate_period_ms": milliseconds("per", per),
+            "priority": priority, "backoff_ms": milliseconds("backoff", backoff),
+            "max_backoff_ms": milliseconds("max_backoff", max_backoff)}
+
+    def job(self, job_id: str) -> JobHandle[Any]:
+        """The handle of a job that was enqueued earlier."""
+        # A handle from a test never reaches the real queue, even after its block.
+        return JobHandle((self._memory or self)._exchange, job_id)
+
+    @contextlib.contextmanager
+    def testing(self, *, eager: bool = False) -> Iterator[MemoryQueue]:
+        """Within the `with` block, jobs go to a MemoryQueue. They run when their result is awaited
+        or its `run` is called, or with `eager` as soon as they are enqueued."""
+        outer, self._memory = self._memory, MemoryQueue(self._tasks.__getitem__, eager)
+        try:
+            yield self._memory
+        finally:
+            self._memory = outer
+
+    def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
+        if self._memory is not None:
+            return self._memory._exchange(frames)
+        if (client := self._clients.get(os.getpid())) is None:
+            server = TemporaryServer(self._path, "producer", self._server_options)
+            client = self._clients.setdefault(os.getpid(), Client(
+                self._path, self._timeout, server if self._starts_server else None))
+        return client.exchange(frames)

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Connections to the job server, and the temporary server of a process that finds none."""
+from __future__ import annotations
+
+import atexit
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+import weakref
+from collections.abc import Sequence
+from typing import IO
+
+from ._values import Message, encode
+
+RECONNECT_SECONDS = 0.02
+_RESTART_SECONDS = 0.5  # between two starts of a server
+_MAX_FRAME_BYTES = 1 << 20
+_MAX_SOCKET_PATH_BYTES = 107
+# Damage, wrong usage, a missing directory, or something else at the path.
+_FINAL_EXIT_CODES = (2, 3, 64, 66, 73)
+
+# A forked child must not keep these open, or the other end would not notice its parent's death.
+_not_inherited: weakref.WeakSet[socket.socket | IO[bytes]] = weakref.WeakSet()
+
+
+def _close_inherited() -> None:
+    for one in list(_not_inherited):
+        one.close()
+
+
+os.register_at_fork(after_in_child=_close_inherited)
+
+
+class QueueError(Exception):
+    """The queue refused a request, or could not be reached. `reason` is a word such as
+    `unknown_job`, `no_listener` (nothing was changed) or `unknown_outcome`. After `enqueue_many`,
+    `enqueued` has the id of each job that is known to be stored, by its position."""
+
+    def __init__(self, message: str, reason: str = "") -> None:
+        super().__init__(message)
+        self.reason = reason
+        self.enqueued: dict[int, str] = {}
+
+
+def frame(kind: str, **fields: object) -> bytes:
+    text = encode({"version": 1, "type": kind, "request_id": "r", **fields})
+    if len(text) > _MAX_FRAME_BYTES:
+        raise QueueError("the arguments are too large: the limit is 256 KiB", "args_bytes")
+    return len(text).to_bytes(4, "big") + text
+
+
+def accepted(reply: Message) -> Message:
+    if reply["type"] == "error":
+        raise QueueError(reply["error"]["message"], reply["error"]["reason"])
+    return reply
+
+
+class Connection:
+    """To the owner of the store at `path`. Raises OSError if there is none, or when it goes."""
+
+    def __init__(self, path: str, timeout: float, slots: int = 0) -> None:
+        address = pathlib.Path(path, ".varve-socket").read_bytes()
+        lock = os.stat(os.path.join(path, ".tay-owner.lock"))
+        self.unread = bytearray()
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.close = weakref.finalize(self, self.socket.close)
+        _not_inherited.add(self.socket)
+        self.socket.settimeout(timeout)
+        self.socket.connect(address)
+        (reply,) = self.exchange([frame(
+            "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
+            max_concurrency=slots, store=f"{lock.st_dev}:{lock.st_ino}")])
+        if reply["type"] == "error":  # the store is a copy, with the address of its original
+            raise ConnectionError(reply["error"]["message"])
+        if not reply.get("serves_tasks"):
+            raise QueueError(f"the server of {path} is from an earlier release; restart it",
+                             "unknown_type")
+
+    def send(self, frames: Sequence[bytes]) -> None:
+        self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
+
+    def receive(self) -> Message:
+        while len(self.unread) < (end := 4 + int.from_bytes(self.unread[:4], "big")):
+            if not (part := self.socket.recv(65_536)):
+                raise ConnectionError("the server closed the connection")
+            self.unread += part
+        message: Message = json.loads(self.unread[4:end].decode())
+        del self.unread[:end]
+        return message
+
+    def exchange(self, frames: Sequence[bytes]) -> list[Message]:
+        self.send(frames)
+        return [self.receive() for _ in frames]
+
+
+class TemporaryServer:
+    """A `varve job serve --temporary`, which lives no longer than this process. It shares stderr,
+    where it explains its failures."""
+
+    def __init__(self, path: str, role: str, options: Sequence[str] = ()) -> None:
+        self._path = path
+        self._options = ["--temporary", role, *options]
+        self._process: subprocess.Popen[bytes] | None = None
+        self._next_start = 0.0
+        self._scratch = ""
+        self._pid = os.getpid()
+        self._lock = threading.Lock()
+
+    def _socket_path(self) -> str:
+        beside = os.path.realpath(self._path) + ".sock"
+        if (len(os.fsencode(beside)) <= _MAX_SOCKET_PATH_BYTES
+                and os.access(os.path.dirname(beside), os.W_OK)):
+            return beside
+        self._scratch = self._scratch or tempfile.mkdtemp(prefix="varve-")
+        return os.path.join(self._scratch, "jobs.sock")
+
+    def keep_running(self) -> None:
+        """Starts the server unless it runs. Raises QueueError if starting it again cannot help."""
+        with self._lock:
+            if self._process is not None:
+                if (code := self._process.poll()) is None:
+                    return
+                self.stop()
+                if code in _FINAL_EXIT_CODES:
+                    raise QueueError(f"the server of {self._path} exited with code {code}; the "
+                                     "reason is on stderr", "no_listener")
+            if time.monotonic() < self._next_start:
+                return
+            self._next_start = time.monotonic() + _RESTART_SECONDS
+            bundled = pathlib.Path(__file__).parents[1] / "bin"
+            if not (program := shutil.which("varve", path=bundled) or shutil.which("varve")):
+                raise QueueError("the program `varve` is not on the PATH", "no_listener")
+            self._process = subprocess.Popen(
+                [program, "job", "serve", self._path, "--socket", self._socket_path(),
+                 *self._options],
+                stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0, start_new_session=True,
+                env={name: text for name, text in os.environ.items() if name != "NOTIFY_SOCKET"})
+            assert self._process.stdin is not None
+            _not_inherited.add(self._process.stdin)
+            atexit.register(self.stop)
+
+    def stop(self, timeout: float = 5) -> None:
+        """The server ends after its running jobs, even if that takes longer than `timeout`."""
+        atexit.unregister(self.stop)
+        process, self._process = self._process, None
+        if process is not None and self._pid == os.getpid():
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.communicate(timeout=timeout)
+                if self._scratch:
+                    shutil.rmtree(self._scratch, ignore_errors=True)
+                    self._scratch = ""
+
+
+class Client:
+    """Sends requests that are safe to repeat, from any thread of the process that made it."""
+
+    def __init__(self, path: str, timeout: float, server: TemporaryServer | None) -> None:
+        self._path, self._timeout, self._server = path, timeout, server
+        self._idle: list[Connection] = []
+
+    def exchange(self, frames: Sequence[bytes]) -> list[Message]:
+        deadline = time.monotonic() + self._timeout
+        reason, outcome = "no_listener", "nothing was changed"
+        while True:
+            try:
+                try:
+                    connection = self._idle.pop()
+                except IndexError:
+                    connection = Connection(self._path, self._timeout)
+                reason, outcome = "unknown_outcome", "a change may or may not be stored"
+                replies = connection.exchange(frames)
+                self._idle.append(connection)
+                return replies
+            except OSError as error:
+                self._idle.clear()
+                if time.monotonic() >= deadline:
+                    raise QueueError(f"no server of {self._path} answered within {self._timeout:g} "
+                                     f"s ({error}); {outcome}", reason) from None
+            try:
+                if self._server is not None:
+                    self._server.keep_running()
+            except QueueError as error:
+                raise QueueError(f"{error}; {outcome}", reason) from None
+            time.sleep(RECONNECT_SECONDS)

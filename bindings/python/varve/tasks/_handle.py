@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""What a producer can learn about a job."""
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Generic, TypeVar
+
+from ._client import QueueError, accepted, frame
+from ._values import Duration, Message, milliseconds
+
+R = TypeVar("R")
+ENDED = ("completed", "discarded", "cancelled")
+_FIRST_POLL_SECONDS = 0.001
+_LAST_POLL_SECONDS = 0.1
+
+
+class JobFailed(Exception):
+    """The job was discarded or cancelled. `error` and `traceback` describe its last failure, and
+    are empty if it had none."""
+
+    def __init__(self, message: str, error: str = "", traceback: str = "") -> None:
+        super().__init__(message)
+        self.error, self.traceback = error, traceback
+
+
+class JobHandle(Generic[R]):
+    """A job in the queue. `App.job(handle.id)` returns it again in any process. The methods raise
+    a QueueError with the reason `unknown_job` once the job has expired."""
+
+    id: str
+
+    def __init__(self, exchange: Callable[[Sequence[bytes]], list[Message]], job_id: str) -> None:
+        self._exchange, self.id = exchange, job_id
+
+    def __repr__(self) -> str:
+        return f"<JobHandle {self.id}>"
+
+    def _ask(self, kind: str, **fields: object) -> Message:
+        return accepted(self._exchange([frame(kind, job_id=self.id, **fields)])[0])
+
+    def _pauses(self, timeout: Duration | None) -> Iterator[float]:
+        """Yields the time until the next poll, for as long as the job has not ended."""
+        seconds = float("inf") if timeout is None else milliseconds("timeout", timeout) / 1000
+        deadline, pause = time.monotonic() + seconds, _FIRST_POLL_SECONDS
+        while (state := self._ask("status", awaited=True)["status"]) not in ENDED:
+            if (left := deadline - time.monotonic()) <= 0:
+                raise TimeoutError(f"job {self.id} is still {state} after {seconds:g} s")
+            yield min(pause, left)
+            pause = min(pause * 1.5, _LAST_POLL_SECONDS)
+
+    def state(self) -> str:
+        """One of the states of docs/queue/states.md."""
+        return str(self._ask("status")["status"])
+
+    def result(self, timeout: Duration | None = None) -> R:
+        """Waits until the job has ended, and returns what its function returned. Raises JobFailed,
+        or TimeoutError after `timeout`; the job then continues."""
+        for pause in self._pauses(timeout):
+            time.sleep(pause)
+        job = self._ask("status", full=True)["job"]
+        if job["state"] != "completed":
+            last = job.get("last_error", {"message": "", "traceback": ""})
+            summary = f"job {self.id} ({job['task']}) was {job['state']}: {last['message']}"
+            raise JobFailed(summary.removesuffix(": "), last["message"], last["traceback"])
+        value: R = self._ask("result", full=True)["result"]
+        return value
+
+    async def aresult(self, timeout: Duration | None = None) -> R:
+        """As `result`, without blocking the event loop."""
+        pauses = self._pauses(timeout)
+        while pause := await asyncio.to_thread(lambda: next(pauses, None)):
+            await asyncio.sleep(pause)
+        return await asyncio.to_thread(self.result, 0)
+
+    def cancel(self) -> bool:
+        """Returns False if the job has completed or was discarded. A function that is already
+        running continues, but its result is ignored."""
+        try:
+            self._ask("cancel")
+        except QueueError as error:
+            if error.reason != "invalid_transition":
+                raise
+        return self.state() == "cancelled"

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""One run of a task's function, in a worker or in a test."""
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+import logging
+import time
+import traceback
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ._values import Duration, Message, check_json, encode, milliseconds
+
+if TYPE_CHECKING:
+    from ._app import Task
+
+log = logging.getLogger("varve.tasks")
+# The server's limits.
+_MAX_RESULT_BYTES = 512 << 10
+_MAX_ERROR_BYTES = 8192
+
+
+class RetryLater(Exception):
+    """Raised by a task to run again after `delay`, without using an attempt."""
+
+    def __init__(self, delay: Duration) -> None:
+        super().__init__(delay)
+        self.delay_ms = milliseconds("delay", delay)
+
+
+class GiveUp(Exception):
+    """Raised by a task to fail without further attempts."""
+
+
+class CurrentJob(NamedTuple):
+    """The job whose function is running. Its `id` is the same in every attempt."""
+
+    id: str
+    queue: str
+    attempt: int  # from 1
+    inserted_at: int  # milliseconds since 1970
+
+
+_current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
+
+
+def current_job() -> CurrentJob | None:
+    """The job that the calling task runs for; None if the function was called directly."""
+    return _current.get()
+
+
+def _describe(error: BaseException) -> Message:
+    kind = type(error)
+    module = __package__ if kind.__module__ == __name__ else kind.__module__
+    trace = "".join(traceback.format_exception(kind, error, error.__traceback__))
+    try:
+        message = str(error)
+    except Exception:
+        message = "(its __str__ failed)"
+    return {"type": f"{module}.{kind.__qualname__}".removeprefix("builtins."),
+            "message": message[:_MAX_ERROR_BYTES].encode(errors="replace").decode(),
+            # The end of a traceback says the most.
+            "traceback": trace.encode(errors="replace")[-_MAX_ERROR_BYTES:].decode(errors="ignore")}
+
+
+def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
+        complete: Callable[[Awaitable[Any]], Any]) -> tuple[str, Message]:
+    """Returns the type and the members of the report. `complete` runs a coroutine to its end."""
+    token, began, returned = _current.set(job), time.monotonic(), False
+    try:
+        result = task._call(arguments)
+        if inspect.isawaitable(result):
+            result = complete(asyncio.wait_for(result, task._timeout_ms / 1000))
+        returned = True  # the work is done, so a bad result must not repeat it
+        check_json("the result", result)
+        if len(encode(result)) > _MAX_RESULT_BYTES:
+            raise ValueError("the result exceeds 512 KiB of JSON")
+    except RetryLater as later:
+        log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
+        return "failed", {"keep_attempt": True, "last": False, "retry_in_ms": later.delay_ms}
+    except KeyboardInterrupt:
+        raise
+    except BaseException as error:
+        log.exception("job %s (%s) failed in attempt %d", job.id, task.name, job.attempt)
+        last = returned or isinstance(error, GiveUp) or job.attempt > task._retries
+        return "failed", {"error": _describe(error), "last": last}
+    finally:
+        _current.reset(token)
+    log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - began)
+    return "succeeded", {"result": result}

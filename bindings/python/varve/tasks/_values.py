@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The values that a job can store, checked where the caller can still see the mistake."""
+from __future__ import annotations
+
+import datetime
+import json
+import math
+from typing import Any, Union
+
+Message = dict[str, Any]
+Duration = Union[float, datetime.timedelta]  # a number counts seconds
+
+_MAX_DEPTH = 30  # the server's limit for arguments
+_MAX_SECONDS = 100 * 365 * 86_400
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+
+def milliseconds(name: str, duration: Duration) -> int:
+    seconds = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+    if not isinstance(seconds, (int, float)):
+        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {duration!r}")
+    if not 0 <= seconds <= _MAX_SECONDS:
+        raise ValueError(f"{name} must be from 0 to 100 years, not {duration!r}")
+    return round(seconds * 1000)
+
+
+def check_json(name: str, value: Any, depth: int = 1) -> None:
+    """Refuses what JSON cannot represent, and the keys that it would silently turn into text."""
+    if depth > _MAX_DEPTH:
+        raise ValueError(f"{name} is nested more than {_MAX_DEPTH} levels deep")
+    if value is None or isinstance(value, str):
+        return
+    if isinstance(value, (int, float)):
+        if not (-2**63 <= value < 2**64 if isinstance(value, int) else math.isfinite(value)):
+            raise ValueError(f"{name} has a number that is not finite or does not fit in 64 bits")
+    elif isinstance(value, (list, tuple)):
+        for item in value:
+            check_json(name, item, depth + 1)
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            if not isinstance(key, str):
+                raise TypeError(f"{name} has the key {key!r}, but the keys of JSON are text")
+            check_json(name, item, depth + 1)
+    else:
+        raise TypeError(f"{name} has a value of type {type(value).__name__}, which is not JSON; "
+                        "use text, numbers, booleans, None, lists and dicts")
+
+
+def encode(value: Any) -> bytes:
+    return _ENCODER.encode(value).encode()

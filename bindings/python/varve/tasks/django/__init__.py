@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A backend for Django's Tasks framework; see docs/queue/django.md.
+
+A job has the path of its Django task as its name, and the arguments `args` and `kwargs`."""
+from __future__ import annotations
+
+import datetime
+import functools
+import importlib
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import django
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db import close_old_connections
+from django.utils.module_loading import import_string
+
+from .._app import App, Task
+from .._client import QueueError
+from .._run import GiveUp, RetryLater, _describe, current_job
+from .._values import Message, check_json
+
+_PACKAGE = ("django_tasks" if django.VERSION < (6,) or any(
+    name.split(".")[0] == "django_tasks" for name in settings.INSTALLED_APPS) else "django.tasks")
+framework, _base, _signals, _exceptions = (
+    importlib.import_module(_PACKAGE + part) for part in ("", ".base", ".signals", ".exceptions"))
+_BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend")
+
+_APP_OPTIONS = ("path", "retention", "start_server")
+_TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
+_STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
+           "cancelled": "FAILED"}
+
+
+@functools.cache
+def _shared_app(_settings: str, /, **options: Any) -> App:
+    """Django makes a backend for each thread. Those with equal settings share connections."""
+    return App(**options)
+
+
+def _time(ms: float | None) -> datetime.datetime | None:
+    zone = datetime.timezone.utc if settings.USE_TZ else None
+    return None if ms is None else datetime.datetime.fromtimestamp(ms / 1000, zone)
+
+
+def _django_task(path: str) -> Any:
+    if not isinstance(task := import_string(path), _base.Task):
+        raise ImportError(f"{path} is not a task of {_PACKAGE}")
+    return task
+
+
+def _task_error(last: Message) -> Any:
+    path, colon, _ = last["message"].partition(": ")
+    if not colon or " " in path:  # the server's own words, for a timeout or a lost worker
+        path = "varve.tasks.JobFailed"
+    return _base.TaskError(exception_class_path=path if "." in path else f"builtins.{path}",
+                           traceback=last["traceback"] or last["message"])
+
+
+class Backend(_BaseTaskBackend):
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+    supports_priority = False  # only queues have priorities
+
+    def __init__(self, alias: str, params: Message) -> None:
+        super().__init__(alias, params)
+        known = {*_APP_OPTIONS, *_TASK_OPTIONS, "queues", "tasks"}
+        if "path" not in self.options or not known.issuperset(self.options):
+            raise ImproperlyConfigured(f'TASKS["{alias}"]["OPTIONS"] needs "path", and may have '
+                                       f"only {', '.join(sorted(known))}")
+        self.app = _shared_app(repr((alias, params)), **self._given(_APP_OPTIONS))
+        for name, policy in self.options.get("queues", {}).items():
+            self.app.queue(name, **policy)
+
+    def _given(self, names: Sequence[str]) -> Message:
+        return {name: self.options[name] for name in names if name in self.options}
+
+    def load_configured_tasks(self) -> None:
+        """Makes their schedules known to the worker, and fails on a mistyped path."""
+        for path in self.options.get("tasks", {}):
+            task = _django_task(path)
+            if task.module_path != path:
+                raise ImproperlyConfigured(f"write {task.module_path} instead of {path} in TASKS")
+            self.find_task(path)._options["queue"] = task.queue_name
+
+    def find_task(self, path: str) -> Task[Any, Any]:
+        """The Django task is imported when a job runs, so that a failure is that job's error."""
+        def call(args: Sequence[Any] = (), kwargs: Message | None = None) -> Any:
+            close_old_connections()
+            try:
+                return self._run(_django_task(path), list(args), kwargs or {})
+            finally:
+                close_old_connections()
+
+        if path not in self.app._tasks:
+            options = {**self._given(_TASK_OPTIONS), **self.options.get("tasks", {}).get(path, {})}
+            self.app.task(name=path, **options)(call)
+        return self.app._tasks[path]
+
+    def _result(self, task: Any, job: Message, value: Any = None) -> Any:
+        """`job` is as the server describes it, which is without its earlier attempts."""
+        attempted_at = _time(job.get("attempted_at"))
+        result = _base.TaskResult(
+            task=task, id=job["id"], backend=self.alias,
+            status=_base.TaskResultStatus(_STATUS.get(job.get("state", ""), "READY")),
+            enqueued_at=_time(job["inserted_at"]), started_at=attempted_at,
+            last_attempted_at=attempted_at, finished_at=_time(job.get("ended_at")),
+            args=job["args"].get("args", []), kwargs=job["args"].get("kwargs", {}),
+            errors=[_task_error(job["last_error"])] if "last_error" in job else [],
+            worker_ids=["varve"] * job.get("attempt", 0))
+        object.__setattr__(result, "_return_value", value)
+        return result
+
+    def _run(self, task: Any, args: list[Any], kwargs: Message) -> Any:
+        def announce_end(value: Any, **fields: Any) -> None:
+            ended = self._result(task, {**job, **fields, "ended_at": time.time() * 1000}, value)
+            # A receiver that raises must not fail, and so repeat, work that is done.
+            _signals.task_finished.send_robust(type(self), task_result=ended)
+
+        current = current_job()
+        assert current is not None
+        task = task.using(queue_name=current.queue, backend=self.alias)
+        job = {**current._asdict(), "state": "executing", "attempted_at": time.time() * 1000,
+               "args": {"args": args, "kwargs": kwargs}}
+        running = self._result(task, job)
+        _signals.task_started.send_robust(type(self), task_result=running)
+        context = [_base.TaskContext(task_result=running)] if task.takes_context else []
+        try:
+            value = task.call(*context, *running.args, **running.kwargs)
+            try:
+                check_json("the result", value := _base.normalize_json(value))
+            except (TypeError, ValueError) as error:
+                raise GiveUp(f"the result is not JSON: {error}") from error
+        except RetryLater:
+            raise
+        except BaseException as error:
+            retries = self.find_task(task.module_path)._retries
+            if isinstance(error, GiveUp) or current.attempt > retries:
+                last = _describe(error)
+                announce_end(None, state="discarded",
+                             last_error={**last, "message": last["type"] + ": "})
+            raise
+        announce_end(value, state="completed")
+        return value
+
+    def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
+        self.validate_task(task)
+        arguments = _base.normalize_json({"args": args, "kwargs": kwargs})
+        own = self.find_task(task.module_path).using(queue=task.queue_name, at=task.run_after)
+        result = self._result(task, {"inserted_at": time.time() * 1000, "args": arguments,
+                                     "id": own.enqueue(**arguments).id})
+        _signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> Any:
+        handle = self.app.job(str(result_id))
+        try:
+            job = handle._ask("status", full=True)["job"]
+            value = handle.result() if job["state"] == "completed" else None
+        except QueueError as error:
+            if error.reason in ("unknown_job", "job_id"):
+                raise _exceptions.TaskResultDoesNotExist(result_id) from None
+            raise
+        task = _django_task(job["task"]).using(queue_name=job["queue"], backend=self.alias,
+                                               run_after=_time(job["scheduled_at"]))
+        return self._result(task, job, value)

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A directory with an application of varve.tasks, and its processes, for a test.
+
+varve.tasks is pure Python, so these tests import it from the sources without the native module.
+That lets them run on the Python that each version of Django needs."""
+import atexit
+import collections
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+from served import PATIENCE_S, VARVE, Served
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FULL_SIZE = "VARVE_TASKS_FULL" in os.environ
+
+_library = tempfile.TemporaryDirectory()
+atexit.register(_library.cleanup)
+_package = pathlib.Path(_library.name, "varve")
+_package.mkdir()
+(_package / "__init__.py").touch()
+(_package / "tasks").symlink_to(ROOT / "bindings/python/varve/tasks")
+(_package / "bin").symlink_to(pathlib.Path(VARVE).resolve().parent)
+sys.path[:0] = [_library.name, str(ROOT / "tests/docs")]
+os.environ.update(PYTHONPATH=_library.name, PYTHONDONTWRITEBYTECODE="1")
+
+NOTE = """
+def note(text):
+    with open("notes", "a") as notes:
+        notes.write(f"{text}\\n")
+"""
+
+
+class Application(Served):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.directory = pathlib.Path(scratch.name)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.directory)
+        self.store, self.socket = str(self.directory / "jobs"), str(self.directory / "own.sock")
+        self.log = self.directory / "log"
+        self.log.touch()
+        self.write("notes", "")
+
+    def write(self, name, text):
+        (self.directory / name).parent.mkdir(exist_ok=True)
+        (self.directory / name).write_text(text)
+
+    def notes(self):
+        return collections.Counter((self.directory / "notes").read_text().splitlines())
+
+    def python(self, *arguments, **options):
+        process = self.start(sys.executable, *arguments, **options)
+        self.addCleanup(process.wait, PATIENCE_S)
+        self.addCleanup(process.terminate)
+        return process
+
+    def worker(self, *options):
+        return self.python("-m", "varve.tasks", "shop", *options)
+
+    def stop(self, process):
+        process.terminate()
+        self.assertEqual(process.wait(PATIENCE_S), 0, self.log.read_text())
+
+    def script(self, *arguments, code=0):
+        done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True,
+                              check=False, timeout=PATIENCE_S)
+        self.assertEqual(done.returncode, code, done.stderr + self.log.read_text())
+        return done.stdout if code == 0 else done.stderr
+
+    def job(self, action, *arguments, code=0):
+        return self.varve("job", action, self.store, *arguments, code=code)
+
+    def listed(self, action, *arguments):
+        return [json.loads(line) for line in self.job(action, "--json", *arguments).splitlines()]

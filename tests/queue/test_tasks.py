@@ -1,0 +1,260 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""varve.tasks with real workers and servers."""
+import asyncio
+import concurrent.futures
+import datetime
+import http.server
+import multiprocessing
+import os
+import runpy
+import threading
+import time
+import types
+import unittest
+
+from application import FULL_SIZE, NOTE, Application
+from served import PATIENCE_S, until
+
+# isort: split
+from varve.tasks import JobFailed, QueueError
+
+SHOP = NOTE + """
+import asyncio, http.client, os, subprocess, time
+from varve.tasks import App, GiveUp, RetryLater, current_job
+app = App("jobs", timeout=120)
+app.queue("hooks", rate=5)
+app.queue("bulk", concurrency=1)
+
+@app.task
+def echo(first, /, second=2, *rest, named=None, **more):
+    return [first, second, rest, named, more]
+
+@app.task
+async def attempt():
+    await asyncio.sleep(0)
+    return current_job().attempt
+
+def fail(how):
+    note(how)
+    if how == "result":
+        return {1, 2}
+    raise GiveUp("declined") if how == "give up" else KeyError("\\udc80")
+once = app.task(name="once")(fail)
+thrice = app.task(name="thrice", retries=2, backoff=0.01)(fail)
+patient = app.task(name="patient", retries=1, backoff=3 * 86400)(fail)
+
+@app.task
+def later():
+    note("later")
+    if os.path.getsize("notes") < len("later ") * 3:
+        raise RetryLater(0.01)
+    return current_job().attempt
+
+@app.task(queue="bulk")
+def wait(name):
+    note(name)
+    while not os.path.exists("go"):
+        time.sleep(0.01)
+
+@app.task(timeout=0.2, retries=1, backoff=0)
+def hang():
+    subprocess.run(["sleep", "600"])
+
+@app.task(timeout=0.05)
+async def sleep():
+    try:
+        await asyncio.sleep(600)
+    finally:
+        note("cancelled")
+
+@app.task
+def crash():
+    os._exit(1)
+
+@app.task(queue="hooks", retries=9)
+def hook(port, number):
+    connection = http.client.HTTPConnection("127.0.0.1", port)
+    connection.request("POST", f"/{number}")
+    assert connection.getresponse().status == 200
+"""
+
+
+class Tasks(Application):
+    def setUp(self):
+        super().setUp()
+        self.write("shop.py", SHOP)
+        self.shop = types.SimpleNamespace(**runpy.run_path("shop.py", run_name="shop"))
+        self.addCleanup(lambda: [one._server.stop() for one in self.shop.app._clients.values()])
+
+    def failure(self, handle):
+        with self.assertRaises(JobFailed) as raised:
+            handle.result(PATIENCE_S)
+        return raised.exception
+
+    def check_outcomes(self):
+        shop = self.shop
+        self.assertEqual(shop.later.enqueue().result(PATIENCE_S), 1)
+        echoed = shop.echo.enqueue((1.0, 2**63), "\u20ac", 3, named={"$bytes": "x"}, self=None)
+        self.assertEqual(repr(echoed.result(PATIENCE_S)),
+                         repr([[1.0, 2**63], "\u20ac", [3], {"$bytes": "x"}, {"self": None}]))
+        self.assertFalse(echoed.cancel())
+        self.assertEqual(asyncio.run(asyncio.run(shop.attempt.aenqueue()).aresult(PATIENCE_S)), 1)
+        for task, how, runs, state, error in (
+                (shop.once, "once", 1, "discarded", "KeyError"),
+                (shop.thrice, "thrice", 3, "discarded", "KeyError"),
+                (shop.thrice, "give up", 1, "cancelled", "varve.tasks.GiveUp: declined"),
+                (shop.thrice, "result", 1, "cancelled", "TypeError: the result")):
+            failed = self.failure(handle := task.enqueue(how))
+            self.assertEqual((self.notes()[how], handle.state()), (runs, state))
+            self.assertTrue(failed.error.startswith(error), failed.error)
+            self.assertIn("Traceback", failed.traceback)
+        keyed = shop.echo.using(unique="k", delay=3600)
+        first = keyed.enqueue(1)
+        self.assertEqual((keyed.enqueue(2).id, first.state()), (first.id, "scheduled"))
+        self.assertNotEqual(keyed.using(unique="other").enqueue(1).id, first.id)
+        self.assertTrue(first.cancel())
+        self.assertNotEqual(keyed.enqueue(1).id, first.id)
+        self.assertRaises(QueueError, shop.app.job("1" * 32).state)
+
+    def test_outcomes_on_a_worker(self):
+        self.worker()
+        self.check_outcomes()
+        added = self.job("add", "--worker", "once", "--args", '{"how":"shell"}').strip()
+        self.failure(self.shop.app.job(added))
+        self.assertEqual(self.notes()["shell"], 1)
+        self.failure(self.shop.sleep.enqueue())
+        until(lambda: self.notes()["cancelled"])
+
+    def test_outcomes_in_memory(self):
+        with self.shop.app.testing(), self.assertLogs("varve.tasks"):
+            self.check_outcomes()
+        with self.shop.app.testing(eager=True) as queue:
+            handle = self.shop.attempt.enqueue()
+        self.assertEqual((queue.jobs[0].result, handle.result()), (1, 1))
+        self.assertFalse(os.path.exists("jobs"))
+
+    def test_bad_arguments_are_refused_at_once(self):
+        echo, loop = self.shop.echo, []
+        loop.append(loop)
+        for value in (b"", {1: 2}, [datetime.date.min], float("nan"), 2**64, "\udc80", loop):
+            self.assertRaises((TypeError, ValueError), echo.enqueue_many, [(1,), (value,)])
+        self.assertRaisesRegex(TypeError, "shop.echo: missing", echo.enqueue)
+        self.assertRaisesRegex(TypeError, "another parameter", echo.enqueue, 1, rest=2)
+        self.assertFalse(os.path.exists("jobs"))
+        with self.assertRaises(QueueError) as refused:
+            echo.enqueue_many([(1,), ("x" * 300_000,), (3,)])
+        self.assertEqual(list(refused.exception.enqueued), [0, 2])
+
+    def test_threads_and_forks_enqueue_without_a_server_and_after_a_cut_write(self):
+        def produce(base):
+            with concurrent.futures.ThreadPoolExecutor(3) as pool:
+                list(pool.map(self.shop.echo.enqueue, range(base, base + 10)))
+
+        self.script("-c", "import shop; shop.echo.enqueue('cut')")
+        (segment,) = self.directory.glob("jobs/epochs/*/segments/*.tay")
+        os.truncate(segment, segment.stat().st_size - 9)
+        for base in 0, 30:  # the second time, the children inherit connections
+            children = [multiprocessing.get_context("fork").Process(target=produce, args=[base + n])
+                        for n in (10, 20)]
+            for child in children:
+                child.start()
+            produce(base)
+            for child in children:
+                child.join()
+        self.assertEqual(sorted(job["args"]["first"] for job in self.listed("list")),
+                         list(range(60)))
+        self.worker()
+        self.assertEqual(self.shop.attempt.enqueue().result(PATIENCE_S), 1)
+
+    def test_a_long_backoff_and_a_key_outlast_restart_and_compaction(self):
+        worker, task = self.worker(), self.shop.patient.using(unique="k")
+        handle = task.enqueue("x")
+        until(lambda: handle.state() == "retryable")
+        shown = self.job("show", handle.id)
+        self.stop(worker)
+        self.varve("compact", self.store)
+        self.assertEqual(self.job("show", handle.id), shown)
+        self.worker()
+        self.assertEqual(task.enqueue("y").id, handle.id)
+        job = handle._ask("status", full=True)["job"]
+        self.assertGreaterEqual(job["eligible_at"] - job["attempted_at"], 3 * 86_400_000)
+        self.assertRaises(TimeoutError, handle.result, 0)
+        self.job("retry", handle.id)
+        self.failure(handle)
+
+    def test_bulk_jobs_leave_a_slot_free_and_a_stop_finishes_only_the_running_one(self):
+        for kind in "--threads", "--processes":
+            self.log.write_text("")
+            first, second = self.shop.wait.enqueue_many([(kind,), {"name": "never"}])
+            worker = self.worker(kind, "2")
+            until(lambda kind=kind: self.notes()[kind])
+            self.assertEqual(self.shop.attempt.enqueue().result(PATIENCE_S), 1)
+            self.job("pause", "bulk")  # the idle slot may withdraw only a moment after the signal
+            worker.terminate()
+            self.await_log("stopping")
+            self.write("go", "")
+            self.assertEqual(worker.wait(PATIENCE_S), 0)
+            self.assertEqual((first.state(), second.state()), ("completed", "available"))
+            second.cancel()
+            self.job("resume", "bulk")
+            os.remove("go")
+
+    def test_a_stopping_worker_takes_nothing_new_and_keeps_to_its_queues(self):
+        other = self.shop.attempt.enqueue()
+        handles = [other, *self.shop.wait.enqueue_many([("first",), ("second",)])]
+        worker = self.worker("--threads", "1", "--queue", "bulk")
+        until(self.notes)
+        worker.terminate()
+        self.await_log("stopping")
+        self.write("go", "")
+        self.assertEqual(worker.wait(PATIENCE_S), 0)
+        self.assertEqual([one.state() for one in handles], ["available", "completed", "available"])
+
+    def test_a_process_is_replaced_after_a_timeout_or_crash(self):
+        self.worker("--processes", "1")
+        crashing, hanging = self.shop.crash.enqueue(), self.shop.hang.enqueue()
+        self.assertIn("timeout", self.failure(hanging).error)
+        self.assertIn("disconnected", self.failure(crashing).error)
+        self.assertEqual(self.shop.attempt.enqueue().result(PATIENCE_S), 1)
+
+    def test_schedules_follow_the_code(self):
+        for option, cancelled in ("every=0.05", False), ("cron='0 8 * * *'", False), ("", True):
+            self.write("shop.py", f"{SHOP}@app.task({option})\ndef tick(): note('tick')")
+            self.log.write_text("")
+            worker = self.worker()
+            self.await_log("running the jobs")
+            until(self.notes)
+            self.stop(worker)
+            (schedule,) = self.listed("schedules")
+            self.assertEqual((schedule["cancelled"], schedule["cron"] is None),
+                             (cancelled, "every" in option))
+        self.write("shop.py", f"{SHOP}@app.task(cron='often')\ndef tick(): pass")
+        self.assertIn("shop.tick: ", self.script("-m", "varve.tasks", "shop", code=1))
+
+    def test_webhooks_stay_within_the_limit_of_a_service(self):
+        arrivals, refusals = [], []
+
+        class Service(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                now = time.monotonic()
+                refused = sum(at > now - 1 for at, _ in arrivals) >= 5
+                (refusals if refused else arrivals).append((now, self.path))
+                self.send_response_only(429 if refused else 200)
+                self.end_headers()
+
+        count = 200 if FULL_SIZE else 12
+        with http.server.HTTPServer(("127.0.0.1", 0), Service) as service:
+            threading.Thread(target=service.serve_forever, args=[0.05], daemon=True).start()
+            handles = self.shop.hook.enqueue_many((service.server_port, n) for n in range(count))
+            self.worker()
+            for handle in handles:
+                handle.result(PATIENCE_S)
+            service.shutdown()
+        print(f"{len(arrivals)} webhooks arrived, {len(refusals)} were refused")
+        self.assertEqual(len({path for _, path in arrivals}), count)
+        if FULL_SIZE:  # a stalled machine can delay any call
+            self.assertLessEqual(len(refusals), 5)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -20,7 +20,8 @@ TASKS = {
     "repair a store after a crash": ("docs/safety/recovery.md", "varve recover"),
     "record a feed": ("docs/archives/record.md", "varve record"),
     "query from Python": ("docs/query/python.md", "import varve"),
-    "embed a queue": ("docs/queue/first-job.md", "JobStore"),
+    "run a task": ("docs/queue/first-job.md", "@app.task"),
+    "embed a queue": ("docs/queue/embed.md", "JobStore"),
 }
 FORMATS = ("arena", "kladde", "tay", "jss")
 SOURCE_FOLDERS = ("bench", "bindings", "cmake", "docs", "examples", "fuzz", "include", "scripts",

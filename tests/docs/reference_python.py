@@ -2,12 +2,14 @@
 """The reference of the Python package, from its source, so that it needs no built module."""
 import ast
 import functools
+import posixpath
 import re
 from collections.abc import Iterator
 
 import pages
 
 PACKAGE = pages.ROOT / "bindings/python/varve"
+TASKS = "tasks/__init__"
 HEAD = """This page is generated from the package's signatures and docstrings. The package also has
 type hints. An option of the program is a keyword here: `--next-seq` is `next_seq=`. For examples,
 see [reading](../query/python.md), [the job queue](../queue/first-job.md) and
@@ -37,12 +39,12 @@ def find(name: str, where: str) -> tuple[Definition, str] | None:
             return node, where
         if (isinstance(node, ast.ImportFrom) and node.level and node.module
                 and any(alias.name == name for alias in node.names)):
-            return find(name, node.module)
+            return find(name, posixpath.join(posixpath.dirname(where), node.module))
     return None
 
 
-def exported() -> list[str]:
-    return sorted(name for node in module("__init__")
+def exported(where: str = "__init__") -> list[str]:
+    return sorted(name for node in module(where)
                   if isinstance(node, ast.Assign | ast.AugAssign)
                   and ast.unparse(node).startswith("__all__")
                   for name in ast.literal_eval(node.value))
@@ -59,7 +61,7 @@ def entry(node: ast.FunctionDef, name: str) -> str:
     for argument in ast.walk(node.args):
         if isinstance(argument, ast.arg):
             argument.annotation = None
-    parameters = re.sub(r"^(self|cls)\b(, )?", "", ast.unparse(node.args))
+    parameters = re.sub(r"^(self|cls)\b(, /)?(, )?", "", ast.unparse(node.args))
     is_property = "property" in map(ast.unparse, node.decorator_list)
     head = f"- **`{name}`**" + ("" if is_property else f"`({parameters})`")
     return f"{head}<br>\n  {text}" if (text := description(node)) else head
@@ -73,26 +75,26 @@ def members(node: ast.ClassDef, where: str) -> Iterator[ast.stmt]:
     yield from node.body
 
 
-def class_section(node: ast.ClassDef, where: str) -> list[str]:
+def class_section(node: ast.ClassDef, where: str, title: str) -> list[str]:
     body = list(members(node, where))
     fields = [f"`{ast.unparse(one.target)}: {ast.unparse(one.annotation)}`" for one in body
               if isinstance(one, ast.AnnAssign) and not ast.unparse(one.target).startswith("_")]
     methods = {one.name: one for one in body if isinstance(one, ast.FunctionDef)}
     entries = [entry(methods["__init__"], node.name)] if "__init__" in methods else []
     entries += [entry(one, name) for name, one in methods.items() if not name.startswith("_")]
-    return [f"## {node.name}", description(node),
+    return [f"## {title}", description(node),
             f"Attributes: {', '.join(fields)}." if fields else "", "\n".join(entries)]
 
 
 def page() -> Iterator[str]:
     functions, classes = [], []
-    for name in [*exported(), "spark.load"]:
+    for name in [*exported(), "spark.load", *(f"tasks.{one}" for one in exported(TASKS))]:
         where, _, last = name.rpartition(".")
-        if not (found := find(last, where or "__init__")):
+        if not (found := find(last, TASKS if where == "tasks" else where or "__init__")):
             raise LookupError(f"varve.{name} has no definition")
         node, where = found
         if isinstance(node, ast.ClassDef):
-            classes += class_section(node, where)
+            classes += class_section(node, where, name)
         else:
             functions.append(entry(node, f"varve.{name}"))
     yield from ("# Python reference", HEAD, "## Functions", "\n".join(functions))

@@ -20,13 +20,6 @@ import pages
 from served import Peer
 
 
-def result_of(jobs, job_id):
-    deadline = time.monotonic() + 60
-    while jobs.find(job_id).state != "completed" and time.monotonic() < deadline:
-        time.sleep(0.01)
-    return jobs.result(job_id)
-
-
 class Jobs(unittest.TestCase):
     def setUp(self):
         scratch = tempfile.TemporaryDirectory()
@@ -163,21 +156,45 @@ class Jobs(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.01)
 
-    def test_the_handler_and_the_worker_of_the_guide(self):
+    def test_a_worker_stores_its_error(self):
+        job = self.store.insert("mail", max_attempts=1)
+        run = self.store.start_next()
+        self.assertRaises(ValueError, self.store.finish, run, error="a success")
+        try:
+            raise OSError("\udc80" + "\u20ac" * 20_000)
+        except OSError as error:
+            self.store.finish(run, "failure", error=error)
+        stored = self.store.last_error(job.id)
+        self.assertTrue(stored.message.startswith("OSError: ?\u20ac"))
+        self.assertIn("test_jobs.py", stored.traceback)
+
+    def test_a_policy_changes_only_in_the_given_members(self):
+        self.store.listen(self.path.with_name("socket"))
+        client = varve.JobClient(self.path, timeout=60)
+        client.insert("mail")
+        client.set_policy("default", paused=True)
+        self.store.set_policy("default", priority=-2)
+        self.assertIsNone(self.store.start_next())
+        for jobs in client, self.store:
+            self.assertEqual(jobs.policies()["default"]["priority"], -2)
+            self.assertRaises(varve.Error, jobs.set_policy, "default", limit=1)
+
+    def test_the_task_of_the_readme_runs_after_a_cut_write(self):
+        self.store.insert("cut")
         self.store.close()
-        self.addCleanup(os.chdir, os.getcwd())
-        os.chdir(self.path.parent)
-        guide = "docs/queue/first-job.md"
-        handler = {}
-        exec(pages.block(guide, "Add a job", "python"), handler)
-        program = pages.block(guide, "The worker", "python")
+        (segment,) = self.path.glob("epochs/*/segments/*.tay")
+        os.truncate(segment, segment.stat().st_size - 9)
+        self.assertRaisesRegex(varve.Error, "salvage_torn_tail=True", varve.JobStore, self.path)
+        program = pages.block("README.md", "Run a job queue", "python")
+        self.path.with_name("hello.py").write_text(program.replace("timeout=10", "timeout=100"))
         package = {"PYTHONPATH": str(pathlib.Path(varve.__file__).parents[1])}
-        with subprocess.Popen([sys.executable, "-c", program], env=os.environ | package) as worker:
+        place = {"env": os.environ | package, "cwd": self.path.parent}
+        with subprocess.Popen([sys.executable, "-m", "varve.tasks", "hello"], **place) as worker:
             try:
-                (job_id,) = handler["application"]({"QUERY_STRING": "Ada"}, lambda *_: None)
-                self.assertEqual(result_of(handler["jobs"], job_id.decode()), "Hello, Ada")
+                printed = subprocess.check_output([sys.executable, "hello.py"], **place)
             finally:
-                worker.kill()
+                worker.terminate()
+        self.assertEqual((printed, worker.returncode), (b"Hello, Ada\n", 0))
 
 
 if __name__ == "__main__":

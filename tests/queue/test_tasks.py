@@ -136,13 +136,15 @@ class Tasks(Application):
     def test_bad_arguments_are_refused_at_once(self):
         echo, loop = self.shop.echo, []
         loop.append(loop)
-        for value in (b"", {1: 2}, [datetime.date.min], float("nan"), 2**64, "\udc80", loop):
+        for value in (b"", {1: 2}, [datetime.date.min], float("nan"), 2**64, "\udc80", loop,
+                      "x" * 262_125):
             self.assertRaises((TypeError, ValueError), echo.enqueue_many, [(1,), (value,)])
+        self.assertRaises(ValueError, echo.using(unique="k").enqueue_many, [(1,), (2,)])
         self.assertRaisesRegex(TypeError, "shop.echo: missing", echo.enqueue)
         self.assertRaisesRegex(TypeError, "another parameter", echo.enqueue, 1, rest=2)
         self.assertFalse(os.path.exists("jobs"))
         with self.assertRaises(QueueError) as refused:
-            echo.enqueue_many([(1,), ("x" * 300_000,), (3,)])
+            echo.enqueue_many([("x" * 262_124,), ([0] * 20_000,), (3,)])
         self.assertEqual(list(refused.exception.enqueued), [0, 2])
 
     def test_threads_and_forks_enqueue_without_a_server_and_after_a_cut_write(self):

@@ -196,6 +196,13 @@ class Django(Web):
         self.assertEqual(self.listed("policy")[0]["rate"], 5)
         self.assertEqual(self.listed("schedules")[0]["task"], "shop.tasks.report")
 
+    def test_a_mistyped_setting_fails_the_check(self):
+        settings = (self.directory / "settings.py").read_text()
+        for right, wrong in ('"mail":', '"mial":'), ("tasks.send", "tasks.mial"):
+            self.write("settings.py", settings.replace(right, wrong))
+            self.assertIn("mial", self.script("-m", "django", "check", "--settings=settings",
+                                              code=1))
+
     def test_restarts_and_kills(self):
         self.gunicorn("web:application")
         self.endure()

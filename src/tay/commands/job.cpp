@@ -48,10 +48,13 @@ Result<WriteReport> change_by_requests(
     return report;
   }
   if (change.action == JobAction::policy) {
-    VARVE_TRY(ask("set_policy", Json::object()
-                                    .set("queue", change.id)
-                                    .set("policy", change.policy)
-                                    .set("reset", change.resets_policy)));
+    VARVE_ASSIGN(const Bytes reply, ask("set_policy", Json::object()
+                                                          .set("queue", change.id)
+                                                          .set("policy", change.policy)
+                                                          .set("reset", change.resets_policy)));
+    if (change.policy.find("paused") != nullptr && !MapFields(reply).boolean("has_jobs")) {
+      report.detail.set("warning", "the store has no job in this queue; check its name");
+    }
 
     return report;
   }
@@ -258,11 +261,11 @@ Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
   if (change.action != JobAction::policy) {
     return apply_job_change(files, path, change, request);
   }
+  WriteReport report;
   if (change.resets_policy || !change.policy.as_object()->empty()) {
-    VARVE_TRY(apply_job_change(files, path, change, request));
+    VARVE_ASSIGN(report, apply_job_change(files, path, change, request));
   }
   VARVE_ASSIGN(Json::Array policies, list_policies(files, path));
-  WriteReport report;
   report.detail.set("policies", std::move(policies));
   return report;
 }

@@ -201,7 +201,12 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   ListenOptions socket;
   socket.socket_path = service.socket_path;
   socket.socket_mode = service.socket_mode;
-  socket.log = service.log;
+  socket.log = [&service](std::string_view sentence) {
+    // An application that starts its own server does not run that engine.
+    if (service.rank == ServerRank::permanent || !sentence.starts_with("the original engine")) {
+      service.log(sentence);
+    }
+  };
   socket.schedule_timeout_ms = service.schedule_timeout_ms;
   socket.starts_jobs = service.rank != ServerRank::for_producer;
   socket.legacy_defaults = service.legacy_defaults;

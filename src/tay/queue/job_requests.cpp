@@ -351,6 +351,8 @@ Result<Json> JobProtocol::policies(Request& request) {
                  changed_policy(resets ? QueuePolicy() : engine_.policies()[queue],
                                 request.in.map("policy")));
     VARVE_TRY(engine_.set_policy(queue, policy));
+    return policies_json(engine_.policies())
+        .set("has_jobs", engine_.jobs().text_index(queue).has_value());
   }
   return policies_json(engine_.policies());
 }

@@ -253,7 +253,7 @@ TEST_F(QueueCommands, JobRefusesBadUsageAndASecondOwner) {
       {"job", "cancel", store},
       {"job", "cancel", store, "7"},
       {"job", "cancel", store, base::to_hex(numbered(77))},
-      {"job", "list", store, "--worker", "w"}};
+      {"job", "list", store, "--args", "{}"}};
   for (const auto& arguments : bad) {
     EXPECT_EQ(run_tool(arguments).exit_code, 64) << testing::PrintToString(arguments);
   }

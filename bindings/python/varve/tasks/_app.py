@@ -18,7 +18,7 @@ from typing import Any, Generic, Protocol, TypeVar, overload
 from ._client import Client, QueueError, TemporaryServer, accepted, frame
 from ._handle import JobHandle
 from ._testing import MemoryQueue
-from ._values import Duration, Message, check_json, milliseconds
+from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds
 
 if sys.version_info >= (3, 10):
     from typing import ParamSpec
@@ -109,6 +109,8 @@ class Task(Generic[P, R]):
             self, calls: Iterable[tuple[Any, ...] | Mapping[str, Any]]) -> list[JobHandle[Any]]:
         """Adds a job for each tuple of arguments or dict of keyword arguments. All are checked
         first, and hundreds share one sync. After a QueueError some may be stored."""
+        if self._unique is not None:
+            raise ValueError("a unique key is for one job; call enqueue with a key for each")
         requests = []
         for call in calls:
             if not isinstance(call, (tuple, Mapping)):
@@ -126,6 +128,7 @@ class Task(Generic[P, R]):
                     accepted(reply)
         except QueueError as error:
             error.enqueued = ids
+            error.args = (f"{error}; {len(ids)} of {len(requests)} jobs are stored (.enqueued)",)
             raise
         return [self._app.job(job_id) for job_id in ids.values()]
 
@@ -137,13 +140,16 @@ class Task(Generic[P, R]):
             raise TypeError(f"{self.name}: {error}") from None
         named: Message = {}
         for name, value in bound.arguments.items():
-            check_json(f"the argument {name} of {self.name}", value, 2)
             if self._signature.parameters[name].kind is not inspect.Parameter.VAR_KEYWORD:
                 named[name] = value
             elif taken := value.keys() & self._signature.parameters.keys() - {name}:
                 raise TypeError(f"{self.name}: the keyword {taken.pop()} names another parameter")
             else:
                 named.update(value)
+        size = 5 + sum(check_json("a name", name) + check_json(f"{name} of {self.name}", value, 2)
+                       for name, value in named.items())
+        if size > MAX_ARGUMENT_BYTES:
+            raise ValueError(f"the arguments of {self.name} exceed 256 KiB")
         # With its own id, a request whose reply was lost can be repeated.
         return frame("enqueue", task=self.name, args=named, unique=self._unique,
                      options={**self._options, "id": os.urandom(16).hex()})

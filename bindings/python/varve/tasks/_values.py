@@ -11,6 +11,7 @@ Message = dict[str, Any]
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
 
 _MAX_DEPTH = 30  # the server's limit for arguments
+MAX_ARGUMENT_BYTES = 256 << 10
 _MAX_SECONDS = 100 * 365 * 86_400
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
@@ -24,26 +25,28 @@ def milliseconds(name: str, duration: Duration) -> int:
     return round(seconds * 1000)
 
 
-def check_json(name: str, value: Any, depth: int = 1) -> None:
-    """Refuses what JSON cannot represent, and the keys that it would silently turn into text."""
+def check_json(name: str, value: Any, depth: int = 1) -> int:
+    """Refuses what JSON cannot represent, and the keys that it would silently turn into text.
+    Returns the value's size in the store: a tag, and a number or a length of 4 bytes."""
     if depth > _MAX_DEPTH:
         raise ValueError(f"{name} is nested more than {_MAX_DEPTH} levels deep")
-    if value is None or isinstance(value, str):
-        return
+    if isinstance(value, str):
+        return 5 + len(value.encode())
+    if value is None or isinstance(value, bool):
+        return 1
     if isinstance(value, (int, float)):
         if not (-2**63 <= value < 2**64 if isinstance(value, int) else math.isfinite(value)):
             raise ValueError(f"{name} has a number that is not finite or does not fit in 64 bits")
-    elif isinstance(value, (list, tuple)):
-        for item in value:
-            check_json(name, item, depth + 1)
-    elif isinstance(value, dict):
-        for key, item in value.items():
+        return 9
+    if isinstance(value, dict):
+        for key in value:
             if not isinstance(key, str):
                 raise TypeError(f"{name} has the key {key!r}, but the keys of JSON are text")
-            check_json(name, item, depth + 1)
-    else:
+        value = [*value, *value.values()]
+    if not isinstance(value, (list, tuple)):
         raise TypeError(f"{name} has a value of type {type(value).__name__}, which is not JSON; "
                         "use text, numbers, booleans, None, lists and dicts")
+    return 5 + sum(check_json(name, item, depth + 1) for item in value)
 
 
 def encode(value: Any) -> bytes:

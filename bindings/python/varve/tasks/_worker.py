@@ -220,10 +220,15 @@ class Worker:
         return busy
 
     def _supervise(self, slots: list[Any]) -> None:
+        if not self._takes_all:
+            used = {task._options["queue"] for task in self._app._tasks.values()}
+            for name in sorted({*self._app._policies, *(self._options.queues or ())} - used):
+                log.info("no task is declared with the queue %s; check its name", name)
         self._prepare()
         slots.extend(map(self._start, range(self._count)))
-        log.info("running the jobs of %s in %d %s; tasks: %s", self._app._path, self._count,
-                 "processes" if self._options.processes else "threads",
+        log.info("running the jobs of %s in %d %s; queues: %s; tasks: %s", self._app._path,
+                 self._count, "processes" if self._options.processes else "threads",
+                 ", ".join(self._options.queues or ["all"]),
                  "all" if self._takes_all else ", ".join(self._app._tasks))
         while not self._stops_within(_WATCH_SECONDS):
             self._enforce_timeouts(slots)

@@ -101,6 +101,9 @@ Result<int> handle_policy(Session& session, const Target& target,
   }
   VARVE_ASSIGN(const WriteReport done, queue.change_job(session.context().files, target.path,
                                                         change, write_request(session, target)));
+  if (const Json* const warning = done.detail.find("warning")) {
+    session.warn_once(*warning->as_text());
+  }
   const std::vector<std::string> head = {"queue", "paused",   "concurrency",
                                          "rate",  "priority", "backoff"};
   terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));

@@ -13,6 +13,7 @@ from typing import Any
 
 import django
 from django.conf import settings
+from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.db import close_old_connections
 from django.utils.module_loading import import_string
@@ -73,7 +74,16 @@ class Backend(_BaseTaskBackend):
                                        f"only {', '.join(sorted(known))}")
         self.app = _shared_app(repr((alias, params)), **self._given(_APP_OPTIONS))
         for name, policy in self.options.get("queues", {}).items():
+            if self.queues and name not in self.queues:
+                raise ImproperlyConfigured(f'"{name}" is not in TASKS["{alias}"]["QUEUES"]')
             self.app.queue(name, **policy)
+
+    def check(self, **_: Any) -> list[Any]:
+        try:
+            self.load_configured_tasks()
+        except (ImportError, ImproperlyConfigured, TypeError, ValueError) as error:
+            return [checks.Error(f'TASKS["{self.alias}"]: {error}', id="varve.E001")]
+        return []
 
     def _given(self, names: Sequence[str]) -> Message:
         return {name: self.options[name] for name in names if name in self.options}

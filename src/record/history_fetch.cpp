@@ -84,12 +84,13 @@ struct HistoryFetch {
     if (rows.seq_first > rows.seq_last) {
       return {};
     }
-    VARVE_TRY(source.read(rows, [this](std::span<const jss::Event> events) -> Result<bool> {
+    const auto take_all = [this](std::span<const jss::Event> events) -> Result<bool> {
       for (const jss::Event& event : events) {
         VARVE_TRY(take(event));
       }
       return true;
-    }));
+    };
+    VARVE_TRY(source.read(rows, take_all));
     read_seq = *rows.seq_last;
     return {};
   }

@@ -83,6 +83,7 @@ class Transaction {
 
  private:
   friend class Store;
+  friend struct StoreCore;
   std::unique_ptr<TransactionBody> body_;
 };
 

@@ -1,9 +1,27 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "kladde/codec/statement.hpp"
 
+#include <algorithm>
+
 #include "base/assert.hpp"
 
 namespace varve::kladde {
+
+namespace {
+
+// Writes to memory that is known to be large enough.
+struct UncheckedWriter {
+  std::byte* at;
+  void u8(std::uint8_t value) { *at++ = std::byte{value}; }
+  void varint(std::uint64_t value) {
+    for (; value >= 0x80; value >>= 7) {
+      u8(static_cast<std::uint8_t>(value | 0x80));
+    }
+    u8(static_cast<std::uint8_t>(value));
+  }
+};
+
+}  // namespace
 
 const char* to_text(StatementKind kind, bool sizing) {
   switch (kind) {
@@ -120,7 +138,7 @@ std::optional<Fault> TableDecoder::read_content_fields(Statement& out, std::uint
   return std::nullopt;
 }
 
-std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
+[[gnu::flatten]] std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
   if (cursor_.at_end()) {
     return std::nullopt;
   }
@@ -162,21 +180,22 @@ std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
 bool TableEncoder::add_child(PageNumber page) {
   VARVE_ASSERT(page > last_child_ && page >= k_first_free_page);
   const std::uint32_t delta = page - last_child_;
-  if (content_.size() + varint_bytes(delta) + 1 > max_) {
+  if (size_ + varint_bytes(delta) + 1 > max_) {
     return false;
   }
-  base::ByteWriter(content_).varint(delta);
+  UncheckedWriter{&content_[size_]}.varint(delta);
+  size_ += varint_bytes(delta);
   last_child_ = page;
   return true;
 }
 
-void TableEncoder::end_children() { base::ByteWriter(content_).u8(0); }
+void TableEncoder::end_children() { content_[size_++] = std::byte{0}; }
 
 bool TableEncoder::add(const Statement& statement, base::ByteSpan payload) {
   VARVE_ASSERT(statement.id > last_id_ ||
                (statement.id == last_id_ && statement.offset >= offset_cursor_));
-  const std::size_t before = content_.size();
-  base::ByteWriter out(content_);
+  UncheckedWriter out{&content_[size_]};
+  const auto position = [&] { return static_cast<std::size_t>(out.at - content_.data()); };
   const Id id_delta = statement.id - last_id_;
   const std::uint32_t cursor = id_delta != 0 ? 0 : offset_cursor_;
   const std::uint32_t offset_delta = statement.offset - cursor;
@@ -201,8 +220,8 @@ bool TableEncoder::add(const Statement& statement, base::ByteSpan payload) {
       out.u8(static_cast<std::uint8_t>(is_a ? k_a_tag_inline + payload.size()
                                             : k_b_tag_inline + 2 * payload.size() + sizing));
       out.varint(offset_delta);
-      payload_position_ = content_.size();
-      out.bytes(payload);
+      payload_position_ = position();
+      out.at = std::copy_n(payload.data(), payload.size(), out.at);
       break;
     case StatementKind::shrink:
       out.u8(k_a_tag_shrink);
@@ -220,10 +239,10 @@ bool TableEncoder::add(const Statement& statement, base::ByteSpan payload) {
       out.varint(offset_delta);
       break;
   }
-  if (content_.size() > max_) {
-    content_.resize(before);
+  if (position() > max_) {
     return false;
   }
+  size_ = position();
   last_id_ = statement.id;
   offset_cursor_ = cursor + offset_delta + (statement.is_content() ? statement.size : 0);
   return true;

@@ -78,8 +78,8 @@ class TableDecoder {
   std::uint64_t offset_cursor_ = 0;
 };
 
-// Builds the content of one table page of at most `max_bytes`. Children ascend; statements come in
-// (id, offset) order.
+// Builds the content of one table page of at most `max_bytes`, up to a page. Children ascend;
+// statements come in (id, offset) order.
 class TableEncoder {
  public:
   TableEncoder(Dialect dialect, std::size_t max_bytes) : dialect_(dialect), max_(max_bytes) {}
@@ -90,13 +90,15 @@ class TableEncoder {
   bool add(const Statement& statement, base::ByteSpan payload);
   // Where the payload of the statement added last begins, in the content.
   std::size_t payload_position() const { return payload_position_; }
-  std::size_t size() const { return content_.size(); }
-  base::ByteSpan content() const { return content_; }
+  std::size_t size() const { return size_; }
+  base::ByteSpan content() const { return {content_.data(), size_}; }
 
  private:
   Dialect dialect_;
   std::size_t max_;
-  base::Bytes content_;
+  // A statement is encoded before it is known to fit.
+  std::array<std::byte, k_page_bytes + 2 * std::size_t{k_a_max_inline_bytes}> content_;
+  std::size_t size_ = 0;
   PageNumber last_child_ = 0;
   Id last_id_ = 0;
   std::uint32_t offset_cursor_ = 0;

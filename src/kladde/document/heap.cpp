@@ -6,6 +6,8 @@
 
 #include "base/assert.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/write/consolidation.hpp"
+#include "kladde/write/store_core.hpp"
 
 namespace varve::kladde::detail {
 
@@ -128,6 +130,8 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
   if (bytes.size() > k_max_u32) {
     return allocation_too_large(path_);
   }
+  const bool lent = store_ && bytes.size() >= k_min_lent_bytes;
+  const base::ByteSpan logged = lent ? base::ByteSpan() : bytes;
   Id id = 0;
   if (!store_) {
     do {
@@ -135,7 +139,7 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     } while (std::ranges::binary_search(reserved_ids_, id));
   } else if (vacant_end_ > vacant_begin_) {
     id = edits_[--vacant_end_].id;
-    log(EditKind::refill, id, edits_[vacant_end_].offset, {}, bytes);
+    log(EditKind::refill, id, edits_[vacant_end_].offset, {}, logged);
     edits_[vacant_end_].kind = EditKind::vacate;
   } else {
     if (spare_ids_.empty()) {
@@ -144,10 +148,14 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
       id = spare_ids_.back();
       spare_ids_.pop_back();
     }
-    log(EditKind::create, id, 0, {}, bytes);  // undone whether or not the image exists
+    log(EditKind::create, id, 0, {}, logged);  // undone whether or not the image exists
   }
   // With the iterators of a span, libstdc++ copies byte by byte.
   std::copy_n(bytes.data(), bytes.size(), images_.add(id, bytes.size()).data());
+  if (lent) {
+    loans_.push_back({edits_.size() - 1, find(id), {}});
+    find(id)->loan = static_cast<std::uint32_t>(loans_.size());
+  }
   charge_bytes_ += bytes.size() + k_allocation_charge_bytes;
   return id;
 }
@@ -166,6 +174,10 @@ Result<void> Heap::splice(Id id, std::size_t offset, std::size_t removed, base::
   const std::size_t new_size = image.bytes.size() - removed + inserted.size();
   if (new_size > k_max_u32) {
     return allocation_too_large(path_);
+  }
+  if (image.loan != 0) {
+    loans_[image.loan - 1].original.assign(image.bytes.at(0), image.bytes.at(image.bytes.size()));
+    image.loan = 0;
   }
   const base::ByteSpan old = image.bytes.prepare_splice(offset, removed, inserted.size());
   const bool at_end = offset + removed == image.bytes.size();
@@ -277,6 +289,7 @@ void Heap::make_transaction() {
     appended.clear();
     queue = dropped = 0;
   };
+  auto loan = loans_.begin();
   for (const Edit& edit : edits_) {
     if (edit.kind >= EditKind::unindex) {
       continue;
@@ -288,7 +301,17 @@ void Heap::make_transaction() {
     }
     const auto inserted =
         base::ByteSpan(logged_).subspan(edit.logged_at + edit.removed, edit.inserted);
-    if (edit.kind == EditKind::append) {
+    if (loan != loans_.end() && &edits_[loan->edit] == &edit) {
+      const base::ByteSpan lent =
+          loan->original.empty() ? loan->image->bytes.from(0) : loan->original;
+      if (lent.size() < edit.offset) {
+        transaction_.resize(edit.id, static_cast<std::uint32_t>(lent.size()));
+      }
+      StoreCore::of(transaction_)
+          .add({.kind = RecordKind::write, .id = edit.id}, lent,
+               TransactionBody::Payload::borrowed);
+      ++loan;
+    } else if (edit.kind == EditKind::append) {
       queue = edit.id;
       old_end = appended.empty() ? edit.offset + dropped : old_end;
       appended.insert(appended.end(), inserted.begin(), inserted.end());
@@ -326,24 +349,32 @@ Result<void> Heap::check_charge() const {
 }
 
 void Heap::forget_edits() noexcept {
+  for (const Loan& loan : loans_) {
+    loan.image->loan = 0;
+  }
+  loans_.clear();
   edits_.clear();
   logged_.clear();
   images_.drop_detached();
 }
 
-void Heap::shrink_file(std::uint64_t min_peak_bytes) {
+void Heap::shrink_file(std::uint64_t min_peak_bytes, std::uint64_t max_work) {
+  StoreCore& core = StoreCore::of(*store_);
   if (options_.consolidate && peak_bytes_ >= min_peak_bytes &&
       charge_bytes_ < peak_bytes_ / k_drained_ratio) {
     peak_bytes_ = 0;
+    core.begin_compaction();
+  }
+  if (core.compaction) {
     // The change is committed. A full disk leaves the store usable, and a failed write poisons it,
     // which the next call reports.
-    (void)store_->compact();
+    (void)core.change([&] { return core.continue_compaction(max_work); });
   }
 }
 
 Result<void> Heap::close() {
   VARVE_ASSIGN(Store * store, idle_store());
-  shrink_file(k_min_drained_bytes_on_close);
+  shrink_file(k_min_drained_bytes_on_close, UINT64_MAX);
   return store->close();
 }
 
@@ -355,9 +386,9 @@ Result<void> Heap::commit() {
     VARVE_TRY(store_->commit(transaction_));
     const std::uint64_t before = edits_.front().charge_before;
     forget_edits();
-    if (charge_bytes_ < before) {
+    if (const StoreCore& core = StoreCore::of(*store_); charge_bytes_ < before || core.compaction) {
       peak_bytes_ = std::max(peak_bytes_, before);
-      guard_.after_commit([this] { shrink_file(k_min_drained_bytes); });
+      guard_.after_commit([&] { shrink_file(k_min_drained_bytes, work_per_flush(core)); });
     }
   }
   --open_scopes_;
@@ -411,6 +442,9 @@ void Heap::roll_back(std::size_t mark) {
   vacant_end_ = 0;
   try {
     for (; guard_.usable() && edits_.size() > mark; edits_.pop_back()) {
+      if (!loans_.empty() && loans_.back().edit + 1 == edits_.size()) {
+        loans_.pop_back();
+      }
       undo(edits_.back());
     }
   } catch (const std::bad_alloc&) {

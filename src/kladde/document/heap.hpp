@@ -32,7 +32,8 @@ class Heap {
   Heap(io::FileSystem& files, std::string path, TypeTable table, const StoreOptions& options,
        std::unique_ptr<Store> store);
 
-  // The calls on whole files, in heap_file.cpp. Reads and validates all that the root reaches.
+  // The calls on whole files, in heap_load.cpp and heap_file.cpp.
+  // Reads and validates all that the root reaches.
   Result<void> load();
   Result<void> write_new_file(const TypeTable& schema, Encoder initial);
   // Replaces the file by one with this type and value, and closes the heap.
@@ -128,6 +129,14 @@ class Heap {
     std::size_t logged_at = 0;        // in logged_: the removed bytes, then the inserted ones
     std::uint64_t charge_before = 0;  // charge_bytes_ before the edit
   };
+  // The log does not copy the bytes of a large new allocation, unless they change before the
+  // commit.
+  static constexpr std::size_t k_min_lent_bytes = 1024;
+  struct Loan {
+    std::size_t edit = 0;  // that created it
+    Image* image = nullptr;
+    base::Bytes original;  // empty while the image has these bytes
+  };
   void prepare_log(std::size_t bytes);
   void log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
            base::ByteSpan inserted);
@@ -136,10 +145,11 @@ class Heap {
   // Makes the logged changes final in memory.
   void forget_edits() noexcept;
   Result<void> check_charge() const;
-  // Compacts the file if the value has drained from a charge of at least `min_peak_bytes`.
-  void shrink_file(std::uint64_t min_peak_bytes);
+  // Begins to compact the file if the value has drained from a charge of at least `min_peak_bytes`,
+  // and continues a compaction by about so much work.
+  void shrink_file(std::uint64_t min_peak_bytes, std::uint64_t max_work);
 
-  Result<void> load_one(const PointerUse& use, std::vector<PointerUse>& found);
+  Result<void> load_all(std::span<const PointerUse> uses, std::vector<PointerUse>& found);
   Result<Roots> build(const TypeTable& schema, Encoder value);
   Result<void> drop_dead_slots();
   Result<std::vector<Id>> foreign_ids() const;
@@ -169,6 +179,7 @@ class Heap {
   std::size_t vacant_begin_ = 0;
   std::size_t vacant_end_ = 0;
   base::Bytes logged_;
+  std::vector<Loan> loans_;
   base::Bytes scratch_;
   std::vector<PointerUse> owned_;  // release()'s stack
   std::vector<Id> spare_ids_;      // taken from the store by a transaction that was rolled back

@@ -23,7 +23,8 @@ namespace {
 
 constexpr unsigned k_snapshot_attempts = 5;
 // The heap has every byte in memory, so the store's cache serves only loading and flushing.
-constexpr StoreCore::Use k_document_use{.cache_pages = 512, .stay_pinned = true};
+constexpr StoreCore::Use k_document_use{
+    .cache_pages = 512, .stay_pinned = true, .short_pauses = true};
 // Of one transaction into a replacement.
 constexpr std::uint64_t k_copy_bytes = std::uint64_t{256} << 10;
 
@@ -86,52 +87,6 @@ class StoreFiller {
 };
 
 }  // namespace
-
-Result<void> Heap::load_one(const PointerUse& use, std::vector<PointerUse>& found) {
-  const auto invalid = [&](const char* reason, const char* what) {
-    return fail(ErrorCode::damaged, reason,
-                "allocation " + std::to_string(use.target) + " " + what +
-                    "; `varve get --root` shows what can be read",
-                path_);
-  };
-  StoreCore& core = StoreCore::of(*store_);
-  const std::uint32_t size = core.state.size(use.target);
-  if (size == 0 && !core.state.exists(use.target)) {
-    return invalid(word::dangling, "is pointed to but does not exist");
-  }
-  if (images_.contains(use.target) || use.target == core.roots.schema_table) {
-    return invalid(word::cycle, "has two owners or is part of a cycle");
-  }
-  charge_bytes_ += size + k_allocation_charge_bytes;
-  if (charge_bytes_ > options_.max_memory_bytes) {
-    return fail(ErrorCode::limit, word::limit,
-                "the value exceeds the memory limit; raise StoreOptions::max_memory_bytes", path_);
-  }
-  const std::span<std::byte> value = images_.add(use.target, size);
-  VARVE_TRY(core.read(use.target, 0, value));
-  if (!scanner_.scan(use.type, use.target == root_ && !is_fixed(0), value, found)) {
-    return invalid(word::value, "does not match its type");
-  }
-  return {};
-}
-
-Result<void> Heap::load() {
-  StoreCore& core = StoreCore::of(*store_);
-  images_.expect(core.committed.size() + core.settled().touched().size());
-  root_ = core.roots.root_allocation;
-  // Level by level, and each level in the order of the ids, which is roughly that of the file.
-  std::vector<PointerUse> level{{root_, 0}};
-  for (std::vector<PointerUse> below; !level.empty(); level = std::exchange(below, {})) {
-    if (!std::ranges::is_sorted(level, {}, &PointerUse::target)) {
-      std::ranges::sort(level, {}, &PointerUse::target);
-    }
-    for (const PointerUse& use : level) {
-      VARVE_TRY(load_one(use, below));
-    }
-  }
-  core.unpin();
-  return {};
-}
 
 // Encodes a value and its schema into a heap without a store.
 Result<Roots> Heap::build(const TypeTable& schema, Encoder value) {

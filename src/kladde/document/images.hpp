@@ -22,6 +22,7 @@ struct Image {
   explicit Image(std::size_t size) : bytes(size) {}
   GapBuffer bytes;
   std::uint64_t generation = 0;     // changes when references into it become stale
+  std::uint32_t loan = 0;           // its position in Heap::loans_, plus 1
   std::unique_ptr<MapIndex> index;  // of a map, once it is needed
   std::vector<std::uint32_t> ends;  // of a packed vector's first elements, as far as known
 };

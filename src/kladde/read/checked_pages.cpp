@@ -10,7 +10,9 @@ namespace varve::kladde {
 
 namespace {
 constexpr std::size_t k_reader_cache_pages = 2048;  // 8 MiB
-}
+constexpr std::size_t k_max_held_pages = 4096;
+constexpr std::size_t k_max_spare_buffers = 1024;
+}  // namespace
 
 CheckedPages::CheckedPages(const io::File& file, std::size_t cache_pages)
     : file_(file), groups_(std::max<std::size_t>(cache_pages / k_group_pages, 1)) {}
@@ -31,6 +33,11 @@ void CheckedPages::reset(base::ByteSpan slot_page) {
     groups_[index].number = {};
   }
   filled_.clear();
+  for (const PageNumber number : held_pages_) {
+    held_[number] = nullptr;
+  }
+  held_pages_.clear();
+  buffers_.resize(std::min(buffers_.size(), k_max_spare_buffers));
 }
 
 void CheckedPages::add_journal(std::span<const PageSum> sums) {
@@ -42,6 +49,10 @@ void CheckedPages::add_journal(std::span<const PageSum> sums) {
 Result<base::ByteSpan> CheckedPages::page(std::uint64_t number) {
   if (number < k_slot_count) {
     return number == epoch_ % 2 ? Result<base::ByteSpan>(slot_) : corrupt(number);
+  }
+  if (const std::byte* bytes =
+          number <= k_max_u32 ? held(static_cast<PageNumber>(number)) : nullptr) {
+    return base::ByteSpan(bytes, k_page_bytes);
   }
   const std::size_t index = number / k_group_pages % groups_.size();
   Group& group = groups_[index];
@@ -61,6 +72,21 @@ Result<base::ByteSpan> CheckedPages::page(std::uint64_t number) {
   }
   group.verified[at] = true;
   return bytes;
+}
+
+Result<void> CheckedPages::hold(PageNumber number) {
+  if (number < k_slot_count || held(number) != nullptr || held_pages_.size() == k_max_held_pages) {
+    return {};
+  }
+  if (buffers_.size() == held_pages_.size()) {
+    buffers_.push_back(std::make_unique_for_overwrite<std::byte[]>(k_page_bytes));
+  }
+  const std::span bytes(buffers_[held_pages_.size()].get(), k_page_bytes);
+  VARVE_ASSIGN(const std::size_t got, file_.read_at(bytes, number * k_page_bytes));
+  if (got == k_page_bytes && matches(number, bytes)) {
+    held_[held_pages_.emplace_back(number)] = bytes.data();
+  }
+  return {};
 }
 
 Result<void> CheckedPages::read(std::uint64_t address, std::span<std::byte> out) {

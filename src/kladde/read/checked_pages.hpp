@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "kladde/read/reader.hpp"
+#include "kladde/state/page_map.hpp"
 
 namespace varve::kladde {
 
@@ -30,6 +31,11 @@ class CheckedPages {
   // A page of that world or its journal, valid until the next call. ErrorCode::damaged if its
   // checksum does not match; ErrorCode::locked if a writer has committed another world since.
   Result<base::ByteSpan> page(std::uint64_t number);
+  // Keeps a page in memory until reset(), for a caller that will read many pages in no order. Does
+  // nothing for a corrupt page, which page() reports, or beyond 16 MiB.
+  Result<void> hold(PageNumber number);
+  // Nullptr unless the page is held.
+  const std::byte* held(PageNumber number) const { return held_.at(number); }
   // Copies bytes that lie within one page; fails as page() does.
   Result<void> read(std::uint64_t address, std::span<std::byte> out);
 
@@ -48,6 +54,9 @@ class CheckedPages {
   const io::File& file_;
   std::vector<Group> groups_;
   std::vector<std::size_t> filled_;  // indices of the groups that were used since reset()
+  PageMap<const std::byte*> held_;
+  std::vector<PageNumber> held_pages_;
+  std::vector<std::unique_ptr<std::byte[]>> buffers_;  // of held_pages_, then spare ones
   base::Bytes slot_;
   std::uint64_t epoch_ = 0;
   std::unordered_map<std::uint64_t, PageSum> journal_;

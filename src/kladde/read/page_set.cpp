@@ -102,6 +102,19 @@ std::optional<std::uint64_t> PageSet::take_lowest() {
   return page;
 }
 
+std::pair<std::uint64_t, std::uint64_t> PageSet::take_run(Map::const_iterator run,
+                                                          std::uint64_t count) {
+  const std::uint64_t first = run->first;
+  const std::uint64_t end = std::min(run->second, first + count);
+  count_ -= end - first;
+  auto node = runs_.extract(run++);
+  if (end < node.mapped()) {
+    node.key() = end;
+    runs_.insert(run, std::move(node));
+  }
+  return {first, end};
+}
+
 std::uint64_t PageSet::run_before(std::uint64_t end) const {
   const auto after = runs_.lower_bound(end);
   if (after != runs_.begin() && std::prev(after)->second == end) {

@@ -28,6 +28,8 @@ class PageSet {
   std::optional<std::uint64_t> lowest() const;
   // Removes and gives the lowest page.
   std::optional<std::uint64_t> take_lowest();
+  // Removes up to `count` pages from the front of one of runs(), and returns them as [first, end).
+  std::pair<std::uint64_t, std::uint64_t> take_run(Map::const_iterator run, std::uint64_t count);
   // The first page of the run that ends at `end` (exclusive); `end` if there is none.
   std::uint64_t run_before(std::uint64_t end) const;
   const Map& runs() const { return runs_; }

@@ -135,10 +135,9 @@ class WorldLoad {
     }
     world_.tree = *std::move(tree);
     world_.bytes_checked = world_.tree.pages.size() * k_page_bytes;
-    VARVE_TRY(resolve_all(world_.tree, request_.dialect,
-                          [&](Id id, std::span<const Statement>, Resolution resolution) {
-                            return take(id, std::move(resolution));
-                          }));
+    VARVE_TRY(resolve_all(world_.tree, request_.dialect, [&](Id id, const Resolution& resolution) {
+      return take(id, resolution);
+    }));
     collect_data_uses();
     if (request_.check_data) {
       VARVE_TRY(check_data_pages(file_, request_, policy_, world_));
@@ -169,7 +168,7 @@ class WorldLoad {
     return find_unsized(**world, request.dialect).has_value();
   }
 
-  Result<void> take(Id id, Resolution resolution) {
+  Result<void> take(Id id, const Resolution& resolution) {
     if (resolution.fault && world_.tree.complete) {
       Finding finding;
       finding.code = resolution.fault->word;
@@ -201,7 +200,7 @@ class WorldLoad {
     for (const Fragment& fragment : outside) {
       VARVE_TRY(complain_outside(id, fragment));
     }
-    world_.allocations.put(id, std::move(resolution.allocation));
+    world_.allocations.put(id, resolution.allocation);
     return {};
   }
 

@@ -97,31 +97,51 @@ class TreeWalk {
 
   Result<void> visit(const Waiting& waiting, std::uint64_t max_epoch) {
     const PageNumber parent = tree_.pages[waiting.parent].page;
-    const std::string from = "table page " + std::to_string(waiting.page) + ", a child of page " +
-                             std::to_string(parent) + ", ";
+    const auto from = [&] {
+      return "table page " + std::to_string(waiting.page) + ", a child of page " +
+             std::to_string(parent) + ", ";
+    };
     if (waiting.page >= reader_.page_count()) {
       return complain(parent, {word::not_a_tree, 0, {}, Number::decimal(waiting.page)},
-                      from + "lies past the end of the file");
+                      from() + "lies past the end of the file");
     }
     if (!tree_.page_set.insert(waiting.page)) {
       return complain(waiting.page, {word::not_a_tree, 0, {}, Number::decimal(waiting.page)},
-                      from + "is named twice");
+                      from() + "is named twice");
     }
     VARVE_ASSIGN(const base::ByteSpan bytes, reader_.page(waiting.page));
     const auto view = expect_page(bytes, k_kind_table, max_epoch);
     if (!view) {
       const std::string_view code = view.error().word;
       return complain(waiting.page, view.error(),
-                      from + (code == word::page_check  ? "fails its checksum"
-                              : code == word::page_kind ? "has the wrong kind"
-                                                        : "is newer than the header"));
+                      from() + (code == word::page_check  ? "fails its checksum"
+                                : code == word::page_kind ? "has the wrong kind"
+                                                          : "is newer than the header"));
     }
     return take_page(waiting, view->epoch, view->content);
+  }
+
+  // Growing by doubling would copy a large table, and hold it twice for a moment. So the pages that
+  // were read predict the size of the whole; what is reserved beyond it is never touched.
+  void reserve_statements() {
+    constexpr std::uint64_t k_max_growth = 1024;
+    constexpr std::uint64_t k_margin = 3;
+    const std::uint64_t count = tree_.statements.size();
+    if (count + k_page_bytes / 2 <= tree_.statements.capacity() || count < k_page_bytes) {
+      return;
+    }
+    const std::uint64_t leaves =
+        std::uint64_t{tree_.pages[0].children} * std::max(tree_.pages[1].children, 1U);
+    const std::uint64_t growth = std::min(
+        k_margin * std::min(leaves, reader_.page_count()) / tree_.pages.size(), k_max_growth);
+    tree_.statements.reserve(std::max(
+        2 * count, std::min(growth * count, limits_.max_memory_bytes / sizeof(Statement))));
   }
 
   // Decodes a page whose checksum holds.
   Result<void> take_page(const Waiting& waiting, std::uint64_t epoch, base::ByteSpan content) {
     const auto index = static_cast<std::uint32_t>(tree_.pages.size());
+    reserve_statements();
     tree_.pages.push_back({});
     TablePage page;
     page.page = waiting.page;

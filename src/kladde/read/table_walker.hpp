@@ -12,6 +12,7 @@
 #include "kladde/read/page_reader.hpp"
 #include "kladde/read/page_set.hpp"
 #include "kladde/read/policy.hpp"
+#include "kladde/state/large_vector.hpp"
 
 namespace varve::kladde {
 
@@ -44,7 +45,7 @@ struct TablePage {
 
 struct TableTree {
   std::vector<TablePage> pages;  // the root slot first, then depth first
-  std::vector<Statement> statements;
+  LargeVector<Statement> statements;
   PageSet page_set;      // without the slot
   bool complete = true;  // false if a fault hides a part
 };

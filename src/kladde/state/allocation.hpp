@@ -23,7 +23,6 @@ struct Allocation {
   // Dialect A: the page of the anchor, while statements older than it are present; else
   // k_no_table.
   PageNumber anchor_table = k_no_table;
-  std::uint32_t anchor_bound = 0;
   // The page of a statement without bytes that the size or the existence rests on (k_no_table if a
   // content statement's fragment ends at the size, or the anchor says it). Dialect B: the page of
   // the statement that states the size.
@@ -31,19 +30,28 @@ struct Allocation {
   std::uint32_t present = 0;  // statements that name the id, dead ones included
   std::uint32_t older = 0;    // of those, the ones older than the anchor
   FragmentList fragments;
+
+  // The fragment that has all the bytes, or nullptr.
+  const Fragment* whole() const {
+    const Fragment* const only = fragments.only();
+    return only != nullptr && only->has_bytes() && only->size == size ? only : nullptr;
+  }
 };
 
-// The allocations of a world, in id order. Most are one statement that has all their bytes; such an
-// allocation takes 16 bytes here, and is unpacked when it is read. What an iterator refers to lasts
-// until the iterator moves or ends.
+// The allocations of a world, in id order. Most have all their bytes in one statement, perhaps with
+// an anchor and a few dead statements; such an allocation takes 20 bytes here, and is unpacked when
+// it is read. What an iterator refers to lasts until the iterator moves or ends.
 class Allocations {
   struct Entry {
     std::uint32_t table;  // the statement's page; with a size of 0, an index in general_
     PageNumber page;      // of the bytes
-    std::uint16_t offset;
-    std::uint16_t size : 14;
-    std::uint16_t in_line : 1;
-    std::uint16_t witnessed : 1;  // the statement also states the size
+    PageNumber anchor_table;
+    std::uint32_t offset : 12;
+    std::uint32_t size : 12;
+    std::uint32_t in_line : 1;
+    std::uint32_t witnessed : 1;  // the statement also states the size
+    std::uint32_t present : 3;
+    std::uint32_t older : 3;
   };
 
  public:
@@ -97,13 +105,29 @@ class Allocations {
     return found->second.size != 0 ? found->second.size : general_[found->second.table].size;
   }
 
-  void put(Id id, Allocation allocation);
+  [[gnu::always_inline]] void prefetch(Id id) const { entries_.prefetch(id); }
+
+  void put(Id id, const Allocation& allocation);
   void erase(Id id);
   void clear() { *this = Allocations(); }
 
  private:
-  static std::optional<Entry> pack(const Allocation& allocation);
-  Allocation unpack(const Entry& entry) const;
+  static bool pack(const Allocation& allocation, Entry& entry);
+  Allocation unpack(const Entry& entry) const {
+    if (entry.size == 0) {
+      return general_[entry.table];
+    }
+    return {
+        .size = entry.size,
+        .exists = true,
+        .anchor_table = entry.anchor_table,
+        .witness_table = entry.witnessed != 0 ? entry.table : k_no_table,
+        .present = entry.present,
+        .older = entry.older,
+        .fragments = FragmentList({0, entry.size, entry.table,
+                                   entry.in_line != 0 ? FragmentKind::in_line : FragmentKind::ref,
+                                   std::uint64_t{entry.page} * k_page_bytes + entry.offset})};
+  }
   void release(const Entry& entry);
 
   IdMap<Entry> entries_;

@@ -59,6 +59,9 @@ FragmentList::Position FragmentList::first_ending_behind(std::uint64_t byte) con
 }
 
 const Fragment* FragmentList::at(std::uint64_t byte) const {
+  if (!many_) {
+    return one_.start <= byte && byte < one_.end() ? &one_ : nullptr;
+  }
   const Position position = first_ending_behind(byte);
   if (position.chunk >= chunk_count()) {
     return nullptr;
@@ -114,7 +117,8 @@ void FragmentList::splice(Position first, std::size_t removed_count,
   final_target.insert(final_target.begin() + static_cast<std::ptrdiff_t>(first.index),
                       instead.begin(), instead.end());
   tidy(first.chunk);
-  if (many_->count == 0) {
+  if (many_->count <= 1) {
+    one_ = many_->count == 1 ? chunks.front().front() : Fragment{};
     many_.reset();
   }
 }

@@ -44,6 +44,8 @@ class FragmentList {
 
   bool empty() const { return count() == 0; }
   std::size_t count() const { return many_ ? many_->count : (one_.size > 0 ? 1 : 0); }
+  // Nullptr unless there is exactly one.
+  const Fragment* only() const { return !many_ && one_.size > 0 ? &one_ : nullptr; }
   // Sum of the sizes.
   std::uint64_t covered() const { return many_ ? many_->covered : one_.size; }
   // Takes sorted, disjoint fragments; the list must be empty.
@@ -94,6 +96,12 @@ class FragmentList {
 template <class F>
 void FragmentList::for_range(std::uint64_t from, std::uint64_t to, F visit) const {
   if (empty() || from >= to) {
+    return;
+  }
+  if (!many_) {
+    if (one_.start < to && from < one_.end()) {
+      visit(one_);
+    }
     return;
   }
   Position at = first_ending_behind(from);

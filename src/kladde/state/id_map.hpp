@@ -71,6 +71,13 @@ class IdMap {
   iterator find(Id id) { return found<iterator>(this, id); }
   const_iterator find(Id id) const { return found<const_iterator>(this, id); }
   bool contains(Id id) const { return find(id) != end(); }
+  // Starts to load the entry into the processor's cache, if the ids are dense.
+  [[gnu::always_inline]] void prefetch(Id id) const {
+    const std::size_t at = firsts_.empty() ? 0 : (id - firsts_.front()) / k_chunk_entries;
+    if (at < firsts_.size() && id - firsts_[at] < chunks_[at].size()) {
+      __builtin_prefetch(&chunks_[at][id - firsts_[at]]);
+    }
+  }
   // The entry, which must be there.
   T& at(Id id) {
     VARVE_ASSERT(contains(id));
@@ -90,6 +97,11 @@ class IdMap {
 
   // The entry, made with a value of its own if there was none, and whether it was made.
   std::pair<T*, bool> try_emplace(Id id) {
+    if (!empty() && id > chunks_.back().back().first && chunks_.back().size() < k_chunk_entries) {
+      T& appended = chunks_.back().emplace_back(id, T()).second;
+      ++count_;
+      return {&appended, true};
+    }
     Place place = place_of(id);
     if (is_at(place, id)) {
       return {&chunks_[place.chunk][place.index].second, false};

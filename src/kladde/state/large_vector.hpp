@@ -34,6 +34,8 @@ struct HugePageAllocator {
     ::madvise(memory, mapped_bytes(count), MADV_HUGEPAGE);  // only a hint
     return static_cast<T*>(memory);
   }
+  // Bytes are left uninitialised: their owner fills them.
+  void construct(std::byte*) {}
   void deallocate(T* memory, std::size_t count) {
     if (count * sizeof(T) < k_huge_page_bytes) {
       std::allocator<T>().deallocate(memory, count);

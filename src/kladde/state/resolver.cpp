@@ -149,7 +149,6 @@ class OneId {
     }
     if (anchor_ != nullptr && out.older > 0) {
       out.anchor_table = page(*anchor_);
-      out.anchor_bound = anchor_->offset;
     }
     if (!out.exists) {
       return;
@@ -198,23 +197,7 @@ class OneId {
     return fault;
   }
 
-  // The commonest case: one content statement says it all.
-  bool fill_from_one(Allocation& out) {
-    const Statement& only = statements_.front();
-    if (statements_.size() != 1 || !only.is_content() || only.size == 0 ||
-        (dialect_ == Dialect::b && only.offset != 0)) {
-      return false;
-    }
-    const Fragment fragment =
-        fragment_of({only.offset, only.end(), 0, &only}, only.offset, only.end(), pages_);
-    out.fragments.assign({&fragment, 1});
-    return true;
-  }
-
   void fill(Allocation& out, std::optional<Fault>& fault) {
-    if (fill_from_one(out)) {
-      return;
-    }
     std::vector<Interval> intervals;
     intervals.reserve(statements_.size());
     for (const Statement& statement : statements_) {
@@ -279,31 +262,69 @@ class OneId {
   const Statement* anchor_ = nullptr;
 };
 
+// The commonest case, without a sweep: the newest content statement has all the bytes. Returns
+// false for any other.
+bool resolve_whole(std::span<const Statement> statements, std::span<const TablePage> pages,
+                   Dialect dialect, Allocation& out) {
+  const auto epoch = [&](const Statement& statement) { return pages[statement.table].epoch; };
+  const Statement* newest = nullptr;
+  const Statement* anchor = nullptr;
+  for (const Statement& statement : statements) {
+    const Statement*& best = is_anchor(statement) ? anchor : newest;
+    best = best == nullptr || epoch(statement) >= epoch(*best) ? &statement : best;
+  }
+  if (newest == nullptr || newest->offset != 0 || newest->size == 0 ||
+      (dialect == Dialect::b && (statements.size() > 1 || !newest->sizing))) {
+    return false;
+  }
+  if (anchor != nullptr && epoch(*anchor) >= epoch(*newest) && anchor->offset != newest->size) {
+    return false;
+  }
+  out.older = 0;
+  for (const Statement& statement : statements) {
+    if (anchor != nullptr && epoch(statement) < epoch(*anchor)) {
+      ++out.older;
+      if (is_anchor(statement) && epoch(statement) >= epoch(*newest) &&
+          statement.offset < newest->size) {
+        return false;
+      }
+    } else if (statement.end() > newest->size || (is_anchor(statement) && &statement != anchor)) {
+      return false;
+    }
+  }
+  out.size = newest->size;
+  out.exists = true;
+  out.present = static_cast<std::uint32_t>(statements.size());
+  out.anchor_table = out.older > 0 ? pages[anchor->table].page : k_no_table;
+  out.witness_table = dialect == Dialect::b ? pages[newest->table].page : k_no_table;
+  out.fragments = FragmentList(fragment_of({0, out.size, 0, newest}, 0, out.size, pages));
+  return true;
+}
+
 }  // namespace
 
 Resolution resolve(std::span<const Statement> statements, std::span<const TablePage> pages,
                    Dialect dialect) {
   VARVE_ASSERT(!statements.empty());
-  return OneId(statements, pages, dialect).run();
+  Resolution out;
+  if (!resolve_whole(statements, pages, dialect, out.allocation)) {
+    out = OneId(statements, pages, dialect).run();
+  }
+  return out;
 }
 
 Result<void> resolve_all(const TableTree& tree, Dialect dialect, const TakeResolution& take) {
   const std::vector<std::uint32_t> order = order_by_id(std::span(tree.statements));
-  std::vector<Statement> several;
+  std::vector<Statement> group;
   for (std::size_t i = 0; i < order.size();) {
-    const Statement& first = tree.statements[order[i++]];
-    std::span<const Statement> group(&first, 1);
-    const auto goes_on = [&] {
-      return i < order.size() && tree.statements[order[i]].id == first.id;
-    };
-    if (goes_on()) {
-      several.assign(1, first);
-      for (; goes_on(); ++i) {
-        several.push_back(tree.statements[order[i]]);
-      }
-      group = several;
+    const Id id = tree.statements[order[i]].id;
+    group.clear();
+    for (; i < order.size() && tree.statements[order[i]].id == id; ++i) {
+      __builtin_prefetch(
+          &tree.statements[order[std::min(i + 2 * k_prefetch_items, order.size() - 1)]]);
+      group.push_back(tree.statements[order[i]]);
     }
-    VARVE_TRY(take(first.id, group, resolve(group, tree.pages, dialect)));
+    VARVE_TRY(take(id, resolve(group, tree.pages, dialect)));
   }
   return {};
 }

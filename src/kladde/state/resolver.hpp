@@ -21,10 +21,8 @@ struct Resolution {
 Resolution resolve(std::span<const Statement> statements, std::span<const TablePage> pages,
                    Dialect dialect);
 
-// Resolves every id of a tree in ascending order. `take` gets the id, its statements and what they
-// say. Errors are those of `take`.
-using TakeResolution = std::function<Result<void>(Id id, std::span<const Statement> statements,
-                                                  Resolution resolution)>;
+// Resolves every id of a tree in ascending order. Errors are those of `take`.
+using TakeResolution = std::function<Result<void>(Id id, const Resolution& resolution)>;
 Result<void> resolve_all(const TableTree& tree, Dialect dialect, const TakeResolution& take);
 
 }  // namespace varve::kladde

@@ -131,6 +131,16 @@ std::pair<RopePool::Root, RopePool::Root> RopePool::split(Root root, std::uint32
   return {first, join_around(0, tail, right)};
 }
 
+RopePool::Root RopePool::truncate(Root root, std::uint32_t at) {
+  if (only(root) != nullptr && at > 0) {
+    nodes_[root].total = nodes_[root].piece.length = at;
+    return root;
+  }
+  const auto [kept, cut] = split(root, at);
+  release(cut);
+  return kept;
+}
+
 bool RopePool::replace_piece(Root root, std::uint32_t offset, const Piece& fresh) {
   while (root != 0) {
     Node& node = nodes_[root];

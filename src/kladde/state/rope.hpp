@@ -48,10 +48,16 @@ class RopePool {
   Root join(Root left, Root right);
   // The first `at` bytes and the rest.
   std::pair<Root, Root> split(Root root, std::uint32_t at);
+  // The first `at` bytes; the rest is released.
+  Root truncate(Root root, std::uint32_t at);
   // Puts the piece where one of just its length begins at `offset`; else does nothing.
   bool replace_piece(Root root, std::uint32_t offset, const Piece& fresh);
   void release(Root root);
   Root clone(Root root);
+  // Nullptr unless the rope has exactly one piece.
+  const Piece* only(Root root) const {
+    return nodes_[root].height == 1 ? &nodes_[root].piece : nullptr;
+  }
   // Nodes in use.
   std::size_t nodes() const { return used_; }
   // Nodes that clone() has made so far: the only work that is not in proportion to the calls.
@@ -62,7 +68,11 @@ class RopePool {
   // Calls visit(position, piece) for what lies within [from, to), clipped, in order.
   template <class F>
   void for_range(Root root, std::uint32_t from, std::uint32_t to, F visit) const {
-    visit_range(root, 0, from, to, visit);
+    if (const Piece* piece = only(root); piece != nullptr && from == 0 && to >= piece->length) {
+      visit(from, *piece);
+    } else {
+      visit_range(root, 0, from, to, visit);
+    }
   }
 
  private:

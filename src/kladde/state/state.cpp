@@ -180,15 +180,16 @@ void State::bring_in(const Change& change) {
   if (change.kind == RecordKind::resize) {
     grow(touched, change.offset);
     if (size > change.offset) {
-      const auto [kept, cut] = pool_.split(touched.rope, change.offset);
-      pool_.release(cut);
-      touched.rope = kept;
+      touched.rope = pool_.truncate(touched.rope, change.offset);
     }
     return;
   }
   // What journals hold most: the same range again, or bytes at the end, needs no tree to be cut.
   const Piece piece{PieceKind::literal, 0, change.length, change.at};
-  if (change.offset >= size) {
+  if (change.offset == 0 && change.length >= size) {
+    pool_.release(touched.rope);
+    touched.rope = pool_.leaf(piece);
+  } else if (change.offset >= size) {
     grow(touched, change.offset);
     touched.rope = pool_.join(touched.rope, pool_.leaf(piece));
   } else if (!pool_.replace_piece(touched.rope, change.offset, piece)) {
@@ -262,6 +263,7 @@ std::expected<void, Fault> State::settle() {
   const std::vector<std::uint32_t> order = order_by_id(std::span(changes));
   std::vector<Change> run;  // consecutive writes to one id, or one other change
   for (std::size_t i = 0; i < order.size() && done;) {
+    committed_->prefetch(changes[order[std::min(i + k_prefetch_items, order.size() - 1)]].id);
     run.assign(1, changes[order[i++]]);
     while (run[0].kind == RecordKind::write && i < order.size() &&
            changes[order[i]].id == run[0].id && changes[order[i]].kind == RecordKind::write) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "kladde/state/id_order.hpp"
 #include "kladde/write/crumbs.hpp"
 #include "kladde/write/store_core.hpp"
 
@@ -22,10 +23,17 @@ constexpr double k_low_coverage = 0.45;
 constexpr double k_high_coverage = 0.85;
 constexpr std::uint64_t k_few_pages = 16;  // too few for shares to say much
 
-// A flush copies so much at most: the largest of these.
+// Reading a page and writing its live part take about as long as so many statements.
+constexpr std::uint64_t k_page_work = 16;
+// With these, consolidation keeps up while the pages that it rewrites are up to about 40 % live.
+constexpr std::uint64_t k_work_per_record = 2;
+constexpr std::uint64_t k_work_per_journal_page = 3 * k_page_work;
+// However small the journal is, a flush may work on a share of the journal's budget, within these.
 constexpr std::uint64_t k_least_budget_pages = 32;
-constexpr std::uint64_t k_budget_per_journal_page = 2;
-constexpr std::uint64_t k_budget_part_of_data = 10;
+constexpr std::uint64_t k_max_idle_budget_pages = 384;
+// Fewer pages might not fit into one page less, so this many are considered whatever they cost.
+constexpr std::size_t k_min_chosen_pages = 8;
+constexpr std::uint64_t k_crumb_pages_per_journal_page = 2;
 constexpr std::uint64_t k_full_budget_pages = 1024;  // of one step of a full consolidation
 
 // Packing leaves that much of the pages empty at worst, in percent.
@@ -44,32 +52,33 @@ std::uint64_t pages_for(std::uint64_t bytes, std::uint64_t waste_percent) {
 
 class Chooser {
  public:
-  Chooser(StoreCore& store, bool full) : store_(store), full_(full) {
-    const Ledger& ledger = store.ledger;
-    const std::uint64_t pages =
-        full ? k_full_budget_pages
-             : std::max({k_least_budget_pages,
-                         k_budget_per_journal_page * store.journal.pages().size(),
-                         ledger.data_pages() / k_budget_part_of_data});
-    budget_ = pages * k_page_content;
-  }
+  Chooser(StoreCore& store, bool full, std::uint64_t max_work)
+      : store_(store),
+        full_(full),
+        max_work_(max_work),
+        max_bytes_(full ? k_full_budget_pages * k_page_content : UINT64_MAX) {}
 
   Result<Consolidation> run() {
-    VARVE_TRY(sparse_data());
+    // Neither kind of page may starve the other.
+    VARVE_TRY(sparse_data(max_work_ - std::min(sparsest_tables().work, max_work_ / 3 * 2)));
     VARVE_TRY(sparse_tables());
     VARVE_TRY(end_of_file());
+    const std::uint64_t crumb_pages =
+        full_ ? std::min(k_full_budget_pages, work_left() / k_page_work)
+              : std::max(k_least_budget_pages,
+                         k_crumb_pages_per_journal_page * store_.journal.pages().size());
+    const std::uint64_t crumb_bytes = std::min(left(), crumb_pages * k_page_content);
     for (const CrumbRun& run :
-         full_ ? next_crumbs(store_, left()) : crumbs_beside_news(store_, left())) {
+         full_ ? next_crumbs(store_, crumb_bytes) : crumbs_beside_news(store_, crumb_bytes)) {
       VARVE_TRY(join(run));
     }
-    for (auto& [id, ranges] : out_.rewrites) {
-      tidy(ranges);
-    }
+    tidy(out_.rewrites);
     return std::move(out_);
   }
 
  private:
-  std::uint64_t left() const { return budget_ - std::min(budget_, out_.bytes); }
+  std::uint64_t left() const { return max_bytes_ - std::min(max_bytes_, out_.bytes); }
+  std::uint64_t work_left() const { return max_work_ - std::min(max_work_, out_.work); }
 
   // How full a page may be to be rewritten, where `live` bytes are left in `pages`.
   std::uint64_t limit(std::uint64_t live, std::uint64_t pages) const {
@@ -86,30 +95,47 @@ class Chooser {
     return static_cast<std::uint64_t>(part * static_cast<double>(k_page_content));
   }
 
-  // The sparsest pages up to `limit` and so many bytes, if fewer pages hold what is left of them:
-  // staying(page, live) bytes, none where the flush empties the page anyway.
-  template <class Staying>
-  static std::vector<PageNumber> sparsest(const Ledger::BySparsity& pages, std::uint64_t limit,
-                                          std::uint64_t bytes, std::uint64_t waste,
-                                          Staying staying) {
-    std::vector<PageNumber> out;
+  struct Candidate {
+    std::uint64_t live = 0;
+    std::uint64_t staying = 0;  // of the live bytes, those that the journal leaves in place
+    std::uint64_t statements = 0;
+  };
+  struct Choice {
+    std::vector<PageNumber> pages;
+    std::uint64_t work = 0;
+  };
+
+  // The sparsest pages up to `limit` and so much work, if fewer pages hold what stays of them.
+  template <class Describe>
+  Choice sparsest(const SparseList& list, std::uint64_t limit, std::uint64_t max_work,
+                  std::uint64_t waste, Describe describe) const {
+    Choice out;
     std::size_t worthwhile = 0;
-    std::uint64_t sum = 0;
-    for (const auto& [live, page] : pages) {
-      if (live > limit || sum + live > bytes) {
+    std::uint64_t bytes = 0;
+    std::uint64_t work = 0;
+    const auto take = [&](PageNumber page) {
+      const Candidate candidate = describe(page);
+      if (bytes + candidate.live > left() ||
+          (work >= max_work && out.pages.size() >= k_min_chosen_pages)) {
+        return false;
+      }
+      if (candidate.staying > 0) {
+        bytes += candidate.staying;
+        work += k_page_work + candidate.statements;
+        out.pages.push_back(page);
+        if (pages_for(bytes, waste) < out.pages.size()) {
+          worthwhile = out.pages.size();
+          out.work = work;
+        }
+      }
+      return true;
+    };
+    for (const auto& grade : std::span(list).first(limit / k_grade_bytes)) {
+      if (!std::ranges::all_of(grade, take)) {
         break;
       }
-      const std::uint64_t stays = staying(page, live);
-      if (stays == 0) {
-        continue;
-      }
-      sum += stays;
-      out.push_back(page);
-      if (pages_for(sum, waste) < out.size()) {
-        worthwhile = out.size();
-      }
     }
-    out.resize(worthwhile);
+    out.pages.resize(worthwhile);
     return out;
   }
 
@@ -118,12 +144,11 @@ class Chooser {
     const State& state = store_.state;
     std::uint64_t bytes = 0;
     for (const PageUse& use : store_.ledger.data_page(page)->uses) {
-      const Fragment fragment = *store_.committed.at(use.id).fragments.at(use.start);
       const auto touched = state.touched().find(use.id);
       if (touched == state.touched().end()) {
-        bytes += fragment.size;
+        bytes += use.size;
       } else if (touched->second.exists) {
-        const auto end = static_cast<std::uint32_t>(fragment.end());
+        const std::uint32_t end = use.start + use.size;
         state.pool().for_range(
             touched->second.rope, use.start, end, [&](std::uint32_t at, const Piece& piece) {
               const bool in_place =
@@ -135,28 +160,41 @@ class Chooser {
     return bytes;
   }
 
-  Result<void> sparse_data() {
+  Result<void> sparse_data(std::uint64_t max_work) {
     const Ledger& ledger = store_.ledger;
-    const auto pages = sparsest(
-        ledger.sparse_data(), limit(ledger.live_bytes(), ledger.data_pages()), left(), k_data_waste,
-        [&](PageNumber page, std::uint64_t) { return untouched_bytes(page); });
-    for (const PageNumber page : pages) {
+    const auto describe = [&](PageNumber page) {
+      const DataPageUse& use = *ledger.data_page(page);
+      return Candidate{use.live, untouched_bytes(page), use.uses.size()};
+    };
+    const Choice choice =
+        sparsest(ledger.sparse_data(), limit(ledger.live_bytes(), ledger.data_pages()), max_work,
+                 k_data_waste, describe);
+    for (const PageNumber page : choice.pages) {
       VARVE_TRY(evacuate(page));
     }
     return {};
   }
 
+  Choice sparsest_tables() const {
+    const Ledger& ledger = store_.ledger;
+    const auto describe = [&](PageNumber page) {
+      const TableUse& use = ledger.table(page);
+      return Candidate{use.counted, use.counted, use.statements};
+    };
+    return sparsest(ledger.sparse_tables(), limit(ledger.leaf_bytes(), ledger.leaves()),
+                    work_left(), k_table_waste, describe);
+  }
+
   Result<void> sparse_tables() {
     const Ledger& ledger = store_.ledger;
-    auto pages =
-        sparsest(ledger.sparse_tables(), limit(ledger.leaf_bytes(), ledger.leaves()), left(),
-                 k_table_waste, [](PageNumber, std::uint64_t live) { return live; });
-    if (pages.empty() && !ledger.sparse_tables().empty()) {
-      const auto [least, page] = *ledger.sparse_tables().begin();
-      const auto slot = static_cast<PageNumber>(store_.header.epoch % 2);
-      if (least <= k_small_leaf_bytes &&
-          ledger.tables().at(slot).content_bytes <= k_roomy_header_bytes) {
-        pages.push_back(page);
+    std::vector<PageNumber> pages = sparsest_tables().pages;
+    const auto slot = static_cast<PageNumber>(store_.header.epoch % 2);
+    if (ledger.table(slot).content_bytes <= k_roomy_header_bytes) {
+      for (const auto& grade :
+           std::span(ledger.sparse_tables()).first(k_small_leaf_bytes / k_grade_bytes)) {
+        if (pages.empty() && !grade.empty()) {
+          pages.push_back(grade.front());
+        }
       }
     }
     for (const PageNumber page : pages) {
@@ -188,7 +226,8 @@ class Chooser {
         ++hole;
         continue;
       }
-      if (below <= spare || left() < k_page_content || ++looked_at > k_most_looked_at) {
+      if (below <= spare || left() < k_page_content || work_left() == 0 ||
+          ++looked_at > k_most_looked_at) {
         break;
       }
       VARVE_ASSIGN(const bool moved, move(static_cast<PageNumber>(page)));
@@ -206,11 +245,11 @@ class Chooser {
       VARVE_TRY(evacuate(page));
       return true;
     }
-    const auto table = ledger.tables().find(page);
-    if (table == ledger.tables().end() || out_.tables.contains(page)) {
+    const TableUse& table = ledger.table(page);
+    if (!table.used || out_.tables.contains(page)) {
       return false;
     }
-    if (table->second.interior) {
+    if (table.interior) {
       out_.rebuild_interior = true;
       return true;
     }
@@ -231,7 +270,7 @@ class Chooser {
     return holds_or_is_fixed(page, k_kind_data, store_.ledger.data_page(page)->fixed, &Ledger::fix);
   }
   Result<bool> table_holds(PageNumber page) {
-    return holds_or_is_fixed(page, k_kind_table, store_.ledger.tables().at(page).fixed,
+    return holds_or_is_fixed(page, k_kind_table, store_.ledger.table(page).fixed,
                              &Ledger::fix_table);
   }
 
@@ -252,29 +291,33 @@ class Chooser {
   }
 
   Result<void> evacuate(PageNumber page) {
+    VARVE_TRY(store_.checked.hold(page));
     VARVE_ASSIGN(const bool whole, data_holds(page));
     if (!whole) {
       return {};
     }
     evacuated_.insert(page);
+    out_.work += k_page_work + store_.ledger.data_page(page)->uses.size();
     for (const PageUse& use : store_.ledger.data_page(page)->uses) {
-      add(use.id, use.start, store_.committed.at(use.id).fragments.at(use.start)->end());
+      add(use.id, use.start, use.start + use.size);
     }
     return {};
   }
 
   Result<void> restate(PageNumber page) {
+    VARVE_TRY(store_.checked.hold(page));
     VARVE_ASSIGN(const bool whole, table_holds(page));
     if (!whole) {
       return {};
     }
     out_.tables.insert(page);
-    out_.bytes += store_.ledger.tables().at(page).coverage();
+    out_.work += k_page_work + store_.ledger.table(page).statements;
+    out_.bytes += store_.ledger.table(page).coverage();
     return {};
   }
 
   void add(Id id, std::uint64_t from, std::uint64_t to) {
-    out_.rewrites[id].push_back({static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to)});
+    out_.rewrites.push_back({id, static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to)});
     out_.bytes += to - from;
   }
 
@@ -302,15 +345,21 @@ class Chooser {
       }
     }
     add(run.id, run.from, run.to);
+    out_.work += k_page_work + run.count;
     return {};
   }
 
   // Sorts ranges and joins those that overlap.
-  static void tidy(std::vector<ByteRange>& ranges) {
-    std::ranges::sort(ranges, {}, &ByteRange::from);
+  static void tidy(std::vector<Rewrite>& ranges) {
+    sort_by_id(ranges);
+    for (auto first = ranges.begin(); first != ranges.end();) {
+      const auto end = std::find_if(first, ranges.end(),
+                                    [&](const Rewrite& range) { return range.id != first->id; });
+      std::ranges::sort(std::exchange(first, end), end, {}, &Rewrite::from);
+    }
     std::size_t kept = 0;
-    for (const ByteRange& range : ranges) {
-      if (kept > 0 && range.from < ranges[kept - 1].to) {
+    for (const Rewrite& range : ranges) {
+      if (kept > 0 && range.id == ranges[kept - 1].id && range.from < ranges[kept - 1].to) {
         ranges[kept - 1].to = std::max(ranges[kept - 1].to, range.to);
       } else {
         ranges[kept++] = range;
@@ -321,7 +370,8 @@ class Chooser {
 
   StoreCore& store_;
   bool full_;
-  std::uint64_t budget_ = 0;  // bytes
+  std::uint64_t max_work_;
+  std::uint64_t max_bytes_;
   std::set<PageNumber> evacuated_;
   std::set<PageNumber> sound_;  // checked before
   Consolidation out_;
@@ -329,8 +379,17 @@ class Chooser {
 
 }  // namespace
 
-Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort) {
-  return Chooser(store, effort == Effort::full).run();
+std::uint64_t work_per_flush(const StoreCore& store) {
+  const std::uint64_t idle_pages = std::clamp<std::uint64_t>(
+      store.options.journal_budget_pages / 2, k_least_budget_pages, k_max_idle_budget_pages);
+  return std::max(idle_pages * k_page_work,
+                  k_work_per_record * store.journal_records +
+                      k_work_per_journal_page * store.journal.pages().size());
+}
+
+Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort,
+                                           std::uint64_t max_work) {
+  return Chooser(store, effort == Effort::full, max_work).run();
 }
 
 }  // namespace varve::kladde

@@ -13,9 +13,10 @@ struct StoreCore;
 
 struct Consolidation {
   std::set<PageNumber> tables;    // leaves whose statements are stated anew
-  Rewrites rewrites;              // bytes to be copied out of data pages
+  std::vector<Rewrite> rewrites;  // bytes to be copied out of data pages
   bool rebuild_interior = false;  // make the interior table pages anew
   std::uint64_t bytes = 0;        // in `rewrites`
+  std::uint64_t work = 0;         // see work_per_flush()
   bool empty() const { return tables.empty() && rewrites.empty() && !rebuild_interior; }
 };
 
@@ -24,8 +25,13 @@ enum class Effort : std::uint8_t {
   full,      // whatever makes the file smaller, in steps
 };
 
+// Consolidation is budgeted in work: one unit for each statement that it decodes or makes, dead
+// ones included, and some for each page. This is what the next flush may do. It follows the journal
+// and not the store. Pages that it does not reach stay listed in the ledger for later flushes.
+std::uint64_t work_per_flush(const StoreCore& store);
+
 // Chooses from the committed state. Pages that fail their checks are left where they are. Errors
 // are those of reading.
-Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort);
+Result<Consolidation> choose_consolidation(StoreCore& store, Effort effort, std::uint64_t max_work);
 
 }  // namespace varve::kladde

@@ -90,6 +90,9 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
   std::vector<std::uint32_t> writes;  // where the small ones begin
   const State& state = store.state;
   for (const auto& [id, touched] : state.touched()) {
+    if (state.pool().only(touched.rope) != nullptr) {
+      continue;  // replaced whole, or not written to
+    }
     const FragmentList fragments = store.committed.at(id).fragments;
     if (fragments.empty()) {
       continue;

@@ -9,6 +9,7 @@
 
 #include "engine/replace_file.hpp"
 #include "kladde/read/follower_signal.hpp"
+#include "kladde/state/id_order.hpp"
 
 namespace varve::kladde {
 
@@ -21,33 +22,29 @@ constexpr std::uint32_t k_least_cut_bytes = 200;  // less room than that is left
 // Collects framed pages and writes those that follow each other together.
 class PageRun {
  public:
-  explicit PageRun(StoreCore& store) : store_(store) {}
+  explicit PageRun(StoreCore& store)
+      : store_(store),
+        bytes_(std::make_unique_for_overwrite<std::byte[]>(k_written_run_pages * k_page_bytes)) {}
 
   // The next page's image, for content to be put into.
   std::span<std::byte, k_page_bytes> image() {
-    bytes_.resize(bytes_.size() + k_page_bytes);
-    return std::span<std::byte, k_page_bytes>(bytes_.data() + bytes_.size() - k_page_bytes,
-                                              k_page_bytes);
+    return std::span<std::byte, k_page_bytes>(&bytes_[count_ * k_page_bytes], k_page_bytes);
   }
   // Seals the image that was given last; it goes to `page`, `next` follows (0: none).
   Result<void> add(PageNumber page, std::uint8_t kind, std::uint64_t epoch, std::size_t content,
                    PageNumber next) {
-    seal_page(std::span<std::byte, k_page_bytes>(bytes_.data() + bytes_.size() - k_page_bytes,
-                                                 k_page_bytes),
-              kind, epoch, content);
-    first_ = bytes_.size() == k_page_bytes ? page : first_;
-    if (next == page + 1 && bytes_.size() < k_written_run_pages * k_page_bytes) {
+    seal_page(image(), kind, epoch, content);
+    if (++count_ < k_written_run_pages && next == page + 1) {
       return {};
     }
-    VARVE_TRY(store_.write_page(first_, bytes_));
-    bytes_.clear();
-    return {};
+    const PageNumber count = std::exchange(count_, 0);
+    return store_.write_page(page + 1 - count, {bytes_.get(), count * k_page_bytes});
   }
 
  private:
   StoreCore& store_;
-  base::Bytes bytes_;
-  PageNumber first_ = 0;
+  std::unique_ptr<std::byte[]> bytes_;
+  PageNumber count_ = 0;
 };
 
 // A follower that misses one flush is not waited for again until it has reached the journal.
@@ -77,7 +74,8 @@ Result<void> StoreCore::flush() {
   settled();
   Consolidation consolidation;
   if (options.consolidate && !recovering) {
-    VARVE_ASSIGN(consolidation, choose_consolidation(*this, Effort::budgeted));
+    VARVE_ASSIGN(consolidation,
+                 choose_consolidation(*this, Effort::budgeted, work_per_flush(*this)));
   }
   return Flush(*this, std::move(consolidation)).run();
 }
@@ -114,12 +112,15 @@ Result<std::vector<PageNumber>> Flush::take(std::size_t count) {
 
 Result<void> Flush::prepare() {
   choose_dropped();
+  PageMap<bool> is_dropped;
   for (const PageNumber page : dropped_pages_) {
+    is_dropped[page] = true;
     VARVE_TRY(read_dropped(page));
   }
-  plans_ = FlushPlanner({store_.options.dialect, store_.options.inline_bytes, store_.state,
-                         store_.ledger, dropped_, dropped_pages_, consolidation_.rewrites})
-               .run();
+  sort_by_id(dropped_);
+  plan_ = FlushPlanner({store_.options.dialect, store_.options.inline_bytes, store_.state,
+                        store_.ledger, dropped_, is_dropped, consolidation_.rewrites})
+              .run();
   place_data();
   VARVE_ASSIGN(data_pages_, take(data_page_count_));
   VARVE_TRY(make_statements());
@@ -127,12 +128,11 @@ Result<void> Flush::prepare() {
   request.dialect = store_.options.dialect;
   request.slot = slot_;
   request.old = &store_.shape;
-  request.leaves = store_.shape.leaves;
+  request.leaves.reserve(store_.shape.leaves.size());
+  std::ranges::set_difference(store_.shape.leaves, dropped_pages_,
+                              std::back_inserter(request.leaves));
   request.rebuild = !store_.mixed_tables.empty() || consolidation_.rebuild_interior;
-  for (const PageNumber page : dropped_pages_) {
-    request.leaves.erase(page);
-  }
-  VARVE_ASSIGN(layout_, lay_out(request, statements_, payloads_,
+  VARVE_ASSIGN(layout_, lay_out(request, statements_, {payloads_.get(), payload_bytes_},
                                 [this](std::size_t count) { return take(count); }));
   old_journal_ = store_.must_flush ? 0 : store_.header.journal_pointer;
   next_journal_ = store_.space.reserve();
@@ -154,8 +154,7 @@ void Flush::choose_dropped() {
 }
 
 Result<void> Flush::read_dropped(PageNumber page) {
-  std::array<std::byte, k_page_bytes> bytes;
-  VARVE_TRY(store_.read_bytes(std::uint64_t{page} * k_page_bytes, bytes));
+  VARVE_ASSIGN(const base::ByteSpan bytes, store_.checked.page(page));
   const std::size_t at = page < k_slot_count ? k_slot_content_offset : k_content_offset;
   const std::size_t size = base::u16le(bytes.data() + at - 2);
   const auto changed = [&] {
@@ -167,7 +166,7 @@ Result<void> Flush::read_dropped(PageNumber page) {
   if (at + size > k_page_bytes) {
     return changed();
   }
-  TableDecoder decoder(base::ByteSpan(bytes).subspan(at, size), store_.options.dialect);
+  TableDecoder decoder(bytes.subspan(at, size), store_.options.dialect);
   for (;;) {
     const auto child = decoder.next_child();
     if (!child) {
@@ -188,7 +187,8 @@ Result<void> Flush::read_dropped(PageNumber page) {
     const Statement& taken = **statement;
     const bool anchor =
         taken.kind == StatementKind::shrink || taken.kind == StatementKind::tombstone;
-    dropped_[taken.id].push_back({taken.offset, anchor ? UINT64_MAX : taken.end(), page});
+    dropped_.push_back(
+        {taken.id, taken.offset, anchor ? UINT32_MAX : taken.offset + taken.size, page});
   }
 }
 
@@ -201,20 +201,17 @@ void Flush::place_data() {
   std::uint32_t used = k_max_page_content;
   for (const bool aged : {false, true}) {
     next_aged_ = pieces_.size();
-    for (std::uint32_t p = 0; p < plans_.size(); ++p) {
-      for (std::uint32_t c = 0; c < plans_[p].content.size(); ++c) {
-        const PlannedContent& content = plans_[p].content[c];
-        if (content.aged == aged && needs_page(content)) {
-          place(p, c, used);
-        }
+    for (std::uint32_t c = 0; c < plan_.content.size(); ++c) {
+      if (plan_.content[c].aged == aged && needs_page(plan_.content[c])) {
+        place(c, used);
       }
     }
   }
 }
 
 // `used` bytes of the last page are taken.
-void Flush::place(std::uint32_t plan, std::uint32_t content, std::uint32_t& used) {
-  const PlannedContent& whole = plans_[plan].content[content];
+void Flush::place(std::uint32_t content, std::uint32_t& used) {
+  const PlannedContent& whole = plan_.content[content];
   for (std::uint32_t done = 0; done < whole.size;) {
     const std::uint32_t left = whole.size - done;
     std::uint32_t room = static_cast<std::uint32_t>(k_max_page_content) - used;
@@ -224,7 +221,7 @@ void Flush::place(std::uint32_t plan, std::uint32_t content, std::uint32_t& used
       room = k_max_page_content;
     }
     const std::uint32_t size = std::min(left, room);
-    pieces_.push_back({plan, content, whole.start + done, size,
+    pieces_.push_back({content, whole.start + done, size,
                        static_cast<std::uint32_t>(data_page_count_ - 1), used});
     used += size;
     done += size;
@@ -232,88 +229,78 @@ void Flush::place(std::uint32_t plan, std::uint32_t content, std::uint32_t& used
 }
 
 Result<void> Flush::make_statements() {
-  statements_.reserve(plans_.size() + pieces_.size());
-  for (std::uint32_t p = 0; p < plans_.size(); ++p) {
-    const PlannedId& plan = plans_[p];
+  statements_.reserve(plan_.ids.size() + plan_.content.size() + data_page_count_);
+  payloads_ = std::make_unique_for_overwrite<std::byte[]>(plan_.content.size() *
+                                                          store_.options.inline_bytes);
+  auto content = plan_.content.begin();
+  for (PlannedId& plan : plan_.ids) {
     const std::size_t first = statements_.size();
-    for (const PlannedContent& content : plan.content) {
-      VARVE_TRY(add_content(content));
+    for (std::uint32_t i = 0; i < plan.contents; ++i) {
+      VARVE_TRY(add_content(plan, *content++));
     }
     add_size(plan);
-    for (std::size_t i = first; i < statements_.size(); ++i) {
-      statements_[i].statement.id = plan.id;
-      statements_[i].plan = p;
-      statements_[i].untouched = !plan.touched;
-    }
+    plan.statements = static_cast<std::uint32_t>(statements_.size() - first);
   }
   return {};
 }
 
-Result<void> Flush::add_content(const PlannedContent& content) {
-  NewStatement out;
-  out.statement.offset = content.start;
-  out.statement.size = content.size;
-  switch (content.kind) {
-    case PlannedContent::Kind::zero:
-      out.statement.kind = StatementKind::zero;
-      break;
-    case PlannedContent::Kind::ref:
-      out.statement.kind = StatementKind::ref;
-      out.statement.address = content.address;
-      break;
-    case PlannedContent::Kind::bytes:
-      if (needs_page(content)) {
-        out.statement.kind = StatementKind::ref;
-        std::size_t& piece = content.aged ? next_aged_ : next_new_;
-        for (std::uint32_t done = 0; done < content.size; ++piece) {
-          const DataPiece& part = pieces_[piece];
-          out.statement.offset = part.start;
-          out.statement.size = part.size;
-          out.statement.address = std::uint64_t{data_pages_[part.page]} * k_page_bytes +
-                                  k_content_offset + part.in_page;
-          statements_.push_back(out);
-          done += part.size;
-        }
-        return {};
-      }
-      out.statement.kind = StatementKind::in_line;
-      out.payload = payloads_.size();
-      for (std::size_t i = 0; i < content.sources.size(); ++i) {
-        const ByteSource& source = content.sources[i];
-        payloads_.resize(payloads_.size() + source.size);
-        VARVE_TRY(store_.read_bytes(source.address, std::span(payloads_).last(source.size)));
-      }
-      break;
+NewStatement& Flush::add_statement(const PlannedId& plan, StatementKind kind, std::uint32_t offset,
+                                   std::uint32_t size) {
+  NewStatement& out = statements_.emplace_back();
+  out.statement.id = plan.id;
+  out.statement.kind = kind;
+  out.statement.offset = offset;
+  out.statement.size = size;
+  out.untouched = !plan.touched;
+  return out;
+}
+
+Result<void> Flush::add_content(const PlannedId& plan, const PlannedContent& content) {
+  using enum StatementKind;
+  if (content.kind != PlannedContent::Kind::bytes) {
+    const StatementKind kind = content.kind == PlannedContent::Kind::ref ? ref : zero;
+    add_statement(plan, kind, content.start, content.size).statement.address = content.address;
+  } else if (needs_page(content)) {
+    std::size_t& piece = content.aged ? next_aged_ : next_new_;
+    for (std::uint32_t done = 0; done < content.size; ++piece) {
+      const DataPiece& part = pieces_[piece];
+      add_statement(plan, ref, part.start, part.size).statement.address =
+          content_address(data_pages_[part.page]) + part.in_page;
+      done += part.size;
+    }
+  } else {
+    add_statement(plan, in_line, content.start, content.size).statement.address = payload_bytes_;
+    const std::size_t end = payload_bytes_ + content.size;
+    for (std::uint32_t next = content.first_source; payload_bytes_ < end;) {
+      const ByteSource& source = plan_.sources[next];
+      VARVE_TRY(store_.read_bytes(source.address, {&payloads_[payload_bytes_], source.size}));
+      payload_bytes_ += source.size;
+      next = source.next;
+    }
   }
-  statements_.push_back(out);
   return {};
 }
 
 void Flush::add_size(const PlannedId& plan) {
-  NewStatement out;
-  out.statement.offset = plan.size;
   switch (plan.size_statement) {
     case PlannedId::Size::nothing:
-      if (!plan.tombstone) {
-        return;
+      if (plan.tombstone) {
+        add_statement(plan, StatementKind::tombstone, 0, 0);
       }
-      out.statement.kind = StatementKind::tombstone;
-      out.statement.offset = 0;
       break;
     case PlannedId::Size::star:
       statements_.back().statement.sizing = true;
-      return;
+      break;
     case PlannedId::Size::shrink:
-      out.statement.kind = StatementKind::shrink;
+      add_statement(plan, StatementKind::shrink, plan.size, 0);
       break;
     case PlannedId::Size::grow:
-      out.statement.kind = StatementKind::grow;
+      add_statement(plan, StatementKind::grow, plan.size, 0);
       break;
     case PlannedId::Size::size:
-      out.statement.kind = StatementKind::size;
+      add_statement(plan, StatementKind::size, plan.size, 0);
       break;
   }
-  statements_.push_back(out);
 }
 
 Result<void> Flush::write_pages() {
@@ -354,9 +341,9 @@ Result<void> Flush::write_data() {
   std::span<std::byte> image;
   for (std::size_t i = 0; i < pieces_.size(); ++i) {
     const DataPiece& piece = pieces_[i];
-    const PlannedContent& content = plans_[piece.plan].content[piece.content];
+    const PlannedContent& content = plan_.content[piece.content];
     if (piece.start == content.start) {
-      source = 0;
+      source = content.first_source;
       consumed = 0;
     }
     if (piece.in_page == 0) {
@@ -364,13 +351,13 @@ Result<void> Flush::write_data() {
     }
     auto to = image.subspan(k_content_offset + piece.in_page, piece.size);
     while (!to.empty()) {
-      const ByteSource& from = content.sources[source];
+      const ByteSource& from = plan_.sources[source];
       const std::size_t size = std::min<std::size_t>(to.size(), from.size - consumed);
       VARVE_TRY(store_.read_bytes(from.address + consumed, to.first(size)));
       to = to.subspan(size);
       consumed += static_cast<std::uint32_t>(size);
       if (consumed == from.size) {
-        ++source;
+        source = from.next;
         consumed = 0;
       }
     }

@@ -20,7 +20,6 @@ class Flush {
  private:
   // A part of a content statement's bytes, in a data page of this flush.
   struct DataPiece {
-    std::uint32_t plan = 0;
     std::uint32_t content = 0;  // index in the plan
     std::uint32_t start = 0;    // in the allocation
     std::uint32_t size = 0;
@@ -34,9 +33,11 @@ class Flush {
   Result<void> read_dropped(PageNumber page);
   bool needs_page(const PlannedContent& content) const;
   void place_data();
-  void place(std::uint32_t plan, std::uint32_t content, std::uint32_t& used);
+  void place(std::uint32_t content, std::uint32_t& used);
   Result<void> make_statements();
-  Result<void> add_content(const PlannedContent& content);
+  Result<void> add_content(const PlannedId& plan, const PlannedContent& content);
+  NewStatement& add_statement(const PlannedId& plan, StatementKind kind, std::uint32_t offset,
+                              std::uint32_t size);
   void add_size(const PlannedId& plan);
   Result<std::vector<PageNumber>> take(std::size_t count);
 
@@ -49,7 +50,10 @@ class Flush {
 
   // What was written is the committed state now.
   void commit();
-  void apply(const PlannedId& plan, std::span<const NewStatement> statements);
+  void apply(const PlannedId& plan, std::span<const NewStatement> statements,
+             std::span<const ByteRange> cleared);
+  void apply_content(const PlannedId& plan, FragmentList& fragments,
+                     std::span<const NewStatement> statements, std::span<const ByteRange> cleared);
   void replace(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to,
                std::span<const Fragment> fresh);
   void apply_anchor(const PlannedId& plan, Allocation& allocation, const NewStatement* anchor);
@@ -64,8 +68,8 @@ class Flush {
   PageNumber slot_;
   PageNumber old_slot_;
   std::set<PageNumber> dropped_pages_;
-  DroppedStatements dropped_;
-  std::vector<PlannedId> plans_;
+  std::vector<DroppedStatement> dropped_;
+  FlushPlan plan_;
   // In the order of the pages: first what is new, then what was brought together, which lives
   // longer and is kept apart from it.
   std::vector<DataPiece> pieces_;
@@ -74,7 +78,9 @@ class Flush {
   std::size_t data_page_count_ = 0;
   std::vector<PageNumber> data_pages_;
   std::vector<NewStatement> statements_;
-  base::Bytes payloads_;
+  std::unique_ptr<std::byte[]> payloads_;  // of the inline statements
+  std::size_t payload_bytes_ = 0;
+  std::vector<Fragment> fresh_;  // of the id that is being applied
   TableLayout layout_;
   std::vector<PageNumber> taken_;
   PageNumber old_journal_ = 0;

@@ -3,6 +3,8 @@
 // open of the file would resolve it.
 #include <algorithm>
 
+#include "kladde/read/epoch_pin.hpp"
+#include "kladde/state/id_order.hpp"
 #include "kladde/write/flush.hpp"
 
 namespace varve::kladde {
@@ -14,23 +16,23 @@ void Flush::commit() {
     use.epoch = epoch_;
     use.statements = statements;
     use.content_bytes = static_cast<std::uint32_t>(content.size());
-    use.interior = page >= k_slot_count && !layout_.shape.leaves.contains(page);
+    use.interior = page >= k_slot_count && !std::ranges::binary_search(layout_.shape.leaves, page);
     ledger.add_table(page, use);
   };
   add_table(slot_, layout_.header_statements, layout_.header_content);
   for (const NewTable& table : layout_.pages) {
     add_table(table.page, table.statements, table.content);
   }
-  std::size_t first = 0;
-  for (std::uint32_t p = 0; p < plans_.size(); ++p) {
-    std::size_t end = first;
-    while (end < statements_.size() && statements_[end].plan == p) {
-      ++end;
-    }
-    apply(plans_[p], std::span(statements_).subspan(first, end - first));
-    first = end;
-    if (plans_[p].touched && !plans_[p].exists && !store_.recovering) {
-      store_.unused_ids.insert(plans_[p].id);
+  std::span<const NewStatement> statements = statements_;
+  std::span<const ByteRange> cleared = plan_.cleared;
+  for (std::size_t i = 0; i < plan_.ids.size(); ++i) {
+    store_.committed.prefetch(plan_.ids[std::min(i + k_prefetch_items, plan_.ids.size() - 1)].id);
+    const PlannedId& plan = plan_.ids[i];
+    apply(plan, statements.first(plan.statements), cleared.first(plan.clearings));
+    statements = statements.subspan(plan.statements);
+    cleared = cleared.subspan(plan.clearings);
+    if (plan.touched && !plan.exists && !store_.recovering) {
+      store_.unused_ids.insert(plan.id);
     }
   }
   drop_pages();
@@ -40,6 +42,7 @@ void Flush::commit() {
   store_.mixed_tables.clear();
   store_.space.committed(epoch_);
   store_.lifetimes = 0;
+  store_.overwritten.clear();
   store_.journal_records = 0;
   store_.state.clear();
   store_.journal.begin(epoch_ + 1, next_journal_);
@@ -55,33 +58,63 @@ void Flush::replace(Id id, FragmentList& fragments, std::uint64_t from, std::uin
       [&](const Fragment& fragment) { store_.ledger.add(id, fragment); });
 }
 
-void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statements) {
-  const auto present = plan.present_kept + static_cast<std::uint32_t>(statements.size());
+void Flush::apply_content(const PlannedId& plan, FragmentList& fragments,
+                          std::span<const NewStatement> statements,
+                          std::span<const ByteRange> cleared) {
+  fresh_.clear();
+  std::uint64_t stated_bytes = 0;
+  for (const NewStatement& made : statements) {
+    const Statement& statement = made.statement;
+    if (statement.is_content()) {
+      const bool in_line = statement.kind == StatementKind::in_line;
+      const FragmentKind kind = in_line                                ? FragmentKind::in_line
+                                : statement.kind == StatementKind::ref ? FragmentKind::ref
+                                                                       : FragmentKind::zero;
+      fresh_.emplace_back() = {
+          statement.offset, statement.size, made.table, kind,
+          in_line ? content_address(made.table) + made.in_content : statement.address};
+      stated_bytes += statement.size;
+    }
+  }
+  if (stated_bytes != plan.size) {
+    for (const ByteRange& range : cleared) {
+      replace(plan.id, fragments, range.from, range.to, {});
+    }
+    for (const Fragment& fragment : fresh_) {
+      replace(plan.id, fragments, fragment.start, fragment.end(), {&fragment, 1});
+    }
+    return;
+  }
+  // The allocation is stated whole. A Ref that only changes its table leaves its data page as it
+  // is.
+  Ledger& ledger = store_.ledger;
+  if (const Fragment* old = fragments.only(); old != nullptr && fresh_.size() == 1 &&
+                                              old->address == fresh_[0].address &&
+                                              old->start == 0 && old->size == plan.size) {
+    ledger.rest_instead(old->table, fresh_[0].table);
+  } else {
+    fragments.for_each([&](const Fragment& fragment) { ledger.remove(plan.id, fragment); });
+    for (const Fragment& fragment : fresh_) {
+      ledger.add(plan.id, fragment);
+    }
+  }
+  fragments = {};
+  fragments.assign(fresh_);
+}
+
+void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statements,
+                  std::span<const ByteRange> cleared) {
+  const auto present = plan.present_kept + plan.statements;
   Allocation allocation = store_.committed.at(plan.id);
-  for (const ByteRange& range : plan.cleared) {
-    replace(plan.id, allocation.fragments, range.from, range.to, {});
+  if (plan.contents + plan.clearings > 0) {
+    apply_content(plan, allocation.fragments, statements, cleared);
   }
   const NewStatement* anchor = nullptr;
   const NewStatement* size = nullptr;
-  for (const NewStatement& made : statements) {
-    const Statement& statement = made.statement;
-    if (statement.kind == StatementKind::shrink || statement.kind == StatementKind::tombstone) {
-      anchor = &made;
-    } else if (!statement.is_content() || statement.sizing) {
-      size = &made;
-    }
-    if (!statement.is_content()) {
-      continue;
-    }
-    Fragment fragment{statement.offset, statement.size, made.table, FragmentKind::zero, 0};
-    if (statement.kind == StatementKind::ref) {
-      fragment.kind = FragmentKind::ref;
-      fragment.address = statement.address;
-    } else if (statement.kind == StatementKind::in_line) {
-      fragment.kind = FragmentKind::in_line;
-      fragment.address = content_address(made.table) + made.in_content;
-    }
-    replace(plan.id, allocation.fragments, fragment.start, fragment.end(), {&fragment, 1});
+  if (plan.tombstone || plan.size_statement == PlannedId::Size::shrink) {
+    anchor = &statements.back();
+  } else if (plan.size_statement != PlannedId::Size::nothing) {
+    size = &statements.back();
   }
   const std::uint32_t old_size = allocation.size;
   const PageNumber old_anchor = allocation.anchor_table;
@@ -89,25 +122,23 @@ void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statement
   allocation.size = plan.size;
   allocation.present = present;
   apply_anchor(plan, allocation, anchor);
-  if (plan.exists) {
+  if (plan.exists && allocation.fragments.covered() < plan.size) {
     deny_growth(plan, allocation, old_size);
   }
   apply_witness(plan, allocation, old_anchor, anchor, size);
   if (!plan.exists && present == 0) {
     store_.committed.erase(plan.id);
   } else {
-    store_.committed.put(plan.id, std::move(allocation));
+    store_.committed.put(plan.id, allocation);
   }
 }
 
 void Flush::apply_anchor(const PlannedId& plan, Allocation& allocation,
                          const NewStatement* anchor) {
   const PageNumber old = allocation.anchor_table;
-  store_.ledger.rest_no_more(old);
   if (anchor != nullptr) {
     allocation.older = plan.present_kept;
     allocation.anchor_table = anchor->table;
-    allocation.anchor_bound = anchor->statement.offset;
   } else if (store_.options.dialect == Dialect::b && plan.exists) {
     allocation.older = 0;
   } else {
@@ -115,9 +146,8 @@ void Flush::apply_anchor(const PlannedId& plan, Allocation& allocation,
   }
   if (allocation.older == 0) {
     allocation.anchor_table = k_no_table;
-    allocation.anchor_bound = 0;
   }
-  store_.ledger.rest_on(allocation.anchor_table);
+  store_.ledger.rest_instead(old, allocation.anchor_table);
   if (allocation.anchor_table == k_no_table && old != k_no_table) {
     // An anchor over nothing older denies nothing: its bytes are zero anyway.
     std::vector<Fragment> denied;
@@ -158,7 +188,6 @@ void Flush::deny_growth(const PlannedId& plan, Allocation& allocation, std::uint
 void Flush::apply_witness(const PlannedId& plan, Allocation& allocation, PageNumber old_anchor,
                           const NewStatement* anchor, const NewStatement* size) {
   const PageNumber old = allocation.witness_table;
-  store_.ledger.rest_no_more(old);
   PageNumber now = k_no_table;
   if (plan.exists && store_.options.dialect == Dialect::b) {
     now = size != nullptr ? size->table : old;
@@ -180,7 +209,7 @@ void Flush::apply_witness(const PlannedId& plan, Allocation& allocation, PageNum
     }
   }
   allocation.witness_table = now;
-  store_.ledger.rest_on(now);
+  store_.ledger.rest_instead(old, now);
 }
 
 void Flush::drop_pages() {
@@ -191,17 +220,29 @@ void Flush::drop_pages() {
   }
   gone.erase(old_slot_);
   for (const PageNumber page : store_.ledger.take_dead_data()) {
-    gone.insert(page);
+    store_.space.drop(page);
   }
-  gone.insert(store_.journal.pages().begin(), store_.journal.pages().end());
   gone.insert(store_.recovered_journal.begin(), store_.recovered_journal.end());
   // A first page that nothing was appended to was reserved all the same.
   if (old_journal_ >= k_first_free_page && old_journal_ < store_.space.page_count() &&
       old_journal_ != next_journal_) {
     gone.insert(old_journal_);
   }
+  if (!store_.journal.pages().empty()) {
+    gone.erase(store_.journal.first_page());
+  }
   for (const PageNumber page : gone) {
     store_.space.drop(page);
+  }
+  // A reader that refreshes may still need the journals that the two headers have folded.
+  auto& folded = store_.folded_journals;
+  folded.emplace_back(store_.journal.pages().begin(), store_.journal.pages().end());
+  const bool wanted = !folded.back().empty() &&
+                      store_.signals.held_elsewhere(k_refresh_signal, k_refresh_signal + 1);
+  for (; folded.size() > (wanted ? k_slot_count : 0); folded.pop_front()) {
+    for (const PageNumber page : folded.front()) {
+      store_.space.drop(page);
+    }
   }
 }
 

@@ -3,50 +3,41 @@
 
 #include <algorithm>
 
+#include "kladde/state/id_order.hpp"
+
 namespace varve::kladde {
 
 namespace {
-std::span<const ByteRange> ranges_of(const Rewrites& rewrites, Id id) {
-  const auto found = rewrites.find(id);
-  return found != rewrites.end() ? std::span<const ByteRange>(found->second)
-                                 : std::span<const ByteRange>();
+// Removes the leading items that are about `id`, and returns them.
+template <class Item>
+std::span<const Item> take_items(std::span<const Item>& items, Id id) {
+  std::size_t count = 0;
+  while (count < items.size() && items[count].id == id) {
+    ++count;
+  }
+  return std::exchange(items, items.subspan(count)).first(count);
 }
 
 // Whether the bytes of a fragment are written anew.
-bool is_rewritten(std::span<const ByteRange> ranges, const Fragment& fragment) {
+bool is_rewritten(std::span<const Rewrite> ranges, const Fragment& fragment) {
   if (!fragment.has_bytes()) {
     return false;
   }
-  const auto after = std::ranges::upper_bound(ranges, fragment.start, {}, &ByteRange::from);
+  const auto after = std::ranges::upper_bound(ranges, fragment.start, {}, &Rewrite::from);
   return after != ranges.begin() && fragment.start < std::prev(after)->to;
 }
 
-// Plans a copy of the source at `start`.
-void add_bytes(PlannedId& plan, std::uint32_t start, ByteSource source, bool aged) {
-  if (plan.content.empty() || plan.content.back().kind != PlannedContent::Kind::bytes ||
-      plan.content.back().end() != start) {
-    PlannedContent& fresh = plan.content.emplace_back();
-    fresh.start = start;
-    fresh.kind = PlannedContent::Kind::bytes;
-    fresh.aged = true;
-  }
-  PlannedContent& content = plan.content.back();
-  content.size += source.size;
-  content.aged = content.aged && aged;
-  content.sources.push_back(source);
-}
 }  // namespace
 
 // What is known of the id at hand while it is planned.
 struct FlushPlanner::Context {
-  PlannedId plan;
+  PlannedId& plan;
   const Allocation old;
   std::span<const DroppedStatement> dropped;
-  std::span<const ByteRange> rewrites;
-  RopePool::Root rope = 0;             // if the journal touched it
-  bool anchor_restated = false;        // dialect A: the anchor goes, and something older stays
-  std::vector<Fragment> orphans = {};  // see find_orphans()
-  std::size_t next_orphan = 0;         // kept ranges come in ascending order
+  std::span<const Rewrite> rewrites;
+  RopePool::Root rope = 0;       // if the journal touched it
+  bool anchor_restated = false;  // dialect A: the anchor goes, and something older stays
+  std::size_t next_orphan = 0;   // kept ranges come in ascending order
 };
 
 FlushPlanner::FlushPlanner(const PlanRequest& request)
@@ -104,46 +95,85 @@ void FlushPlanner::find_movable() {
   }
 }
 
-std::vector<PlannedId> FlushPlanner::run() {
+FlushPlan FlushPlanner::run() {
   find_movable();
-  std::vector<Id> ids;
-  const auto merge_in = [&ids](const auto& by_id) {
-    const auto before = std::ssize(ids);
-    for (const auto& entry : by_id) {
-      ids.push_back(entry.first);
+  const IdMap<State::Touched>& all_touched = state_.touched();
+  out_.ids.reserve(all_touched.size() + dropped_.size() + rewrites_.size());
+  out_.content.reserve(out_.ids.capacity());
+  out_.sources.reserve(out_.ids.capacity());
+  auto touched = all_touched.begin();
+  auto dropped = dropped_;
+  auto rewrites = rewrites_;
+  const auto next_id = [&](const auto& items) {
+    if (items.size() > k_prefetch_items) {
+      state_.committed().prefetch(items[k_prefetch_items].id);
     }
-    std::ranges::inplace_merge(ids, ids.begin() + before);
+    return items.empty() ? UINT32_MAX : items.front().id;
   };
-  merge_in(state_.touched());
-  merge_in(dropped_);
-  merge_in(rewrites_);
-  ids.erase(std::ranges::unique(ids).begin(), ids.end());
-  std::vector<PlannedId> out;
-  out.reserve(ids.size());
-  for (const Id id : ids) {
-    out.push_back(plan(id));
+  while (touched != all_touched.end() || !dropped.empty() || !rewrites.empty()) {
+    PlannedId& planned = out_.ids.emplace_back();
+    const Id other = std::min(next_id(dropped), next_id(rewrites));
+    planned.touched = touched != all_touched.end() && touched->first <= other;
+    const Id id = planned.id = planned.touched ? touched->first : other;
+    Context context{planned, state_.committed().at(id), take_items(dropped, id),
+                    take_items(rewrites, id)};
+    planned.exists = context.old.exists;
+    if (planned.touched) {
+      context.rope = touched->second.rope;
+      planned.exists = touched->second.exists;
+      ++touched;
+    }
+    plan(context);
   }
-  return out;
+  return std::move(out_);
 }
 
-PlannedId FlushPlanner::plan(Id id) {
-  const auto dropped = dropped_.find(id);
-  Context context{{},
-                  state_.committed().at(id),
-                  dropped != dropped_.end() ? std::span<const DroppedStatement>(dropped->second)
-                                            : std::span<const DroppedStatement>(),
-                  ranges_of(rewrites_, id)};
+// A Zero, unless the caller makes something else of it.
+PlannedContent& FlushPlanner::add_content(Context& context, std::uint32_t start,
+                                          std::uint32_t size) {
+  PlannedContent& content = out_.content.emplace_back();
+  ++context.plan.contents;
+  content.start = start;
+  content.size = size;
+  return content;
+}
+
+// Plans a copy of the source at `start`.
+void FlushPlanner::add_bytes(Context& context, std::uint32_t start, ByteSource source, bool aged) {
+  const auto index = static_cast<std::uint32_t>(out_.sources.size());
+  source.next = index + 1;
+  out_.sources.push_back(source);
+  if (context.plan.contents == 0 || out_.content.back().kind != PlannedContent::Kind::bytes ||
+      out_.content.back().end() != start) {
+    PlannedContent& fresh = add_content(context, start, 0);
+    fresh.kind = PlannedContent::Kind::bytes;
+    fresh.aged = true;
+    fresh.first_source = index;
+  }
+  PlannedContent& content = out_.content.back();
+  content.size += source.size;
+  content.aged = content.aged && aged;
+  content.last_source = index;
+}
+
+void FlushPlanner::add_ref(Context& context, std::uint32_t start, const Fragment& fragment) {
+  PlannedContent& content = add_content(context, start, fragment.size);
+  content.kind = PlannedContent::Kind::ref;
+  content.address = fragment.address;
+}
+
+void FlushPlanner::clear(Context& context, std::uint32_t from, std::uint32_t to) {
+  out_.cleared.push_back({from, to});
+  ++context.plan.clearings;
+}
+
+void FlushPlanner::plan(Context& context) {
   const Allocation& old = context.old;
   PlannedId& plan = context.plan;
-  plan.id = id;
-  const auto touched = state_.touched().find(id);
-  plan.touched = touched != state_.touched().end();
-  context.rope = plan.touched ? touched->second.rope : 0;
-  plan.exists = plan.touched ? touched->second.exists : old.exists;
   plan.size = plan.touched ? state_.pool().length(context.rope) : old.size;
   plan.present_kept = old.present - static_cast<std::uint32_t>(context.dropped.size());
   plan.older_kept = old.older;
-  if (old.anchor_table != k_no_table) {
+  if (old.anchor_table != k_no_table && !context.dropped.empty()) {
     const std::uint64_t anchor_epoch = ledger_.epoch_of(old.anchor_table);
     for (const DroppedStatement& statement : context.dropped) {
       // Dialect B's anchor is the Tombstone; everything else of the id counts as older.
@@ -154,10 +184,8 @@ PlannedId FlushPlanner::plan(Id id) {
     context.anchor_restated = is_dropped(old.anchor_table) && plan.older_kept > 0;
   }
   if (!plan.exists) {
-    plan_missing(context);
-    return std::move(plan);
+    return plan_missing(context);
   }
-  find_orphans(context);
   plan_bytes(context);
   tidy(plan);
   if (dialect_ == Dialect::a) {
@@ -165,19 +193,31 @@ PlannedId FlushPlanner::plan(Id id) {
   } else {
     plan_size_b(context);
   }
-  return std::move(plan);
 }
 
 void FlushPlanner::plan_missing(Context& context) {
   PlannedId& plan = context.plan;
   plan.tombstone = context.old.exists ? plan.present_kept > 0 : context.anchor_restated;
   if (context.old.size > 0) {
-    plan.cleared.push_back({0, context.old.size});
+    clear(context, 0, context.old.size);
   }
 }
 
 void FlushPlanner::plan_bytes(Context& context) {
   const PlannedId& plan = context.plan;
+  if (const Fragment* whole = context.old.whole(); whole != nullptr && !plan.touched) {
+    if (!context.rewrites.empty()) {
+      add_bytes(context, 0, {whole->address, whole->size}, true);
+    } else if (is_dropped(whole->table)) {
+      restate(context, *whole);
+    }
+    return;
+  }
+  if (const Piece* only = state_.pool().only(context.rope);
+      only != nullptr && only->kind == PieceKind::literal) {
+    return bring(context, 0, *only);
+  }
+  find_orphans(context);
   if (!plan.touched) {
     return keep(context, 0, plan.size);
   }
@@ -194,7 +234,8 @@ void FlushPlanner::plan_bytes(Context& context) {
 
 // Finds the committed fragments whose statements are dropped and whose bytes are not rewritten, in
 // order. Visits each fragment once, however the statements overlap.
-void FlushPlanner::find_orphans(Context& context) const {
+void FlushPlanner::find_orphans(const Context& context) {
+  orphans_.clear();
   std::vector<DroppedStatement> dropped(context.dropped.begin(), context.dropped.end());
   std::ranges::sort(dropped, {}, &DroppedStatement::from);
   std::uint64_t done = 0;
@@ -202,7 +243,7 @@ void FlushPlanner::find_orphans(Context& context) const {
     context.old.fragments.for_range(
         std::max<std::uint64_t>(done, statement.from), statement.to, [&](const Fragment& fragment) {
           if (is_dropped(fragment.table) && !is_rewritten(context.rewrites, fragment)) {
-            context.orphans.push_back(fragment);
+            orphans_.push_back(fragment);
           }
           done = fragment.end();
         });
@@ -212,9 +253,9 @@ void FlushPlanner::find_orphans(Context& context) const {
 // Bytes that stay where they are: what dropped pages decide of them is stated again, and what is to
 // be rewritten is.
 void FlushPlanner::keep(Context& context, std::uint32_t from, std::uint32_t to) {
-  for (std::size_t& next = context.next_orphan;
-       next < context.orphans.size() && context.orphans[next].start < to; ++next) {
-    const Fragment& orphan = context.orphans[next];
+  for (std::size_t& next = context.next_orphan; next < orphans_.size() && orphans_[next].start < to;
+       ++next) {
+    const Fragment& orphan = orphans_[next];
     if (orphan.end() > from) {
       restate(context, orphan.clipped(from, to));
     }
@@ -226,7 +267,7 @@ void FlushPlanner::keep(Context& context, std::uint32_t from, std::uint32_t to) 
 }
 
 void FlushPlanner::rewrite(Context& context, std::uint32_t from, std::uint32_t to) {
-  auto range = std::ranges::upper_bound(context.rewrites, from, {}, &ByteRange::to);
+  auto range = std::ranges::upper_bound(context.rewrites, from, {}, &Rewrite::to);
   for (; range != context.rewrites.end() && range->from < to; ++range) {
     const std::uint32_t first = std::max(from, range->from);
     const std::uint32_t end = std::min(to, range->to);
@@ -235,27 +276,21 @@ void FlushPlanner::rewrite(Context& context, std::uint32_t from, std::uint32_t t
         return;
       }
       const Fragment fragment = whole.clipped(first, end);
-      add_bytes(context.plan, fragment.start, {fragment.address, fragment.size}, true);
+      add_bytes(context, fragment.start, {fragment.address, fragment.size}, true);
     });
   }
 }
 
 void FlushPlanner::restate(Context& context, const Fragment& fragment) {
-  PlannedContent content;
-  content.start = fragment.start;
-  content.size = fragment.size;
   switch (fragment.kind) {
     case FragmentKind::ref:
-      content.kind = PlannedContent::Kind::ref;
-      content.address = fragment.address;
-      break;
+      return add_ref(context, fragment.start, fragment);
     case FragmentKind::in_line:
-      return add_bytes(context.plan, fragment.start, {fragment.address, fragment.size}, true);
+      return add_bytes(context, fragment.start, {fragment.address, fragment.size}, true);
     case FragmentKind::zero:
     case FragmentKind::denied:
       return zero(context, fragment.start, static_cast<std::uint32_t>(fragment.end()));
   }
-  context.plan.content.push_back(std::move(content));
 }
 
 // Bytes that come from elsewhere: the journal, or another place of the committed state.
@@ -263,13 +298,14 @@ void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece)
   if (piece.kind == PieceKind::literal) {
     for_stream_parts(piece.at, piece.length,
                      [&](std::uint32_t skip, std::uint32_t size, std::uint64_t address) {
-                       add_bytes(context.plan, at + skip, {address, size}, false);
+                       add_bytes(context, at + skip, {address, size}, false);
                      });
     return;
   }
   const bool movable = movable_.contains({piece.source, piece.at});
   const auto source = state_.committed().find(piece.source);
-  const std::span<const ByteRange> rewrites = ranges_of(rewrites_, piece.source);
+  const std::span<const Rewrite> rewrites =
+      std::ranges::equal_range(rewrites_, piece.source, {}, &Rewrite::id);
   const std::uint64_t begin = piece.at;
   const std::uint64_t end = piece.at + piece.length;
   std::uint64_t done = begin;
@@ -287,14 +323,9 @@ void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece)
       }
       if (movable && fragment.kind == FragmentKind::ref && fragment.size > inline_bytes_ &&
           !is_rewritten(rewrites, whole)) {
-        PlannedContent content;
-        content.start = here(fragment.start);
-        content.size = fragment.size;
-        content.kind = PlannedContent::Kind::ref;
-        content.address = fragment.address;
-        context.plan.content.push_back(std::move(content));
+        add_ref(context, here(fragment.start), fragment);
       } else {
-        add_bytes(context.plan, here(fragment.start), {fragment.address, fragment.size}, false);
+        add_bytes(context, here(fragment.start), {fragment.address, fragment.size}, false);
       }
       done = fragment.end();
     });
@@ -305,10 +336,7 @@ void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece)
 }
 
 void FlushPlanner::state_zero(Context& context, std::uint32_t from, std::uint32_t to) {
-  PlannedContent content;
-  content.start = from;
-  content.size = to - from;
-  context.plan.content.push_back(std::move(content));
+  add_content(context, from, to - from);
 }
 
 // Bytes that read as zero now: stated only where something else would decide them otherwise, or
@@ -326,7 +354,7 @@ void FlushPlanner::zero(Context& context, std::uint32_t from, std::uint32_t to) 
     if (always || context.plan.present_kept > 0) {
       state_zero(context, fragment.start, end);
     } else {
-      context.plan.cleared.push_back({fragment.start, end});
+      clear(context, fragment.start, end);
     }
   });
   if (old_end < to && (always || context.anchor_restated)) {
@@ -336,30 +364,30 @@ void FlushPlanner::zero(Context& context, std::uint32_t from, std::uint32_t to) 
 
 // Sorts the content and joins what follows each other.
 void FlushPlanner::tidy(PlannedId& plan) {
-  if (plan.content.size() <= 1) {
+  if (plan.contents <= 1) {
     return;
   }
-  std::ranges::sort(plan.content, {}, &PlannedContent::start);
-  OneOrMany<PlannedContent> out;
-  out.reserve(plan.content.size());
-  for (PlannedContent& content : plan.content) {
-    if (!out.empty() && content.start < out.back().end()) {
+  const std::span contents = std::span(out_.content).last(plan.contents);
+  std::ranges::sort(contents, {}, &PlannedContent::start);
+  plan.contents = 1;
+  for (const PlannedContent& content : contents.subspan(1)) {
+    PlannedContent& last = contents[plan.contents - 1];
+    if (content.start < last.end()) {
       continue;  // statements of a foreign page that claim a byte twice
     }
-    const bool follows = !out.empty() && out.back().end() == content.start &&
-                         out.back().kind == content.kind &&
-                         content.kind != PlannedContent::Kind::ref;
-    if (!follows) {
-      out.push_back(std::move(content));
+    if (last.end() != content.start || last.kind != content.kind ||
+        content.kind == PlannedContent::Kind::ref) {
+      contents[plan.contents++] = content;
       continue;
     }
-    out.back().size += content.size;
-    out.back().aged = out.back().aged && content.aged;
-    for (std::size_t i = 0; i < content.sources.size(); ++i) {
-      out.back().sources.push_back(content.sources[i]);
+    last.size += content.size;
+    last.aged = last.aged && content.aged;
+    if (content.kind == PlannedContent::Kind::bytes) {
+      out_.sources[std::exchange(last.last_source, content.last_source)].next =
+          content.first_source;
     }
   }
-  plan.content = std::move(out);
+  out_.content.resize(out_.content.size() - contents.size() + plan.contents);
 }
 
 void FlushPlanner::plan_size_a(Context& context) {
@@ -367,7 +395,7 @@ void FlushPlanner::plan_size_a(Context& context) {
   const Allocation& old = context.old;
   const bool lowered = old.exists && plan.size < old.size;
   if (lowered) {
-    plan.cleared.push_back({plan.size, old.size});
+    clear(context, plan.size, old.size);
   }
   if ((lowered && plan.present_kept > 0) || context.anchor_restated) {
     plan.size_statement = PlannedId::Size::shrink;
@@ -375,7 +403,7 @@ void FlushPlanner::plan_size_a(Context& context) {
   }
   const Fragment* last = plan.size > 0 && old.exists ? old.fragments.at(plan.size - 1) : nullptr;
   const bool last_was_content = last != nullptr && last->kind != FragmentKind::denied;
-  if (plan.size > 0 && !plan.content.empty() && plan.content.back().end() == plan.size) {
+  if (plan.size > 0 && plan.contents > 0 && out_.content.back().end() == plan.size) {
     return;
   }
   if (last_was_content && !is_dropped(last->table)) {
@@ -396,9 +424,9 @@ void FlushPlanner::plan_size_b(Context& context) {
   PlannedId& plan = context.plan;
   const Allocation& old = context.old;
   if (old.exists && plan.size < old.size) {
-    plan.cleared.push_back({plan.size, old.size});
+    clear(context, plan.size, old.size);
   }
-  if (!plan.content.empty() && plan.content.back().end() == plan.size) {
+  if (plan.contents > 0 && out_.content.back().end() == plan.size) {
     // Costs nothing, also where it was stated before: that statement's page may go then.
     plan.size_statement = PlannedId::Size::star;
     return;

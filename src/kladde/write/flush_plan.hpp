@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <set>
 #include <span>
 #include <vector>
@@ -18,51 +17,23 @@ namespace varve::kladde {
 struct ByteSource {
   std::uint64_t address = 0;
   std::uint32_t size = 0;
-};
-
-// A vector that allocates only for a second element. Most allocations have one statement with one
-// source, and a flush plans tens of thousands of them.
-template <class T>
-class OneOrMany {
- public:
-  std::size_t size() const { return size_; }
-  bool empty() const { return size_ == 0; }
-  T* begin() { return size_ > 1 ? many_.data() : &one_; }
-  const T* begin() const { return size_ > 1 ? many_.data() : &one_; }
-  T* end() { return begin() + size_; }
-  const T* end() const { return begin() + size_; }
-  const T& operator[](std::size_t i) const { return begin()[i]; }
-  void reserve(std::size_t count) { many_.reserve(count); }
-  T& back() { return end()[-1]; }
-  T& emplace_back() {
-    if (size_ == 1) {
-      many_.push_back(std::move(one_));
-    }
-    T& added = size_ == 0 ? one_ : many_.emplace_back();
-    ++size_;
-    return added;
-  }
-  void push_back(T value) { emplace_back() = std::move(value); }
-
- private:
-  std::size_t size_ = 0;
-  T one_;
-  std::vector<T> many_;
+  std::uint32_t next = 0;  // the source that continues its statement, in FlushPlan::sources
 };
 
 // One content statement to be.
 struct PlannedContent {
   enum class Kind : std::uint8_t {
-    bytes,  // `sources` in order: inline, or written to data pages
+    bytes,  // a chain of sources: inline, or written to data pages
     ref,    // stands at `address` already
     zero,
   };
   std::uint32_t start = 0;
   std::uint32_t size = 0;
   Kind kind = Kind::zero;
-  std::uint64_t address = 0;
-  OneOrMany<ByteSource> sources;
   bool aged = false;  // bytes: from the committed state, brought together for less waste
+  std::uint32_t first_source = 0;
+  std::uint32_t last_source = 0;
+  std::uint64_t address = 0;
   std::uint64_t end() const { return std::uint64_t{start} + size; }
 };
 
@@ -78,9 +49,9 @@ struct PlannedId {
   bool touched = false;
   bool exists = false;
   std::uint32_t size = 0;
-  OneOrMany<PlannedContent> content;  // ascending, disjoint
-  // Committed bytes that read as zero now without a statement.
-  std::vector<ByteRange> cleared;
+  std::uint32_t contents = 0;    // how many of FlushPlan::content are its own
+  std::uint32_t clearings = 0;   // the same for FlushPlan::cleared
+  std::uint32_t statements = 0;  // that the flush made of it
   bool tombstone = false;
   Size size_statement = Size::nothing;  // star: the last content statement states the size too
   std::uint32_t present_kept = 0;       // statements of the id in pages that stay
@@ -89,26 +60,38 @@ struct PlannedId {
   bool witness_kept = false;
 };
 
+// The plans of all ids in flat arrays, each in the order of the ids.
+struct FlushPlan {
+  std::vector<PlannedId> ids;
+  std::vector<PlannedContent> content;  // ascending and disjoint for each id
+  std::vector<ByteSource> sources;
+  std::vector<ByteRange> cleared;  // committed bytes that read as zero now without a statement
+};
+
 // A statement in a table page that the flush drops.
 struct DroppedStatement {
+  Id id = 0;
   std::uint32_t from = 0;
-  std::uint64_t to = 0;  // anchors: no end
+  std::uint32_t to = 0;  // anchors: the highest offset
   PageNumber table = 0;
 };
-using DroppedStatements = std::map<Id, std::vector<DroppedStatement>>;
 
-// Committed bytes to be written anew where they are: ascending and disjoint for each id, from the
-// start of a fragment to the end of one.
-using Rewrites = std::map<Id, std::vector<ByteRange>>;
+// Committed bytes to be written anew where they are, from the start of a fragment to the end of
+// one.
+struct Rewrite {
+  Id id = 0;
+  std::uint32_t from = 0;
+  std::uint32_t to = 0;
+};
 
 struct PlanRequest {
   Dialect dialect = Dialect::a;
   std::uint32_t inline_bytes = 0;
   const State& state;
   const Ledger& ledger;
-  const DroppedStatements& dropped;  // every statement of the pages that go
-  const std::set<PageNumber>& dropped_pages;
-  const Rewrites& rewrites;
+  std::span<const DroppedStatement> dropped;  // every statement of the pages that go, by id
+  const PageMap<bool>& dropped_pages;
+  std::span<const Rewrite> rewrites;  // by id; ascending and disjoint for each
 };
 
 class FlushPlanner {
@@ -118,15 +101,19 @@ class FlushPlanner {
 
   // The plan for every id that the journal touched, a dropped page names or a rewrite is wanted of,
   // ascending.
-  std::vector<PlannedId> run();
+  FlushPlan run();
 
  private:
   struct Context;
   void find_movable();
-  PlannedId plan(Id id);
+  void plan(Context& context);
+  void add_bytes(Context& context, std::uint32_t start, ByteSource source, bool aged);
+  void add_ref(Context& context, std::uint32_t start, const Fragment& fragment);
+  PlannedContent& add_content(Context& context, std::uint32_t start, std::uint32_t size);
+  void clear(Context& context, std::uint32_t from, std::uint32_t to);
   void plan_missing(Context& context);
   void plan_bytes(Context& context);
-  void find_orphans(Context& context) const;
+  void find_orphans(const Context& context);
   void keep(Context& context, std::uint32_t from, std::uint32_t to);
   void rewrite(Context& context, std::uint32_t from, std::uint32_t to);
   void restate(Context& context, const Fragment& fragment);
@@ -135,18 +122,20 @@ class FlushPlanner {
   void state_zero(Context& context, std::uint32_t from, std::uint32_t to);
   void plan_size_a(Context& context);
   void plan_size_b(Context& context);
-  static void tidy(PlannedId& plan);
-  bool is_dropped(PageNumber table) const { return dropped_pages_.contains(table); }
+  void tidy(PlannedId& plan);
+  bool is_dropped(PageNumber table) const { return dropped_pages_.at(table); }
 
   Dialect dialect_;
   const State& state_;
   const Ledger& ledger_;
-  const DroppedStatements& dropped_;
-  const std::set<PageNumber>& dropped_pages_;
-  const Rewrites& rewrites_;
+  std::span<const DroppedStatement> dropped_;
+  const PageMap<bool>& dropped_pages_;
+  std::span<const Rewrite> rewrites_;
   std::uint32_t inline_bytes_;
   // Stored pieces whose bytes nothing else uses: their Refs may be handed over (section 14).
   std::set<std::pair<Id, std::uint64_t>> movable_;
+  std::vector<Fragment> orphans_;  // of the id at hand; see find_orphans()
+  FlushPlan out_;
 };
 
 }  // namespace varve::kladde

@@ -12,8 +12,8 @@
 namespace varve::kladde {
 
 namespace {
-constexpr std::size_t k_max_images = 4096;                   // 16 MiB
-constexpr std::size_t k_write_bytes = std::size_t{1} << 20;  // at most so much in one call
+constexpr std::size_t k_max_images = 4096;  // 16 MiB
+constexpr std::size_t k_slab_pages = 256;   // at most so many in one call
 }  // namespace
 
 void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
@@ -23,10 +23,15 @@ void JournalWriter::begin(std::uint64_t epoch, PageNumber first) {
   position_ = 0;
   transactions_ = 0;
   stream_bytes_ = 0;
+  for (const PageNumber page : pages_) {
+    by_page_[page] = nullptr;
+  }
   pages_.clear();
-  spare_images_.swap(images_);
-  images_.clear();
-  by_page_.clear();
+  first_image_ = 0;
+}
+
+std::byte* JournalWriter::image(std::size_t index) const {
+  return &slabs_[(index - first_image_) / k_slab_pages][index % k_slab_pages * k_page_bytes];
 }
 
 std::size_t JournalWriter::pages_needed(std::size_t record_bytes) const {
@@ -37,21 +42,17 @@ std::size_t JournalWriter::pages_needed(std::size_t record_bytes) const {
 }
 
 void JournalWriter::enter(PageNumber page) {
-  pages_.push_back(page);
-  if (spare_images_.empty()) {
-    images_.push_back(std::make_unique<Image>());
-  } else {
-    images_.push_back(std::move(spare_images_.back()));
-    spare_images_.pop_back();
-    images_.back()->fill(std::byte{0});
+  if (pages_.size() - first_image_ == slabs_.size() * k_slab_pages) {
+    slabs_.push_back(std::make_unique_for_overwrite<std::byte[]>(k_slab_pages * k_page_bytes));
   }
-  by_page_[page] = images_.back().get();
+  by_page_[page] = image(pages_.size());
+  pages_.push_back(page);
   position_ = 0;
 }
 
 void JournalWriter::cross() {
   VARVE_ASSERT(!fresh_.empty());
-  std::byte* trailer = images_.back()->data() + k_next_offset;
+  std::byte* trailer = image(pages_.size() - 1) + k_next_offset;
   base::store_le(trailer, fresh_.front());
   chain_ = base::crc32c({trailer, 4}, chain_);
   base::store_le(trailer + 4, chain_);
@@ -70,7 +71,7 @@ void JournalWriter::put(base::ByteSpan bytes, bool feed) {
                  {pages_.back(), static_cast<std::uint32_t>(position_)});
       record_position_ += piece.size();
     }
-    std::memcpy(images_.back()->data() + position_, piece.data(), piece.size());
+    std::memcpy(image(pages_.size() - 1) + position_, piece.data(), piece.size());
     if (feed) {
       chain_ = base::crc32c(piece, chain_);
     }
@@ -82,82 +83,78 @@ void JournalWriter::put(base::ByteSpan bytes, bool feed) {
 
 // Writes what changed: from `from` on in the image `first_image`, and every image behind it whole.
 Result<void> JournalWriter::write_out(io::File& file, std::size_t first_image, std::size_t from) {
-  const std::size_t page_shift = pages_.size() - images_.size();
-  std::size_t at = first_image;
   if (from > 0) {
-    const bool last = at + 1 == images_.size();
-    const std::size_t end = last ? position_ : k_page_bytes;
+    const std::size_t end = first_image + 1 == pages_.size() ? position_ : k_page_bytes;
     bytes_written_ += end - from;
-    VARVE_TRY(file.write_at(base::ByteSpan(*images_[at]).subspan(from, end - from),
-                            std::uint64_t{pages_[page_shift + at]} * k_page_bytes + from));
-    ++at;
+    VARVE_TRY(file.write_at({image(first_image) + from, end - from},
+                            pages_[first_image] * k_page_bytes + from));
+    ++first_image;
   }
-  while (at < images_.size()) {
-    const PageNumber page = pages_[page_shift + at];
+  if (first_image < pages_.size()) {
+    std::memset(image(pages_.size() - 1) + position_, 0, k_page_bytes - position_);
+  }
+  for (std::size_t at = first_image; at < pages_.size();) {
     std::size_t end = at + 1;
-    while (end < images_.size() && pages_[page_shift + end] == page + (end - at) &&
-           (end - at) * k_page_bytes < k_write_bytes) {
+    while (end < pages_.size() && pages_[end] == pages_[end - 1] + 1 && end % k_slab_pages != 0) {
       ++end;
     }
     bytes_written_ += (end - at) * k_page_bytes;
-    if (end == at + 1) {
-      VARVE_TRY(file.write_at(*images_[at], std::uint64_t{page} * k_page_bytes));
-    } else {
-      stream_.clear();
-      for (std::size_t i = at; i < end; ++i) {
-        stream_.insert(stream_.end(), images_[i]->begin(), images_[i]->end());
-      }
-      VARVE_TRY(file.write_at(stream_, std::uint64_t{page} * k_page_bytes));
-    }
+    VARVE_TRY(file.write_at({image(at), (end - at) * k_page_bytes}, pages_[at] * k_page_bytes));
     at = end;
   }
   return {};
 }
 
 Result<void> JournalWriter::append(io::File& file, base::ByteSpan records,
-                                   std::span<const PageNumber> fresh,
-                                   std::vector<Extent>& extents) {
-  VARVE_ASSERT(fresh.size() == pages_needed(records.size()));
+                                   std::span<const PageNumber> fresh, std::vector<Extent>& extents,
+                                   std::span<const BorrowedBytes> borrowed) {
+  std::size_t length = records.size();
+  for (const BorrowedBytes& part : borrowed) {
+    length += part.bytes.size();
+  }
+  VARVE_ASSERT(fresh.size() == pages_needed(length));
   fresh_ = fresh;
   extents.clear();
   evicted_.clear();
   if (pages_.empty()) {
     enter(first_);
   }
-  const std::size_t first_image = images_.size() - 1;
+  const std::size_t first_image = pages_.size() - 1;
   const std::size_t from = position_;
   stream_.clear();
-  base::ByteWriter(stream_).varint(records.size());
+  base::ByteWriter(stream_).varint(length);
   put(stream_, true);
   extents_ = &extents;
   record_position_ = 0;
-  put(records, true);
+  std::size_t done = 0;
+  for (const BorrowedBytes& part : borrowed) {
+    put(records.subspan(done, part.position - done), true);
+    put(part.bytes, true);
+    done = part.position;
+  }
+  put(records.subspan(done), true);
   extents_ = nullptr;
   std::array<std::byte, k_transaction_crc_bytes> crc;
   base::store_le(crc.data(), chain_);
   put(crc, false);
   ++transactions_;
-  evicted_.reserve(images_.size());  // nothing may throw once the transaction is in the file
+  evicted_.reserve(slabs_.size() * k_slab_pages);  // nothing may throw after the write
   VARVE_TRY(write_out(file, first_image, from));
-  if (images_.size() > k_max_images) {
-    const std::size_t page_shift = pages_.size() - images_.size();
-    const std::size_t gone = images_.size() - k_max_images / 2;
-    for (std::size_t i = 0; i < gone; ++i) {
-      by_page_.erase(pages_[page_shift + i]);
-      evicted_.push_back({pages_[page_shift + i], k_page_bytes, base::crc32c(*images_[i])});
-    }
-    images_.erase(images_.begin(), images_.begin() + static_cast<std::ptrdiff_t>(gone));
+  if (pages_.size() - first_image_ > k_max_images) {
+    evict();
   }
   return {};
 }
 
-const std::byte* JournalWriter::find(std::uint64_t address, std::size_t size) const {
-  const std::size_t offset = address % k_page_bytes;
-  const auto found = by_page_.find(static_cast<PageNumber>(address / k_page_bytes));
-  if (found == by_page_.end() || offset + size > k_page_bytes) {
-    return nullptr;
+void JournalWriter::evict() {
+  const std::size_t slabs = (pages_.size() - first_image_ - k_max_images / 2) / k_slab_pages;
+  const std::size_t end = first_image_ + slabs * k_slab_pages;
+  for (std::size_t i = first_image_; i < end; ++i) {
+    by_page_[pages_[i]] = nullptr;
+    evicted_.push_back({pages_[i], k_page_bytes, base::crc32c({image(i), k_page_bytes})});
   }
-  return found->second->data() + offset;
+  slabs_.erase(slabs_.begin(), slabs_.begin() + static_cast<std::ptrdiff_t>(slabs));
+  first_image_ = end;
 }
 
 }  // namespace varve::kladde

@@ -7,12 +7,13 @@
 #include <cstdint>
 #include <memory>
 #include <span>
-#include <unordered_map>
 #include <vector>
 
 #include "base/bytes.hpp"
 #include "kladde/codec/layout.hpp"
 #include "kladde/read/walker.hpp"
+#include "kladde/state/page_map.hpp"
+#include "kladde/write/transaction_body.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::kladde {
@@ -28,7 +29,7 @@ class JournalWriter {
   // to continue on, exactly pages_needed() of them; each is written whole first. `extents` is set
   // to where the record bytes stand. After an error the segment must not be appended to any more.
   Result<void> append(io::File& file, base::ByteSpan records, std::span<const PageNumber> fresh,
-                      std::vector<Extent>& extents);
+                      std::vector<Extent>& extents, std::span<const BorrowedBytes> borrowed = {});
 
   std::uint64_t epoch() const { return epoch_; }
   std::uint64_t transactions() const { return transactions_; }
@@ -42,13 +43,14 @@ class JournalWriter {
   // Bytes written to the file by all segments so far.
   std::uint64_t bytes_written() const { return bytes_written_; }
 
-  // The bytes at a file address, if this segment wrote them and still has them in memory.
-  const std::byte* find(std::uint64_t address, std::size_t size) const;
+  // The bytes of a page, if this segment wrote it and still has it in memory.
+  const std::byte* find(PageNumber page) const { return by_page_.at(page); }
   // The pages that the last append dropped from memory.
   std::span<const PageSum> evicted() const { return evicted_; }
 
  private:
-  using Image = std::array<std::byte, k_page_bytes>;
+  std::byte* image(std::size_t index) const;  // of pages_[index]
+  void evict();
   void put(base::ByteSpan bytes, bool feed);
   void enter(PageNumber page);
   void cross();
@@ -62,9 +64,10 @@ class JournalWriter {
   std::uint64_t stream_bytes_ = 0;
   std::vector<PageNumber> pages_;
   // Images of the last pages of `pages_`: what readers and the fold want again soon.
-  std::vector<std::unique_ptr<Image>> images_;
-  std::unordered_map<PageNumber, const Image*> by_page_;  // the same
-  std::vector<std::unique_ptr<Image>> spare_images_;      // of the segment before
+  // They are written from where they are, several at a time, and the next segment reuses the slabs.
+  std::vector<std::unique_ptr<std::byte[]>> slabs_;
+  std::size_t first_image_ = 0;  // the index in pages_ of the first slab's first image
+  PageMap<const std::byte*> by_page_;
   std::span<const PageNumber> fresh_;
   std::vector<Extent>* extents_ = nullptr;
   std::size_t record_position_ = 0;

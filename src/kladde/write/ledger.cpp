@@ -20,20 +20,26 @@ PageNumber page_of(const Fragment& fragment) {
 
 // Moves a page in the list to where its coverage belongs.
 template <class Use>
-void list(Ledger::BySparsity& list, PageNumber page, Use& use, std::uint64_t coverage,
+void list(SparseList& list, PageMap<Use>& uses, PageNumber page, std::uint64_t coverage,
           bool wanted) {
-  const std::uint32_t now =
-      wanted && coverage <= k_full_bytes ? static_cast<std::uint32_t>(coverage) + 1 : 0;
-  if (now == use.listed) {
+  const std::uint32_t grade = wanted && coverage <= k_full_bytes
+                                  ? static_cast<std::uint32_t>(coverage) / k_grade_bytes
+                                  : Listing::k_unlisted;
+  Listing& listed = uses[page].listed;
+  if (grade == listed.grade) {
     return;
   }
-  if (use.listed != 0) {
-    list.erase({use.listed - 1, page});
+  if (listed.grade != Listing::k_unlisted) {
+    std::vector<PageNumber>& pages = list[listed.grade];
+    pages[listed.position] = pages.back();
+    uses[pages.back()].listed.position = listed.position;
+    pages.pop_back();
   }
-  if (now != 0) {
-    list.insert({now - 1, page});
+  listed.grade = grade;
+  if (grade != Listing::k_unlisted) {
+    listed.position = static_cast<std::uint32_t>(list[grade].size());
+    list[grade].push_back(page);
   }
-  use.listed = now;
 }
 
 }  // namespace
@@ -47,42 +53,13 @@ void Ledger::load(const Allocations& allocations) {
   settle();
 }
 
-TableUse& Ledger::changed_table(PageNumber page) {
-  TableUse& use = tables_.at(page);
-  if (!use.changed) {
-    changed_tables_.push_back(page);
-    use.changed = true;
+DataPageUse& Ledger::changed_data(PageNumber page) {
+  DataPageUse& use = data_[page];
+  data_pages_ += std::exchange(use.used, true) ? 0 : 1;
+  if (!std::exchange(use.changed, true)) {
+    changed_data_.push_back(page);
   }
   return use;
-}
-
-void Ledger::count_dead(PageNumber page, const TableUse& use) {
-  if (use.live == 0 && is_leaf(page, use)) {
-    dead_tables_.insert(page);
-  } else {
-    dead_tables_.erase(page);
-  }
-}
-
-void Ledger::rest_on(PageNumber table) {
-  if (table == k_no_table) {
-    return;
-  }
-  TableUse& use = changed_table(table);
-  if (++use.live == 1) {
-    count_dead(table, use);
-  }
-}
-
-void Ledger::rest_no_more(PageNumber table) {
-  if (table == k_no_table) {
-    return;
-  }
-  TableUse& use = changed_table(table);
-  VARVE_ASSERT(use.live > 0);
-  if (--use.live == 0) {
-    count_dead(table, use);
-  }
 }
 
 void Ledger::add(Id id, const Fragment& fragment) {
@@ -90,19 +67,15 @@ void Ledger::add(Id id, const Fragment& fragment) {
   if (fragment.kind != FragmentKind::ref) {
     return;
   }
-  const PageNumber page = page_of(fragment);
-  DataPageUse& use = data_[page];
+  DataPageUse& use = changed_data(page_of(fragment));
   use.live += fragment.size;
   live_bytes_ += fragment.size;
-  if (changed_data_.empty() || changed_data_.back() != page) {
-    changed_data_.push_back(page);
-  }
   if (use.uses.size() == k_page_bytes) {
     use.fixed = true;
     use.uses = {};
   }
   if (!use.fixed) {
-    use.uses.push_back({id, fragment.start});
+    use.uses.push_back({id, fragment.start, fragment.size});
   }
 }
 
@@ -111,17 +84,14 @@ void Ledger::remove(Id id, const Fragment& fragment) {
   if (fragment.kind != FragmentKind::ref) {
     return;
   }
-  const PageNumber page = page_of(fragment);
-  DataPageUse& use = data_.at(page);
+  DataPageUse& use = changed_data(page_of(fragment));
   VARVE_ASSERT(use.live >= fragment.size);
   use.live -= fragment.size;
   live_bytes_ -= fragment.size;
-  if (changed_data_.empty() || changed_data_.back() != page) {
-    changed_data_.push_back(page);
-  }
   if (!use.fixed) {
     // At most a page's worth of them.
-    const auto gone = std::ranges::find(use.uses, PageUse{id, fragment.start});
+    const auto gone = std::ranges::find_if(
+        use.uses, [&](const PageUse& one) { return one.id == id && one.start == fragment.start; });
     VARVE_ASSERT(gone != use.uses.end());
     *gone = use.uses.back();
     use.uses.pop_back();
@@ -129,77 +99,74 @@ void Ledger::remove(Id id, const Fragment& fragment) {
 }
 
 void Ledger::add_table(PageNumber page, const TableUse& use) {
+  VARVE_ASSERT(!tables_.at(page).used);
   tables_[page] = use;
-  changed_table(page);
+  changed_table(page).used = true;
   statements_ += use.statements;
   leaves_ += is_leaf(page, use) ? 1 : 0;
-  count_dead(page, use);
 }
 
 void Ledger::erase_table(PageNumber page) {
-  const auto found = tables_.find(page);
-  if (found != tables_.end()) {
-    list(sparse_tables_, page, found->second, 0, false);
-    leaves_ -= is_leaf(page, found->second) ? 1 : 0;
-    leaf_bytes_ -= found->second.counted;
-    statements_ -= found->second.statements;
-    tables_.erase(page);
-  }
+  TableUse& use = tables_[page];
+  VARVE_ASSERT(use.used && use.live == 0);
+  list(sparse_tables_, tables_, page, 0, false);
+  leaves_ -= is_leaf(page, use) ? 1 : 0;
+  leaf_bytes_ -= use.counted;
+  statements_ -= use.statements;
+  use = {};
   dead_tables_.erase(page);
 }
 
 void Ledger::settle() {
   for (const PageNumber page : changed_data_) {
-    const auto found = data_.find(page);
-    if (found != data_.end()) {
-      list(sparse_data_, page, found->second, found->second.live, !found->second.fixed);
-    }
+    DataPageUse& use = data_[page];
+    use.changed = false;
+    list(sparse_data_, data_, page, use.live, use.used && !use.fixed);
   }
-  changed_data_ = {};
+  changed_data_.clear();
   for (const PageNumber page : changed_tables_) {
-    const auto found = tables_.find(page);
-    if (found != tables_.end()) {
-      TableUse& use = found->second;
-      use.changed = false;
-      if (is_leaf(page, use)) {
-        leaf_bytes_ += use.coverage() - use.counted;
-        use.counted = use.coverage();
-        list(sparse_tables_, page, use, use.coverage(), !use.fixed);
+    TableUse& use = tables_[page];
+    use.changed = false;
+    if (use.used && is_leaf(page, use)) {
+      leaf_bytes_ -= std::exchange(use.counted, use.coverage());
+      leaf_bytes_ += use.counted;
+      list(sparse_tables_, tables_, page, use.counted, !use.fixed && use.live > 0);
+      if (use.live == 0) {
+        dead_tables_.insert(page);
       }
     }
   }
-  changed_tables_ = {};
+  changed_tables_.clear();
 }
 
 std::vector<PageNumber> Ledger::take_dead_data() {
   std::vector<PageNumber> out;
   for (const PageNumber page : changed_data_) {
-    const auto found = data_.find(page);
-    if (found != data_.end() && found->second.live == 0) {
-      list(sparse_data_, page, found->second, 0, false);
+    if (data_.at(page).live == 0) {
+      list(sparse_data_, data_, page, 0, false);
       out.push_back(page);
-      data_.erase(found);
+      data_[page] = {};
+      --data_pages_;
     }
   }
   return out;
 }
 
 const DataPageUse* Ledger::data_page(PageNumber page) const {
-  const auto found = data_.find(page);
-  return found != data_.end() ? &found->second : nullptr;
+  const DataPageUse& use = data_.at(page);
+  return use.used ? &use : nullptr;
 }
 
 void Ledger::fix_table(PageNumber page) {
-  TableUse& use = tables_.at(page);
-  use.fixed = true;
-  list(sparse_tables_, page, use, 0, false);
+  tables_[page].fixed = true;
+  list(sparse_tables_, tables_, page, 0, false);
 }
 
 void Ledger::fix(PageNumber page) {
-  DataPageUse& use = data_.at(page);
+  DataPageUse& use = data_[page];
   use.fixed = true;
   use.uses = {};
-  list(sparse_data_, page, use, 0, false);
+  list(sparse_data_, data_, page, 0, false);
 }
 
 }  // namespace varve::kladde

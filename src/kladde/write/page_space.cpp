@@ -41,15 +41,17 @@ Result<std::vector<PageNumber>> PageSpace::take(io::File& file, std::size_t coun
                   file.path());
     }
     VARVE_TRY(file.allocate(page_count_ * k_page_bytes, (end - page_count_) * k_page_bytes));
-    for (std::uint64_t page = page_count_; page < end; ++page) {
-      if (page != reserved_) {
-        ready_.insert(page);
-      }
+    ready_.insert_run(page_count_, end);
+    if (over) {
+      ready_.erase(reserved_);
     }
     page_count_ = end;
   }
   while (pages.size() < count) {
-    pages.push_back(static_cast<PageNumber>(*ready_.take_lowest()));
+    const auto [first, end] = ready_.take_run(ready_.runs().begin(), count - pages.size());
+    for (std::uint64_t page = first; page < end; ++page) {
+      pages.push_back(static_cast<PageNumber>(page));
+    }
   }
   for (const PageNumber page : punched_.empty() ? std::vector<PageNumber>() : pages) {
     if (const auto filled = fill(file, page); !filled) {

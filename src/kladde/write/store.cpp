@@ -75,7 +75,7 @@ Result<StoreStatus> StoreCore::load_read_only() {
   VARVE_ASSIGN(auto world, load_world(*file, request, policy));
   header = world->header;
   roots = roots_of(header);
-  world->tree.statements = std::vector<Statement>();  // resolved: nothing reads them any more
+  world->tree.statements = LargeVector<Statement>();  // resolved: nothing reads them any more
   // read_journal() needs the flushed sizes, so they move only after the replay.
   state = State(world->allocations, pieces_within(options.max_memory_bytes));
   const auto found = replay_journal(*file, *world, request, policy, state);
@@ -128,7 +128,7 @@ void StoreCore::load(const World& world) {
         mixed_tables.insert(page.page);
       }
     } else {
-      shape.leaves.insert(page.page);
+      shape.leaves.push_back(page.page);
     }
     if (page.parent == 0) {
       shape.header_names.push_back(page.page);
@@ -143,6 +143,7 @@ void StoreCore::load(const World& world) {
   }
   unused_ids.insert_run(std::uint64_t{highest_id} + 1, k_max_u32 + 1);
   std::ranges::sort(shape.header_names);
+  std::ranges::sort(shape.leaves);
 }
 
 Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
@@ -254,12 +255,13 @@ Result<void> StoreCore::check(const TransactionBody& body) {
 // Appends to the journal, then applies: the order in which a failure leaves nothing half done.
 Result<void> StoreCore::append(const TransactionBody& body) {
   if (journal.pages().empty()) {
+    highest_flushed_id = highest_id;
     VARVE_TRY(space.make(*file, journal.first_page()));
     VARVE_TRY(space.fill(*file, journal.first_page()));
   }
   VARVE_ASSIGN(const std::vector<PageNumber> fresh,
-               space.take(*file, journal.pages_needed(body.bytes.size())));
-  VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, appended)));
+               space.take(*file, journal.pages_needed(body.size())));
+  VARVE_TRY(poison_on_error(journal.append(*file, body.bytes, fresh, appended, body.borrowed)));
   count.records += body.records.size();
   journal_records += body.records.size();
   Result<void> outcome;
@@ -272,6 +274,9 @@ Result<void> StoreCore::append(const TransactionBody& body) {
         const bool created = record.id > highest_id;
         highest_id = std::max(highest_id, record.id);
         lifetimes += created || record.kind == RecordKind::free ? 1 : 0;
+        if (short_pauses && record.id <= highest_flushed_id) {
+          overwritten.add(record.id);
+        }
       }
       if (const auto applied = state.apply(record, appended); !applied) {
         poisoned = true;
@@ -318,8 +323,11 @@ std::vector<Id> Store::ids() const {
 }
 
 Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) {
-  if (const std::byte* held = journal.find(address, out.size())) {
-    std::copy_n(held, out.size(), out.data());
+  const auto page = static_cast<PageNumber>(address / k_page_bytes);
+  const std::byte* const journaled = journal.find(page);
+  if (const std::byte* held = journaled != nullptr ? journaled : checked.held(page)) {
+    VARVE_ASSERT(address % k_page_bytes + out.size() <= k_page_bytes);
+    base::copy_bytes(out.data(), held + address % k_page_bytes, out.size());
     return {};
   }
   return checked.read(address, out);

@@ -2,6 +2,7 @@
 // What an open store holds in memory, and the parts of its work.
 #pragma once
 
+#include <bitset>
 #include <memory>
 #include <string>
 
@@ -24,6 +25,28 @@ namespace varve::kladde {
 Result<void> check_dialect(const io::File& file, const World& world, const StoreOptions& options);
 LoadRequest load_request_for(const StoreOptions& options);
 
+// Counts distinct ids; a few of them collide and are missed.
+class IdCounter {
+ public:
+  void add(Id id) {
+    count_ += seen_[id % seen_.size()] ? 0 : 1;
+    seen_[id % seen_.size()] = true;
+  }
+  std::uint64_t count() const { return count_; }
+  void clear() { *this = {}; }
+
+ private:
+  std::bitset<(1U << 17) - 1> seen_;  // a prime, so that no stride of ids collides more
+  std::uint64_t count_ = 0;
+};
+
+// How far a compaction has come.
+struct Compaction {
+  std::uint64_t fewest_used = UINT64_MAX;
+  std::uint64_t fewest_pages = UINT64_MAX;
+  unsigned idle = 0;  // steps that lowered neither
+};
+
 struct StoreCore {
   static constexpr std::size_t k_cache_pages = 4096;  // 16 MiB
 
@@ -39,11 +62,13 @@ struct StoreCore {
   // What the library's own callers choose beyond StoreOptions.
   struct Use {
     std::size_t cache_pages;
-    bool stay_pinned;  // a snapshot keeps its pages from being reused until unpin()
+    bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
+    bool short_pauses = false;  // flushes earlier where that keeps a flush short
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);
   static StoreCore& of(Store& store) { return *store.core_; }
+  static TransactionBody& of(Transaction& transaction) { return *transaction.body_; }
   void unpin() const;
 
   std::unique_ptr<io::File> file;
@@ -65,6 +90,11 @@ struct StoreCore {
   PageSpace space;
   JournalWriter journal;
   std::vector<PageNumber> recovered_journal;  // pages that the first flush of the run lets go of
+  std::deque<std::vector<PageNumber>> folded_journals;  // kept for readers, oldest first
+  std::optional<Compaction> compaction;                 // begun and not finished
+  IdCounter overwritten;  // the committed allocations that the journal changes, with short_pauses
+  bool short_pauses = false;  // see Use
+  Id highest_flushed_id = 0;
 
   RecordCount count;   // for the next header, so it includes the journal
   Roots roots;         // what the next header will name
@@ -118,6 +148,9 @@ struct StoreCore {
   Result<void> flush();
   Result<void> flush_and_trim();
   Result<void> compact();
+  void begin_compaction();
+  // Pauses after about so much work (consolidation.hpp). An error ends the compaction.
+  Result<void> continue_compaction(std::uint64_t max_work);
   Result<void> sync();
   bool has_news() const;
   // The state with everything brought in.

@@ -15,11 +15,14 @@ constexpr std::size_t k_most_pieces = std::size_t{1} << 22;
 constexpr std::uint64_t k_lifetimes_per_budget_page = 32;
 // It needs a third of that for each small write.
 constexpr std::uint64_t k_changes_per_budget_page = 128;
+// An overwrite makes a flush restate two or three other allocations.
+constexpr std::uint64_t k_overwrites_per_budget_page = 8;
+constexpr std::uint64_t k_min_overwrites_per_flush = 4096;  // fewer would not be worth a sync
 
 // At most so many pieces come of a transaction on an empty journal; a copy counts as a write. A
 // payload is one piece per journal page.
 std::uint64_t pieces_of(const TransactionBody& body, const Allocations& committed) {
-  std::uint64_t pieces = body.bytes.size() / k_stream_bytes + 1;
+  std::uint64_t pieces = body.size() / k_stream_bytes + 1;
   Id previous = 0;
   for (const Record& record : body.records) {
     const bool first_use = std::exchange(previous, record.id) != record.id;
@@ -43,16 +46,19 @@ Result<void> StoreCore::make_room(const TransactionBody& body) {
   // A quarter is kept for what flushes add by themselves, and for the tombstones of frees.
   const std::uint64_t max_statements = options.max_memory_bytes / sizeof(Statement) / 4 * 3;
   const std::uint64_t at_most =
-      state.max_settled_pieces() + 3 * body.records.size() + body.bytes.size() / k_stream_bytes + 1;
+      state.max_settled_pieces() + 3 * body.records.size() + body.size() / k_stream_bytes + 1;
   const bool near_limit = at_most > max_pieces || ledger.statements() + at_most > max_statements;
   const std::uint64_t pieces = near_limit ? pieces_of(body, committed) : 0;
-  if (body.bytes.size() > options.max_memory_bytes || pieces > max_pieces) {
+  if (body.size() > options.max_memory_bytes || pieces > max_pieces) {
     return refuse("the transaction is too large");
   }
   const bool over_budget =
       journal.pages().size() >= options.journal_budget_pages ||
       lifetimes >= k_lifetimes_per_budget_page * options.journal_budget_pages ||
       state.noted() >= k_changes_per_budget_page * options.journal_budget_pages ||
+      overwritten.count() >=
+          std::max(k_min_overwrites_per_flush,
+                   k_overwrites_per_budget_page * options.journal_budget_pages) ||
       state.pool().nodes() > k_most_pieces;
   if (must_flush || over_budget || (near_limit && journal.transactions() > 0)) {
     VARVE_TRY(flush());

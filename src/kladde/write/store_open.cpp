@@ -48,7 +48,7 @@ Result<void> load_for_writing(io::FileSystem& files, StoreCore& core) {
   VARVE_TRY(core.file->data_sync());
   core.committed = std::move(world->allocations);
   world->allocations.clear();
-  world->tree.statements = std::vector<Statement>();  // resolved: nothing reads them any more
+  world->tree.statements = LargeVector<Statement>();  // resolved: nothing reads them any more
   return core.recover(files, *world, request);
 }
 
@@ -73,6 +73,7 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   }
   auto core = std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages);
   core->signals = signals;
+  core->short_pauses = use.short_pauses;
   VARVE_TRY(options.read_only ? load_snapshot(*core) : load_for_writing(files, *core));
   if (!use.stay_pinned) {
     core->unpin();

@@ -2,7 +2,6 @@
 #include "kladde/write/table_layout.hpp"
 
 #include <algorithm>
-#include <optional>
 
 #include "base/assert.hpp"
 #include "kladde/codec/record_count.hpp"
@@ -12,7 +11,6 @@ namespace varve::kladde {
 namespace {
 
 constexpr std::size_t k_most_header_children = 600;
-constexpr std::size_t k_most_children = 800;
 constexpr std::size_t k_largest_child = 5;  // bytes of a page number's delta
 
 using Indexes = std::vector<std::uint32_t>;
@@ -47,67 +45,76 @@ class Layouter {
       (statements_[index].untouched ? old : header_).push_back(index);
     }
     if (!old.empty()) {
-      VARVE_TRY(write_leaves(groups_of(old)));
+      VARVE_TRY(write_leaves(old, Last::written));
       if (header_fits()) {
         return {};
       }
     }
-    auto groups = groups_of(header_);
-    header_ = std::move(groups.back());
-    groups.pop_back();
-    VARVE_TRY(write_leaves(groups));
+    VARVE_TRY(write_leaves(header_, Last::left));
     if (!header_fits()) {
-      VARVE_TRY(write_leaves({header_}));
-      header_.clear();
+      VARVE_TRY(write_leaves(header_, Last::written));
     }
     return {};
   }
 
   base::ByteSpan payload_of(const NewStatement& statement) const {
     return statement.statement.kind == StatementKind::in_line
-               ? payloads_.subspan(statement.payload, statement.statement.size)
+               ? payloads_.subspan(statement.statement.address, statement.statement.size)
                : base::ByteSpan();
   }
 
-  // Cuts a list into runs that fill a page each.
-  std::vector<Indexes> groups_of(const Indexes& list) const {
-    std::vector<Indexes> groups;
-    std::optional<TableEncoder> encoder;
-    for (const std::uint32_t index : list) {
-      const NewStatement& statement = statements_[index];
-      if (!encoder || !encoder->add(statement.statement, payload_of(statement))) {
-        encoder.emplace(request_.dialect, k_max_page_content);
-        encoder->end_children();
-        [[maybe_unused]] const bool fits = encoder->add(statement.statement, payload_of(statement));
-        VARVE_ASSERT(fits);
-        groups.emplace_back();
+  // Encodes as many statements as fit, and returns their number.
+  std::uint32_t encode(TableEncoder& encoder, std::span<const std::uint32_t> list) {
+    std::uint32_t count = 0;
+    for (; count < list.size(); ++count) {
+      NewStatement& statement = statements_[list[count]];
+      if (!encoder.add(statement.statement, payload_of(statement))) {
+        break;
       }
-      groups.back().push_back(index);
-    }
-    return groups;
-  }
-
-  void encode(TableEncoder& encoder, const Indexes& list, PageNumber page) {
-    for (const std::uint32_t index : list) {
-      NewStatement& statement = statements_[index];
-      [[maybe_unused]] const bool fits = encoder.add(statement.statement, payload_of(statement));
-      VARVE_ASSERT(fits);
-      statement.table = page;
       statement.in_content = static_cast<std::uint16_t>(encoder.payload_position());
     }
+    return count;
   }
 
-  Result<void> write_leaves(const std::vector<Indexes>& groups) {
-    VARVE_ASSIGN(const std::vector<PageNumber> pages, take_(groups.size()));
-    for (std::size_t i = 0; i < groups.size(); ++i) {
+  // Gives the tables from `first` on their pages, which it returns in ascending order.
+  Result<std::vector<PageNumber>> number_pages(std::size_t first) {
+    VARVE_ASSIGN(std::vector<PageNumber> pages, take_(out_.pages.size() - first));
+    std::ranges::sort(pages);
+    for (std::size_t i = 0; i < pages.size(); ++i) {
+      out_.pages[first + i].page = pages[i];
+    }
+    return pages;
+  }
+
+  void add_table(const TableEncoder& encoder, std::uint32_t statements) {
+    const std::byte* const content = encoder.content().data();
+    out_.pages.push_back({0, statements, {content, content + encoder.size()}});
+  }
+
+  // Moves the statements of `list` into new leaves; those of the last page may be left in it.
+  enum class Last : std::uint8_t { written, left };
+  Result<void> write_leaves(Indexes& list, Last last) {
+    const std::size_t first = out_.pages.size();
+    for (std::span<const std::uint32_t> rest = list; !rest.empty();) {
       TableEncoder encoder(request_.dialect, k_max_page_content);
       encoder.end_children();
-      encode(encoder, groups[i], pages[i]);
-      out_.pages.push_back({pages[i],
-                            static_cast<std::uint32_t>(groups[i].size()),
-                            {encoder.content().begin(), encoder.content().end()}});
-      out_.shape.leaves.insert(pages[i]);
+      const std::uint32_t count = encode(encoder, rest);
+      rest = rest.subspan(count);
+      if (!rest.empty() || last == Last::written) {
+        add_table(encoder, count);
+      }
     }
+    VARVE_ASSIGN(const std::vector<PageNumber> pages, number_pages(first));
+    auto index = list.begin();
+    for (const NewTable& table : std::span(out_.pages).subspan(first)) {
+      for (std::uint32_t i = 0; i < table.statements; ++i) {
+        statements_[*index++].table = table.page;
+      }
+    }
+    list.erase(list.begin(), index);
+    std::vector<PageNumber>& leaves = out_.shape.leaves;
+    const auto added = leaves.insert(leaves.end(), pages.begin(), pages.end());
+    std::ranges::inplace_merge(leaves, added);
     return {};
   }
 
@@ -159,21 +166,18 @@ class Layouter {
     shape.header_names.assign(shape.leaves.begin(), shape.leaves.end());
     while (shape.header_names.size() > k_most_header_children) {
       const std::vector<PageNumber> below = std::move(shape.header_names);
-      const std::size_t count = (below.size() + k_most_children - 1) / k_most_children;
-      VARVE_ASSIGN(shape.header_names, take_(count));
-      for (std::size_t i = 0; i < count; ++i) {
+      const std::size_t first = out_.pages.size();
+      for (auto child = below.begin(); child != below.end();) {
         TableEncoder encoder(request_.dialect, k_max_page_content);
-        const std::size_t end = std::min((i + 1) * k_most_children, below.size());
-        for (std::size_t child = i * k_most_children; child < end; ++child) {
-          [[maybe_unused]] const bool fits = encoder.add_child(below[child]);
-          VARVE_ASSERT(fits);
+        while (child != below.end() && encoder.add_child(*child)) {
+          ++child;
         }
         encoder.end_children();
-        out_.pages.push_back(
-            {shape.header_names[i], 0, {encoder.content().begin(), encoder.content().end()}});
-        shape.interior.push_back(shape.header_names[i]);
+        add_table(encoder, 0);
       }
-      std::ranges::sort(shape.header_names);
+      VARVE_ASSIGN(shape.header_names, number_pages(first));
+      shape.interior.insert(shape.interior.end(), shape.header_names.begin(),
+                            shape.header_names.end());
     }
     return {};
   }
@@ -185,8 +189,11 @@ class Layouter {
       VARVE_ASSERT(fits);
     }
     encoder.end_children();
-    encode(encoder, header_, request_.slot);
-    out_.header_statements = static_cast<std::uint32_t>(header_.size());
+    out_.header_statements = encode(encoder, header_);
+    VARVE_ASSERT(out_.header_statements == header_.size());
+    for (const std::uint32_t index : header_) {
+      statements_[index].table = request_.slot;
+    }
     out_.header_content.assign(encoder.content().begin(), encoder.content().end());
   }
 

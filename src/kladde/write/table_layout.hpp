@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <set>
 #include <vector>
 
 #include "kladde/codec/codec.hpp"
@@ -15,12 +14,10 @@ namespace varve::kladde {
 
 // A statement that a flush writes.
 struct NewStatement {
-  Statement statement;
-  std::uint32_t plan = 0;        // index of its id's plan
-  std::size_t payload = 0;       // in_line: where its bytes begin in the payload pool
-  bool untouched = false;        // of an id that the journal did not change
+  Statement statement;           // in_line: `address` is where its bytes begin in the payload pool
   PageNumber table = 0;          // filled in by the layout
   std::uint16_t in_content = 0;  // in_line: where the payload stands in the page's content
+  bool untouched = false;        // of an id that the journal did not change
 };
 
 struct NewTable {
@@ -31,7 +28,7 @@ struct NewTable {
 
 // The tree of table pages below the header.
 struct TableShape {
-  std::set<PageNumber> leaves;           // pages with statements and no children
+  std::vector<PageNumber> leaves;        // pages with statements and no children, ascending
   std::vector<PageNumber> interior;      // pages with children
   std::vector<PageNumber> header_names;  // the header's children, ascending
 };
@@ -51,8 +48,8 @@ struct LayoutRequest {
   Dialect dialect = Dialect::a;
   PageNumber slot = 0;  // that the header goes to
   const TableShape* old = nullptr;
-  std::set<PageNumber> leaves;  // of the old ones, those that stay
-  bool rebuild = false;         // make the interior pages anew though the leaves stay
+  std::vector<PageNumber> leaves;  // of the old ones, those that stay
+  bool rebuild = false;            // make the interior pages anew though the leaves stay
 };
 
 // Places the statements (in id and offset order) and fills in their table pages. Errors are those

@@ -5,10 +5,10 @@
 
 namespace varve::kladde {
 
-void TransactionBody::add(Record record, base::ByteSpan payload) {
+void TransactionBody::add(Record record, base::ByteSpan payload, Payload how) {
   constexpr std::size_t k_largest_record = 32;  // without its payload
   const bool fits =
-      payload.size() <= k_max_u32 && bytes.size() + payload.size() + k_largest_record <= k_max_u32;
+      payload.size() <= k_max_u32 && size() + payload.size() + k_largest_record <= k_max_u32;
   if (fits && record.has_payload()) {
     record.length = static_cast<std::uint32_t>(payload.size());
   }
@@ -16,13 +16,19 @@ void TransactionBody::add(Record record, base::ByteSpan payload) {
     broken = true;
     return;
   }
-  record.position = static_cast<std::uint32_t>(bytes.size());
+  record.position = static_cast<std::uint32_t>(size());
+  const std::size_t before = bytes.size();
   try {
-    append_record(bytes, record, payload);
-    record.payload_position = static_cast<std::uint32_t>(bytes.size() - payload.size());
+    append_record(bytes, record, how == Payload::copied ? payload : base::ByteSpan());
+    if (how == Payload::borrowed) {
+      borrowed.push_back({bytes.size(), payload});
+      borrowed_bytes += payload.size();
+    }
+    record.payload_position = static_cast<std::uint32_t>(size() - payload.size());
     records.push_back(record);
   } catch (...) {
-    bytes.resize(record.position);
+    broken = broken || how == Payload::borrowed;
+    bytes.resize(before);
     throw;
   }
 }
@@ -93,6 +99,8 @@ std::size_t Transaction::records() const { return body_->records.size(); }
 
 void Transaction::clear() {
   body_->bytes.clear();
+  body_->borrowed.clear();
+  body_->borrowed_bytes = 0;
   body_->records.clear();
   body_->broken = false;
 }

@@ -10,12 +10,23 @@
 
 namespace varve::kladde {
 
+// A payload that is not copied. It belongs at `position` of the other bytes.
+struct BorrowedBytes {
+  std::size_t position = 0;
+  base::ByteSpan bytes;
+};
+
 struct TransactionBody {
   base::Bytes bytes;
+  std::vector<BorrowedBytes> borrowed;
+  std::size_t borrowed_bytes = 0;
   std::vector<Record> records;
   bool broken = false;  // a record was out of bounds, and left out
 
-  void add(Record record, base::ByteSpan payload);
+  std::size_t size() const { return bytes.size() + borrowed_bytes; }
+  // A borrowed payload must stay as it is until the commit.
+  enum class Payload : std::uint8_t { copied, borrowed };
+  void add(Record record, base::ByteSpan payload, Payload how = Payload::copied);
 };
 
 }  // namespace varve::kladde

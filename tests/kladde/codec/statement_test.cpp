@@ -232,7 +232,6 @@ TEST(Statements, KnowsWhatTheSizeRestsOn) {
   const Allocation allocation = resolve(statements, pages, Dialect::a).allocation;
   EXPECT_EQ(allocation.size, 8U);
   EXPECT_EQ(allocation.anchor_table, 11U);
-  EXPECT_EQ(allocation.anchor_bound, 3U);
   EXPECT_EQ(allocation.witness_table, 12U);
   EXPECT_EQ(allocation.present, 3U);
   EXPECT_EQ(allocation.older, 1U);

@@ -5,6 +5,8 @@
 //
 // Each run is a process of its own, so that its peak memory is its own; mapped pages count. SQLite
 // and the slower mode of LMDB run once. With --quick, sizes are a twentieth.
+//
+// An aged map has had three overwrites per key; its small values have 20 to 100 bytes.
 #include <fmt/format.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -37,6 +39,7 @@ enum class Work : std::uint8_t {
   reopen,
   queue,
   string_overwrites,
+  varied_overwrites,
   large_overwrites,
 };
 
@@ -46,14 +49,17 @@ struct Workload {
   std::uint32_t keys;
   std::uint32_t operations;
   std::uint32_t per_transaction = k_per_transaction;
+  bool aged = false;
+  bool synced = false;  // each commit
   bool starts_full() const { return work > Work::strings; }
 };
 
 struct Figures {
   double seconds = 0;
   double processor_seconds = 0;
-  double longest_seconds = 0;      // of one transaction with its commit
-  double first_tenth_seconds = 0;  // of processor time, as is the last
+  double longest_seconds = 0;            // of one transaction with its commit
+  double longest_processor_seconds = 0;  // the same; of aged maps only
+  double first_tenth_seconds = 0;        // of processor time, as is the last
   double last_tenth_seconds = 0;
   double peak_mib = 0;
 };
@@ -114,12 +120,17 @@ Figures time_transactions(Map& map, const Workload& load, Operation operation) {
       out.last_tenth_seconds = processor_seconds();
     }
     const double before = wall_seconds();
+    const double processor_before = load.aged ? processor_seconds() : 0;
     map.transact(keep, [&] {
       for (std::uint32_t i = first; i < first + step; ++i) {
         operation(i);
       }
     });
     out.longest_seconds = std::max(out.longest_seconds, wall_seconds() - before);
+    if (load.aged) {
+      out.longest_processor_seconds =
+          std::max(out.longest_processor_seconds, processor_seconds() - processor_before);
+    }
   }
   out.last_tenth_seconds = processor_seconds() - out.last_tenth_seconds;
   map.sync();
@@ -173,14 +184,25 @@ Figures run_integers(const std::string& path, const Workload& load) {
 
 // Inserts each key if `fill`, and otherwise overwrites keys at random.
 template <class Map>
-Figures run_strings(const std::string& path, Workload load, bool fill) {
+Figures run_strings(const std::string& path, Workload load, bool fill, std::uint32_t first = 0) {
   Map map(path);
   std::string key;
   std::string value;
   load.operations = fill ? load.keys : load.operations;
+  if constexpr (requires { map.sync_commits(); }) {
+    if (load.synced && !fill) {
+      map.sync_commits();
+    }
+  }
+  if (load.aged && !fill) {
+    // Varve builds its index at the first lookup, which belongs to the cost of opening.
+    map.transact(true, [&] { map.find(text_of(0, k_key_chars, key)); });
+  }
   return time_transactions(map, load, [&](std::uint32_t i) {
-    const std::uint32_t length =
-        load.work == Work::large_overwrites ? 1000 + scrambled(~i) % 99'000 : k_value_chars;
+    i += first;
+    const std::uint32_t length = load.work == Work::large_overwrites ? 1000 + scrambled(~i) % 99'000
+                                 : load.work == Work::varied_overwrites ? 20 + scrambled(~i) % 81
+                                                                        : k_value_chars;
     map.put(text_of(scrambled(fill ? i : scrambled(i) % load.keys), k_key_chars, key),
             text_of(i, length, value));
   });
@@ -195,6 +217,10 @@ Figures run(const std::string& directory, const Workload& load) {
   if (load.work == Work::strings || load.work >= Work::string_overwrites) {
     using Strings = Map<std::string, std::string>;
     const Figures filled = in_child([&] { return run_strings<Strings>(path, load, true); });
+    if (load.aged) {
+      const Workload aging{"", load.work, load.keys, 3 * load.keys, load.per_transaction};
+      in_child([&] { return run_strings<Strings>(path, aging, false, load.operations); });
+    }
     return load.starts_full() ? in_child([&] { return run_strings<Strings>(path, load, false); })
                               : filled;
   }
@@ -272,6 +298,15 @@ void compare(bench::Runner& runner, const std::string& directory, const Workload
   runner.note(name + ", time over the faster LMDB's", ours.seconds / lmdb.seconds, "times");
   runner.note(name + ", processor time over that LMDB's",
               ours.processor_seconds / lmdb.processor_seconds, "times");
+  if (load.aged) {
+    for (const std::size_t peer : {1, 2}) {
+      const Figures theirs = median_of(runs[peer]);
+      runner.note(fmt::format("{}, processor time over {}", name, k_entrants[peer].name),
+                  ours.processor_seconds / theirs.processor_seconds, "times");
+      runner.note(fmt::format("{}, that of the worst commit over {}", name, k_entrants[peer].name),
+                  ours.longest_processor_seconds / theirs.longest_processor_seconds, "times");
+    }
+  }
   table += fmt::format("| {} |{}{}{}\n", name, cell_of(load, ours), cell_of(load, lmdb),
                        cell_of(load, runs[3][0]));
 }
@@ -319,6 +354,22 @@ void note_limits(bench::Runner& runner, const std::string& directory, std::uint3
     runner.note("ten million overwrites, last million over first",
                 long_run.last_tenth_seconds / long_run.first_tenth_seconds, "times");
   }
+  for (const std::uint32_t pairs : {keys / 10 * 3, 3 * keys}) {
+    if (const std::string name = fmt::format("{} aged pairs", pairs); runner.wants(name)) {
+      constexpr std::uint32_t k_mean_value_chars = 60;
+      const double data_bytes = 1.0 * pairs * (k_key_chars + k_mean_value_chars);
+      const Figures aged = run<bench::KladdeMap>(
+          directory, {"", Work::varied_overwrites, pairs, keys, k_per_transaction, true});
+      const Figures opened = note_opening<std::string, std::string>(runner, name, path);
+      runner.note(name + ", processor time of opening", 1000 * opened.processor_seconds, "ms");
+      runner.note(name + ", processor time of the worst commit",
+                  1000 * aged.longest_processor_seconds, "ms");
+      runner.note(name + ", peak memory", aged.peak_mib * (1 << 20) / data_bytes, "times the data");
+      runner.note(name + ", file size",
+                  static_cast<double>(std::filesystem::file_size(path)) / data_bytes,
+                  "times the data");
+    }
+  }
   if (runner.wants("opening integers")) {
     run<bench::KladdeMap>(directory, {"", Work::random_inserts, keys, keys});
     note_opening<std::uint32_t, std::uint64_t>(runner, "integers", path);
@@ -358,6 +409,14 @@ int main(int argc, char** argv) {
             10},
            {"one overwrite per transaction", Work::overwrites, keys, keys / 5, 1},
            {"a vector as a queue", Work::queue, keys, keys},
+           {"aged strings", Work::varied_overwrites, keys / 10 * 3, keys, k_per_transaction, true},
+           {"aged values of 1 to 100 KB", Work::large_overwrites, keys / 500, keys / 100, 10, true},
+           {"synced commits of one string", Work::varied_overwrites, keys / 10, keys / 500, 1,
+            false, true},
+           {"synced commits of 100 strings", Work::varied_overwrites, keys / 10, keys / 20, 100,
+            false, true},
+           {"synced commits of ten large values", Work::large_overwrites, keys / 500, keys / 500,
+            10, false, true},
        }) {
     if (runner.wants(load.name)) {
       compare(runner, directory, load, table);

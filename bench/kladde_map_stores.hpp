@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Three durable maps behind one interface, with integer or with string keys and values. In each, a
-// commit survives the death of the process, and sync() makes it survive a power failure.
+// commit survives the death of the process, and sync() makes it survive a power failure. After
+// sync_commits(), each commit does.
 #pragma once
 
 #include <lmdb.h>
@@ -34,14 +35,18 @@ class KladdeMap {
       return keep ? Result<void>() : fail(ErrorCode::invalid_argument, "", "");
     });
     must(done.has_value() == keep, "transact");
+    must(!synced_ || file_->sync().has_value(), "sync");
   }
   void put(const Key& key, const Value& value) { must(map_->put(key, value).has_value(), "put"); }
   void find(const Key& key) { must(map_->find(key).value_or(std::nullopt).has_value(), "find"); }
   void erase(const Key& key) { must(map_->erase(key).value_or(false), "erase"); }
   void sync() { must(file_->flush().has_value(), "flush"); }
 
+  void sync_commits() { synced_ = true; }
+
  private:
   Result<File> file_;
+  bool synced_ = false;
   std::optional<kladde::Ref<std::unordered_map<Key, Value>>> map_;
 };
 
@@ -114,6 +119,9 @@ class LmdbMap {
     must(mdb_del(transaction_, table_, &name, nullptr) == 0, "mdb_del");
   }
   void sync() { must(mdb_env_sync(environment_, 1) == 0, "mdb_env_sync"); }
+  void sync_commits() {
+    must(mdb_env_set_flags(environment_, MDB_NOSYNC, 0) == 0, "mdb_env_set_flags");
+  }
 
  private:
   template <class T>
@@ -164,6 +172,7 @@ class SqliteMap {
   void find(const Key& key) { step(bind(find_, 1, key), SQLITE_ROW); }
   void erase(const Key& key) { step(bind(erase_, 1, key)); }
   void sync() { run("PRAGMA synchronous=FULL; PRAGMA wal_checkpoint(FULL)"); }
+  void sync_commits() { run("PRAGMA synchronous=FULL"); }
 
  private:
   void run(const char* sql) {

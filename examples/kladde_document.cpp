@@ -13,7 +13,7 @@ namespace {
 
 struct Text {
   std::vector<std::string> lines;
-  VARVE_KLADDE_STRUCT(Text, lines)
+  VARVE_KLADDE_CHECKED_STRUCT(Text, lines)
 };
 
 varve::Result<void> run(const std::vector<std::string>& words) {

@@ -6,22 +6,27 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <chrono>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "varve/cxx23.hpp"
 #include "varve/kladde.hpp"
 #include "varve/kladde_types.hpp"
 #include "varve/result.hpp"
@@ -31,10 +36,24 @@
 //   struct Note {
 //     std::string title;
 //     std::vector<std::string> lines;
-//     VARVE_KLADDE_STRUCT(Note, title, lines)
+//     VARVE_KLADDE_CHECKED_STRUCT(Note, title, lines)
 //   };
 //
-// The names, order and types of the fields determine the file's fingerprint.
+// The names, order and types of the fields determine the file's fingerprint. It does not compile
+// unless it lists every member.
+// clang-format off
+#define VARVE_KLADDE_CHECKED_STRUCT(Name, ...)                                              \
+  VARVE_KLADDE_STRUCT(Name, __VA_ARGS__)                                                    \
+  static void kladde_every_member_must_be_listed([[maybe_unused]] const Name& kladde_all) { \
+    static_assert(std::is_empty_v<Name> __VA_OPT__(|| true), "every member must be listed"); \
+    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wshadow\"")           \
+    __VA_OPT__([[maybe_unused]] const auto& [__VA_ARGS__] = kladde_all;)                    \
+    _Pragma("GCC diagnostic pop")                                                           \
+  }
+// clang-format on
+
+// The same, with the same bytes in the file, for a struct with members that are not stored or that
+// it inherits. A member that is not listed has its default value after reading.
 #define VARVE_KLADDE_STRUCT(Name, ...)                            \
   static constexpr const char* kladde_name = #Name;               \
   static constexpr const char* kladde_field_names = #__VA_ARGS__; \
@@ -135,6 +154,11 @@ struct Descriptors {
   // `names` are separated by commas.
   static Type struct_of(std::string_view name, std::string_view names,
                         std::span<const std::uint32_t> types);
+  // A struct with the fields "0", "1" and so on.
+  static Type tuple_of(std::string_view name, std::span<const std::uint32_t> types);
+  // A struct with one field that is named after the unit, `numerator` / `denominator` seconds.
+  static Type time_of(bool is_point, std::intmax_t numerator, std::intmax_t denominator,
+                      std::uint32_t count);
   static Type enum_of(std::string_view name, std::size_t width, std::string_view names,
                       std::span<const std::uint64_t> values);
   // An enum with one variant per struct, numbered from 0.
@@ -148,7 +172,20 @@ struct Descriptors {
 //   encode(out, value)
 //   decode(in, value)        false if the value nests too deeply
 template <class T>
-struct Codec;
+struct Codec {
+  // These keep the compiler from adding other errors to the one below.
+  static constexpr bool fixed = true;
+  static constexpr std::size_t size = 1;
+  static Result<void> encode(Output&, const T&) { return {}; }
+  static bool decode(Input&, T&) { return true; }
+  static Type describe(Descriptors&) {
+    static_assert(sizeof(T) == 0,
+                  "a kladde document cannot store this type: declare a struct with "
+                  "VARVE_KLADDE_CHECKED_STRUCT or an enum with VARVE_KLADDE_ENUM, or use a type "
+                  "that varve/kladde_document.hpp lists");
+    return {};
+  }
+};
 
 template <class T>
 std::uint32_t Descriptors::index_of() {
@@ -163,6 +200,11 @@ std::uint32_t Descriptors::index_of() {
   return index;
 }
 
+template <class T, template <class...> class Template>
+inline constexpr bool is_instance = false;
+template <template <class...> class Template, class... A>
+inline constexpr bool is_instance<Template<A...>, Template> = true;
+
 template <class T>
 concept Scalar = (std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, char>) ||
                  std::is_same_v<T, std::byte>;
@@ -175,9 +217,21 @@ concept Struct = requires { T::kladde_field_names; };
 template <class T>
 concept Text = std::same_as<T, std::string> || std::same_as<T, SmallString>;
 template <class T>
-concept Vector = std::derived_from<T, std::vector<typename T::value_type>>;
+concept Vector = std::derived_from<T, std::vector<typename T::value_type>> ||
+                 std::same_as<T, std::deque<typename T::value_type>>;
 template <class T>
-concept Map = requires { typename T::mapped_type; };
+concept Map = requires { typename T::mapped_type; } && !is_instance<T, std::multimap> &&
+              !is_instance<T, std::unordered_multimap>;
+template <class T>
+concept Set = is_instance<T, std::set> || is_instance<T, std::unordered_set>;
+// Other clocks count from an instant that may differ in the next run.
+template <class T>
+concept Time =
+    Scalar<typename T::rep> && (is_instance<T, std::chrono::duration> ||
+                                std::same_as<T, std::chrono::sys_time<typename T::duration>>);
+template <class T>
+concept Key = (Scalar<T> && std::is_integral_v<T>) || std::same_as<T, std::string> ||
+              ByteString<T> || Enum<T> || (Time<T> && std::is_integral_v<typename T::rep>);
 
 template <class T>
 inline constexpr Layout layout_of = Layout::slotted;
@@ -343,8 +397,8 @@ struct Codec<M> {
   static constexpr std::size_t size = sizeof(Id);
   static Type describe(Descriptors& all) {
     static_assert(
-        (Scalar<K> && std::is_integral_v<K>) || std::is_same_v<K, std::string> || ByteString<K>,
-        "the key of a map is an integer, a std::string or a byte string");
+        Key<K>,
+        "the key of a map or a set is an integer, an enum, a time, a std::string or a byte string");
     static_assert(Codec<V>::fixed, "the value of a map cannot contain small strings or vectors");
     const std::array types{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()};
     return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/cxx23.hpp"
 #include "varve/result.hpp"
 
 namespace varve::kladde {

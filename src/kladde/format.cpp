@@ -40,6 +40,11 @@ constexpr OptionSpec k_options[] = {
      "first print the header fields and the flushed state, as transaction -1",
      "cat",
      {}},
+    {"drop-damaged",
+     "",
+     "remove the damaged values from a typed file, so that it opens",
+     "salvage",
+     {}},
     {"root", "", "print the root value, decoded by its type descriptor", "get", {}},
 };
 

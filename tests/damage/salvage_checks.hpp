@@ -160,7 +160,12 @@ inline std::optional<Salvaged> salvage_and_check(const Format& format,
   expect_saved(out.report, files, "/store");
   EXPECT_TRUE(files.get(out.report.lost_and_found + "/salvage.json"));
   const Sight sight = look_at(format, files, "/new");
-  EXPECT_EQ(to_text(sight.verdict), "clean") << sight.code << " @" << sight.offset;
+  // The pages of a kladde document can be whole again while its value is not; the report says so.
+  const bool value_is_lost =
+      out.report.detail.find("needs_backup") != nullptr &&
+      (sight.code == "value-not-of-its-type" || sight.code == "dangling-pointer");
+  EXPECT_EQ(to_text(sight.verdict), value_is_lost ? "damaged" : "clean")
+      << sight.code << " @" << sight.offset;
   out.log = log_of(format, files, "/new");
   EXPECT_EQ(out.log.size(), out.report.kept.records);
   if (const auto lines = files.get(out.report.lost_and_found + "/records.jsonl")) {

@@ -9,6 +9,14 @@ namespace varve::kladde {
 
 namespace {
 
+// Most numbers in a table take one byte.
+std::optional<std::uint64_t> table_varint(base::ByteCursor& cursor) {
+  if (cursor.peek_u8().value_or(0x80) < 0x80) {
+    return cursor.u8();
+  }
+  return cursor.varint();
+}
+
 // Writes to memory that is known to be large enough.
 struct UncheckedWriter {
   std::byte* at;
@@ -45,7 +53,7 @@ const char* to_text(StatementKind kind, bool sizing) {
 
 std::expected<std::optional<PageNumber>, Fault> TableDecoder::next_child() {
   const std::size_t at = cursor_.position();
-  const auto delta = cursor_.varint();
+  const auto delta = table_varint(cursor_);
   if (!delta) {
     return std::unexpected(fault(at));  // cut, overlong, or no delimiter
   }
@@ -111,7 +119,7 @@ std::optional<Fault> TableDecoder::read_content_fields(Statement& out, std::uint
   std::uint64_t size = inline_bytes;
   if (out.kind != StatementKind::in_line) {
     const std::size_t at = cursor_.position();
-    const auto value = cursor_.varint();
+    const auto value = table_varint(cursor_);
     if (!value) {
       return fault(at);
     }
@@ -124,7 +132,7 @@ std::optional<Fault> TableDecoder::read_content_fields(Statement& out, std::uint
   out.size = static_cast<std::uint32_t>(size);
   if (out.kind == StatementKind::ref) {
     const std::size_t at = cursor_.position();
-    const auto address = cursor_.varint();
+    const auto address = table_varint(cursor_);
     if (!address || *address % k_page_bytes + size > k_page_bytes) {
       return fault(at);
     }
@@ -138,43 +146,50 @@ std::optional<Fault> TableDecoder::read_content_fields(Statement& out, std::uint
   return std::nullopt;
 }
 
-[[gnu::flatten]] std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
-  if (cursor_.at_end()) {
+std::expected<std::optional<Statement>, Fault> TableDecoder::next_statement() {
+  if (at_end()) {
     return std::nullopt;
   }
-  const std::size_t at = cursor_.position();
-  const auto id_delta = cursor_.varint();
-  if (!id_delta) {
-    return std::unexpected(fault(at));
-  }
-  if (const auto bad = advance_id(*id_delta, at)) {
+  Statement out;
+  if (const auto bad = read_statement(out)) {
     return std::unexpected(*bad);
+  }
+  return out;
+}
+
+[[gnu::flatten]] std::optional<Fault> TableDecoder::read_statement(Statement& out) {
+  const std::size_t at = cursor_.position();
+  const auto id_delta = table_varint(cursor_);
+  if (!id_delta) {
+    return fault(at);
+  }
+  if (auto bad = advance_id(*id_delta, at)) {
+    return bad;
   }
   const auto tag = cursor_.u8();
   if (!tag) {
-    return std::unexpected(fault(at));
+    return fault(at);
   }
   const Tag parts = read_tag(*tag);
-  Statement out;
   out.id = static_cast<Id>(id_cursor_);
   out.position = static_cast<std::uint16_t>(at);
   out.kind = parts.kind;
   out.sizing = parts.sizing;
   if (out.kind != StatementKind::tombstone) {
-    const auto offset_delta = cursor_.varint();
+    const auto offset_delta = table_varint(cursor_);
     if (!offset_delta || *offset_delta > k_max_u32 - offset_cursor_) {
-      return std::unexpected(fault(at));
+      return fault(at);
     }
     offset_cursor_ += *offset_delta;
     out.offset = static_cast<std::uint32_t>(offset_cursor_);
   }
   if (out.is_content()) {
-    if (const auto bad = read_content_fields(out, parts.inline_bytes)) {
-      return std::unexpected(*bad);
+    if (auto bad = read_content_fields(out, parts.inline_bytes)) {
+      return bad;
     }
   }
   out.length = static_cast<std::uint16_t>(cursor_.position() - at);
-  return out;
+  return std::nullopt;
 }
 
 bool TableEncoder::add_child(PageNumber page) {

@@ -57,6 +57,9 @@ class TableDecoder {
   std::expected<std::optional<PageNumber>, Fault> next_child();
   // The next statement; nullopt at the end of the content.
   std::expected<std::optional<Statement>, Fault> next_statement();
+  // The same without a copy, before the end of the content. `out` must be a new Statement.
+  bool at_end() const { return cursor_.at_end(); }
+  std::optional<Fault> read_statement(Statement& out);
 
  private:
   struct Tag {

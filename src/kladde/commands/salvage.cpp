@@ -8,8 +8,10 @@
 #include "engine/salvage_output.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/salvage_pages.hpp"
+#include "kladde/commands/salvage_value.hpp"
 #include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
+#include "kladde/read/lost_header.hpp"
 #include "varve/kladde_store.hpp"
 
 namespace varve::kladde {
@@ -33,7 +35,7 @@ class Salvage {
         output_(output),
         report_(report) {}
 
-  Result<void> run() {
+  Result<void> run(FindingSink& findings) {
     if (output_ != nullptr) {
       StoreOptions options;
       options.dialect = source_.load.dialect;
@@ -44,11 +46,11 @@ class Salvage {
       VARVE_TRY(copy_flushed_state());
     }
     VARVE_TRY(copy_journal());
+    VARVE_TRY(find_holes(findings));
     if (store_) {
       VARVE_TRY(store_->sync());
       store_.reset();  // without folding the journal
     }
-    VARVE_TRY(find_holes());
     return take_pages();
   }
 
@@ -160,10 +162,16 @@ class Salvage {
   }
 
   // Bytes of the final state that stand in pages which do not hold.
-  Result<void> find_holes() {
+  Result<void> find_holes(FindingSink& sink) {
     State state(world_.allocations, pieces_within(request_.max_memory_bytes));
     FindingList findings;
-    VARVE_TRY(replay_journal(*source_.file, world_, source_.load, Policy::report(findings), state));
+    const Header& header = world_.header;
+    const bool typed = header.schema_table != 0 && header.root_allocation != 0 &&
+                       header.root_fingerprint != Fingerprint{};
+    LoadRequest load = source_.load;
+    load.sum_journal_pages = typed;
+    VARVE_ASSIGN(const Journal journal,
+                 replay_journal(*source_.file, world_, load, Policy::report(findings), state));
     if (std::ranges::count(findings.findings(), word::limit, &Finding::code) > 0) {
       return fail(ErrorCode::limit, word::limit,
                   "replaying the journal exceeds the memory limit; raise --max-memory",
@@ -214,7 +222,82 @@ class Salvage {
         .set("hole_bytes", hole_bytes_)
         .set("holes", std::move(holes))
         .set("transactions", journal_.transactions);
-    return {};
+    return typed ? examine_value(state, journal, sink) : Result<void>();
+  }
+
+  // Why the value may differ from the last committed one in places that cannot be named, or
+  // nullptr.
+  Result<const char*> unnamed_loss(const Journal& journal) const {
+    if (!source_.taken.table_whole) {
+      return "a part of its address table is lost, so any value may be out of date";
+    }
+    VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source_.file, world_, journal));
+    return hides || journal.corrupt || journal.malformed > 0 ||
+                   source_.load.generation == Generation::older
+               ? "its latest changes may be missing"
+               : nullptr;
+  }
+
+  // Names the damaged parts of a typed file's value, and drops them if that was asked for.
+  Result<void> examine_value(const State& state, const Journal& journal, FindingSink& sink) {
+    VARVE_ASSIGN(const char* const unnamed, unnamed_loss(journal));
+    const bool cut = journal.went_on || (journal.transactions > 0 && !journal.tail_is_zero);
+    if (unnamed == nullptr && !cut && report_.verdict != Verdict::damaged && hole_bytes_ == 0) {
+      return {};
+    }
+    CheckedPages pages(*source_.file, world_, journal.sums);
+    pages.add_repairs(journal.repairs);
+    const bool drops = request_.options.contains("drop-damaged");
+    const auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes);
+    if (!damage) {
+      if (drops || damage.error().code != ErrorCode::limit) {
+        return std::unexpected(damage.error());
+      }
+      sink.add(aside(Severity::warning, word::limit, 0,
+                     "the damaged values are not named: " + damage.error().message));
+      return {};
+    }
+    const char* const reason = damage->needs_backup != nullptr ? damage->needs_backup : unnamed;
+    if (reason != nullptr || (cut && damage->examined)) {
+      const std::string message =
+          reason != nullptr
+              ? std::string("the losses of the document cannot all be named, because ") + reason +
+                    "; only a backup helps"
+              : "the journal ends in bytes that fail their checksum; unless a crash explains that, "
+                "the latest changes are lost and only a backup helps";
+      report_.detail.set("needs_backup", message);
+      sink.add(aside(Severity::warning, word::needs_backup, 0, message));
+    }
+    if (damage->lost_types) {
+      // What verify will say of the copy; --replace refuses a fault that the source did not have.
+      const bool exist =
+          state.exists(world_.header.root_allocation) && state.exists(world_.header.schema_table);
+      sink.add(aside(Severity::error, exist ? word::value : word::dangling, 0,
+                     "the schema table is lost"));
+    }
+    Json values = Json::array();
+    for (const DamagedValue& value : damage->values) {
+      constexpr std::array k_parts{"value", "unknown_keys", "rest"};
+      values.push(Json::object()
+                      .set("path", value.path)
+                      .set("part", k_parts[static_cast<std::size_t>(value.part)])
+                      .set("count", value.count));
+      sink.add(aside(drops ? Severity::error : Severity::warning, word::damaged_value, 0,
+                     (drops ? "dropped " : "damaged: ") + describe(value)));
+    }
+    report_.detail.set("damaged_values", std::move(values))
+        .set("damaged_value_count", std::uint64_t{damage->values.size()})
+        .set("dropped", drops);
+    return drops && store_ ? store_->commit(damage->repair) : Result<void>();
+  }
+
+  static std::string describe(const DamagedValue& value) {
+    const std::string path = value.path.empty() ? "the root" : value.path;
+    if (value.part == DamagedValue::Part::unknown_keys) {
+      return "entries of " + path + " whose keys are lost (at most " + std::to_string(value.count) +
+             ")";
+    }
+    return value.part == DamagedValue::Part::rest ? path + " and all elements after it" : path;
   }
 
   // What becomes of every page.
@@ -243,7 +326,7 @@ class Salvage {
     if (const std::uint64_t in_page = range.offset % k_page_bytes; in_page != 0) {
       name.append("-byte-").append(std::to_string(in_page));
     }
-    return model::save_range(output_, report_, model::reader_of(*source_.file), name,
+    return model::save_range(output_, report_, model::reader_of(*source_.stored), name,
                              std::move(range));
   }
 
@@ -326,7 +409,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
       return fail(ErrorCode::invalid_argument, "usage", model::advice_to_use(*required), path);
     }
   }
-  VARVE_ASSIGN(const SalvageSource source, open_salvage_source(path, request, *view));
+  VARVE_ASSIGN(const SalvageSource source, open_salvage_source(files, path, request, *view));
   if (const auto version = source.taken.world.header.format_version; version != k_format_version) {
     Finding finding;
     finding.severity = Severity::warning;
@@ -337,12 +420,12 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   return model::salvage_with(
       files, request, model::LostAndFound::beside, {}, findings,
-      [&](model::SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {
+      [&](model::SalvageOutput* output, FindingSink& sink) -> Result<SalvageReport> {
         SalvageReport report;
         report.path = path;
         report.format = "kladde";
         report.verdict = verified.verdict;
-        VARVE_TRY(Salvage(files, source, request, output, report).run());
+        VARVE_TRY(Salvage(files, source, request, output, report).run(sink));
         // Once another header governs, a writer may use the pages again that were copied from.
         VARVE_ASSIGN(const auto governing, governing_epoch(*source.file));
         if (governing != source.governing) {

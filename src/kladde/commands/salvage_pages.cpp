@@ -37,6 +37,12 @@ class Pages {
     VARVE_TRY(put_hidden());
     put(world_.tree.page_set, {"table pages", "", Fate::rebuilt});
     put(world_.data_pages, {"data pages", "", Fate::kept});
+    for (const auto& [offset, value] : source_.corrected) {
+      const auto page = static_cast<PageNumber>(offset / k_page_bytes);
+      if (world_.uses(page)) {
+        put({page, page + 1}, {"page", "one-bit-corrected", Fate::rebuilt});
+      }
+    }
     put(world_.bad_pages, {"data page", word::page_check, Fate::lost});
     put_bad_tables(source_.taken);
     put_journal();

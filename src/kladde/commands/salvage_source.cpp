@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "io/forwarding.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/data_pages.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -85,21 +86,83 @@ Result<bool> mend(SalvageSource& source) {
   return came_back;
 }
 
+class CorrectedFile final : public io::ForwardingFile {
+ public:
+  using ForwardingFile::ForwardingFile;
+  Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
+    VARVE_ASSIGN(const std::size_t got, inner().read_at(buffer, offset));
+    for (auto at = bytes.lower_bound(offset); at != bytes.end() && at->first < offset + got; ++at) {
+      buffer[at->first - offset] = at->second;
+    }
+    return got;
+  }
+  Result<void> correct(std::uint64_t page) {
+    std::array<std::byte, k_page_bytes> stored{};
+    VARVE_TRY(read_at(stored, page * k_page_bytes));
+    if (const auto bit = find_flipped_bit(stored)) {
+      bytes.emplace(page * k_page_bytes + bit->offset, bit->value);
+    }
+    return {};
+  }
+  std::map<std::uint64_t, std::byte> bytes;
+};
+
+// Corrects the pages of a typed file that have one flipped bit. Each round can reveal the pages
+// below a table page.
+Result<void> correct_bits(io::FileSystem& files, const std::string& path, const LoadRequest& load,
+                          SalvageSource& source) {
+  constexpr unsigned k_max_rounds = 4;
+  VARVE_ASSIGN(Slots slots, read_slots(*source.file));
+  mend_slots(slots);
+  if (!slots.governing || slots.slot[*slots.governing].header.schema_table == 0) {
+    return {};
+  }
+  VARVE_ASSIGN(auto opened, files.open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const bool same, source.file->is_at_path());
+  if (!same) {
+    return changed_while_read(*source.file, 0);
+  }
+  auto file = std::make_unique<CorrectedFile>(std::move(opened));
+  for (unsigned round = 0; round < k_max_rounds; ++round) {
+    VARVE_ASSIGN(const auto seen, look_at_world(*file, load));
+    if (!seen) {
+      break;
+    }
+    for (const auto& [page, code] : seen->bad_tables) {
+      VARVE_TRY(file->correct(page));
+    }
+    for (const DataUse& use : seen->world.data_uses) {
+      if (seen->world.bad_pages.contains(use.page)) {
+        VARVE_TRY(file->correct(use.page));
+      }
+    }
+    if (std::exchange(source.corrected, file->bytes).size() == file->bytes.size()) {
+      break;
+    }
+  }
+  source.file = file.get();
+  source.corrected_file = std::move(file);
+  return {};
+}
+
 }  // namespace
 
-Result<SalvageSource> open_salvage_source(const std::string& path, const SalvageRequest& request,
-                                          View& view) {
+Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::string& path,
+                                          const SalvageRequest& request, View& view) {
   SalvageSource source;
   VARVE_ASSIGN(source.load.dialect, dialect_option(request.options));
   VARVE_ASSIGN(const Generation first, generation_option(request.options));
-  source.file = &view.file();
+  source.stored = source.file = &view.file();
   source.load.max_memory_bytes = request.max_memory_bytes;
   source.load.threads = request.threads;
   VARVE_ASSIGN(source.governing, governing_epoch(*source.file));
   VARVE_ASSIGN(const bool came_back, mend(source));
   LoadRequest load = source.load;
   auto verified = view.take_world();
-  if (verified && !came_back && first == Generation::newer &&
+  if (!verified || came_back || !verified->bad_pages.empty()) {
+    VARVE_TRY(correct_bits(files, path, load, source));
+  }
+  if (verified && !came_back && source.corrected.empty() && first == Generation::newer &&
       source.governing == verified->header.epoch) {
     source.taken = {*std::move(verified), true, {}};
     if (!source.taken.world.bad_pages.empty()) {

@@ -43,6 +43,10 @@ struct SalvageSource {
   std::optional<std::uint64_t> governing;  // the epoch of the header before anything was read
   // By slot: the hurt byte that was put back, so that its world can be read.
   std::array<std::optional<SlotMend>, 2> mended;
+  // Of a typed file, by file offset: the bytes in which a bit was corrected. `file` shows them.
+  std::map<std::uint64_t, std::byte> corrected;
+  std::unique_ptr<io::File> corrected_file;
+  const io::File* stored = nullptr;  // without the corrections
   LookedAtWorld taken;
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
@@ -52,7 +56,7 @@ struct SalvageSource {
 // Takes the world that the view's verify looked at, if its table held and no newer header can be
 // mended. Else the one that was asked for, or the one of more whole allocations; of two with as
 // many the one whose table is whole.
-Result<SalvageSource> open_salvage_source(const std::string& path, const SalvageRequest& request,
-                                          View& view);
+Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::string& path,
+                                          const SalvageRequest& request, View& view);
 
 }  // namespace varve::kladde

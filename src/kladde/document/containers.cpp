@@ -39,14 +39,6 @@ std::unexpected<Error> unusable(Heap& heap, const char* fault) {
   return heap.guard().usable() ? misuse(heap, fault) : heap.guard().refusal();
 }
 
-Result<ValuePlace> place_of(const Location& location) {
-  ValuePlace place;
-  if (const char* fault = locate(location, place)) {
-    return unusable(*location.heap, fault);
-  }
-  return place;
-}
-
 bool is_over(const Walk& walk, const ValuePlace& place) {
   ValuePlace walked;
   return locate(walk.container, walked) == nullptr && walked.bytes == place.bytes &&
@@ -106,6 +98,11 @@ class MapSlots {
     Output out{heap_, heap_.scratch(), false};
     out.bytes.push_back(std::byte{1});
     if (!layout_.key_is_pointer) {
+      if (const std::uint32_t type = heap_.table()[layout_.slot_type].fields[1].type;
+          heap_.table()[type].kind == TypeKind::enumeration &&
+          !heap_.scanner().reader().read_target(type, key, false)) {
+        return unlisted_enumerator();
+      }
       out.bytes.insert(out.bytes.end(), key.begin(), key.end());
     } else if (layout_.key_is_text) {
       VARVE_TRY(put_utf8(out, Layout::packed, base::as_text(key)));
@@ -124,9 +121,14 @@ class MapSlots {
   }
 
   // The slot must come from find().
-  Result<void> erase(std::uint32_t slot) const {
+  Result<void> erase(std::uint32_t slot, Owned owned) const {
     heap_.unindex_slot(id_, slot);
-    heap_.release(layout_.slot_type, false, {bytes_in(slot), layout_.slot_bytes});
+    if (owned == Owned::freed) {
+      heap_.release(layout_.slot_type, false, {bytes_in(slot), layout_.slot_bytes});
+    } else {
+      heap_.release(heap_.table()[layout_.slot_type].fields[1].type, false,
+                    {bytes_in(slot) + 1, layout_.key_bytes});
+    }
     heap_.invalidate(*image_);
     VARVE_TRY(heap_.splice(id_, slot * layout_.slot_bytes, 1, std::array{std::byte{0}}));
     const std::size_t bytes = image_->bytes.size();
@@ -187,6 +189,14 @@ Result<void> check_text(const Heap& heap, std::string_view text) {
 
 }  // namespace
 
+Result<ValuePlace> place_of(const Location& location) {
+  ValuePlace place;
+  if (const char* fault = locate(location, place)) {
+    return unusable(*location.heap, fault);
+  }
+  return place;
+}
+
 Result<void> put_utf8(Output& out, Layout layout, std::string_view text) {
   VARVE_TRY(check_text(out.heap, text));
   return put_content(out, layout, base::as_bytes(text));
@@ -221,6 +231,11 @@ Location field_of(const Location& record, std::size_t position) {
     field.offset += heap.size_of(fields[i].type);
   }
   return field;
+}
+
+Location array_element_of(const Location& array, std::size_t index) {
+  return index < array.heap->table()[array.type].fields.size() ? field_of(array, index)
+                                                               : faulty(array, k_out_of_range);
 }
 
 Location variant_of(const Location& choice, std::size_t index) {
@@ -322,6 +337,11 @@ Result<void> insert_element(const Location& vector, std::optional<std::size_t> i
 }
 
 Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count) {
+  return erase_elements(vector, index, count, Owned::freed);
+}
+
+Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count,
+                            Owned owned) {
   Heap& heap = *vector.heap;
   VARVE_ASSIGN(ValuePlace place, place_of(vector));
   const Container elements(heap, place);
@@ -335,7 +355,7 @@ Result<void> erase_elements(const Location& vector, std::size_t index, std::size
   }
   Scope scope(heap);
   shift_walks(heap, place, index, count, 0);
-  for (std::size_t at = *begin; at < *end;) {
+  for (std::size_t at = *begin; owned == Owned::freed && at < *end;) {
     const base::ByteSpan element = bytes_of(heap, elements.place_at(at));
     heap.release(elements.element(), elements.packed(), element);
     at += element.size();
@@ -379,6 +399,10 @@ Result<void> put_entry(const Location& map, std::span<const std::byte> key, Enco
 }
 
 Result<bool> erase_entry(const Location& map, std::span<const std::byte> key) {
+  return erase_entry(map, key, Owned::freed);
+}
+
+Result<bool> erase_entry(const Location& map, base::ByteSpan key, Owned owned) {
   const MapSlots slots(map);
   VARVE_TRY(slots.check());
   const auto slot = slots.find(key);
@@ -386,7 +410,7 @@ Result<bool> erase_entry(const Location& map, std::span<const std::byte> key) {
     return false;
   }
   Scope scope(*map.heap);
-  VARVE_TRY(slots.erase(*slot));
+  VARVE_TRY(slots.erase(*slot, owned));
   VARVE_TRY(scope.commit());
   return true;
 }

@@ -54,6 +54,36 @@ Type Descriptors::struct_of(std::string_view name, std::string_view names,
   return type;
 }
 
+Type Descriptors::tuple_of(std::string_view name, std::span<const std::uint32_t> types) {
+  Type type = struct_of(name, "", types);
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    type.fields[i].name = std::to_string(i);
+  }
+  return type;
+}
+
+Type Descriptors::time_of(bool is_point, std::intmax_t numerator, std::intmax_t denominator,
+                          std::uint32_t count) {
+  // The names are part of the fingerprint, so this list can never change.
+  constexpr std::pair<std::string_view, std::string_view> k_units[] = {
+      {"1/1000000000", "nanoseconds"},
+      {"1/1000000", "microseconds"},
+      {"1/1000", "milliseconds"},
+      {"1/1", "seconds"},
+      {"60/1", "minutes"},
+      {"3600/1", "hours"},
+      {"86400/1", "days"},
+      {"604800/1", "weeks"}};
+  const std::string ratio = std::to_string(numerator) + "/" + std::to_string(denominator);
+  std::string unit = "ticks_of_" + ratio + "_s";
+  for (const auto& [known, name] : k_units) {
+    if (known == ratio) {
+      unit = name;
+    }
+  }
+  return struct_of(is_point ? "Time" : "Duration", is_point ? "unix_" + unit : unit, {&count, 1});
+}
+
 Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_view names,
                           std::span<const std::uint64_t> values) {
   Type type = union_of(name, width, {});

@@ -61,6 +61,7 @@ Heap::Heap(io::FileSystem& files, std::string path, TypeTable table, const Store
     : files_(files.anchored()),
       path_(std::move(path)),
       options_(options),
+      declared_(table),
       table_(with_variant_structs(std::move(table))),
       scanner_(table_),
       guard_(path_),
@@ -150,18 +151,21 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     }
     log(EditKind::create, id, 0, {}, logged);  // undone whether or not the image exists
   }
-  // With the iterators of a span, libstdc++ copies byte by byte.
-  std::copy_n(bytes.data(), bytes.size(), images_.add(id, bytes.size()).data());
+  add_image(id, bytes);
   if (lent) {
     loans_.push_back({edits_.size() - 1, find(id), {}});
     find(id)->loan = static_cast<std::uint32_t>(loans_.size());
   }
-  charge_bytes_ += bytes.size() + k_allocation_charge_bytes;
   return id;
 }
 
+void Heap::add_image(Id id, base::ByteSpan bytes) {
+  base::copy_bytes(images_.add(id, bytes.size()).data(), bytes.data(), bytes.size());
+  charge_bytes_ += bytes.size() + k_allocation_charge_bytes;
+}
+
 void Heap::free(Id id) {
-  const std::size_t size = bytes(id).size();
+  const std::size_t size = images_.size(id);
   prepare_log(0);
   images_.detach(id);
   log(EditKind::free, id, size, {}, {});

@@ -17,6 +17,7 @@
 #include "base/checksum.hpp"
 #include "io/writer_guard.hpp"
 #include "kladde/document/images.hpp"
+#include "kladde/document/replica.hpp"
 #include "kladde/document/value_scan.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -43,6 +44,10 @@ class Heap {
   bool sorts_maps() const { return sorts_maps_; }
   Result<void> purge();
   Result<void> close();
+  // See Document::refresh(); in replica.cpp.
+  Result<bool> refresh();
+  // May refuse a file that refresh() has loaded again.
+  std::function<Result<void>(const Heap& fresh)> check_reloaded;
   // The descriptors in the file, with their names and lineage; empty if the file has none.
   Result<TypeTable> stored_schema() const;
   // Durably replaces them by a table with the same fingerprint.
@@ -50,6 +55,7 @@ class Heap {
 
   // The document's types, then one struct per variant of an enum, named by the enum's references.
   const TypeTable& table() const { return table_; }
+  const ValueScanner& scanner() const { return scanner_; }
   const std::string& path() const { return path_; }
   std::uint32_t size_of(std::uint32_t type) const { return sizes_[type]; }
   bool is_fixed(std::uint32_t type) const { return fixed_[type] != 0; }
@@ -103,6 +109,7 @@ class Heap {
   void roll_back(std::size_t mark);
 
  private:
+  friend class Replica;
   // What an allocation counts against StoreOptions::max_memory_bytes, beside its bytes.
   static constexpr std::uint64_t k_allocation_charge_bytes = 128;
   enum class EditKind : std::uint8_t {
@@ -140,6 +147,7 @@ class Heap {
   void prepare_log(std::size_t bytes);
   void log(EditKind kind, Id id, std::size_t offset, base::ByteSpan removed,
            base::ByteSpan inserted);
+  void add_image(Id id, base::ByteSpan bytes);
   void undo(const Edit& edit);
   void make_transaction();
   // Makes the logged changes final in memory.
@@ -150,6 +158,8 @@ class Heap {
   void shrink_file(std::uint64_t min_peak_bytes, std::uint64_t max_work);
 
   Result<void> load_all(std::span<const PointerUse> uses, std::vector<PointerUse>& found);
+  bool apply_foreign(std::span<const Record> records, base::ByteSpan bytes);
+  Result<void> reload();
   Result<Roots> build(const TypeTable& schema, Encoder value);
   Result<void> drop_dead_slots();
   Result<std::vector<Id>> foreign_ids() const;
@@ -159,6 +169,7 @@ class Heap {
   io::FileSystem& files_;
   std::string path_;
   StoreOptions options_;
+  TypeTable declared_;  // as the constructor got it
   TypeTable table_;
   ValueScanner scanner_;
   std::vector<std::uint32_t> sizes_;  // by type; 0 without a fixed encoding
@@ -187,6 +198,8 @@ class Heap {
   std::vector<Id> reserved_ids_;   // without a store: not handed out; ascending
   bool sorts_maps_ = false;
   Transaction transaction_;
+  std::unique_ptr<Replica> replica_;  // from the first change that refresh() applies
+  bool must_reload_ = false;          // a refresh has failed
 };
 
 }  // namespace varve::kladde::detail

@@ -8,6 +8,7 @@
 // A crash leaves the old or the new file, and perhaps the staging file, which the next run reuses.
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <numeric>
 
 #include "base/ensure.hpp"
@@ -44,6 +45,13 @@ Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted
 Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name,
                                    const Header& header) {
   VARVE_ASSIGN(auto staged, io::StagedFile::take_up(directory, "." + name + ".new"));
+  // Between opening and locking, another process may have published this very file.
+  VARVE_ASSIGN(const bool still_staged, staged.file().is_at_path());
+  if (!still_staged) {
+    staged.keep();
+    return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
+                directory.path() + "/" + name);
+  }
   VARVE_TRY(staged.file().truncate(0));
   std::array<std::byte, k_slot_count * k_page_bytes> slots{};
   encode_slot(std::span(slots).first<k_page_bytes>(), header, std::array{std::byte{0}});
@@ -296,6 +304,18 @@ Result<void> create_heap(io::FileSystem& files, const std::string& path, const T
   return Heap(files, path, table, options, nullptr).write_new_file(table, initial);
 }
 
+Result<void> create_missing_heap(io::FileSystem& files, const std::string& path,
+                                 const TypeTable& table, Encoder initial,
+                                 const StoreOptions& options) {
+  if (options.read_only || files.identity_of(path)) {
+    return {};
+  }
+  const auto created = create_heap(files, path, table, initial, options);
+  return !created && created.error().system_errno == EEXIST && files.identity_of(path)
+             ? Result<void>()
+             : created;
+}
+
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
                               const TypeTable& table, const StoreOptions& options) {
   VARVE_TRY(encode_type_table(table));
@@ -319,6 +339,23 @@ Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
       return std::unexpected(std::move(loaded).error());
     }
   }
+}
+
+Result<void> Heap::reload() {
+  VARVE_ASSIGN(const HeapPointer fresh, open_heap(files_, path_, declared_, options_));
+  if (check_reloaded) {
+    VARVE_TRY(check_reloaded(*fresh));
+  }
+  const std::uint64_t generation = find(root_)->generation;
+  Image& root = *fresh->find(fresh->root_);
+  images_.replace_by(fresh->images_);
+  if (std::exchange(root_, fresh->root_) == fresh->root_) {
+    root.generation = generation;
+  }
+  store_.swap(fresh->store_);
+  charge_bytes_ = fresh->charge_bytes_;
+  replica_.reset();
+  return {};
 }
 
 Result<void> purge_heap(Heap& heap) { return heap.purge(); }

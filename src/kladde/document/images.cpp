@@ -2,6 +2,7 @@
 #include "kladde/document/images.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -17,22 +18,35 @@ constexpr std::size_t k_least_paged_ids = std::size_t{1} << 16;
 
 }  // namespace
 
-Images::~Images() {
-  const auto destroy = [](Handle handle) {
-    if (!is_short(handle)) {
-      delete image_of(handle);
+template <class Visit>
+void Images::for_each_image(Visit visit) {
+  const auto see = [&](Handle handle) {
+    if (handle != 0 && !is_short(handle)) {
+      visit(image_of(handle));
     }
   };
   for (const auto& page : pages_) {
     if (page) {
-      std::ranges::for_each(*page, destroy);
+      std::ranges::for_each(*page, see);
     }
   }
   for (const auto& [id, handle] : far_) {
-    destroy(handle);
+    see(handle);
   }
-  std::ranges::for_each(detached_, destroy);
-  std::ranges::for_each(retired_, destroy);
+  std::ranges::for_each(detached_, see);
+  std::ranges::for_each(retired_, see);
+}
+
+Images::~Images() { for_each_image(std::default_delete<Image>()); }
+
+void Images::replace_by(Images& other) noexcept {
+  const auto members = [](Images& of) {
+    return std::tie(of.slabs_, of.spare_, of.pages_, of.far_, of.count_, of.expected_, of.blocks_,
+                    of.block_used_, of.unused_);
+  };
+  auto theirs = members(other);
+  members(*this).swap(theirs);
+  for_each_image([this](Image* image) { invalidate(*image); });
 }
 
 const Images::Handle* Images::find_anywhere(Id id) const {
@@ -43,8 +57,18 @@ const Images::Handle* Images::find_anywhere(Id id) const {
   return page < pages_.size() && pages_[page] ? &(*pages_[page])[id % k_page_ids] : nullptr;
 }
 
+// A large document gets huge pages, because a lookup reads this memory at random.
+std::byte* Images::carve(std::size_t size) {
+  constexpr std::size_t k_small_slabs = 128;
+  if (spare_.size() < size) {
+    spare_ = slabs_.emplace_back(
+        slabs_.size() < k_small_slabs ? size : HugePageAllocator<std::byte>::k_huge_page_bytes);
+  }
+  return std::exchange(spare_, spare_.subspan(size)).data();
+}
+
 // Cells are never removed, so this cannot throw for an id that was ever added.
-Images::Handle& Images::cell(Id id) {
+inline Images::Handle& Images::cell(Id id) {
   if (const Handle* const known = find(id)) {
     return const_cast<Handle&>(*known);
   }
@@ -52,7 +76,7 @@ Images::Handle& Images::cell(Id id) {
     return far_[id];
   }
   pages_.resize(std::max(pages_.size(), id / k_page_ids + 1));
-  pages_[id / k_page_ids] = std::make_unique<Page>();
+  pages_[id / k_page_ids] = new (carve(sizeof(Page))) Page();
   return (*pages_[id / k_page_ids])[id % k_page_ids];
 }
 
@@ -74,15 +98,18 @@ std::vector<Id> Images::ids() const {
   return out;
 }
 
-Images::Handle Images::make_short(std::size_t size) {
+inline Images::Handle Images::make_short(std::size_t size) {
   std::vector<Handle>& unused = unused_[class_of(size)];
   Handle place = 0;
   if (!unused.empty()) {
     place = unused.back() & ~Handle{0xFFFF};
     unused.pop_back();
+    if (!unused.empty()) {
+      __builtin_prefetch(bytes_of(unused.back()).data(), 1);
+    }
   } else {
     if (block_used_ + k_max_short_bytes >= k_block_bytes) {
-      blocks_.push_back(std::make_unique_for_overwrite<std::byte[]>(k_block_bytes));
+      blocks_.push_back(carve(k_block_bytes));
       block_used_ = 0;
     }
     place = (blocks_.size() - 1) << 32 | block_used_ << 16;

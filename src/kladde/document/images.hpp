@@ -39,7 +39,12 @@ class Images {
   void expect(std::size_t count) { expected_ = count; }
   bool contains(Id id) const { return handle_of(id) != 0; }
   // Empty if there is no such allocation.
-  base::ByteSpan bytes(Id id) const { return bytes_of(handle_of(id)); }
+  [[gnu::always_inline]] base::ByteSpan bytes(Id id) const { return bytes_of(handle_of(id)); }
+  // The allocation must exist. Moves no byte.
+  std::size_t size(Id id) const {
+    const Handle handle = handle_of(id);
+    return is_short(handle) ? size_of(handle) : image_of(handle)->bytes.size();
+  }
   // The bytes from `offset` on, at least to the end of the element there. Moves no byte.
   base::ByteSpan bytes_from(Id id, std::size_t offset) const {
     const Handle handle = handle_of(id);
@@ -54,6 +59,10 @@ class Images {
   // Makes references into the allocation stale.
   void invalidate(Image& image) { image.generation = ++generations_; }
   std::vector<Id> ids() const;
+
+  // Exchanges all allocations, and makes all references stale. Neither may be pinned or have
+  // detached allocations, and `other` may have no index.
+  void replace_by(Images& other) noexcept;
 
   // The id must be unused. The caller fills the result.
   std::span<std::byte> add(Id id, std::size_t size);
@@ -84,7 +93,7 @@ class Images {
   }
   std::span<std::byte> bytes_of(Handle handle) const {
     if (is_short(handle)) {
-      return {blocks_[handle >> 32].get() + ((handle >> 16) & 0xFFFF), size_of(handle)};
+      return {blocks_[handle >> 32] + ((handle >> 16) & 0xFFFF), size_of(handle)};
     }
     return handle != 0 ? image_of(handle)->bytes.all() : std::span<std::byte>();
   }
@@ -99,18 +108,23 @@ class Images {
     const Handle* const handle = find(id);
     return handle != nullptr ? *handle : 0;
   }
+  template <class Visit>
+  void for_each_image(Visit visit);
   Handle& cell(Id id);
   Image* unpack(Id id, Handle handle);
+  std::byte* carve(std::size_t size);
   Handle make_short(std::size_t size);
   Handle make_image(std::size_t size);
   void retire(Handle handle) noexcept;
   void dispose(Handle handle) noexcept;
 
-  std::vector<std::unique_ptr<Page>> pages_;
+  std::vector<LargeVector<std::byte>> slabs_;  // the memory of pages_ and blocks_
+  std::span<std::byte> spare_;                 // of the last slab
+  std::vector<Page*> pages_;
   std::unordered_map<Id, Handle> far_;  // ids far above the others, as a foreign file may have
   std::size_t count_ = 0;
   std::size_t expected_ = 0;
-  std::vector<std::unique_ptr<std::byte[]>> blocks_;
+  std::vector<std::byte*> blocks_;
   std::size_t block_used_ = k_block_bytes;
   std::array<std::vector<Handle>, k_max_short_bytes / k_class_bytes + 1> unused_;  // by class
   std::vector<Handle> detached_;

@@ -114,9 +114,8 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
                                         const StoreOptions& options) {
   io::FileSystem& anchored = files.anchored();  // a step may change the working directory
   const std::size_t newest = history.steps.size();
-  if (!options.read_only && !anchored.identity_of(path)) {
-    VARVE_TRY(create_heap(anchored, path, versioned_schema(history, newest), initial, options));
-  }
+  VARVE_TRY(
+      create_missing_heap(anchored, path, versioned_schema(history, newest), initial, options));
   for (std::size_t index = newest;;) {
     auto opened = open_heap(anchored, path, history.layouts[index], options);
     if (!opened && opened.error().reason == k_schema_mismatch && index > 0) {
@@ -137,6 +136,17 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
       if (!version && !options.read_only) {
         VARVE_TRY(heap->store_schema(versioned_schema(history, newest)));
       }
+      heap->check_reloaded = [known = history.first + newest](const Heap& fresh) -> Result<void> {
+        VARVE_ASSIGN(const TypeTable schema, fresh.stored_schema());
+        if (const std::uint64_t now = version_in(schema).value_or(known); now != known) {
+          return fail(
+              ErrorCode::unsupported, "unknown-version",
+              fmt::format("the file has changed from version {} to {}; use a release that knows it",
+                          known, now),
+              fresh.path());
+        }
+        return {};
+      };
       return heap;
     }
   }

@@ -36,6 +36,15 @@ struct ValuePlace {
 // names no value. Moving a place instead would cost a map operation a fifth of its time.
 [[nodiscard]] const char* locate(const Location& location, ValuePlace& place);
 
+// The same, with the reason as an error.
+Result<ValuePlace> place_of(const Location& location);
+
+// What an erasure does with the allocations of the value.
+enum class Owned : std::uint8_t { freed, handed_over };
+Result<void> erase_elements(const Location& vector, std::size_t index, std::size_t count,
+                            Owned owned);
+Result<bool> erase_entry(const Location& map, base::ByteSpan key, Owned owned);
+
 // The encoded value.
 base::ByteSpan bytes_of(const Heap& heap, const ValuePlace& place);
 

@@ -109,6 +109,11 @@ Result<void> CheckedPages::load(Group& group, std::uint64_t number, std::size_t 
     group.number[at + i] = number + i;
     group.verified[at + i] = false;
   }
+  for (const ByteRepair& repair : repairs_) {
+    if (const std::uint64_t offset = repair.offset - number * k_page_bytes; offset < got) {
+      group.bytes[at * k_page_bytes + offset] = repair.value;
+    }
+  }
   next_in_order_ = number + count;
   return got >= k_page_bytes ? Result<void>() : changed_while_read(file_, number * k_page_bytes);
 }

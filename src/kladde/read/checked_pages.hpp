@@ -27,6 +27,8 @@ class CheckedPages {
   void reset(base::ByteSpan slot_page);
   // Journal pages have no checksum of their own and are verified against these.
   void add_journal(std::span<const PageSum> sums);
+  // The bytes that were corrected when these sums were made.
+  void add_repairs(std::vector<ByteRepair> repairs) { repairs_ = std::move(repairs); }
 
   // A page of that world or its journal, valid until the next call. ErrorCode::damaged if its
   // checksum does not match; ErrorCode::locked if a writer has committed another world since.
@@ -57,6 +59,7 @@ class CheckedPages {
   PageMap<const std::byte*> held_;
   std::vector<PageNumber> held_pages_;
   std::vector<std::unique_ptr<std::byte[]>> buffers_;  // of held_pages_, then spare ones
+  std::vector<ByteRepair> repairs_;
   base::Bytes slot_;
   std::uint64_t epoch_ = 0;
   std::unordered_map<std::uint64_t, PageSum> journal_;

@@ -6,13 +6,13 @@
 #include "base/text_coding.hpp"
 #include "kladde/payload/value.hpp"
 #include "kladde/read/policy.hpp"
-#include "model/beyond_salvage.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
 constexpr std::size_t k_shown = 10;  // ids that a message lists
+constexpr std::size_t k_hole_bytes = 8;
 
 class ReachCheck {
  public:
@@ -21,14 +21,27 @@ class ReachCheck {
       : pages_(pages), header_(world.header), state_(state), max_(max_bytes), findings_(findings) {}
 
   Result<void> run() {
-    if (header_.schema_table == 0) {
-      return {};
+    const bool typed = header_.root_fingerprint != Fingerprint{};
+    for (const Id id : {header_.root_allocation, header_.schema_table}) {
+      if (typed && id != 0 && !state_.exists(id)) {
+        lost(word::dangling, id == header_.root_allocation ? "the root value does not exist"
+                                                           : "the schema table does not exist");
+        return {};
+      }
     }
     VARVE_ASSIGN(const auto bytes, contents(header_.schema_table));
     if (!bytes) {
       return {};
     }
     const auto table = decode_type_table(base::as_bytes(*bytes));
+    // Types that this build does not know are not damage, but the zeros that salvage leaves are.
+    if (typed && !table &&
+        (bytes->empty() || bytes->front() == '\0' ||
+         bytes->contains(std::string(k_hole_bytes, '\0')))) {
+      lost(word::value,
+           "the schema table has been overwritten with zeros, so the value cannot be checked");
+      return {};
+    }
     if (!table) {
       note(word::type_table, "the schema table, allocation " +
                                  std::to_string(header_.schema_table) +
@@ -42,9 +55,6 @@ class ReachCheck {
                                   base::to_hex(fingerprint));
     }
     if (!state_.exists(header_.root_allocation)) {
-      if (header_.root_allocation != 0 && types_verified_) {
-        fault(word::dangling, "the root value does not exist");
-      }
       return {};
     }
     VARVE_TRY(walk(*table));
@@ -83,12 +93,19 @@ class ReachCheck {
       note(code, std::move(message));
       return;
     }
+    error(code, message +
+                    "; the pages are intact, `varve get --root` shows what can be read, and "
+                    "salvage with --drop-damaged keeps that");
+  }
+  void lost(const char* code, const std::string& message) {
+    error(code, message + "; only a backup helps");
+  }
+  void error(const char* code, std::string message) {
     Finding finding;
     finding.code = code;
     finding.unit = "types";
-    finding.message = std::move(message) +
-                      "; the pages are intact, and `varve get --root` shows what can be read";
-    findings_.add(model::beyond_salvage(std::move(finding)));
+    finding.message = std::move(message);
+    findings_.add(std::move(finding));
   }
 
   Result<void> walk(const TypeTable& table) {

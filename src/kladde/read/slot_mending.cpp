@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <vector>
 
 #include "base/checksum.hpp"
@@ -15,18 +16,23 @@ namespace {
 
 class Search {
  public:
-  explicit Search(base::ByteSpan page) : page_(page) {
-    std::uint32_t crc = base::crc32c(page.first(k_slot_content_size_offset));
+  // `header_bytes` precede the frame.
+  Search(base::ByteSpan page, std::size_t header_bytes)
+      : page_(page),
+        size_offset_(header_bytes + k_content_size_offset),
+        content_offset_(header_bytes + k_content_offset),
+        max_content_(k_max_page_content - header_bytes) {
+    std::uint32_t crc = base::crc32c(page.first(size_offset_));
     sums_.push_back(crc);
-    for (const std::byte& byte : page.subspan(k_slot_content_offset, k_max_header_content)) {
+    for (const std::byte& byte : page.subspan(content_offset_, max_content_)) {
       sums_.push_back(crc = base::crc32c({&byte, 1}, crc));
     }
   }
 
   std::vector<SlotMend> run() {
     try_sizes();
-    const std::size_t size = base::u16le(page_.data() + k_slot_content_size_offset);
-    if (size <= k_max_header_content && stored(size) != sums_[size]) {
+    const std::size_t size = base::u16le(page_.data() + size_offset_);
+    if (size <= max_content_ && stored(size) != sums_[size]) {
       try_checksum(size);
       try_covered(size);
     }
@@ -37,14 +43,12 @@ class Search {
   // The checksum does not cover the content's size, but stands behind it.
   void try_sizes() {
     for (std::size_t at = 0; at < 2; ++at) {
-      const std::size_t offset = k_slot_content_size_offset + at;
+      const std::size_t offset = size_offset_ + at;
       for (unsigned value = 0; value < 256; ++value) {
-        std::array<std::byte, 2> field{page_[k_slot_content_size_offset],
-                                       page_[k_slot_content_size_offset + 1]};
+        std::array<std::byte, 2> field{page_[size_offset_], page_[size_offset_ + 1]};
         field[at] = static_cast<std::byte>(value);
         const std::size_t size = base::u16le(field.data());
-        if (field[at] != page_[offset] && size <= k_max_header_content &&
-            stored(size) == sums_[size]) {
+        if (field[at] != page_[offset] && size <= max_content_ && stored(size) == sums_[size]) {
           found_.push_back({offset, field[at]});
         }
       }
@@ -55,7 +59,7 @@ class Search {
     for (unsigned at = 0; at < k_page_crc_bytes; ++at) {
       if ((difference & ~(std::uint32_t{0xFF} << (8 * at))) == 0) {
         found_.push_back(
-            {k_slot_content_offset + size + at, static_cast<std::byte>(sums_[size] >> (8 * at))});
+            {content_offset_ + size + at, static_cast<std::byte>(sums_[size] >> (8 * at))});
       }
     }
   }
@@ -68,17 +72,20 @@ class Search {
       }
     };
     for (std::size_t i = size; i > 0; --i) {
-      step(k_slot_content_offset + i - 1);
+      step(content_offset_ + i - 1);
     }
-    for (std::size_t i = k_slot_content_size_offset; i > 0; --i) {
+    for (std::size_t i = size_offset_; i > 0; --i) {
       step(i - 1);
     }
   }
   std::uint32_t stored(std::size_t size) const {
-    return base::u32le(page_.data() + k_slot_content_offset + size);
+    return base::u32le(page_.data() + content_offset_ + size);
   }
 
   base::ByteSpan page_;
+  std::size_t size_offset_;
+  std::size_t content_offset_;
+  std::size_t max_content_;
   std::vector<std::uint32_t> sums_;  // by the content's size
   std::vector<SlotMend> found_;
 };
@@ -90,7 +97,7 @@ std::optional<MendedSlot> mend_slot(unsigned index, base::ByteSpan page) {
     return std::nullopt;
   }
   std::optional<MendedSlot> out;
-  for (const SlotMend& mend : Search(page).run()) {
+  for (const SlotMend& mend : Search(page, k_header_bytes).run()) {
     MendedSlot mended{mend, {page.begin(), page.end()}, {}};
     mended.page[mend.offset] = mend.value;
     mended.slot = decode_slot(index, mended.page);
@@ -102,6 +109,17 @@ std::optional<MendedSlot> mend_slot(unsigned index, base::ByteSpan page) {
     }
   }
   return out;
+}
+
+std::optional<SlotMend> find_flipped_bit(base::ByteSpan page) {
+  if (decode_page(page)) {
+    return std::nullopt;
+  }
+  std::vector<SlotMend> found = Search(page, 0).run();
+  std::erase_if(found, [&](const SlotMend& mend) {
+    return !std::has_single_bit(base::u8(mend.value ^ page[mend.offset]));
+  });
+  return found.size() == 1 ? std::optional(found.front()) : std::nullopt;
 }
 
 }  // namespace varve::kladde

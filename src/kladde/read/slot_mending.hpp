@@ -25,4 +25,8 @@ struct MendedSlot {
 // not. One that was hurt in many places passes for that once in some 4,000 cases.
 std::optional<MendedSlot> mend_slot(unsigned index, base::ByteSpan page);
 
+// The same for one bit of a table or data page. Two wrong bits never pass for one, and a page with
+// many does once in some 130,000 cases.
+std::optional<SlotMend> find_flipped_bit(base::ByteSpan page);
+
 }  // namespace varve::kladde

@@ -178,21 +178,18 @@ class TreeWalk {
     }
     std::reverse(waiting_.begin() + static_cast<std::ptrdiff_t>(first_child), waiting_.end());
     page.child_list_bytes = static_cast<std::uint32_t>(decoder.position());
-    for (;;) {
-      auto statement = decoder.next_statement();
-      if (!statement) {
-        return statement.error();
+    while (!decoder.at_end()) {
+      Statement& taken = tree_.statements.emplace_back();
+      if (auto fault = decoder.read_statement(taken)) {
+        tree_.statements.pop_back();
+        return fault;
       }
-      if (!*statement) {
-        return std::nullopt;
-      }
-      Statement& taken = **statement;
       taken.table = index;
       if (taken.kind == StatementKind::in_line) {
         taken.address += content_address(page.page);
       }
-      tree_.statements.push_back(taken);
     }
+    return std::nullopt;
   }
 
   Finding limit_finding() const {

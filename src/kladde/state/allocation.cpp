@@ -3,13 +3,16 @@
 
 namespace varve::kladde {
 
-bool Allocations::pack(const Allocation& allocation, Entry& entry) {
-  constexpr std::uint32_t k_max_count = 7;
+namespace {
+constexpr std::uint32_t k_max_packed_count = 7;  // of statements, in an entry
+}
+
+inline bool Allocations::pack(const Allocation& allocation, Entry& entry) {
   constexpr std::uint32_t k_max_in_page = k_page_bytes - 1;
   const Fragment* const only = allocation.whole();
   const bool witnessed = allocation.witness_table != k_no_table;
-  if (only == nullptr || allocation.present > k_max_count || allocation.size > k_max_in_page ||
-      only->address / k_page_bytes > k_max_u32 ||
+  if (only == nullptr || allocation.present > k_max_packed_count ||
+      allocation.size > k_max_in_page || only->address / k_page_bytes > k_max_u32 ||
       (witnessed && allocation.witness_table != only->table)) {
     return false;
   }
@@ -20,8 +23,8 @@ bool Allocations::pack(const Allocation& allocation, Entry& entry) {
            .size = allocation.size & k_max_in_page,
            .in_line = only->kind == FragmentKind::in_line,
            .witnessed = witnessed,
-           .present = allocation.present & k_max_count,
-           .older = allocation.older & k_max_count};
+           .present = allocation.present & k_max_packed_count,
+           .older = allocation.older & k_max_packed_count};
   return true;
 }
 
@@ -48,6 +51,16 @@ void Allocations::put(Id id, const Allocation& allocation) {
   entry->table = unused_.back();
   unused_.pop_back();
   general_[entry->table] = allocation;
+}
+
+bool Allocations::lower_counts(Id id, std::uint32_t present, std::uint32_t older) {
+  Entry& entry = entries_.at(id);
+  if (entry.size == 0 || (older == 0 && entry.anchor_table != k_no_table)) {
+    return false;
+  }
+  entry.present = present & k_max_packed_count;
+  entry.older = older & k_max_packed_count;
+  return true;
 }
 
 void Allocations::erase(Id id) {

@@ -89,10 +89,17 @@ class Allocations {
   Iterator end() const { return {this, entries_.end()}; }
   Iterator find(Id id) const { return {this, entries_.find(id)}; }
   Iterator lower_bound(Id id) const { return {this, entries_.lower_bound(id)}; }
+  // Calls visit(id, allocation) in order; faster than the iterators.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (const auto& [id, entry] : entries_) {
+      visit(id, unpack(entry));
+    }
+  }
   bool contains(Id id) const { return entries_.contains(id); }
   // One that does not exist if no statement names the id. It shares its fragments with the stored
   // one, so a caller that changes them must put() it back.
-  Allocation at(Id id) const {
+  [[gnu::always_inline]] Allocation at(Id id) const {
     const auto found = entries_.find(id);
     return found != entries_.end() ? unpack(found->second) : Allocation();
   }
@@ -108,12 +115,16 @@ class Allocations {
   [[gnu::always_inline]] void prefetch(Id id) const { entries_.prefetch(id); }
 
   void put(Id id, const Allocation& allocation);
+  // For an id that has lost dead statements and nothing else. Returns false, having changed
+  // nothing,
+  // if it is not packed or its anchor is no longer needed.
+  bool lower_counts(Id id, std::uint32_t present, std::uint32_t older);
   void erase(Id id);
   void clear() { *this = Allocations(); }
 
  private:
   static bool pack(const Allocation& allocation, Entry& entry);
-  Allocation unpack(const Entry& entry) const {
+  [[gnu::always_inline]] Allocation unpack(const Entry& entry) const {
     if (entry.size == 0) {
       return general_[entry.table];
     }

@@ -32,7 +32,8 @@ std::span<const Fragment> FragmentList::chunk(std::size_t i) const {
 }
 
 void FragmentList::assign(std::span<const Fragment> fragments) {
-  VARVE_ASSERT(empty());
+  one_ = {};
+  many_.reset();
   if (fragments.size() == 1) {
     one_ = fragments.front();
   } else {

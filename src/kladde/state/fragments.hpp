@@ -48,7 +48,7 @@ class FragmentList {
   const Fragment* only() const { return !many_ && one_.size > 0 ? &one_ : nullptr; }
   // Sum of the sizes.
   std::uint64_t covered() const { return many_ ? many_->covered : one_.size; }
-  // Takes sorted, disjoint fragments; the list must be empty.
+  // Replaces the list by sorted, disjoint fragments.
   void assign(std::span<const Fragment> fragments);
 
   // Calls `visit` with every fragment that reaches into [from, to), whole and in order.

@@ -75,7 +75,9 @@ class IdMap {
   [[gnu::always_inline]] void prefetch(Id id) const {
     const std::size_t at = firsts_.empty() ? 0 : (id - firsts_.front()) / k_chunk_entries;
     if (at < firsts_.size() && id - firsts_[at] < chunks_[at].size()) {
-      __builtin_prefetch(&chunks_[at][id - firsts_[at]]);
+      const value_type* const entry = &chunks_[at][id - firsts_[at]];
+      __builtin_prefetch(entry);
+      __builtin_prefetch(entry + 1);  // it may end in the next line
     }
   }
   // The entry, which must be there.
@@ -159,7 +161,12 @@ class IdMap {
   };
 
   // Where an id stands or would be put: in the last chunk that does not begin behind it.
-  Place place_of(Id id) const {
+  [[gnu::always_inline]] Place place_of(Id id) const {
+    const std::size_t distance = firsts_.empty() ? 0 : id - firsts_.front();
+    const Place dense{distance / k_chunk_entries, distance % k_chunk_entries};
+    return is_at(dense, id) ? dense : search(id);
+  }
+  [[gnu::noinline]] Place search(Id id) const {
     if (firsts_.empty() || id < firsts_.front()) {
       return {0, 0};
     }

@@ -22,6 +22,7 @@ Result<void> StoreCore::compact() {
 void StoreCore::begin_compaction() {
   compaction = Compaction{};
   next_crumbs = 1;
+  space.prefer_long_runs(false);
 }
 
 // Step by step, until nothing becomes smaller for a while: the first steps may make the file

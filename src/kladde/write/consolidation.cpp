@@ -22,6 +22,8 @@ constexpr double k_poor_share = 0.60;
 constexpr double k_low_coverage = 0.45;
 constexpr double k_high_coverage = 0.85;
 constexpr std::uint64_t k_few_pages = 16;  // too few for shares to say much
+// Restating costs far more per byte than copying, so fuller table pages are never worth it.
+constexpr std::uint64_t k_sparse_table_bytes = k_page_content * 45 / 100;
 
 // Reading a page and writing its live part take about as long as so many statements.
 constexpr std::uint64_t k_page_work = 16;
@@ -179,9 +181,9 @@ class Chooser {
     const Ledger& ledger = store_.ledger;
     const auto describe = [&](PageNumber page) {
       const TableUse& use = ledger.table(page);
-      return Candidate{use.counted, use.counted, use.statements};
+      return Candidate{use.coverage(), use.coverage(), use.statements};
     };
-    return sparsest(ledger.sparse_tables(), limit(ledger.leaf_bytes(), ledger.leaves()),
+    return sparsest(ledger.sparse_tables(), full_ ? k_page_content : k_sparse_table_bytes,
                     work_left(), k_table_waste, describe);
   }
 
@@ -212,7 +214,8 @@ class Chooser {
     if (!full_) {
       spare = 2 * store_.journal.pages().size() + store_.shape.interior.size() + 4 +
               pages_for(out_.bytes, k_data_waste);
-      if (ready.count() <= spare + std::max<std::uint64_t>(4, pages / 12)) {
+      if (ready.count() <=
+          spare + std::max<std::uint64_t>(4, pages / 12) + store_.space.slack_pages()) {
         return {};
       }
     }

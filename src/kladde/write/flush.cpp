@@ -176,20 +176,17 @@ Result<void> Flush::read_dropped(PageNumber page) {
       break;
     }
   }
-  for (;;) {
-    const auto statement = decoder.next_statement();
-    if (!statement) {
+  while (!decoder.at_end()) {
+    Statement taken;
+    if (decoder.read_statement(taken)) {
       return changed();
     }
-    if (!*statement) {
-      return {};
-    }
-    const Statement& taken = **statement;
     const bool anchor =
         taken.kind == StatementKind::shrink || taken.kind == StatementKind::tombstone;
     dropped_.push_back(
         {taken.id, taken.offset, anchor ? UINT32_MAX : taken.offset + taken.size, page});
   }
+  return {};
 }
 
 bool Flush::needs_page(const PlannedContent& content) const {
@@ -272,6 +269,8 @@ Result<void> Flush::add_content(const PlannedId& plan, const PlannedContent& con
     add_statement(plan, in_line, content.start, content.size).statement.address = payload_bytes_;
     const std::size_t end = payload_bytes_ + content.size;
     for (std::uint32_t next = content.first_source; payload_bytes_ < end;) {
+      __builtin_prefetch(store_.in_memory(
+          plan_.sources[std::min(next + k_prefetch_items, plan_.sources.size() - 1)].address));
       const ByteSource& source = plan_.sources[next];
       VARVE_TRY(store_.read_bytes(source.address, {&payloads_[payload_bytes_], source.size}));
       payload_bytes_ += source.size;

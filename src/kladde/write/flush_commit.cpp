@@ -98,13 +98,16 @@ void Flush::apply_content(const PlannedId& plan, FragmentList& fragments,
       ledger.add(plan.id, fragment);
     }
   }
-  fragments = {};
   fragments.assign(fresh_);
 }
 
 void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statements,
                   std::span<const ByteRange> cleared) {
   const auto present = plan.present_kept + plan.statements;
+  if (!plan.touched && plan.statements == 0 &&
+      store_.committed.lower_counts(plan.id, present, plan.older_kept)) {
+    return;
+  }
   Allocation allocation = store_.committed.at(plan.id);
   if (plan.contents + plan.clearings > 0) {
     apply_content(plan, allocation.fragments, statements, cleared);
@@ -133,8 +136,8 @@ void Flush::apply(const PlannedId& plan, std::span<const NewStatement> statement
   }
 }
 
-void Flush::apply_anchor(const PlannedId& plan, Allocation& allocation,
-                         const NewStatement* anchor) {
+inline void Flush::apply_anchor(const PlannedId& plan, Allocation& allocation,
+                                const NewStatement* anchor) {
   const PageNumber old = allocation.anchor_table;
   if (anchor != nullptr) {
     allocation.older = plan.present_kept;
@@ -185,8 +188,9 @@ void Flush::deny_growth(const PlannedId& plan, Allocation& allocation, std::uint
   }
 }
 
-void Flush::apply_witness(const PlannedId& plan, Allocation& allocation, PageNumber old_anchor,
-                          const NewStatement* anchor, const NewStatement* size) {
+inline void Flush::apply_witness(const PlannedId& plan, Allocation& allocation,
+                                 PageNumber old_anchor, const NewStatement* anchor,
+                                 const NewStatement* size) {
   const PageNumber old = allocation.witness_table;
   PageNumber now = k_no_table;
   if (plan.exists && store_.options.dialect == Dialect::b) {

@@ -100,8 +100,9 @@ FlushPlan FlushPlanner::run() {
   const IdMap<State::Touched>& all_touched = state_.touched();
   out_.ids.reserve(all_touched.size() + dropped_.size() + rewrites_.size());
   out_.content.reserve(out_.ids.capacity());
-  out_.sources.reserve(out_.ids.capacity());
+  out_.sources.reserve(out_.ids.capacity() + 2 * state_.pool().nodes());
   auto touched = all_touched.begin();
+  auto ahead = std::ranges::next(touched, k_prefetch_items, all_touched.end());
   auto dropped = dropped_;
   auto rewrites = rewrites_;
   const auto next_id = [&](const auto& items) {
@@ -122,6 +123,9 @@ FlushPlan FlushPlanner::run() {
       context.rope = touched->second.rope;
       planned.exists = touched->second.exists;
       ++touched;
+      if (ahead != all_touched.end()) {
+        state_.committed().prefetch((ahead++)->first);
+      }
     }
     plan(context);
   }

@@ -44,13 +44,10 @@ void list(SparseList& list, PageMap<Use>& uses, PageNumber page, std::uint64_t c
 
 }  // namespace
 
-void Ledger::load(const Allocations& allocations) {
-  for (const auto& [id, allocation] : allocations) {
-    allocation.fragments.for_each([&](const Fragment& fragment) { add(id, fragment); });
-    rest_on(allocation.anchor_table);
-    rest_on(allocation.witness_table);
-  }
-  settle();
+void Ledger::add(Id id, const Allocation& allocation) {
+  allocation.fragments.for_each([&](const Fragment& fragment) { add(id, fragment); });
+  rest_on(allocation.anchor_table);
+  rest_on(allocation.witness_table);
 }
 
 DataPageUse& Ledger::changed_data(PageNumber page) {
@@ -103,15 +100,12 @@ void Ledger::add_table(PageNumber page, const TableUse& use) {
   tables_[page] = use;
   changed_table(page).used = true;
   statements_ += use.statements;
-  leaves_ += is_leaf(page, use) ? 1 : 0;
 }
 
 void Ledger::erase_table(PageNumber page) {
   TableUse& use = tables_[page];
   VARVE_ASSERT(use.used && use.live == 0);
   list(sparse_tables_, tables_, page, 0, false);
-  leaves_ -= is_leaf(page, use) ? 1 : 0;
-  leaf_bytes_ -= use.counted;
   statements_ -= use.statements;
   use = {};
   dead_tables_.erase(page);
@@ -128,9 +122,7 @@ void Ledger::settle() {
     TableUse& use = tables_[page];
     use.changed = false;
     if (use.used && is_leaf(page, use)) {
-      leaf_bytes_ -= std::exchange(use.counted, use.coverage());
-      leaf_bytes_ += use.counted;
-      list(sparse_tables_, tables_, page, use.counted, !use.fixed && use.live > 0);
+      list(sparse_tables_, tables_, page, use.coverage(), !use.fixed && use.live > 0);
       if (use.live == 0) {
         dead_tables_.insert(page);
       }

@@ -39,7 +39,6 @@ struct TableUse {
   std::uint32_t statements = 0;  // that stand in it, dead ones included
   std::uint32_t content_bytes = 0;
   Listing listed;
-  std::uint32_t counted = 0;  // bytes of it in Ledger::leaf_bytes()
 
   // About the bytes that its live statements take, never less: a statement that decides several
   // stretches counts as so many.
@@ -69,8 +68,8 @@ struct DataPageUse {
 
 class Ledger {
  public:
-  // Counts what a loaded state rests on; its tables must have been added.
-  void load(const Allocations& allocations);
+  // Counts what a loaded allocation rests on; its tables must have been added.
+  void add(Id id, const Allocation& allocation);
 
   // A fragment of some allocation comes or goes.
   void add(Id id, const Fragment& fragment);
@@ -114,10 +113,8 @@ class Ledger {
   void fix(PageNumber page);
   void fix_table(PageNumber page);
   const SparseList& sparse_data() const { return sparse_data_; }
-  // Table pages without children, slots aside: how many, and the coverage of all.
+  // Table pages without children, slots aside.
   const SparseList& sparse_tables() const { return sparse_tables_; }
-  std::uint64_t leaves() const { return leaves_; }
-  std::uint64_t leaf_bytes() const { return leaf_bytes_; }
   // In all table pages, dead ones included.
   std::uint64_t statements() const { return statements_; }
 
@@ -139,8 +136,6 @@ class Ledger {
   SparseList sparse_data_;
   SparseList sparse_tables_;
   std::uint64_t statements_ = 0;
-  std::uint64_t leaves_ = 0;
-  std::uint64_t leaf_bytes_ = 0;
   std::vector<PageNumber> changed_data_;
   std::vector<PageNumber> changed_tables_;
 };

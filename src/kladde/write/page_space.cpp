@@ -28,30 +28,57 @@ void PageSpace::start(std::uint64_t page_count, const PageSet& live, std::uint64
   release_retired();
 }
 
+// Adds so many reusable pages at the end of the file.
+Result<void> PageSpace::extend(io::File& file, std::uint64_t missing) {
+  // The reserved page may lie just past the end: it is stepped over.
+  const bool over = reserved_ >= page_count_ && reserved_ < page_count_ + missing + 1;
+  const std::uint64_t end = page_count_ + missing + (over ? 1 : 0);
+  if (end > k_max_pages) {
+    return fail(ErrorCode::limit, word::limit, "the file would have more than 2^32-1 pages",
+                file.path());
+  }
+  VARVE_TRY(file.allocate(page_count_ * k_page_bytes, (end - page_count_) * k_page_bytes));
+  ready_.insert_run(page_count_, end);
+  if (over) {
+    ready_.erase(reserved_);
+  }
+  page_count_ = end;
+  return {};
+}
+
 Result<std::vector<PageNumber>> PageSpace::take(io::File& file, std::size_t count) {
+  constexpr std::size_t k_long_run_pages = 8;
+  constexpr std::size_t k_max_skipped_runs = 2048;
   std::vector<PageNumber> pages;
   pages.reserve(count);
   if (count > ready_.count()) {
-    const std::uint64_t missing = count - ready_.count();
-    // The reserved page may lie just past the end: it is stepped over.
-    const bool over = reserved_ >= page_count_ && reserved_ < page_count_ + missing + 1;
-    const std::uint64_t end = page_count_ + missing + (over ? 1 : 0);
-    if (end > k_max_pages) {
-      return fail(ErrorCode::limit, word::limit, "the file would have more than 2^32-1 pages",
-                  file.path());
-    }
-    VARVE_TRY(file.allocate(page_count_ * k_page_bytes, (end - page_count_) * k_page_bytes));
-    ready_.insert_run(page_count_, end);
-    if (over) {
-      ready_.erase(reserved_);
-    }
-    page_count_ = end;
+    VARVE_TRY(extend(file, count - ready_.count()));
   }
-  while (pages.size() < count) {
-    const auto [first, end] = ready_.take_run(ready_.runs().begin(), count - pages.size());
+  const auto take_from = [&](PageSet::Map::const_iterator run) {
+    const auto [first, end] = ready_.take_run(run, count - pages.size());
     for (std::uint64_t page = first; page < end; ++page) {
       pages.push_back(static_cast<PageNumber>(page));
     }
+  };
+  if (count >= 2 * k_long_run_pages && prefers_long_runs_) {
+    std::size_t skipped = 0;
+    for (auto run = ready_.runs().begin();
+         run != ready_.runs().end() && pages.size() < count && skipped < k_max_skipped_runs;) {
+      if (run->second - run->first >= k_long_run_pages) {
+        take_from(run++);
+      } else {
+        ++run;
+        ++skipped;
+      }
+    }
+    // On a full disk the short runs will do.
+    if (pages.size() < count && ready_.count() < slack_pages() &&
+        extend(file, count - pages.size())) {
+      take_from(std::prev(ready_.runs().end()));
+    }
+  }
+  while (pages.size() < count) {
+    take_from(ready_.runs().begin());
   }
   for (const PageNumber page : punched_.empty() ? std::vector<PageNumber>() : pages) {
     if (const auto filled = fill(file, page); !filled) {

@@ -34,6 +34,13 @@ class PageSpace {
   // Takes pages, lowest first, and makes room at the end of the file for what is missing. After an
   // error nothing has changed.
   Result<std::vector<PageNumber>> take(io::File& file, std::size_t count);
+  // Each write has a high fixed cost in the kernel. If wanted, a large take()
+  // therefore skips short runs, and rather extends the file while fewer than slack_pages() are
+  // free.
+  void prefer_long_runs(bool wanted) { prefers_long_runs_ = wanted; }
+  std::uint64_t slack_pages() const {
+    return prefers_long_runs_ ? page_count_ / k_pages_per_slack_page : 0;
+  }
   // Undoes a take.
   void give_back(const std::vector<PageNumber>& pages);
   // Gives the blocks of reusable pages back; does nothing more where the system cannot.
@@ -63,7 +70,9 @@ class PageSpace {
   Result<void> trim(io::File& file, std::uint64_t least, bool with_reserved);
 
  private:
+  static constexpr std::uint64_t k_pages_per_slack_page = 12;
   void release(const std::vector<PageNumber>& pages);
+  Result<void> extend(io::File& file, std::uint64_t missing);
   void release_retired();
 
   // Pages that only worlds before `epoch` use.
@@ -77,6 +86,7 @@ class PageSpace {
   PageSet ready_;
   PageSet punched_;  // pages without blocks
   bool can_punch_ = true;
+  bool prefers_long_runs_ = false;
   std::deque<Retired> retired_;      // oldest first: by the last commit, or kept for a reader
   std::vector<PageNumber> dropped_;  // by the flush at hand
 };

@@ -86,6 +86,7 @@ Result<StoreStatus> StoreCore::load_read_only() {
   }
   checked.reset(world->slots.bytes[world->slot]);
   checked.add_journal(found->sums);
+  tail = JournalTail(*world, *found);
   StoreStatus status;
   status.epoch = header.epoch;
   status.pages = world->page_count;
@@ -134,13 +135,14 @@ void StoreCore::load(const World& world) {
       shape.header_names.push_back(page.page);
     }
   }
-  ledger.load(committed);
-  for (const auto& [id, allocation] : committed) {
+  committed.for_each([&](Id id, const Allocation& allocation) {
+    ledger.add(id, allocation);
     if (allocation.exists) {
       unused_ids.insert_run(std::uint64_t{highest_id} + 1, id);
       highest_id = id;
     }
-  }
+  });
+  ledger.settle();
   unused_ids.insert_run(std::uint64_t{highest_id} + 1, k_max_u32 + 1);
   std::ranges::sort(shape.header_names);
   std::ranges::sort(shape.leaves);
@@ -254,6 +256,9 @@ Result<void> StoreCore::check(const TransactionBody& body) {
 
 // Appends to the journal, then applies: the order in which a failure leaves nothing half done.
 Result<void> StoreCore::append(const TransactionBody& body) {
+  if (!body.borrowed.empty() && !compaction) {
+    space.prefer_long_runs(true);  // a document with large values
+  }
   if (journal.pages().empty()) {
     highest_flushed_id = highest_id;
     VARVE_TRY(space.make(*file, journal.first_page()));
@@ -323,11 +328,9 @@ std::vector<Id> Store::ids() const {
 }
 
 Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) {
-  const auto page = static_cast<PageNumber>(address / k_page_bytes);
-  const std::byte* const journaled = journal.find(page);
-  if (const std::byte* held = journaled != nullptr ? journaled : checked.held(page)) {
+  if (const std::byte* held = in_memory(address)) {
     VARVE_ASSERT(address % k_page_bytes + out.size() <= k_page_bytes);
-    base::copy_bytes(out.data(), held + address % k_page_bytes, out.size());
+    base::copy_bytes(out.data(), held, out.size());
     return {};
   }
   return checked.read(address, out);

@@ -10,6 +10,7 @@
 #include "io/writer_guard.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/read/checked_pages.hpp"
+#include "kladde/read/journal_tail.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
 #include "kladde/write/journal_writer.hpp"
@@ -63,7 +64,7 @@ struct StoreCore {
   struct Use {
     std::size_t cache_pages;
     bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
-    bool short_pauses = false;  // flushes earlier where that keeps a flush short
+    bool short_pauses = false;  // at the price of more flushes
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);
@@ -113,6 +114,7 @@ struct StoreCore {
   std::uint64_t next_crumbs = 1;      // the id that a full consolidation looks at next
   std::string lost_header;            // see StoreStatus
   StoreStatus snapshot_status;        // of a read-only store
+  JournalTail tail;                   // the same
   bool waits_for_followers = false;   // before a flush; see follower_signal.hpp
   std::uint64_t journal_records = 0;  // appended since the last flush
   std::vector<Extent> appended;       // where the last transaction's records are
@@ -159,6 +161,13 @@ struct StoreCore {
   Result<std::size_t> read(Id id, std::uint32_t offset, std::span<std::byte> out);
   // Reads verified bytes within one page, from memory where the journal still has them.
   Result<void> read_bytes(std::uint64_t address, std::span<std::byte> out);
+  // Nullptr unless the page of that byte is in memory.
+  const std::byte* in_memory(std::uint64_t address) const {
+    const auto page = static_cast<PageNumber>(address / k_page_bytes);
+    const std::byte* const journaled = journal.find(page);
+    const std::byte* const held = journaled != nullptr ? journaled : checked.held(page);
+    return held != nullptr ? held + address % k_page_bytes : nullptr;
+  }
   Result<void> write_page(PageNumber page, base::ByteSpan bytes);
 
   // Runs what must not be interrupted half-way: after an error the store is dead.

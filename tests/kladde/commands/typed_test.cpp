@@ -75,6 +75,10 @@ TEST_F(TypedFile, VerifyIsNotCleanWhereTheDocumentDoesNotOpen) {
     EXPECT_THAT(verified.out, testing::Not(HasSubstr("varve salvage")));
     EXPECT_EQ(run_tool({"salvage", path}).exit_code, 2) << code;
     EXPECT_THAT(run_tool({"salvage", path, "--replace"}).err, HasSubstr("the same fault"));
+    run_tool({"salvage", path, "--replace", "--drop-damaged"});
+    EXPECT_EQ(Document<Shop>::open(io::posix_file_system(), path).has_value(),
+              code != std::string("dangling-root"))
+        << code;
   }
 }
 

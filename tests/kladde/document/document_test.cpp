@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Durable containers: compared with the standard library's, after reopening, cuts and crashes.
+#include "tests/kladde/counting.hpp"
 #include "varve/kladde_document.hpp"
 
 #include <random>
@@ -246,6 +247,10 @@ void compare_with_the_standard_library(T model) {
   Gardener gardener;
   for (int run = 0; run < 12; ++run) {
     auto document = must(Document<T>::open(files, k_path));
+    CountingFiles counted(files);
+    auto reader = must(Document<T>::open(counted, k_path, {.read_only = true}));
+    const auto read_root = reader.root();
+    counted.take();
     for (int step = 0; step < 60; ++step) {
       gardener.mutate(document.root(), model);
       T changed = model;
@@ -260,6 +265,14 @@ void compare_with_the_standard_library(T model) {
       ASSERT_EQ(done.has_value(), keep);
       model = keep ? changed : model;
       ASSERT_TRUE(must(document.root().get()) == model) << run << " " << step;
+      if (step % (1 + run) == 0) {
+        if (step % 5 == 0) {
+          must(document.flush());
+        }
+        must(reader.refresh());
+        ASSERT_TRUE(must(read_root.get()) == model) << run << " " << step;
+        ASSERT_EQ(counted.take().opens, 0U) << "loaded again at " << run << " " << step;
+      }
     }
     must(run % 2 == 0 ? document.close() : document.sync());
     ASSERT_TRUE(must(read_document<T>(files)) == model);

@@ -73,9 +73,27 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   return out;
 }
 
-std::uint64_t zeroed_allocations(const SalvageReport& report) {
-  const Json* const count = report.detail.find("hurt_allocations");
+std::uint64_t count_in_detail(const SalvageReport& report, std::string_view name) {
+  const Json* const count = report.detail.find(name);
   return count != nullptr && count->as_uint64() != nullptr ? *count->as_uint64() : 0;
+}
+
+std::uint64_t zeroed_allocations(const SalvageReport& report) {
+  return count_in_detail(report, "hurt_allocations");
+}
+
+// Of a typed kladde file.
+std::string damaged_values_text(const Session& session, const SalvageReport& report) {
+  std::string out;
+  if (const std::uint64_t count = count_in_detail(report, "damaged_value_count"); count != 0) {
+    out = fmt::format(
+        "the document is damaged in {}; {}\n", counted(count, "place"),
+        session.has("drop-damaged")
+            ? "the copy omits these values"
+            : "without --drop-damaged, the copy has wrong values there or does not open");
+  }
+  const Json* const needs_backup = report.detail.find("needs_backup");
+  return needs_backup != nullptr ? out + *needs_backup->as_text() + '\n' : out;
 }
 
 // The commands that lead to a working store at the same path. If intact data is left out, the
@@ -96,6 +114,12 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
       "  varve salvage --replace" + carried_options(session, *find_command("salvage"));
   std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
                                 shell_word(report.path));
+  if (count_in_detail(report, "damaged_value_count") != 0 && !session.has("drop-damaged")) {
+    out = fmt::format(
+        "{} --drop-damaged {}  # repair it here, without the damaged values; the original is "
+        "kept\n",
+        command, shell_word(report.path));
+  }
   request.target.clear();
   request.max_loss = {};
   if (SalvageRequest older = request;
@@ -158,6 +182,7 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   if (const std::uint64_t zeroed = zeroed_allocations(report); zeroed != 0) {
     out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
   }
+  out += damaged_values_text(session, report);
   if (const Json* const first = report.detail.find("renumbered_from")) {
     out += fmt::format("the records have new numbers, from {}\n", first->text());
   }

@@ -1,0 +1,449 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// References to the values of a kladde document (kladde_document.hpp). The namespace `detail` is
+// not a stable interface.
+#pragma once
+
+#include "varve/kladde_codec_std.hpp"
+
+namespace varve::kladde {
+
+template <class T>
+class Ref;
+template <class T>
+class Document;
+
+namespace detail {
+
+// Where a value is stored: a place of fixed offset, and the steps from there through enums and
+// packed values, whose contents move. `fault` is set instead if the way there failed.
+struct Location {
+  struct Step {
+    std::size_t index = 0;         // of a field, a variant or an element
+    std::uint64_t generation = 0;  // of a packed vector's allocation
+  };
+  Heap* heap = nullptr;
+  Id id = 0;
+  std::uint32_t offset = 0;
+  std::uint32_t first_type = 0;  // of the value at the offset
+  std::uint32_t type = 0;        // of the value after the steps
+  std::uint64_t generation = 0;
+  const char* fault = nullptr;
+  std::vector<Step> steps = {};
+};
+
+// A borrowed value together with the function that encodes it.
+struct Encoder {
+  const void* value;
+  Result<void> (*encode)(Output& out, const void* value);
+};
+template <class T>
+Encoder encoder_of(const T& value) {
+  return {&value, [](Output& out, const void* erased) {
+            return Codec<T>::encode(out, *static_cast<const T*>(erased));
+          }};
+}
+template <class K>
+std::span<const std::byte> key_bytes(const K& key) {
+  if constexpr (std::is_same_v<K, std::string> || ByteString<K>) {
+    return std::as_bytes(std::span(key));
+  } else {
+    return std::as_bytes(std::span(&key, 1));
+  }
+}
+
+Location field_of(const Location& record, std::size_t position);
+Location element_of(const Location& vector, std::size_t index);
+Location entry_of(const Location& map, std::span<const std::byte> key);
+// The fields of one variant of an enum, as a struct.
+Location variant_of(const Location& choice, std::size_t index);
+VARVE_NODISCARD Result<Input> input_at(const Location& location);
+VARVE_NODISCARD Result<std::size_t> variant_index(const Location& choice);
+// The bytes of the value of `key`; null if the map does not have it.
+VARVE_NODISCARD Result<const std::byte*> find_entry(const Location& map,
+                                                    std::span<const std::byte> key);
+// The same for up to k_keys_per_batch keys.
+inline constexpr std::size_t k_keys_per_batch = 256;
+VARVE_NODISCARD Result<void> find_entries(const Location& map,
+                                          std::span<const std::span<const std::byte>> keys,
+                                          const std::byte** values);
+enum class Counted : std::uint8_t { bytes, elements, entries };
+VARVE_NODISCARD Result<std::size_t> count_of(const Location& container, Counted what);
+VARVE_NODISCARD Result<void> assign(const Location& location, Encoder value);
+// Without an index or offset, these two append.
+VARVE_NODISCARD Result<void> insert_element(const Location& vector,
+                                            std::optional<std::size_t> index, Encoder value);
+VARVE_NODISCARD Result<void> replace_text(const Location& text, std::optional<std::size_t> offset,
+                                          std::size_t length, std::string_view replacement);
+VARVE_NODISCARD Result<void> erase_elements(const Location& vector, std::size_t index,
+                                            std::size_t count);
+VARVE_NODISCARD Result<void> put_entry(const Location& map, std::span<const std::byte> key,
+                                       Encoder value);
+VARVE_NODISCARD Result<bool> erase_entry(const Location& map, std::span<const std::byte> key);
+// An element of a vector, the end of one, or an entry of a map.
+struct Position {
+  const Location& container;
+  std::optional<std::size_t> index = std::nullopt;
+  std::optional<std::span<const std::byte>> key = std::nullopt;
+};
+VARVE_NODISCARD Result<void> move_value(const Position& from, const Position& to);
+Location array_element_of(const Location& array, std::size_t index);
+std::unexpected<Error> nested_too_deeply();
+
+// An iteration in progress. The heap keeps `next` in step with changes of the container.
+struct Walk {
+  explicit Walk(Location walked);
+  ~Walk();
+  Walk(const Walk&) = delete;
+  Walk& operator=(const Walk&) = delete;
+  // These set the last three members; false at the end.
+  VARVE_NODISCARD Result<bool> next_entry();
+  VARVE_NODISCARD Result<bool> next_element();
+
+  Location container;
+  std::size_t next = 0;  // a slot of a map, or an element of a vector
+  std::uint32_t serial = 0;
+  Input key{};
+  Input value{};
+  Location location;  // of the value
+};
+
+// What for_each() passes for a T: see Ref.
+template <class T>
+auto view_of(Input in, const Location& location) {
+  if constexpr (Scalar<T> || Enum<T> || Time<T>) {
+    T value{};
+    Codec<T>::decode(in, value);
+    return value;
+  } else if constexpr (std::same_as<T, std::string>) {
+    const auto bytes = take_content(in, Layout::packed);
+    return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  } else if constexpr (ByteString<T>) {
+    const auto bytes = take_content(in, Layout::slotted);
+    return std::span(reinterpret_cast<const typename T::value_type*>(bytes.data()), bytes.size());
+  } else {
+    return Ref<T>(location);
+  }
+}
+
+// Calls a visitor of for_each(), and returns whether to continue.
+template <class Visit, class First, class Second>
+VARVE_NODISCARD Result<bool> visit_with(Visit& visit, First first, Second second) {
+  using Returned = std::invoke_result_t<Visit&, First&, Second&>;
+  if constexpr (std::is_void_v<Returned>) {
+    visit(first, second);
+    return true;
+  } else if constexpr (std::same_as<Returned, Result<void>>) {
+    VARVE_TRY(visit(first, second));
+    return true;
+  } else {
+    return visit(first, second);
+  }
+}
+
+// What a reference to any type offers.
+template <class T>
+class RefBase {
+ public:
+  explicit RefBase(Location location) : location_(std::move(location)) {}
+
+  // A copy of the value. ErrorCode::limit if containers nest deeper than 256 levels in it.
+  VARVE_NODISCARD Result<T> get() const {
+    VARVE_ASSIGN(Input in, input_at(location_));
+    T value{};
+    if (!Codec<T>::decode(in, value)) {
+      return nested_too_deeply();
+    }
+    return value;
+  }
+  // Replaces the value and frees all that the old one owned.
+  VARVE_NODISCARD Result<void> set(const T& value) const {
+    return assign(location_, encoder_of(value));
+  }
+
+ protected:
+  const Location& location() const { return location_; }
+
+ private:
+  template <class, class, class>
+  friend class ContainerRef;
+  Location location_;
+};
+
+// What vectors and maps share. `Where` is an index or a key, and V the type of the values.
+template <class C, class Where, class V>
+class ContainerRef : public RefBase<C> {
+ public:
+  using RefBase<C>::RefBase;
+  // Erases a value here and adds it to a container of the same document, which may be this one, in
+  // one transaction. What the value owns is handed over, not copied. Fails if there is no such
+  // value, or if `target` is part of it. The key's previous value is replaced.
+  template <Map M>
+    requires std::same_as<typename M::mapped_type, V>
+  VARVE_NODISCARD Result<void> move_to(const Where& from, const Ref<M>& target,
+                                       const typename M::key_type& key) const {
+    return move_value(position_of(from), {target.location_, std::nullopt, key_bytes(key)});
+  }
+  // The value ends up at `index`, or else last.
+  template <Vector T>
+    requires std::same_as<typename T::value_type, V>
+  VARVE_NODISCARD Result<void> move_to(const Where& from, const Ref<T>& target,
+                                       std::optional<std::size_t> index = std::nullopt) const {
+    return move_value(position_of(from), {target.location_, index});
+  }
+
+ private:
+  Position position_of(const Where& where) const {
+    if constexpr (Map<C>) {
+      return {this->location(), std::nullopt, key_bytes(where)};
+    } else {
+      return {this->location(), where};
+    }
+  }
+};
+
+}  // namespace detail
+
+// A reference to a value in a document; it must not outlive the document. Navigation does not fail:
+// an index out of range or a missing key is reported (ErrorCode::invalid_argument) by the first
+// call that reads or writes. So is a reference that has become stale: one into a container that has
+// since been replaced, lost an element, had one inserted before its end, or had a change rolled
+// back. A reference into a SmallVector names a position, and does not become stale.
+//
+// Vectors and maps have for_each(), which copies nothing. Its visitor gets a number, a time or an
+// enum by value, a std::string as std::string_view, a byte string as std::span, and any other value
+// as a Ref. It returns void, bool (false stops), Result<void> or Result<bool>; an error or an
+// exception ends the iteration. It may change the document, and erase from the container: each
+// element that stays is visited once. A view survives erase(), put() and set(), but not an edit of
+// that very string in place, nor the end of the visit.
+template <class T>
+class Ref : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+};
+
+template <detail::Struct T>
+class Ref<T> : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+  template <class M>
+  Ref<M> field(M T::* member) const {
+    return Ref<M>(detail::field_of(this->location(), detail::Codec<T>::position_of(member)));
+  }
+};
+
+// Text is UTF-8. Sizes and offsets count bytes, and a range may not split a character.
+template <detail::Text T>
+class Ref<T> : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+  VARVE_NODISCARD Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::bytes);
+  }
+  VARVE_NODISCARD Result<void> append(std::string_view text) const {
+    return detail::replace_text(this->location(), std::nullopt, 0, text);
+  }
+  VARVE_NODISCARD Result<void> replace(std::size_t offset, std::size_t length,
+                                       std::string_view text) const {
+    return detail::replace_text(this->location(), offset, length, text);
+  }
+};
+
+template <class T>
+class Ref<std::optional<T>> : public detail::RefBase<std::optional<T>> {
+ public:
+  using detail::RefBase<std::optional<T>>::RefBase;
+  VARVE_NODISCARD Result<bool> has_value() const {
+    VARVE_ASSIGN(const std::size_t index, detail::variant_index(this->location()));
+    return index == 1;
+  }
+  // Its calls fail while the optional is empty.
+  Ref<T> value() const {
+    return Ref<T>(detail::field_of(detail::variant_of(this->location(), 1), 0));
+  }
+};
+
+template <class... A>
+class Ref<std::variant<A...>> : public detail::RefBase<std::variant<A...>> {
+ public:
+  using detail::RefBase<std::variant<A...>>::RefBase;
+  VARVE_NODISCARD Result<std::size_t> index() const {
+    return detail::variant_index(this->location());
+  }
+  // Its calls fail while the variant has another alternative.
+  template <class T>
+    requires(std::same_as<T, A> || ...)
+  Ref<T> as() const {
+    constexpr std::array matches{std::same_as<T, A>...};
+    const auto position = std::ranges::find(matches, true) - matches.begin();
+    return Ref<T>(detail::variant_of(this->location(), static_cast<std::size_t>(position)));
+  }
+};
+
+template <detail::Vector V>
+class Ref<V> : public detail::ContainerRef<V, std::size_t, typename V::value_type> {
+  using T = typename V::value_type;
+
+ public:
+  using detail::ContainerRef<V, std::size_t, T>::ContainerRef;
+  VARVE_NODISCARD Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::elements);
+  }
+  Ref<T> at(std::size_t index) const { return Ref<T>(detail::element_of(this->location(), index)); }
+  VARVE_NODISCARD Result<void> push_back(const T& value) const {
+    return detail::insert_element(this->location(), std::nullopt, detail::encoder_of(value));
+  }
+  VARVE_NODISCARD Result<void> insert(std::size_t index, const T& value) const {
+    return detail::insert_element(this->location(), index, detail::encoder_of(value));
+  }
+  VARVE_NODISCARD Result<void> erase(std::size_t index, std::size_t count = 1) const {
+    return detail::erase_elements(this->location(), index, count);
+  }
+  VARVE_NODISCARD Result<void> push_front(const T& value) const { return insert(0, value); }
+  VARVE_NODISCARD Result<void> pop_front() const { return erase(0); }
+  VARVE_NODISCARD Result<void> pop_back() const {
+    VARVE_ASSIGN(const std::size_t count, size());
+    return erase(count - 1);
+  }
+  // Calls visit(index, element) in order. `index` is the element's position at the time.
+  template <class Visit>
+  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+    detail::Walk walk(this->location());
+    for (bool more = true; more;) {
+      VARVE_ASSIGN(more, walk.next_element());
+      if (more) {
+        VARVE_ASSIGN(more, detail::visit_with(visit, walk.next - 1,
+                                              detail::view_of<T>(walk.value, walk.location)));
+      }
+    }
+    return {};
+  }
+};
+
+// Keys are integers, enums, times, strings or byte strings. The first keyed access builds a hash
+// index in memory.
+template <detail::Map M>
+class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::mapped_type> {
+  using K = typename M::key_type;
+  using V = typename M::mapped_type;
+
+ public:
+  using detail::ContainerRef<M, K, V>::ContainerRef;
+  VARVE_NODISCARD Result<std::size_t> size() const {
+    return detail::count_of(this->location(), detail::Counted::entries);
+  }
+  Ref<V> at(const K& key) const {
+    return Ref<V>(detail::entry_of(this->location(), detail::key_bytes(key)));
+  }
+  VARVE_NODISCARD Result<bool> contains(const K& key) const {
+    VARVE_ASSIGN(const std::byte* bytes,
+                 detail::find_entry(this->location(), detail::key_bytes(key)));
+    return bytes != nullptr;
+  }
+  VARVE_NODISCARD Result<std::optional<V>> find(const K& key) const {
+    VARVE_ASSIGN(const std::byte* bytes,
+                 detail::find_entry(this->location(), detail::key_bytes(key)));
+    return value_at(bytes);
+  }
+  // As find() for each key. Faster in a large map, because the cache misses overlap.
+  VARVE_NODISCARD Result<std::vector<std::optional<V>>> find_all(std::span<const K> keys) const {
+    std::vector<std::optional<V>> found;
+    found.reserve(keys.size());
+    std::array<std::span<const std::byte>, detail::k_keys_per_batch> batch;
+    std::array<const std::byte*, detail::k_keys_per_batch> values{};
+    while (!keys.empty()) {
+      const std::size_t count = std::min(keys.size(), batch.size());
+      std::ranges::transform(keys.first(count), batch.begin(), detail::key_bytes<K>);
+      VARVE_TRY(detail::find_entries(this->location(), {batch.data(), count}, values.data()));
+      for (std::size_t i = 0; i < count; ++i) {
+        VARVE_ASSIGN(found.emplace_back(), value_at(values[i]));
+      }
+      keys = keys.subspan(count);
+    }
+    return found;
+  }
+  // Inserts the key or replaces its value.
+  VARVE_NODISCARD Result<void> put(const K& key, const V& value) const {
+    return detail::put_entry(this->location(), detail::key_bytes(key), detail::encoder_of(value));
+  }
+  // As move_to() within this map.
+  VARVE_NODISCARD Result<void> rename(const K& from, const K& to) const {
+    return this->move_to(from, *this, to);
+  }
+  // Returns whether the map had the key.
+  VARVE_NODISCARD Result<bool> erase(const K& key) const {
+    return detail::erase_entry(this->location(), detail::key_bytes(key));
+  }
+  // Calls visit(key, value) in no particular order. An entry that the visitor adds may be visited.
+  template <class Visit>
+  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+    detail::Walk walk(this->location());
+    for (bool more = true; more;) {
+      VARVE_ASSIGN(more, walk.next_entry());
+      if (more) {
+        VARVE_ASSIGN(more, detail::visit_with(visit, detail::view_of<K>(walk.key, walk.location),
+                                              detail::view_of<V>(walk.value, walk.location)));
+      }
+    }
+    return {};
+  }
+
+ private:
+  VARVE_NODISCARD Result<std::optional<V>> value_at(const std::byte* bytes) const {
+    std::optional<V> value;
+    detail::Input in{this->location().heap, bytes, false, 0};
+    if (bytes != nullptr && !detail::Codec<V>::decode(in, value.emplace())) {
+      return detail::nested_too_deeply();
+    }
+    return value;
+  }
+};
+
+// Its keys are those that a map can have.
+template <detail::Set S>
+class Ref<S> : public detail::RefBase<S> {
+  using K = typename S::key_type;
+  auto map() const { return Ref<typename detail::Codec<S>::AsMap>(this->location()); }
+
+ public:
+  using detail::RefBase<S>::RefBase;
+  VARVE_NODISCARD Result<std::size_t> size() const { return map().size(); }
+  VARVE_NODISCARD Result<bool> contains(const K& key) const { return map().contains(key); }
+  // These two return whether the set has changed.
+  VARVE_NODISCARD Result<bool> insert(const K& key) const {
+    VARVE_ASSIGN(const bool known, contains(key));
+    if (!known) {
+      VARVE_TRY(map().put(key, {}));
+    }
+    return !known;
+  }
+  VARVE_NODISCARD Result<bool> erase(const K& key) const { return map().erase(key); }
+  // Calls visit(key) in no particular order.
+  template <class Visit>
+  VARVE_NODISCARD Result<void> for_each(Visit visit) const {
+    return map().for_each([&](const auto& key, const auto&) { return visit(key); });
+  }
+};
+
+template <class T, std::size_t N>
+class Ref<std::array<T, N>> : public detail::RefBase<std::array<T, N>> {
+ public:
+  using detail::RefBase<std::array<T, N>>::RefBase;
+  Ref<T> at(std::size_t index) const {
+    return Ref<T>(detail::array_element_of(this->location(), index));
+  }
+};
+
+template <class T>
+  requires detail::is_instance<T, std::pair> || detail::is_instance<T, std::tuple>
+class Ref<T> : public detail::RefBase<T> {
+ public:
+  using detail::RefBase<T>::RefBase;
+  template <std::size_t Index>
+  auto at() const {
+    return Ref<std::tuple_element_t<Index, T>>(detail::field_of(this->location(), Index));
+  }
+  auto first() const { return at<0>(); }
+  auto second() const { return at<1>(); }
+};
+
+}  // namespace varve::kladde

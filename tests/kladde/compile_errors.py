@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Each ordinary mistake with a document gives one error that explains it.
+
+Usage: compile_errors.py COMPILER INCLUDE_DIRECTORY
+"""
+
+import subprocess
+import sys
+
+PROGRAM = """
+#include <varve/kladde_document.hpp>
+struct Plain { int x; };
+struct State { %s VARVE_KLADDE_CHECKED_STRUCT(State, a) };
+int main() {
+  auto file = varve::kladde::Document<State>::open_or_create(varve::io::posix_file_system(), "f");
+  return file->root().field(&State::a).get().has_value();
+}
+"""
+MISTAKES = [
+    ("c++17", "int a;", "Varve needs C++23"),
+    ("c++23", "std::vector<Plain> a;", "cannot store this type"),
+    ("c++23", "int a; int forgotten;", "2 elements"),
+]
+
+
+def main() -> None:
+    compiler, include = sys.argv[1:]
+    for standard, members, expected in MISTAKES:
+        command = [compiler, f"-std={standard}", "-fsyntax-only", "-I", include, "-xc++", "-"]
+        said = subprocess.run(
+            command, input=PROGRAM % members, capture_output=True, text=True, check=False
+        ).stderr
+        if said.count("error:") != 1 or expected not in said:
+            sys.exit(f"expected one error with {expected!r}, but got:\n{said}")
+
+
+if __name__ == "__main__":
+    main()

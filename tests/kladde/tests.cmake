@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+add_test(NAME kladde.compile_errors
+         COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/compile_errors.py"
+                 "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

@@ -10,6 +10,7 @@ SQLITE_EXTENSION_INIT1
 #include <utility>
 #include <vector>
 
+#include "model/extra_columns.hpp"
 #include "query/named_tables.hpp"
 #include "query/table_cursor.hpp"
 #include "query/time_function.hpp"
@@ -113,7 +114,13 @@ Result<NamedTable> locate_table(const Arguments& arguments) {
   source.path = located.path;
   source.live = true;  // a connection may last for days
   source.request.partial = arguments.skip_damage;
-  return find_table(source, arguments.table);
+  // 'posts with cid'. Unless it is asked for, a newer column could make a statement ambiguous.
+  const std::string name = arguments.table.substr(0, arguments.table.find(" with "));
+  const std::string extra =
+      std::string(model::k_first_extra_columns) + arguments.table.substr(name.size());
+  VARVE_ASSIGN(NamedTable table, find_table(source, name));
+  table.source = with_extra_columns(table.source, extra);
+  return table;
 }
 
 int connect(sqlite3* connection, void*, int count, const char* const* texts, sqlite3_vtab** out,

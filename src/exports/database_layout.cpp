@@ -146,7 +146,6 @@ const Schema& database_account_schema() {
       {.name = "active", .type = ColumnType::boolean, .nullable = true},
       {.name = "status", .nullable = true},
       {.name = "hidden", .type = ColumnType::boolean},
-      {.name = "status_at", .type = ColumnType::timestamp_us, .nullable = true},
       {.name = "seq", .type = ColumnType::uint64},
       {.name = "witnessed_at", .type = ColumnType::timestamp_us},
   }};
@@ -284,11 +283,12 @@ Result<void> DatabaseLayout::add_view(Database& database, const Table& table, bo
                                          base::in_quotes(stored[i]))));
     }
   }
-  VARVE_TRY(
-      database.run(fmt::format("{} {} as select t.* from {} t where not exists (select 1 from {} a "
-                               "where a.did = t.did and a.hidden)",
-                               database.dialect().create_view, base::in_quotes(table.view),
-                               base::in_quotes(table.name), own("accounts"))));
+  VARVE_TRY(database.run(fmt::format(
+      "{} {} as select t.* from {} t "
+      "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
+      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete')",
+      database.dialect().create_view, base::in_quotes(table.view), base::in_quotes(table.name),
+      own("accounts"), own("varve_rejected"))));
   return {};
 }
 

@@ -24,7 +24,6 @@ enum AccountField : std::uint8_t {
   k_account_active,
   k_account_status,
   k_account_hidden,
-  k_account_status_at,
   k_account_seq,
   k_account_time
 };

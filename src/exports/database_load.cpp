@@ -28,13 +28,13 @@ Result<void> read_live_rows(DatabaseLoad& load, std::size_t table,
 
 // An SQL condition for the rows whose event the store must have. Either bound alone could be wrong:
 // another store has other seqs, and a time can lie.
-Result<std::string> within_store(DatabaseLoad& load, std::string_view time_column) {
+Result<std::string> within_store(DatabaseLoad& load) {
   VARVE_ASSIGN(const auto log, load.feed.view(load.snapshot));
   std::string condition = "1 = 0";
   model::FunctionSink sink([&](const Batch& batch) {
     const model::Change first = load.feed.tables().front().decoder->changes(batch).front();
     condition =
-        fmt::format("seq >= {} and {} >= {}", first.seq, time_column,
+        fmt::format("seq >= {} and witnessed_at >= {}", first.seq,
                     fmt::format(fmt::runtime(load.database.dialect().time_of), first.witnessed_at));
     return false;
   });
@@ -99,11 +99,7 @@ Result<void> DatabaseLoad::replay(bool with_ends) {
 }
 
 Result<void> DatabaseLoad::reconcile() {
-  VARVE_ASSIGN(const std::string statuses, within_store(*this, "status_at"));
-  VARVE_ASSIGN(const std::string records, within_store(*this, "witnessed_at"));
-  VARVE_TRY(database.run(fmt::format(
-      "update {} set active = null, status = null, hidden = false, status_at = null where {}",
-      layout.own("accounts"), statuses)));
+  VARVE_ASSIGN(const std::string records, within_store(*this));
   VARVE_TRY(replay(true));
   for (std::size_t table = 0; table < layout.tables.size(); ++table) {
     VARVE_TRY(writer.doubt(layout.tables[table], records));

@@ -52,8 +52,7 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
   }
   Account& account = accounts[key];
   if (change.active.has_value()) {
-    account = {account.handle, change.active, std::string(change.status), change.hidden,
-               change.witnessed_at};
+    account = {account.handle, change.active, std::string(change.status), change.hidden};
   } else if (!change.handle.empty()) {
     account.handle = change.handle;
   }
@@ -219,7 +218,8 @@ Result<Database::Texts> DatabaseWriter::unconfirmed_accounts() {
 }
 
 // Stores handles and statuses, and lists the rows of the accounts that were reset or ended.
-Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes) {
+Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes,
+                                               std::string_view condition) {
   Database::Texts cut;
   for (const auto& [did, seq] : changes.cuts) {
     cut.push_back(did);
@@ -237,7 +237,6 @@ Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes) {
     }
     if (account.active.has_value()) {
       builder.add_u64(k_account_active, account.active == true ? 1 : 0);
-      builder.add_i64(k_account_status_at, account.status_at);
     }
     if (!account.status.empty()) {
       builder.add_bytes(k_account_status, account.status);
@@ -252,11 +251,11 @@ Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes) {
   std::string on_conflict =
       "on conflict (did) do update set handle = coalesce(excluded.handle, t.handle), "
       "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
-  for (const char* const name : {"active", "status", "hidden", "status_at"}) {
+  for (const char* const name : {"active", "status", "hidden"}) {
     on_conflict += fmt::format(
         ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
   }
-  return upsert(layout_.accounts, rows, on_conflict);
+  return upsert(layout_.accounts, rows, on_conflict.append(condition));
 }
 
 Result<void> DatabaseWriter::doubt(const PendingChanges& changes) {
@@ -265,7 +264,10 @@ Result<void> DatabaseWriter::doubt(const PendingChanges& changes) {
     VARVE_TRY(database_.for_keys("delete" + listed("varve_rejected", layout_.tables[table], "uri"),
                                  own.removals));
   }
-  return apply_to_accounts(changes);
+  // A restored store may lack a takedown, which stands until there is a newer status.
+  return apply_to_accounts(
+      changes,
+      " where not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at)");
 }
 
 // Whatever ends rows comes first, because the puts that remain are newer.

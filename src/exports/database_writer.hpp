@@ -25,7 +25,6 @@ struct PendingChanges {
     std::optional<bool> active;
     std::string status;
     bool hidden = false;
-    std::int64_t status_at = 0;
     std::uint64_t seq = 0;
     std::int64_t witnessed_at = 0;
   };
@@ -83,7 +82,7 @@ class DatabaseWriter {
   Result<void> remove(const Table& table, std::span<const std::string> uris);
   Result<void> doubt_keys(const Table& table, std::string_view column,
                           std::span<const std::string> keys);
-  Result<void> apply_to_accounts(const PendingChanges& changes);
+  Result<void> apply_to_accounts(const PendingChanges& changes, std::string_view condition = "");
   std::string doubting(const Table& table, std::string_view condition) const;
   std::string listed(std::string_view list, const SqlTable& table, std::string_view column) const;
 

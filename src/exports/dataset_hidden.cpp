@@ -67,8 +67,8 @@ void HiddenRows::remove(const ExportJob& job, const std::string& id) {
   }
 }
 
-Result<void> HiddenRows::read_accounts() {
-  const std::string path = path_ + "/" + k_hidden_accounts;
+Result<void> HiddenRows::read_accounts(const std::string& id) {
+  const std::string path = path_of(job_, id) + "/" + k_hidden_accounts;
   VARVE_ASSIGN(const auto file, job_.files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   std::string text(identity.size_bytes, '\0');
@@ -97,18 +97,20 @@ Result<void> HiddenRows::write_accounts() {
 
 Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   path_ = path_of(job_, id);
-  if (auto read = read_accounts(); !read) {
+  // A rebuild starts from the old dataset's list, since a takedown may have expired from the store.
+  std::string known = id_of(output::read_dataset_summary(job_.files, job_.options.output));
+  known = known.empty() ? id : known;
+  if (auto read = read_accounts(known); !read) {
     read.error().message += fmt::format(
         "; this directory has the rows of the dataset's hidden accounts, so put it back, or remove "
         "the dataset's file _varve.{}{} to continue without them",
-        k_hidden_note, id);
+        k_hidden_note, known);
     return read;
   }
   VARVE_TRY(directory_.attach_hidden(path_));
   VARVE_TRY(directory_.set_note(std::string(k_hidden_note) + id, true));
   const bool has_rows = directory_.state().commits != 0;
   if (!has_rows) {  // such a dataset may have had other filters
-    dids_.clear();
     seq_ = 0;
   }
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job_.view));

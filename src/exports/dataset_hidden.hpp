@@ -39,7 +39,7 @@ class HiddenRows {
   Result<void> settle(const output::DatasetLayout& layout);
 
  private:
-  Result<void> read_accounts();
+  Result<void> read_accounts(const std::string& id);
   Result<void> write_accounts();
   Result<void> move_rows(output::DuckdbDatabase& database, const output::DatasetLayout& layout,
                          const output::DatasetFile& from);

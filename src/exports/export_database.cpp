@@ -72,6 +72,15 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     const auto followed = store::follow(run_.format, run_.files, request, *this, *this);
     VARVE_TRY(Result<void>(outcome_));
     VARVE_TRY(followed);
+    const std::int64_t recent_us = io::system_environment().now_us() -
+                                   std::chrono::microseconds(run_.options.resync_wait).count();
+    if (ends_in_resync_ && !resyncs_.empty() && run_.options.resync_wait.count() != 0 &&
+        reached_.time_us > recent_us) {
+      run_.observer.warn(
+          "the archive ends in a recent resync, which may continue; a later run deletes "
+          "the rows that it did not send again, or pass --resync-wait 0");
+      return commit({});
+    }
     return commit(take_resyncs({}));
   }
 
@@ -182,7 +191,8 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
   Result<void> take(const model::Change& change, const store::FeedRow& row) {
     using Kind = model::Change::Kind;
     pending_.add(change, row);
-    if (change.kind == Kind::reset || change.kind == Kind::restate) {
+    ends_in_resync_ = change.kind == Kind::reset || change.kind == Kind::restate;
+    if (ends_in_resync_) {
       std::string scratch;
       const std::string did(stored_key(change.did, scratch));
       if (change.kind == Kind::reset || resyncs_.contains(did)) {
@@ -353,6 +363,7 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
   std::map<std::string, DatabaseClock::time_point> resyncs_;  // when each last restated a record
   DatabaseClock::time_point committed_at_;
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();
+  bool ends_in_resync_ = true;   // until a change shows otherwise
   bool in_transaction_ = false;  // it stays set if one fails
   Result<void> outcome_;
 };

@@ -2,8 +2,10 @@
 """The change feed in `follow --table` and Python, and datasets that outlive their archive."""
 
 import json
+import os
 import random
 import shutil
+import subprocess
 import unittest
 
 import varve
@@ -64,6 +66,17 @@ class Feed(ChangingArchive):
             for source in ("posts", "log join posts using (seq)"):
                 found = sql(self.feed, engine, f"select cid, images from {source}")
                 self.assertEqual(found, [(cid, None)])
+
+    @unittest.skipUnless(os.environ.get("VARVE_SQLITE"), "the extension is not built")
+    def test_the_sqlite_extension_has_cid_only_on_request(self):
+        self.append(commit(0, 0))
+        script = f""".load {os.environ["VARVE_SQLITE"]}
+            create virtual table l using varve('{self.feed}', 'log');
+            create virtual table p using varve('{self.feed}', 'posts');
+            create virtual table c using varve('{self.feed}', 'posts with cid');
+            select cid from l join p using (seq) where images is null; select cid from c;"""
+        found = subprocess.check_output(["sqlite3", "-bail"], input=script, text=True)
+        self.assertEqual(found.split(), [printed("cat", self.feed)[0]["cid"]] * 2)
 
     def test_active_only_follows_takedowns_and_returns(self):
         for seed in SEEDS:
@@ -133,8 +146,10 @@ class Dataset(ChangingArchive):
             self.assertEqual([seq for (seq,) in self.rows("seq")], wanted)
 
     def test_hidden_rows_belong_to_one_dataset(self):
-        self.append(commit(0, 0), commit(1, 0), status(0, "takendown"))
+        self.append(status(0, "takendown"), seal=True)
+        self.append(commit(0, 0), commit(1, 0))
         self.export("--active-only")
+        self.expire()
         self.export("--active-only", "--force")
         self.assertEqual(len(list(self.home.glob("lake.hidden/*/*/*.parquet"))), 1)
         shutil.rmtree(self.home / "lake.hidden")

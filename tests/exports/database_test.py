@@ -11,6 +11,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import time
 import unittest
 import urllib.error
 import urllib.parse
@@ -114,6 +115,14 @@ class AnyDatabase:
         kept = self.db.rows("select seq, score from pins left join posts using (uri) order by 1")
         self.assertEqual(kept, [(1, 7), (6, 7)])
 
+    def test_idle_exit_leaves_a_recent_resync_open(self):
+        self.append(commit(0, 0))
+        self.export()
+        self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
+        for wait, rows in (("1d", 1), ("1d", 1), ("0", 0)):
+            self.assertEqual(self.export("--resync-wait", wait).count("may continue"), rows)
+            self.assertEqual(len(self.posts()), rows)
+
     def test_new_tables_and_columns_are_filled_as_far_as_the_archive_can(self):
         self.append(commit(0, 0), commit(0, 3), seal=True)
         self.append(commit(0, 1), commit(1, 0), commit(0, 0, LIKE))
@@ -192,6 +201,7 @@ class AnyDatabase:
             [("delete", uri(0, 0)), ("put", uri(1, 1)), ("put", uri(1, 2))],
         )
         self.assertEqual([text for _, text in self.posts()], ["pinned", "a", "b"])
+        self.assertEqual([text for _, text in self.posts("active_posts")], ["a", "b"])
         self.db.run("drop table pins; drop index once")
         self.append(commit(1, 2, kind="delete"))
         self.export("--reconcile")
@@ -209,14 +219,16 @@ class AnyDatabase:
         self.export("--reconcile")
         self.expect_model()
         self.assertRegex(str(self.db.rows("select * from varve_gaps")), "4.* missing")
+        self.append(status(1))
         backup = shutil.copytree(self.feed, self.home / "backup")
-        before = self.posts("active_posts")
+        before = self.posts()
         self.append(commit(1, 0, text="lost"), commit(1, 1), status(1, "takendown"))
         self.export()
         self.feed = backup
         self.assertIn("--reconcile", self.export("--allow-gap", code=66))
         self.export("--reconcile")
-        self.assertEqual(self.posts("active_posts"), before)
+        self.assertEqual(self.posts(), before)
+        self.assertEqual(self.posts("active_posts"), before[:1])  # both takedowns stand
         self.export()
 
     def test_it_stops_before_damage(self):
@@ -228,7 +240,7 @@ class AnyDatabase:
         corrupt = intact[:290] + b"XXXX" + intact[294:]
         for harm in (lambda: segment.write_bytes(corrupt), segment.unlink):
             harm()
-            self.export(code=2)
+            self.assertNotIn("--partial", self.export(code=2))
             self.export("--prefix", "new_", code=2)
             self.export("--reconcile", "--allow-gap", code=2)
             self.assertEqual(self.posts(), self.model()[:1])

@@ -78,7 +78,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
-      !session.has("url") && error.reason != model::k_hole_reason) {
+      !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason) {
     return "--partial folds what is intact";
   }
   if (lists_word(k_with_own_remedy, error.reason)) {

@@ -197,10 +197,12 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
     VARVE_ASSIGN(const Verdict verdict,
                  exports::keep_database(*target.format, session.context().files, options, service,
                                         service.counters));
-    service.say(fmt::format("loaded {} and applied {}; the database is at seq {}",
-                            DatabaseService::count(counters.loaded, "row"),
-                            DatabaseService::count(counters.changes, "change"),
-                            counters.last_seq.load()));
+    service.say(fmt::format(
+        "loaded {} and applied {}{}; the database is at seq {}",
+        DatabaseService::count(counters.loaded, "row"),
+        DatabaseService::count(counters.changes, "change"),
+        counters.rejected != 0 ? fmt::format(", less {} rejected", counters.rejected.load()) : "",
+        counters.last_seq.load()));
     return exit_code(counters.rejected != 0 ? Verdict::damaged : verdict);
   } catch (const base::Interrupted&) {
     service.notifier.stopping();

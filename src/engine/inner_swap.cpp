@@ -203,10 +203,10 @@ Result<void> plan_inner_swap(io::Directory& work, const io::Directory& store,
     if (entry.identity.type == io::FileType::directory && !stays_in_store(entry)) {
       VARVE_ASSIGN(const auto directory, store.open_directory(entry.name));
       if (!io::can_rename(store, *directory) || !io::is_writable(*directory)) {
-        return fail(
-            ErrorCode::invalid_argument, "replace",
-            "nothing was replaced, because this directory is a mount point or is not writable",
-            directory->path());
+        return fail(ErrorCode::invalid_argument, "replace",
+                    "nothing was replaced, because this directory is a mount point or is not "
+                    "writable, or belongs to a container's image; write the store to another place",
+                    directory->path());
       }
     }
   }

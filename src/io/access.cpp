@@ -5,10 +5,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <sys/vfs.h>
 #include <array>
+#include <cerrno>
 #include <climits>
+#include <cstdio>
 #include <cstdlib>
 
+#include "io/publish.hpp"
 #include "io/system_file.hpp"
 
 namespace varve::io {
@@ -36,6 +40,24 @@ bool is_mount_root([[maybe_unused]] int descriptor) {
 #else
   return false;
 #endif
+}
+
+// overlayfs may refuse to rename a directory of a lower layer, which only an attempt shows. One
+// onto a directory that is not empty cannot succeed, and fails with EXDEV before ENOTEMPTY.
+bool is_held_by_lower_layer(int parent, const std::string& name) {
+  constexpr int k_overlay_magic = 0x794c7630;
+  struct statfs system{};
+  if (::fstatfs(parent, &system) != 0 || system.f_type != k_overlay_magic) {
+    return false;
+  }
+  const std::string probe = staging_name(system_environment(), ".varve-probe-");
+  const std::string content = probe + "/content";
+  const bool held = ::mkdirat(parent, probe.c_str(), 0700) == 0 &&
+                    ::mkdirat(parent, content.c_str(), 0700) == 0 &&
+                    ::renameat(parent, name.c_str(), parent, probe.c_str()) != 0 && errno == EXDEV;
+  ::unlinkat(parent, content.c_str(), AT_REMOVEDIR);
+  ::unlinkat(parent, probe.c_str(), AT_REMOVEDIR);
+  return held;
 }
 
 }  // namespace
@@ -72,7 +94,8 @@ bool can_rename(const Directory& parent, const Directory& directory) {
   if (!above || !own || ::fstat(*above, &outer) != 0 || ::fstat(*own, &inner) != 0) {
     return true;
   }
-  return outer.st_dev == inner.st_dev && !is_mount_root(*own) && is_writable(parent);
+  return outer.st_dev == inner.st_dev && !is_mount_root(*own) && is_writable(parent) &&
+         !is_held_by_lower_layer(*above, split_path(directory.path()).name);
 }
 
 std::string resolve_last_component(FileSystem& files, const std::string& path) {

@@ -26,8 +26,8 @@ bool set_access(File& file, Access access);
 bool set_access(Directory& directory, Access access);
 
 bool is_writable(const Directory& directory);
-// Whether the process can rename `directory` within `parent`: it is no mount point, and `parent`
-// is writable.
+// Whether the process can rename `directory` within `parent`: it is neither a mount point nor in
+// a lower layer of an overlay, and `parent` is writable.
 bool can_rename(const Directory& parent, const Directory& directory);
 
 // `path`, unless it ends in a symbolic link or a dot: then the absolute path that it leads to.

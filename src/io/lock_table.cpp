@@ -8,6 +8,8 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <optional>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -17,9 +19,9 @@ namespace varve::io {
 
 namespace {
 
-std::string read_table() {
+std::string read_table(const std::string& path) {
   std::string text;
-  const Descriptor table(::open("/proc/locks", O_RDONLY | O_CLOEXEC));
+  const Descriptor table(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   std::array<char, 4096> buffer;
   while (table.valid()) {
     const ssize_t n = ::read(table.get(), buffer.data(), buffer.size());
@@ -30,14 +32,39 @@ std::string read_table() {
   return text;
 }
 
+// The table of locks names a file by the device of its mount. Btrfs and overlayfs give stat
+// another.
+std::optional<std::uint64_t> device_of_mount(int descriptor) {
+  std::istringstream about(read_table("/proc/self/fdinfo/" + std::to_string(descriptor)));
+  std::string word;
+  while (about >> word && word != "mnt_id:") {
+  }
+  std::string mount;
+  about >> mount;
+  // A line: "36 35 98:0 /mnt1 /mnt2 rw ..."
+  std::istringstream mounts(read_table("/proc/self/mountinfo"));
+  unsigned high = 0;
+  unsigned low = 0;
+  char colon = 0;
+  for (std::string id; mounts >> id >> word >> high >> colon >> low; std::getline(mounts, word)) {
+    if (id == mount) {
+      return makedev(high, low);
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
-bool flock_is_held(std::uint64_t device, std::uint64_t inode) {
+bool flock_is_held(int descriptor, std::uint64_t device, std::uint64_t inode) {
+  if (major(device) == 0) {  // not a block device
+    device = device_of_mount(descriptor).value_or(device);
+  }
   // A line: "1: FLOCK  ADVISORY  WRITE 3096 fe:00:10952936 0 EOF"
   std::array<char, 64> place{};
   std::snprintf(place.data(), place.size(), " %02x:%02x:%llu ", major(device), minor(device),
                 static_cast<unsigned long long>(inode));
-  const std::string table = read_table();
+  const std::string table = read_table("/proc/locks");
   std::string_view rest = table;
   while (!rest.empty()) {
     const std::string_view line = rest.substr(0, rest.find('\n'));

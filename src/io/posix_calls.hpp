@@ -62,6 +62,6 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
 
 // Whether some open description of the machine holds an exclusive flock on that file, as far as the
 // system's table of locks shows (it hides those of other containers).
-bool flock_is_held(std::uint64_t device, std::uint64_t inode);
+bool flock_is_held(int descriptor, std::uint64_t device, std::uint64_t inode);
 
 }  // namespace varve::io

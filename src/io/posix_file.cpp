@@ -239,7 +239,7 @@ class PosixFile final : public SystemFile {
 
   bool locked_elsewhere() const override {
     struct stat info{};
-    return !locked_ && ::fstat(fd(), &info) == 0 && flock_is_held(info.st_dev, info.st_ino);
+    return !locked_ && ::fstat(fd(), &info) == 0 && flock_is_held(fd(), info.st_dev, info.st_ino);
   }
 
   int descriptor() const override { return fd(); }

@@ -58,6 +58,12 @@ Result<void> hash_and_copy(const io::File& from, io::File* to, std::uint64_t at,
 
 }  // namespace
 
+void CopyMember::read_from(std::shared_ptr<const io::File> pinned) {
+  if (pinned) {
+    open = [file = std::move(pinned)](CopyMember&) { return file; };
+  }
+}
+
 CopyMember member_of(const TreeSurvey::Item& item) {
   CopyMember member;
   member.path = item.entry.path;

@@ -44,6 +44,9 @@ struct CopyMember {
   std::uint64_t blank_end = 0;
   // The file ends in a hole of this size after `length`. A backup omits it, and a restore adds it.
   std::uint64_t hole_bytes = 0;
+
+  // Sets `open` to return this file, unless it is null.
+  void read_from(std::shared_ptr<const io::File> pinned);
 };
 
 // The member for a regular file of a survey.

@@ -2,12 +2,14 @@
 #include "engine/tree_walk.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <tuple>
 #include <utility>
 
 #include "engine/inner_swap.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/file_pins.hpp"
 #include "io/join.hpp"
 #include "model/job_queue_format.hpp"
 
@@ -30,6 +32,15 @@ Result<std::vector<io::DirectoryEntry>> sorted_list(const io::Directory& root,
 
 bool is_denied(const Error& error) {
   return error.system_errno == EACCES || error.system_errno == EPERM;
+}
+
+// FUSE and NFS keep a removed file under such a name until its last reader closes it.
+bool is_removed_but_open(std::string_view name) {
+  constexpr std::size_t k_min_digits = 16;
+  return std::ranges::any_of(std::array{".fuse_hidden", ".nfs"}, [name](std::string_view prefix) {
+    return name.starts_with(prefix) && name.size() >= prefix.size() + k_min_digits &&
+           name.find_first_not_of("0123456789abcdef", prefix.size()) == std::string_view::npos;
+  });
 }
 
 class Surveyor {
@@ -60,6 +71,9 @@ class Surveyor {
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
     if (entry.is_file() && (entry.name == io::k_reserve_name || entry.name == k_socket_note_name)) {
       return {};  // holds no data, and the copy's writer makes its own
+    }
+    if (entry.is_file() && is_removed_but_open(entry.name)) {
+      return leave(entry, "temporary");
     }
     if (entry.is_directory() && is_inner_staging(entry.name)) {
       return {};
@@ -163,6 +177,9 @@ Result<std::unique_ptr<io::File>> open_file_below(const io::Directory& root,
   const std::size_t slash = path.rfind('/');
   if (slash == std::string::npos) {
     return root.open_file(path, mode);
+  }
+  if (auto pinned = mode == io::OpenMode::read ? io::open_pinned(root, path) : nullptr) {
+    return pinned;  // its directory may be gone
   }
   VARVE_ASSIGN(const auto parent, open_directory_below(root, path.substr(0, slash)));
   return parent->open_file(std::string_view(path).substr(slash + 1), mode);

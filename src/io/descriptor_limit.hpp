@@ -43,4 +43,11 @@ inline bool may_keep_descriptor(std::uint64_t number) {
          ::setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
+// The same for one of a few descriptors that matter most: it only has to leave enough for a read.
+inline bool may_keep_essential_descriptor(std::uint64_t number) {
+  constexpr rlim_t k_reserved = 32;
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 && number + k_reserved < limit.rlim_cur;
+}
+
 }  // namespace varve::io

@@ -13,7 +13,7 @@ namespace varve::io {
 
 class ForwardingFile : public File, public Wrapper<File> {
  public:
-  explicit ForwardingFile(std::unique_ptr<File> file) : inner_(std::move(file)) {}
+  explicit ForwardingFile(std::shared_ptr<File> file) : inner_(std::move(file)) {}
   File& inner() const final { return *inner_; }
 
   const std::string& path() const override { return inner_->path(); }
@@ -52,7 +52,7 @@ class ForwardingFile : public File, public Wrapper<File> {
   Result<bool> is_at_path() const override { return inner_->is_at_path(); }
 
  private:
-  std::unique_ptr<File> inner_;
+  std::shared_ptr<File> inner_;
 };
 
 // What it opens is not wrapped, unless the wrapper overrides those calls.

@@ -10,6 +10,7 @@
 #include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
 #include "model/resumable_sink.hpp"
+#include "model/snapshot.hpp"
 
 namespace varve::store {
 
@@ -274,6 +275,7 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
     bookmark_.reset();
   }
 
+  VARVE_ASSIGN(const auto held, model::hold_snapshot(view));  // the check and the scan must agree
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
   if (cursor_ == model::Cursor()) {
     VARVE_TRY(start(view, request, extent, findings));

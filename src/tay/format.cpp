@@ -91,8 +91,13 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
                                           const OpenOptions& options) const override {
     VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(options.options));
-    VARVE_ASSIGN(Snapshot snapshot, take_snapshot(files, path, budgets.budgets.directory_entries));
-    return std::make_unique<View>(std::move(snapshot), options, budgets);
+    return model::open_pinning_view(
+        path, options,
+        [&anchored = files.anchored(), path, options, budgets]() -> Result<std::unique_ptr<View>> {
+          VARVE_ASSIGN(Snapshot snapshot,
+                       take_snapshot(anchored, path, budgets.budgets.directory_entries));
+          return std::make_unique<View>(std::move(snapshot), options, budgets);
+        });
   }
 
   Confidence detect_member(io::FileSystem& files, const std::string& path) const override {

@@ -272,6 +272,7 @@ class FileExplainer {
 
 Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& sink,
                                   FindingSink& findings) {
+  VARVE_ASSIGN(const model::Snapshot held, pin());
   ScanSummary summary;
   const Member* longest = nullptr;
   for (std::size_t i = 0; i < archive_->members().size(); ++i) {

@@ -172,6 +172,7 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
                                    model::SalvageOutput* output) {
   model::VerdictSink findings(&sink);
   VARVE_ASSIGN(auto archive, Archive::open(files, path));
+  VARVE_ASSIGN(const auto held, Archive::pin_current(archive));
   VARVE_ASSIGN(auto logs, archive->other_logs());
   logs.insert(logs.begin(), std::move(archive));
   SalvageReport report;

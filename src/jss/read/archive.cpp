@@ -9,7 +9,7 @@
 #include "engine/renamed_segments.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/ability.hpp"
-#include "io/descriptor_limit.hpp"
+#include "io/file_pins.hpp"
 #include "io/join.hpp"
 #include "io/same_state.hpp"
 #include "io/system_file.hpp"
@@ -108,7 +108,8 @@ const Member* find_unchanged(const Archive* earlier, const io::DirectoryEntry& e
 }  // namespace
 
 struct Archive::Pins final : model::PinnedFiles, ActiveBounds {
-  std::vector<std::shared_ptr<const io::File>> files;  // by member; null if it is not pinned
+  explicit Pins(io::FilePins opened) : files(std::move(opened)) {}
+  io::FilePins files;  // by label
   std::unique_ptr<const Archive> archive;
 };
 
@@ -184,29 +185,20 @@ Result<model::Snapshot> Archive::pin() {
   if (model::Snapshot held = pins()) {
     return held;
   }
-  const auto made = std::make_shared<Pins>();
-  made->files.resize(members_.size());
+  std::vector<std::string> labels;
+  if (!is_remote(files_)) {
+    std::ranges::transform(members_, std::back_inserter(labels), &Member::label);
+  }
+  const auto made =
+      std::make_shared<Pins>(io::FilePins(labels, std::bind_front(&Archive::open_by_name, this)));
   pins_ = made;
-  const std::size_t pinnable = is_remote(files_) ? 0 : members_.size();
-  std::size_t count = 0;
-  for (std::size_t at = 0; at < pinnable; ++at) {
-    auto file = open_by_name(members_[at].label);
-    if (!file && file.error().system_errno == ENOENT) {
-      removed_ = true;  // an error only for a read that needs this segment
+  removed_ = removed_ || made->files.missed_any();  // an error only for a read that needs it
+  for (std::size_t at = 0; at < labels.size(); ++at) {
+    const auto file = made->files.find(labels[at]);
+    if (!file) {
       continue;
     }
-    if (!file && (file.error().system_errno == EMFILE || file.error().system_errno == ENFILE)) {
-      std::ranges::fill(made->files, nullptr);
-      break;
-    }
-    VARVE_TRY(file);
-    const auto descriptor = io::descriptor_of(**file);
-    if (!io::may_keep_descriptor(descriptor ? static_cast<std::size_t>(*descriptor) : count)) {
-      break;
-    }
-    VARVE_ASSIGN(const io::FileIdentity now, (*file)->identity());
-    made->files[at] = *std::move(file);
-    ++count;
+    VARVE_ASSIGN(const io::FileIdentity now, file->identity());
     if (!io::same_state(now, members_[at].identity)) {
       VARVE_TRY(open_file(at));  // notices a replacement
     }
@@ -441,8 +433,9 @@ Result<std::unique_ptr<io::File>> Archive::open_by_name(const std::string& label
 }
 
 Result<std::shared_ptr<const io::File>> Archive::file_of(std::size_t index) const {
-  if (const auto held = pins_.lock(); held && held->files[index]) {
-    return held->files[index];
+  const auto held = pins_.lock();
+  if (auto pinned = held ? held->files.find(members_[index].label) : nullptr) {
+    return pinned;
   }
   auto file = open_by_name(members_[index].label);
   if (directory_ != nullptr) {

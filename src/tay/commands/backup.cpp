@@ -61,7 +61,7 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
 // While its owner goes on writing: the units that are whole now.
 Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, unsigned threads,
                                model::CopyRequest& out) {
-  VARVE_ASSIGN(Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
+  VARVE_ASSIGN(Snapshot snapshot, take_pinned_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
     return fail(ErrorCode::locked, reasons::k_store_busy,
                 "another process owns the store, and the store has problems that prevent a live "
@@ -95,6 +95,9 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   for (const Segment& segment : snapshot.segments) {
     out.members.push_back(
         {snapshot.segments_prefix + segment.name, segment.end, std::nullopt, segment.identity});
+  }
+  for (model::CopyMember& member : out.members) {
+    member.read_from(snapshot.pins->find(member.path));
   }
   // From memory: a compaction may replace CURRENT at any moment.
   for (const Snapshot::Marker& marker : snapshot.markers) {

@@ -394,7 +394,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
                                                         : 4);  // a replay; the copy and its check
   VARVE_ASSIGN(const LogWriterOptions options, options_of(request));
   VARVE_ASSIGN(const Snapshot snapshot,
-               take_snapshot(files, path, options.budgets.directory_entries));
+               take_pinned_snapshot(files, path, options.budgets.directory_entries));
   if (snapshot.version != 1) {
     return salvage_epoch(files, snapshot, request, options, findings);
   }

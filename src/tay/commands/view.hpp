@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "engine/pinning_view.hpp"
 #include "tay/format.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
@@ -12,7 +13,7 @@
 
 namespace varve::tay {
 
-class View final : public StoreView {
+class View final : public model::VersionView {
  public:
   View(Snapshot snapshot, OpenOptions options, ReadBudgets budgets);
 
@@ -29,6 +30,7 @@ class View final : public StoreView {
   Result<ScanSummary> explain(const ExplainRequest& request, ExplainSink& sink,
                               FindingSink& findings) override;
   Result<StatsReport> stats(FindingSink& findings) override;
+  io::Pins pin() override { return pin_files(snapshot_); }
 
  private:
   // The state consists of the schedules instead of the jobs.

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "engine/pinning_view.hpp"
 #include "engine/renamed_segments.hpp"
+#include "engine/tree_walk.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
 
@@ -183,13 +185,43 @@ Result<Snapshot> take_snapshot_once(io::FileSystem& files, const std::string& pa
 
 Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
                                std::uint64_t entry_limit) {
-  constexpr int k_max_tries = 3;
   for (int tries = 1;; ++tries) {
     auto snapshot = take_snapshot_once(files, path, entry_limit);
-    if (snapshot || snapshot.error().reason != reasons::k_changed || tries == k_max_tries) {
+    if (snapshot || snapshot.error().reason != reasons::k_changed ||
+        tries == model::k_max_version_attempts) {
       return snapshot;
     }
   }
+}
+
+io::Pins pin_files(Snapshot& snapshot) {
+  std::vector<std::string> paths;
+  if (snapshot.v2) {  // a Store v1 never loses a file
+    for (const Segment& segment : snapshot.segments) {
+      paths.push_back(snapshot.segments_prefix + segment.name);
+    }
+    for (const auto& [path, identity] : snapshot.v2->index_files) {
+      paths.push_back(path);
+    }
+    std::ranges::transform(snapshot.markers, std::back_inserter(paths), &Snapshot::Marker::name);
+  }
+  const auto open = [&snapshot](const std::string& path) {
+    return model::open_file_below(*snapshot.root, path, io::OpenMode::read);
+  };
+  auto pins = std::make_shared<const io::FilePins>(paths, open, io::k_essential_pins);
+  io::read_through(snapshot.root, pins);
+  if (snapshot.segments_directory) {
+    io::read_through(snapshot.segments_directory, pins, snapshot.segments_prefix);
+  }
+  return pins;
+}
+
+Result<Snapshot> take_pinned_snapshot(io::FileSystem& files, const std::string& path,
+                                      std::uint64_t entry_limit) {
+  const auto take = [&] { return take_snapshot(files, path, entry_limit); };
+  VARVE_ASSIGN(Snapshot snapshot, take());
+  VARVE_ASSIGN(snapshot.pins, model::pin_current(snapshot, take, pin_files));
+  return snapshot;
 }
 
 void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink& findings) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "io/file_pins.hpp"
 #include "tay/read/log_pass.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -42,6 +43,7 @@ struct Snapshot {
   std::optional<Error> only_a_part;
   bool lock_missing = false;
   bool lock_held = false;  // by another process, as far as can be told
+  io::Pins pins;           // set by take_pinned_snapshot()
 
   // A bare first header and no STORE (section 9): an initialization that was cut short.
   bool unfinished_initialization() const;
@@ -56,6 +58,12 @@ struct Snapshot {
 // the store keeps changing (ErrorCode::locked), or what the file system gives.
 Result<Snapshot> take_snapshot(io::FileSystem& files, const std::string& path,
                                std::uint64_t entry_limit);
+
+// Keeps the snapshot readable through compactions while the result lives.
+io::Pins pin_files(Snapshot& snapshot);
+// As take_snapshot(), with the files pinned for as long as the snapshot lives.
+Result<Snapshot> take_pinned_snapshot(io::FileSystem& files, const std::string& path,
+                                      std::uint64_t entry_limit);
 
 // Reads a small file whole, but at most one byte more than it may have, into the markers.
 Result<void> read_marker(const io::Directory& directory, std::string_view name,

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "engine/tree_walk.hpp"
 
 namespace varve::tay {
 
@@ -19,21 +20,11 @@ constexpr std::uint64_t round_up(std::uint64_t value, std::uint64_t step) {
   return (value + step - 1) / step * step;
 }
 
-Result<std::unique_ptr<io::File>> open_below(const io::Directory& directory,
-                                             std::string_view path) {
-  const std::size_t slash = path.find('/');
-  if (slash == std::string_view::npos) {
-    return directory.open_file(path, io::OpenMode::read);
-  }
-  VARVE_ASSIGN(const auto below, directory.open_directory(path.substr(0, slash)));
-  return open_below(*below, path.substr(slash + 1));
-}
-
 }  // namespace
 
 Result<std::unique_ptr<io::File>> open_listed(const io::Directory& directory,
                                               std::string_view path) {
-  auto file = open_below(directory, path);
+  auto file = model::open_file_below(directory, std::string(path), io::OpenMode::read);
   if (!file && file.error().system_errno == ENOENT) {
     return fail(ErrorCode::locked, reasons::k_changed,
                 "the file was removed while the store was being read, as a compaction does; try "

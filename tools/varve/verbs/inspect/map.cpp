@@ -7,6 +7,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "io/read_meter.hpp"
+#include "model/snapshot.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/inspect/map_page.hpp"
 #include "verbs/output_file.hpp"
@@ -134,18 +135,14 @@ Result<StoreMapPicture> picture_of(Session& session, const Target& target) {
   FindingList explained;
   VerifyRequest request;
   request.threads = target.threads;
-  Verdict verdict = Verdict::clean;
-  {
-    VARVE_ASSIGN(const auto view, open_view(session, target));
-    VARVE_ASSIGN(const VerifyReport report, view->verify(request, checked));
-    verdict = report.verdict;
-  }
   VARVE_ASSIGN(const auto view, open_view(session, target));
+  VARVE_ASSIGN(const auto held, model::hold_snapshot(*view));
+  VARVE_ASSIGN(const VerifyReport report, view->verify(request, checked));
   VARVE_TRY(view->explain(ExplainRequest{}, collector, explained));
   StoreMapPicture picture = collector.finish(checked.findings());
   picture.path = target.path;
   picture.format = target.format->name();
-  picture.verdict = verdict;
+  picture.verdict = report.verdict;
   return picture;
 }
 

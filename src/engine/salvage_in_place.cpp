@@ -13,6 +13,7 @@
 #include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
+#include "engine/salvage_output.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/store_guard.hpp"
 #include "io/access.hpp"
@@ -38,6 +39,9 @@ class SortedFaults final : public FindingSink {
  public:
   SortedFaults(FindingSink* next, std::string_view key_file) : next_(next), key_file_(key_file) {}
   void add(Finding finding) override {
+    if (finding.severity != Severity::note) {
+      files.insert(finding.file);
+    }
     if (is_beyond_salvage(finding)) {
       beyond_salvage.try_emplace(finding.code, finding.message);
     } else if (finding.severity == Severity::error) {
@@ -54,6 +58,7 @@ class SortedFaults final : public FindingSink {
 
   bool of_key = false;                                // which may be kept elsewhere
   std::map<std::string, std::string> beyond_salvage;  // the first message of each code
+  std::set<std::string> files;                        // with an error or a warning
 
  private:
   FindingSink* next_;
@@ -97,6 +102,7 @@ class InPlaceSalvage {
     if (approve) {
       VARVE_TRY(approve(report_));
     }
+    find_intact_files(faults);
     Replacement replacement{.target = path_,
                             .old = OldTarget::keep,
                             .verb = "salvage",
@@ -112,8 +118,9 @@ class InPlaceSalvage {
         files_, request_.environment != nullptr ? *request_.environment : io::system_environment(),
         replacement);
     if (!replaced) {
-      return std::unexpected(
-          io::explain_full_disk(std::move(replaced).error(), *volume_, guard.allocated_bytes()));
+      return std::unexpected(io::explain_full_disk(
+          std::move(replaced).error(), *volume_,
+          guard.allocated_bytes() - std::min(guard.allocated_bytes(), shared_bytes())));
     }
     return std::move(report_);
   }
@@ -213,9 +220,35 @@ class InPlaceSalvage {
     return {};
   }
 
+  // The last file of a log can still change. A format that owns its directory forbids hard links.
+  void find_intact_files(const SortedFaults& faults) {
+    const std::vector<std::string> logs = log_files();
+    if (logs.empty() || format_.descriptor().owns_directory) {
+      return;
+    }
+    intact_.insert(logs.begin(), logs.end() - 1);
+    for (const SalvageRange& range : report_.ranges) {
+      if (range.fate == Fate::lost || !range.reason.empty() || faults.files.contains(range.file)) {
+        intact_.erase(range.file);
+      }
+    }
+  }
+
+  std::uint64_t shared_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const std::string& file : intact_) {
+      bytes +=
+          files_.identity_of(io::join(path_, file)).value_or(io::FileIdentity()).allocated_bytes;
+    }
+    return bytes;
+  }
+
   Result<void> build(const std::string& staged) {
     SalvageRequest writing = request_;
     writing.target = staged;
+    for (const std::string& file : intact_) {
+      allow_sharing(writing, file);
+    }
     FindingList reported(0);
     const Verdict verdict = report_.verdict;
     VARVE_ASSIGN(report_, format_.salvage(files_, path_, writing, reported));
@@ -301,6 +334,7 @@ class InPlaceSalvage {
   SalvageRequest request_;                 // without a target
   std::unique_ptr<io::Directory> volume_;  // on the store's file system
   SalvageReport report_;
+  std::set<std::string> intact_;
 };
 
 }  // namespace

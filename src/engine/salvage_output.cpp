@@ -21,6 +21,7 @@ namespace varve::model {
 namespace {
 
 constexpr std::string_view k_store = "store";
+constexpr const char* k_intact_prefix = "intact:";
 
 }  // namespace
 
@@ -99,6 +100,14 @@ ReadAt reader_of(const io::File& file) {
     }
     return {};
   };
+}
+
+void allow_sharing(SalvageRequest& request, const std::string& file) {
+  request.options[k_intact_prefix + file] = "1";
+}
+
+bool may_share(const SalvageRequest& request, const std::string& file) {
+  return request.options.contains(k_intact_prefix + file);
 }
 
 SalvageRange make_range(std::string file, std::uint64_t offset, std::uint64_t length,

@@ -67,6 +67,11 @@ class SalvageOutput {
   std::unique_ptr<io::Directory> lost_;
 };
 
+// A repair in place names the files in which its dry run found no fault. Where no writer changes
+// such a file any more, the new store may share it with the original, which saves its space.
+void allow_sharing(SalvageRequest& request, const std::string& file);
+bool may_share(const SalvageRequest& request, const std::string& file);
+
 // A range of a source file, with no records in it.
 SalvageRange make_range(std::string file, std::uint64_t offset, std::uint64_t length,
                         std::string_view unit, Fate fate = Fate::kept, std::string reason = {});

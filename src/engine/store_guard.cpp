@@ -241,6 +241,9 @@ Result<void> StoreGuard::share_access(const std::string& copy,
       }
       continue;
     }
+    if (entry->identity.links > 1) {
+      continue;  // shared with the original
+    }
     VARVE_ASSIGN(const auto file, open_file_below(*home, entry->path, io::OpenMode::read));
     std::unique_ptr<io::Directory> place;
     if (const std::string& folder = like->is_directory() ? like->path : like->parent;

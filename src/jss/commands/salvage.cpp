@@ -12,6 +12,7 @@
 #include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
+#include "io/hard_link.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/salvage_bounds.hpp"
@@ -76,7 +77,8 @@ class MemberSalvage {
     }
   }
 
-  Result<void> run() {
+  // `linked`: the new archive has this very file, so it is only accounted for.
+  Result<void> run(bool linked) {
     if (unreadable(segment_.head)) {
       return lose(0, file_.size(), "file", segment_.head.fault->code, 0);
     }
@@ -90,7 +92,7 @@ class MemberSalvage {
       shared_.findings.worsen(Verdict::damaged);
     }
     VARVE_TRY(decide_sealed());
-    if (shared_.directory != nullptr) {
+    if (shared_.directory != nullptr && !linked) {
       VARVE_ASSIGN(out_, SalvagedSegment::create(*shared_.directory, name_));
     }
     VARVE_TRY(take_header());
@@ -219,7 +221,7 @@ class MemberSalvage {
     }
     work.check = *std::move(check);
     work.summary.summarize(work.block.columns);
-    if (shared_.directory != nullptr) {
+    if (out_) {
       work.bytes.clear();
       base::ByteWriter writer(work.bytes);
       writer.u64le(work.frame.frame_bytes);
@@ -408,6 +410,17 @@ class MemberSalvage {
   std::unique_ptr<SalvagedSegment> out_;
 };
 
+// Gives an intact sealed segment to the new archive by a hard link, if that is allowed and works.
+bool share_segment(const Shared& shared, const Archive& archive, const Member& member) {
+  if (shared.directory == nullptr || !shared.is_archive ||
+      !model::may_share(shared.request, member.name) ||
+      (shared.highest_aside && shared.highest_aside->max_seq > member.head.header.max_seq)) {
+    return false;
+  }
+  const auto home = archive.files().open_directory(archive.directory()->path());
+  return home && io::hard_link(**home, member.label, *shared.directory, member.label);
+}
+
 std::uint64_t counted_records(const SalvageReport& report) {
   return report.kept.records + report.set_aside.records + report.lost.records;
 }
@@ -470,10 +483,12 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     }
     const std::uint64_t counted = counted_records(report);
     const std::uint64_t unknown = report.unknown_records;
+    const bool linked =
+        segment->trusted() && !choices[i].overlaps && share_segment(shared, archive, member);
     VARVE_TRY(MemberSalvage(shared, *segment, std::move(choices[i]),
                             single ? place.single_name : member.label,
                             single ? "file" : place.stem_prefix + member.label)
-                  .run());
+                  .run(linked));
     const Header& header = segment->head.header;
     const std::uint64_t size = segment->file->size();
     if (const auto lost = rows_lost_by_header(*segment, counted_records(report) - counted)) {

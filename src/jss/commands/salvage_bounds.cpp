@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/tree_copy.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/read/archive.hpp"
@@ -37,7 +38,23 @@ Result<BoundedSegment> read_bounded(io::Directory& archive, const Member& member
                         rows == 0 || bounds.max_seq - bounds.min_seq == rows - 1};
 }
 
+// Replaces a segment that is shared with the original by a copy.
+Result<void> unshare_segment(io::Directory& archive, const std::string& name) {
+  VARVE_ASSIGN(const io::FileIdentity identity, archive.identity_of(name));
+  if (identity.links <= 1) {
+    return {};
+  }
+  VARVE_ASSIGN(auto shared, archive.open_file(name, io::OpenMode::read));
+  VARVE_TRY(archive.remove_file(name));
+  model::Omissions none;
+  VARVE_TRY(
+      model::TreeCopy(archive, none)
+          .copy(std::move(shared), {name, identity.size_bytes, std::nullopt, std::nullopt}, name));
+  return {};
+}
+
 Result<void> seal_with_bounds(io::Directory& archive, const BoundedSegment& segment) {
+  VARVE_TRY(unshare_segment(archive, segment.name));
   if (!segment.sealed) {
     VARVE_ASSIGN(const auto active, ActiveSegment::resume(archive, segment.name, 1));
     VARVE_TRY(active->seal());

@@ -19,9 +19,6 @@ namespace varve::model {
 
 namespace {
 
-// The entry of the staging directory that becomes the target.
-constexpr std::string_view k_staged_backup = "backup";
-
 struct CataloguedFile : CopiedFile {
   std::string mark = {};
   std::string stamp = {};
@@ -34,7 +31,8 @@ std::string target_path_of(const CopyRequest& request, const CopyMember& member)
 }
 
 // The owner and mode of the store, of each member and of each directory.
-Json access_json(io::FileSystem& files, const CopyRequest& request) {
+using AccessByPath = std::map<std::string, io::Access>;
+void add_access(io::FileSystem& files, const CopyRequest& request, AccessByPath& known) {
   std::set<std::string> paths(request.directories.begin(), request.directories.end());
   for (const CopyMember& member : request.members) {
     for (std::string path = member.path; paths.insert(path).second && !request.single_file;) {
@@ -44,23 +42,29 @@ Json access_json(io::FileSystem& files, const CopyRequest& request) {
   if (!request.single_file) {
     paths.insert(".");
   }
-  Json out = Json::array();
   const auto root = files.open_directory(request.source_directory);
   for (const std::string& path : paths) {
     if (const auto access = root ? io::access_of(**root, path) : std::nullopt) {
-      out.push(Json::object()
-                   .set("entry", request.single_file || path == "." ? std::string() : path)
-                   .set("user", access->user)
-                   .set("group", access->group)
-                   .set("mode", access->mode));
+      known.emplace(path, *access);
     }
+  }
+}
+
+Json access_json(const CopyRequest& request, const AccessByPath& known) {
+  Json out = Json::array();
+  for (const auto& [path, access] : known) {
+    out.push(Json::object()
+                 .set("entry", request.single_file || path == "." ? std::string() : path)
+                 .set("user", access.user)
+                 .set("group", access.group)
+                 .set("mode", access.mode));
   }
   return out;
 }
 
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
                            const std::vector<CataloguedFile>& copied, const Omissions& omissions,
-                           std::int64_t now_us) {
+                           const AccessByPath& access, std::int64_t now_us) {
   Json entries = Json::array();
   std::uint64_t total = 0;
   for (const CataloguedFile& file : copied) {
@@ -92,7 +96,7 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
       .set("detail", std::move(detail))
       .set("origin", absolute_origin(files, request.single_file ? request.source_path
                                                                 : request.source_directory))
-      .set("access", access_json(files, request));
+      .set("access", access_json(request, access));
   std::string text;
   json.write_pretty(text);
   return text + '\n';
@@ -184,6 +188,8 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
                                          const std::optional<EarlierBackup>& earlier,
                                          std::int64_t now_us, io::Directory& root,
                                          Omissions& omissions) {
+  AccessByPath access;
+  add_access(files, request, access);  // before a writer renames or removes the files
   TreeCopy tree(root, omissions);
   if (!request.single_file) {
     VARVE_TRY(tree.make_directories(request.store_name));
@@ -204,9 +210,10 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
       copied.push_back(*std::move(file));
     }
   }
+  add_access(files, request, access);
   VARVE_TRY(tree.write("SHA256SUMS", checksum_text(copied)));
   VARVE_TRY(tree.write(std::string(k_backup_catalogue_name),
-                       catalogue_text(files, request, copied, omissions, now_us)));
+                       catalogue_text(files, request, copied, omissions, access, now_us)));
   VARVE_TRY(tree.sync());
   VARVE_TRY(root.sync());
   return copied;
@@ -297,7 +304,8 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
   Omissions omissions{request.left_behind, {}};
   std::optional<EarlierBackup> earlier;
   if (const auto since = write.options.find(k_since_option); since != write.options.end()) {
-    VARVE_ASSIGN(earlier, EarlierBackup::open(files, since->second, request.format));
+    VARVE_ASSIGN(earlier, EarlierBackup::open(files, since->second, request.format,
+                                              !write.options.contains(k_check_earlier_option)));
     VARVE_ASSIGN(const io::FileIdentity there, files.identity_of(since->second));
     VARVE_ASSIGN(const io::FileIdentity here,
                  files.identity_of(io::split_path(request.target).parent));

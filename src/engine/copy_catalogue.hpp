@@ -26,8 +26,13 @@ namespace varve::model {
 // The catalogue's file name; a directory that holds one opens as the store it names.
 inline constexpr std::string_view k_backup_catalogue_name = "backup.json";
 
+// The entry of a staging directory that holds a backup. The next backup clears abandoned ones.
+inline constexpr std::string_view k_staged_backup = "backup";
+
 // The option of a WriteRequest that names an earlier backup (earlier_backup.hpp).
 inline constexpr const char* k_since_option = "since";
+// The option to read each file of that backup before it is linked.
+inline constexpr const char* k_check_earlier_option = "check-earlier";
 
 struct CopyRequest {
   std::string format;

@@ -5,6 +5,8 @@
 //   no writer changes it in place         hard link          its stamp, or else both SHA-256 sums
 //   any other, or it cannot be linked     clone              both SHA-256 sums
 //
+// A final file is also found under another name, by its SHA-256: a drop renames every segment.
+//
 // A backup may be used as a store, so a link to any other file would let a writer change both
 // backups. Times do not show whether such a file changed, because an engine may map it.
 #pragma once
@@ -24,9 +26,10 @@ std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity&
 
 class EarlierBackup {
  public:
-  // ErrorCode::invalid_argument unless `directory` is a backup of that format.
+  // ErrorCode::invalid_argument unless `directory` is a backup of that format. Without
+  // `trusts_stamps`, each of its files is read before it is linked, which finds bit rot.
   static Result<EarlierBackup> open(io::FileSystem& files, const std::string& directory,
-                                    const std::string& format);
+                                    const std::string& format, bool trusts_stamps);
 
   struct Shared {
     CopiedFile file;
@@ -39,9 +42,16 @@ class EarlierBackup {
                                       const std::string& to) const;
 
  private:
+  // The listed file with this path, unless only another one can have the source's bytes. Sets
+  // `sha256` if it had to hash the source.
+  const ListedFile* candidate(const std::string& path, const CopyMember& member,
+                              const io::File& source, std::string& sha256) const;
+
+  bool trusts_stamps_ = true;
   std::unique_ptr<io::Directory> root_;
   std::string store_;
-  std::map<std::string, ListedFile> files_;  // by path
+  std::map<std::string, ListedFile> files_;         // by path
+  std::map<std::string, std::string> final_paths_;  // by SHA-256
 };
 
 }  // namespace varve::model

@@ -68,6 +68,13 @@ class BackupView final : public model::ForwardingView {
 
 }  // namespace
 
+std::string store_id_of(const Format& format, io::FileSystem& files, const std::string& path) {
+  const auto view = format.open(files, path, {});
+  const auto info = view ? (*view)->info() : std::unexpected(view.error());
+  const Json* const id = info ? info->detail.find("store_id") : nullptr;
+  return id != nullptr && id->as_text() != nullptr ? *id->as_text() : std::string();
+}
+
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options) {
   if (const auto open_table = format.descriptor().typed_tables.open;

@@ -27,6 +27,9 @@ inline std::optional<std::string> store_in_backup(io::FileSystem& files,
 Result<std::unique_ptr<StoreView>> open_view(const Format& format, io::FileSystem& files,
                                              const std::string& path, const OpenOptions& options);
 
+// Empty if the format has none, or the store does not show it.
+std::string store_id_of(const Format& format, io::FileSystem& files, const std::string& path);
+
 // The store that `path` stands for: the copy in it if it is a backup, and otherwise itself.
 inline std::string store_path(io::FileSystem& files, const std::string& path) {
   return store_in_backup(files, path).value_or(path);

@@ -19,6 +19,7 @@
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "store/backup_directory.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 #include "store/restored_access.hpp"
@@ -167,18 +168,11 @@ class Restorer {
     return {};
   }
 
-  // Empty if the format has none, or the store does not show it.
-  std::string store_id_of(const std::string& path) const {
-    const auto view = format_->open(files_, path, {});
-    const auto info = view ? (*view)->info() : std::unexpected(view.error());
-    const Json* const id = info ? info->detail.find("store_id") : nullptr;
-    return id != nullptr && id->as_text() != nullptr ? *id->as_text() : std::string();
-  }
-
   // Records cannot show this, since a compaction may have replaced all of them.
   void warn_of_another_store() {
-    const std::string saved = store_id_of(source_);
-    if (const std::string old = saved.empty() ? saved : store_id_of(request_.target);
+    const std::string saved = store_id_of(*format_, files_, source_);
+    if (const std::string old =
+            saved.empty() ? saved : store_id_of(*format_, files_, request_.target);
         !old.empty()) {
       if (old != saved) {
         warning_ = "the backup is of another store: its id is " + saved + ", not " + old;

@@ -2,6 +2,8 @@
 // `varve backup`: a consistent copy with a catalogue of hashes.
 #include "cli/exit_codes.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "store/backup_series.hpp"
+#include "store/output_place.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"
 
@@ -9,11 +11,35 @@ namespace varve::cli {
 
 namespace {
 
+Result<WriteReport> add_to_series(Session& session, const Target& target,
+                                  const WriteRequest& request) {
+  store::BackupSeries series{session.arguments().value("into"), std::nullopt};
+  if (series.directory.empty() || session.has("output") || session.has("since")) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "backup: use either --into DIR with --keep-last, or -o DIR with --since");
+  }
+  if (session.has("keep-last")) {
+    VARVE_ASSIGN(series.keep_last,
+                 parse_count("keep-last", session.arguments().value("keep-last")));
+  }
+  if (series.keep_last == 0U) {
+    return fail(ErrorCode::invalid_argument, "usage", "backup: --keep-last must be at least 1");
+  }
+  const Context& context = session.context();
+  VARVE_TRY(
+      store::keep_output_outside(context.formats, context.files, target.path, series.directory));
+  return store::backup_into(*target.format, context.files, target.path, series, request);
+}
+
 int run_backup(Session& session) {
+  if (session.has("into") || session.has("keep-last")) {
+    return run_write(session, std::bind_front(add_to_series, std::ref(session)));
+  }
   const std::string directory = session.arguments().value("output");
   if (directory.empty()) {
-    return session.report(
-        fail(ErrorCode::invalid_argument, "usage", "backup: -o DIR is required").error());
+    return session.report(fail(ErrorCode::invalid_argument, "usage",
+                               "backup: -o DIR is required, or --into DIR for regular backups")
+                              .error());
   }
   const auto free = check_new_path(session.context().files, directory);
   if (!free) {
@@ -37,15 +63,22 @@ const Registration k_backup({
         "contains the copy under the store's own name, backup.json, which lists every file with "
         "its hash, and SHA256SUMS for `sha256sum -c`. DIR appears only after all of it is durable. "
         "Every verb that reads a store accepts DIR in place of the store inside it.\n\n"
+        "With --into, the backup gets a numbered name in DIR, shares the unchanged files of the "
+        "last one, and is verified before any older one is removed.\n\n"
         "Files and directories that Varve does not recognise are copied too. The report lists "
         "anything that was not copied, such as links and unreadable directories.",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
-                 {"backup archive -o tuesday --since monday", "copy only what changed"},
+                 {"backup archive --into backups --keep-last 7", "make a nightly backup"},
                  {"verify copy", "check the copy and compare it with its catalogue"}},
     .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true},
                 {"since", "EARLIER", "link or clone the files that are unchanged since this backup",
-                 0, false, "", false, true}},
+                 0, false, "", false, true},
+                {"into", "DIR",
+                 "add a verified backup to DIR, sharing files with the last one there", 0, false,
+                 "", false, true},
+                {"keep-last", "N",
+                 "with --into, then remove all but the newest N backups of this store"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_backup,
     .page = "docs/safety/backup.md",

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Regular backups of a store in one directory (`backup --into`).
+//
+// 1. Find this store's backups there: STORE-NUMBER-TIME, made from the same path. The number orders
+//    them, whatever the clock did.
+// 2. Make the next as NAME.unverified, sharing the files of the last that are still intact.
+// 3. Verify it, and rename it to NAME. If it is damaged, stop.
+// 4. Remove those that are older than the verified ones to keep. Each first moves into a staging
+//    directory, so that no crash leaves half a backup under its name.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct BackupSeries {
+  std::string directory;                   // created if its parent exists
+  std::optional<std::uint64_t> keep_last;  // at least 1; unset: all
+};
+
+// Errors: those of Format::backup(), and ErrorCode::damaged or unsupported if the new backup does
+// not verify. It is then kept, and nothing is removed.
+Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,
+                                const std::string& path, const BackupSeries& series,
+                                const WriteRequest& request);
+
+}  // namespace varve::store

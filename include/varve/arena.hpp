@@ -70,6 +70,12 @@ struct JournalOptions {
   // a truncation copies. Unset: a sixteenth of the log, from 4 to 12 MiB. 0: segments are filled,
   // and those calls copy all records that they keep.
   std::optional<std::uint64_t> segment_bytes = {};
+  // A drop only notes the first record in a small file, and removes a segment once all its records
+  // are dropped. Until then, other readers of the format still see them. For bare arenas.
+  bool lazy_drop = false;
+  // New segments are about as long as their records, so that tools which ignore holes can copy the
+  // log. The format's engine opens such a log, but its verifier refuses it. For bare arenas.
+  bool without_holes = false;
 };
 
 // What opening found at the end of the log, and wrote back (section 7).
@@ -208,7 +214,7 @@ class Journal {
   VARVE_NODISCARD Result<void> close();
 
   JournalEnd end() const;
-  // In a log of several segments, the first call that needs numbers reads all frame headers.
+  // The first call that needs numbers counts the segments whose counts are not stored yet.
   [[nodiscard]] Result<RecordNumbers> numbers();
   const OpeningReport& opening() const;
   bool poisoned() const;
@@ -224,7 +230,7 @@ class Journal {
   // Drops all records before `position`, atomically, while other threads keep appending. The others
   // move to a new generation, so their positions change; see JournalOptions::segment_bytes for the
   // cost. Returns the new position of what was at `position`. Drops, truncations and restarts wait
-  // for each other.
+  // for each other. See also JournalOptions::lazy_drop.
   VARVE_NODISCARD Result<Position> drop_before(Position position);
   // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
   // (number-ahead) if `number` is greater than numbers().end.

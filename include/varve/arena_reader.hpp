@@ -26,10 +26,14 @@ struct NumberedRecord {
 
 struct ReaderOptions {
   std::string key_file;  // as JournalOptions::key_file
+  // Return a record only once it is durable, so that its number can be kept across a power failure.
+  // The reader syncs the segment itself, unless it knows that the writer has.
+  bool durable = false;
 };
 
 // Takes no lock and never writes, so it works concurrently with a writer in any process. It sees a
-// record once it is written, which may be before it is durable. One thread at a time.
+// record once it is written, which may be before it is durable (but see ReaderOptions). One thread
+// at a time.
 //
 // ErrorCode::invalid_argument: `stale-position` for a position of another generation, `position`
 // for one that is not at a record. ErrorCode::damaged: the record is corrupt.
@@ -62,6 +66,10 @@ class LogReader {
   // a truncation or is another one now.
   [[nodiscard]] Result<std::optional<NumberedRecord>> read_number(
       std::uint64_t number, std::chrono::milliseconds wait = {});
+  // As read_number(), and also the records after it that the same read of the file yields, up to
+  // `limit` in all. Only an empty result means the end of the log. It is valid until the next call.
+  [[nodiscard]] Result<std::span<const NumberedRecord>> read_batch(
+      std::uint64_t number, std::size_t limit, std::chrono::milliseconds wait = {});
 
  private:
   class Impl;

@@ -55,6 +55,11 @@ constexpr OptionSpec k_options[] = {
      "cat",
      {}},
     {"numbers", "", "print each record's number, which survives drops", "cat follow", {}},
+    {"durable",
+     "",
+     "print a record only once it is on disk, syncing it if its writer has not",
+     "cat follow",
+     {}},
     {"sorted-edges",
      "",
      "list edges by source, relation and target instead of in the order of their last writing",
@@ -218,7 +223,10 @@ class ArenaFormat final
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
                                           const OpenOptions& options) const override {
-    auto view = ArenaView::open(files, path, options);
+    auto view =
+        model::open_pinning_view(path, options, [&anchored = files.anchored(), path, options] {
+          return ArenaView::open(anchored, path, options);
+        });
     if (!view && view.error().code == ErrorCode::not_a_store) {
       if (auto tenants = find_tenants(files, path); !tenants.empty()) {
         return open_tenants(files, path, std::move(tenants), options);

@@ -13,6 +13,8 @@ namespace varve::model {
 
 // An option of a scan of the state: the number of folds that share its memory budget.
 inline constexpr const char* k_concurrent_folds_option = "concurrent-folds";
+// Another: where a log may hold any bytes, records that mean nothing to the state are no fault.
+inline constexpr const char* k_optional_state_option = "optional-state";
 
 class StateCensus {
  public:

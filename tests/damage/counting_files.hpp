@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,6 +16,8 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
  public:
   explicit CountingFileSystem(io::FileSystem& files) : ForwardingFileSystem(files) {}
   std::uint64_t take_count() { return count_.exchange(0); }
+  // If set, runs after each read, on the reading thread, with the number of bytes read.
+  std::function<void(std::size_t)> after_read;
 
   Result<std::unique_ptr<io::Directory>> open_directory(const std::string& path) override {
     return wrap(inner().open_directory(path));
@@ -29,16 +32,19 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
  private:
   class CountingFile final : public io::ForwardingFile {
    public:
-    CountingFile(std::unique_ptr<io::File> file, std::atomic<std::uint64_t>& count)
-        : ForwardingFile(std::move(file)), count_(count) {}
+    CountingFile(std::unique_ptr<io::File> file, CountingFileSystem& files)
+        : ForwardingFile(std::move(file)), files_(files) {}
     Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
       auto got = inner().read_at(buffer, offset);
-      count_ += got ? *got : 0;
+      files_.count_ += got.value_or(0);
+      if (files_.after_read) {
+        files_.after_read(got.value_or(0));
+      }
       return got;
     }
 
    private:
-    std::atomic<std::uint64_t>& count_;
+    CountingFileSystem& files_;
   };
 
   class CountingDirectory final : public io::ForwardingDirectory {
@@ -61,7 +67,7 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
     if (!file) {
       return file;
     }
-    return std::unique_ptr<io::File>(new CountingFile(*std::move(file), count_));
+    return std::unique_ptr<io::File>(new CountingFile(*std::move(file), *this));
   }
   Result<std::unique_ptr<io::Directory>> wrap(Result<std::unique_ptr<io::Directory>> directory) {
     if (!directory) {

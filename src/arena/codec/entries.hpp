@@ -13,6 +13,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"documents.ckpt", model::EntryKind::log},
     {"CURRENT", model::EntryKind::metadata},
     {"committed_end", model::EntryKind::metadata},
+    {"first_record", model::EntryKind::metadata},
     {"format.json", model::EntryKind::metadata},
     {"format.json.crc32", model::EntryKind::metadata},
     {"store.json", model::EntryKind::metadata},
@@ -26,6 +27,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {".compact-*", model::EntryKind::temporary},
     {".varve-stale-*", model::EntryKind::temporary},
     {".varve-reserve", model::EntryKind::saved},
+    {".varve-counts", model::EntryKind::saved},
     {"lost+found", model::EntryKind::saved},
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
 

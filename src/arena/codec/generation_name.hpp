@@ -38,7 +38,9 @@ inline std::uint64_t first_record_number(std::string_view generation) {
     digits = digits.substr(0, digits.find('-'));
   }
   const std::uint64_t first = base::whole_number<std::uint64_t>(digits).value_or(0);
-  return first <= k_max_first_number ? first : 0;
+  // A log that started at the highest number goes past it with its first drop or compaction.
+  constexpr std::uint64_t k_max_stated_number = std::uint64_t{3} << 62;
+  return first <= k_max_stated_number ? first : 0;
 }
 
 // Whether the name states its first number, as after a drop or a truncation, which keep numbers.

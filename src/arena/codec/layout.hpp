@@ -66,6 +66,12 @@ struct LogPlace {
   friend auto operator<=>(const LogPlace&, const LogPlace&) = default;
 };
 
+// The place of a record, or of the log's end, and the number of its generation's records before it.
+struct RecordMark {
+  std::uint64_t ordinal = 0;
+  LogPlace place;
+};
+
 // Section 1.2. nullopt for versions that this text does not describe.
 constexpr std::optional<Geometry> geometry_of(std::uint32_t version) {
   switch (version) {
@@ -96,6 +102,9 @@ inline constexpr std::string_view k_sidecar_suffix = ".crc32";
 inline constexpr std::string_view k_generation_prefix = "gen-";
 inline constexpr std::string_view k_compaction_prefix = ".compact-";
 inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
+// Varve's own files in a bare arena: read/first_record.hpp and read/record_index.hpp.
+inline constexpr std::string_view k_first_record_name = "first_record";
+inline constexpr std::string_view k_counts_name = ".varve-counts";
 
 // Section 1.1: what schema versions exist and which payload form they write.
 inline constexpr std::uint32_t k_oldest_schema = 2;

@@ -14,6 +14,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
+#include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
 #include "engine/copy_catalogue.hpp"
@@ -33,14 +34,18 @@ struct BackupAttempt {
 };
 constexpr std::string_view k_end_moved = "end-moved";
 
-// While another process writes (`busy`), add_live_log() adds the segments and CURRENT.
+// While another process writes (`busy`), add_live_log() adds the live generation and what
+// points into it. Any generation may be gone by the time that it is copied.
 model::Treatment backup_treatment(const StoreMap& map, const model::TreeEntry& entry, bool busy) {
   using model::Treatment;
   if (entry.identity.type == io::FileType::symlink) {
     return {Treatment::member};  // refused, as by the format's own engine
   }
+  const bool in_generation = entry.path != arena_entry(map, entry.name) && !entry.parent.empty();
+  const bool is_live = entry.path == live_entry(map, entry.name);
   switch (role_of(map, entry)) {
     case EntryRole::lock:
+    case EntryRole::counts:
       return {Treatment::handled};
     case EntryRole::temporary:
       return {Treatment::leave, "temporary"};
@@ -51,15 +56,24 @@ model::Treatment backup_treatment(const StoreMap& map, const model::TreeEntry& e
                   : Treatment{Treatment::member};
     case EntryRole::segment:
     case EntryRole::pointer:
-      return {busy ? Treatment::handled : Treatment::member};
-    case EntryRole::schema:
-    case EntryRole::key:
+    case EntryRole::first_record:
     case EntryRole::log_directory:
+      return {busy ? Treatment::handled : Treatment::member};
     case EntryRole::manifest:
     case EntryRole::checkpoint:
+      if (busy && in_generation) {
+        return is_live ? Treatment{Treatment::handled}
+                       : Treatment{Treatment::leave, "inactive-generation"};
+      }
+      [[fallthrough]];
+    case EntryRole::schema:
+    case EntryRole::key:
       return {Treatment::member};
     case EntryRole::unknown:
       break;
+  }
+  if (busy && entry.name.starts_with(".CURRENT.") && entry.name.ends_with(".tmp")) {
+    return {Treatment::leave, "temporary"};
   }
   return {Treatment::foreign};
 }
@@ -113,15 +127,38 @@ Result<void> confirm_end(const StoreMap& map, std::uint64_t end) {
                       map.path);
 }
 
-Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains,
-                          model::CopyRequest& out) {
+// A file of the live generation, to be read wherever the writer's drops have left it.
+Result<model::CopyMember> live_member(const std::shared_ptr<StoreMap>& map,
+                                      const std::string& name) {
+  model::CopyMember member;
+  member.path = live_entry(*map, name);
+  VARVE_ASSIGN(const io::FileIdentity identity, map->live->identity_of(name));
+  member.identity = identity;
+  member.length = identity.size_bytes;
+  if (map->store_is_arena) {
+    member.open = [map, name](model::CopyMember&) {
+      return map->live->open_file(name, io::OpenMode::read);
+    };
+  } else {  // its segments never move, and a map's descriptors would limit the number of tenants
+    member.read_from(map->pins->find(name));
+  }
+  return member;
+}
+
+Result<void> add_live_log(const std::shared_ptr<StoreMap>& pinned, unsigned threads,
+                          Remains remains, model::CopyRequest& out) {
+  const StoreMap& map = *pinned;
   if (!map.live) {
     return std::unexpected(*map.refusal);
   }
+  if (!map.live_sub.empty()) {
+    for (const std::string& name : map.generation_files) {
+      VARVE_ASSIGN(out.members.emplace_back(), live_member(pinned, name));
+    }
+  }
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
     const SegmentFile& segment = map.segments[i];
-    model::CopyMember member;
-    member.path = live_entry(map, segment.name);
+    VARVE_ASSIGN(model::CopyMember member, live_member(pinned, segment.name));
     member.length = segment.file_bytes;
     if (map.is_final(i)) {
       VARVE_ASSIGN(const FinalPart part, final_part(map, threads, remains));
@@ -134,8 +171,11 @@ Result<void> add_live_log(const StoreMap& map, unsigned threads, Remains remains
         out.confirm = [&map, end = *part.end] { return confirm_end(map, end); };
       }
     }
-    VARVE_ASSIGN(member.identity, map.live->identity_of(segment.name));
     out.members.push_back(std::move(member));
+  }
+  if (map.start.ordinal != 0) {
+    out.members.push_back({arena_entry(map, k_first_record_name), 0,
+                           first_record_slot(map.live_name, map.start), std::nullopt});
   }
   if (map.pointer_present) {
     out.members.push_back({arena_entry(map, k_pointer_name), 0, map.live_sub, std::nullopt});
@@ -174,11 +214,11 @@ Result<void> watch_idle_store(io::FileSystem& files, const StoreMap& map, unsign
   return {};
 }
 
-// Recovery extends a trimmed segment in place, so only one of full length is final.
+// Recovery extends a trimmed segment in place, unless it is a bare log's and has a second link.
 void mark_final_files(const StoreMap& map, model::CopyRequest& copy) {
   std::set<std::string> paths = {live_entry(map, k_document_checkpoint_name)};
   for (std::size_t i = 0; i + 1 < map.segments.size(); ++i) {
-    if (map.geometry.is_full_length(map.segments[i].file_bytes, false)) {
+    if (map.store_is_arena || map.geometry.is_full_length(map.segments[i].file_bytes, false)) {
       paths.insert(live_entry(map, map.segments[i].name));
     }
   }
@@ -207,7 +247,7 @@ Result<void> omit_long_holes(const StoreMap& map, model::CopyRequest& copy) {
       continue;
     }
     VARVE_ASSIGN(const auto file,
-                 model::open_file_below(*map.store, member.path, io::OpenMode::read));
+                 map.live->open_file(io::split_path(member.path).name, io::OpenMode::read));
     VARVE_ASSIGN(const std::uint64_t end, end_of_data(*file));
     if (end != 0 && end + k_max_frame_bytes < member.length &&
         member.length == map.geometry.segment_bytes) {
@@ -221,18 +261,19 @@ Result<void> omit_long_holes(const StoreMap& map, model::CopyRequest& copy) {
 // What to copy of one store. `copy` may refer to the map until the copy ends.
 struct PlannedCopy {
   model::CopyRequest copy;
-  std::unique_ptr<StoreMap> map;
+  std::shared_ptr<StoreMap> map;
 };
 
 Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
                               const WriteRequest& request, BackupAttempt attempt) {
-  VARVE_ASSIGN(
-      StoreMap found,
-      map_store(files, path, {"", std::nullopt, MapOptions::of(request.options).key_file}));
+  VARVE_ASSIGN(StoreMap found, pin_current_map([&] {
+                 return map_store(files, path,
+                                  {"", std::nullopt, MapOptions::of(request.options).key_file});
+               }));
   if (found.unlockable) {
     return std::unexpected(*found.unlockable);
   }
-  PlannedCopy out{{}, std::make_unique<StoreMap>(std::move(found))};
+  PlannedCopy out{{}, std::make_shared<StoreMap>(std::move(found))};
   const StoreMap& map = *out.map;
   model::CopyRequest& copy = out.copy;
   copy.source_directory = map.store->path();
@@ -244,7 +285,7 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
                                  : "missing")
       .set("caches", busy ? "left out" : "copied");
   if (busy) {
-    VARVE_TRY(add_live_log(map, request.threads, attempt.remains, copy));
+    VARVE_TRY(add_live_log(out.map, request.threads, attempt.remains, copy));
   }
   const auto rule = [&](const model::TreeEntry& entry) {
     return backup_treatment(map, entry, busy);

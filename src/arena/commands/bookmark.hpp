@@ -15,7 +15,7 @@ namespace varve::arena {
 struct AfterFrame {
   std::size_t position = 0;  // of the segment
   std::uint64_t offset = 0;
-  std::uint64_t in_log = 0;
+  std::uint64_t in_log = 0;  // with those that were dropped lazily
   std::uint64_t in_segment = 0;
 };
 
@@ -31,7 +31,8 @@ template <class Handler>
 Result<std::optional<bool>> walk_from_bookmark(const StoreMap& map, const WalkOptions& options,
                                                model::ResumableSink* sink, Handler& handler) {
   const FrameBookmark* const bookmark = sink != nullptr ? sink->bookmark<FrameBookmark>() : nullptr;
-  if (bookmark == nullptr || bookmark->place.position >= map.segments.size() ||
+  if (bookmark == nullptr || bookmark->place.in_log < map.start.ordinal ||
+      bookmark->place.position >= map.segments.size() ||
       map.segment_path(map.segments[bookmark->place.position]) != bookmark->segment_path) {
     return std::nullopt;
   }
@@ -42,7 +43,7 @@ Result<std::optional<bool>> walk_from_bookmark(const StoreMap& map, const WalkOp
     return std::nullopt;
   }
   sink->resume();
-  handler.skip(place.in_log, place.in_segment);
+  handler.skip(place.in_log - map.start.ordinal, place.in_segment);
   VARVE_ASSIGN(bool more, walk_image(map, place.position, **image, place.offset, options, handler));
   for (std::size_t next = place.position + 1; more && next < map.segments.size(); ++next) {
     VARVE_ASSIGN(more, walk_one_segment(map, next, options, handler));

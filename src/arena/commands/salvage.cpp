@@ -8,14 +8,15 @@
 #include <vector>
 
 #include "arena/commands/salvage_files.hpp"
+#include "arena/commands/salvaged_log.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/read/lost_frames.hpp"
 #include "arena/state/checkpoint.hpp"
-#include "arena/write/log_writer.hpp"
 #include "engine/salvage_output.hpp"
 #include "model/beyond_salvage.hpp"
 
@@ -69,42 +70,6 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
   return base::Bytes();
 }
 
-// The new store: its manifest, then frames one after the other.
-class NewStore {
- public:
-  static Result<std::unique_ptr<NewStore>> create(io::FileSystem& files, const StoreMap& map,
-                                                  const std::string& path) {
-    VARVE_ASSIGN(auto root, files.make_directories(path));
-    std::unique_ptr<io::Directory> arena = std::move(root);
-    if (salvage_nests_log(map)) {
-      VARVE_TRY(arena->make_directory(k_arena_directory, 0700));
-      VARVE_TRY(arena->sync());
-      VARVE_ASSIGN(arena, arena->open_directory(k_arena_directory));
-    }
-    VARVE_TRY(write_salvaged_manifest(map, *arena));
-    VARVE_TRY(arena->sync());
-    VARVE_ASSIGN(auto writer, LogWriter::begin(std::move(arena), map.geometry));
-    return std::make_unique<NewStore>(std::move(writer));
-  }
-
-  explicit NewStore(std::unique_ptr<LogWriter> writer) : writer_(std::move(writer)) {}
-
-  Result<void> add(const FrameHeader& header, base::ByteSpan data) {
-    frame_.clear();
-    append_stored_frame(header, data, frame_);
-    VARVE_TRY(writer_->add(frame_));
-    return {};
-  }
-  Result<void> finish() {
-    VARVE_TRY(writer_->write());
-    return writer_->sync();
-  }
-
- private:
-  std::unique_ptr<LogWriter> writer_;
-  base::Bytes frame_;
-};
-
 // The handler of the walk: decides what becomes of each stretch of each segment.
 class SalvageWalk {
  public:
@@ -115,7 +80,7 @@ class SalvageWalk {
   };
 
   SalvageWalk(const PayloadContext& payloads, unsigned threads, FindingSink& findings,
-              NewStore* store, model::SalvageOutput* output, SalvageReport& report)
+              SalvagedLog* store, model::SalvageOutput* output, SalvageReport& report)
       : payloads_(payloads),
         findings_(findings),
         scratch_(base::thread_count(threads)),
@@ -123,13 +88,19 @@ class SalvageWalk {
         output_(output),
         report_(report) {}
 
-  // With `keep_behind_end`, the walk continues at a valid frame that follows the end of the log.
-  Result<void> run(const StoreMap& map, const WalkOptions& walk, bool keep_behind_end) {
-    keep_behind_end_ = keep_behind_end;
+  // With keep-frames-behind-end, the walk continues at a valid frame that follows the end of the
+  // log.
+  Result<void> run(const StoreMap& map, const WalkOptions& walk, const SalvageRequest& request) {
+    keep_behind_end_ = request.options.contains("keep-frames-behind-end");
     for (std::size_t position = 0; position < map.segments.size(); ++position) {
       VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
       index_ = 0;
+      last_seq_.reset();
+      if (store_ != nullptr) {
+        VARVE_TRY(store_->begin_segment(
+            position, *image, model::may_share(request, map.segment_path(map.segments[position]))));
+      }
       for (continues_ = true; std::exchange(continues_, false);) {
         VARVE_TRY(walk_image(map, position, *image, at_, walk, *this));
         if (continues_) {  // without the horizon, which is at the end that was just passed
@@ -174,6 +145,13 @@ class SalvageWalk {
       at_ = frames[i].offset;
       SalvageRange range = take(at_ + frames[i].header.frame_bytes(), "frames", Fate::kept);
       range.records = 1;
+      last_seq_ = frames[i].header.seq;
+      if (is_dropped(at_)) {
+        range.fate = Fate::rebuilt;
+        range.reason = "dropped";
+        report_.add(std::move(range));
+        continue;
+      }
       if (bad) {
         range.unit = "frame";
         range.fate = Fate::set_aside;
@@ -202,7 +180,11 @@ class SalvageWalk {
     const bool committed =
         damage.kind == Damage::Kind::committed || damage.kind == Damage::Kind::earlier;
     report_.unknown_records += committed || damage.kind == Damage::Kind::in_progress ? 0 : 1;
-    lost_frame_ = committed ? 1 : 0;
+    VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
+    if (committed && !is_dropped(damage.resume.value_or(UINT64_MAX))) {
+      lost_frame_ = lost.count;
+      report_.unknown_records += lost.exact ? 0 : 1;
+    }
     if (damage.resume) {
       VARVE_TRY(lose(*damage.resume));
     }
@@ -271,6 +253,11 @@ class SalvageWalk {
     PayloadScratch payload;
   };
 
+  // Whether the bytes before `end` hold only records that were dropped lazily.
+  bool is_dropped(std::uint64_t end) const {
+    return LogPlace{context_->file().number, end} <= context_->map.start.place;
+  }
+
   void tell(Finding finding) {
     if (finding.severity == Severity::error) {
       report_.verdict = worse(report_.verdict, finding.verdict);
@@ -338,7 +325,7 @@ class SalvageWalk {
   const PayloadContext& payloads_;
   FindingSink& findings_;
   std::vector<Scratch> scratch_;
-  NewStore* store_;
+  SalvagedLog* store_;
   model::SalvageOutput* output_;
   SalvageReport& report_;
   const SegmentContext* context_ = nullptr;
@@ -346,6 +333,7 @@ class SalvageWalk {
   std::uint64_t index_ = 0;  // of the next frame in the segment
   std::string reason_;
   std::uint64_t lost_frame_ = 0;
+  std::optional<std::uint32_t> last_seq_;  // in this segment
   bool keep_behind_end_ = false;
   bool continues_ = false;  // at `at_`, although the log has ended
 };
@@ -440,7 +428,8 @@ Json generations_json(const StoreMap& map) {
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
                                     const SalvageRequest& request, FindingSink& findings) {
-  VARVE_ASSIGN(StoreMap map, map_for_salvage(files, path, request));
+  VARVE_ASSIGN(StoreMap map,
+               pin_current_map([&] { return map_for_salvage(files, path, request); }));
   // Only damage is salvaged, not what this build does not know.
   const auto hindrance = std::ranges::find_if(map.findings, [&](const Finding& finding) {
     return finding.verdict == Verdict::unknown || (!map.live && finding.code == k_bad_pointer);
@@ -500,12 +489,12 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         }
         VARVE_ASSIGN(base::Bytes checkpoint,
                      salvage_checkpoint(map, request.max_memory_bytes, output, report, sink));
-        std::unique_ptr<NewStore> store;
+        std::unique_ptr<SalvagedLog> store;
         if (output != nullptr) {
-          VARVE_ASSIGN(store, NewStore::create(files, map, output->store_path()));
+          VARVE_ASSIGN(store, SalvagedLog::create(files, map, output->store_path()));
         }
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
-        VARVE_TRY(handler.run(map, walk, request.options.contains("keep-frames-behind-end")));
+        VARVE_TRY(handler.run(map, walk, request));
         if (store) {
           VARVE_TRY(store->finish());
           VARVE_TRY(

@@ -6,6 +6,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/store_entries.hpp"
+#include "arena/read/later_generations.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
@@ -42,7 +43,11 @@ Result<bool> is_kept_manifest(const StoreMap& map, const model::TreeEntry& entry
   }
   std::unique_ptr<io::Directory> parent;
   if (!entry.parent.empty()) {
-    VARVE_ASSIGN(parent, model::open_directory_below(*map.store, entry.parent));
+    auto opened = model::open_directory_below(*map.store, entry.parent);
+    if (!opened && is_missing(opened.error())) {
+      return true;  // a writer has removed its generation, so there is nothing to save
+    }
+    VARVE_ASSIGN(parent, std::move(opened));
   }
   VARVE_ASSIGN(const auto kept, read_small_file(*map.live, entry.name));
   VARVE_ASSIGN(const auto text, read_small_file(parent ? *parent : *map.store, entry.name));
@@ -100,6 +105,8 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
   using model::Treatment;
   switch (role_of(map, entry)) {
     case EntryRole::lock:
+    case EntryRole::first_record:
+    case EntryRole::counts:
     case EntryRole::log_directory:
     case EntryRole::segment:
       return Treatment{Treatment::handled};
@@ -151,6 +158,10 @@ Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, Salva
   }
   if (name != map.live_sub && !map.schema) {
     report.detail.set("renumbered_from", first_record_number(name));
+  }
+  if (!moved && map.start.ordinal != 0) {  // the dropped records were left out
+    name = numbered_generation_name(map.live_name, map.first_number(), std::nullopt, 0,
+                                    generation_time_ns(map.live_name) + 1);
   }
   const auto add_checkpoint = [&](io::Directory& directory) {
     return checkpoint.empty() ? Result<void>()

@@ -8,11 +8,13 @@
 
 #include "arena/commands/bookmark.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/read/durable.hpp"
 #include "arena/read/extent.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/read/lost_frames.hpp"
 #include "arena/read/position.hpp"
 #include "arena/read/record_index.hpp"
 #include "base/reasons.hpp"
@@ -38,7 +40,7 @@ Result<LogRequest> log_request(const ScanRequest& request, const StoreMap& map) 
   LogRequest out{
       wants(LogColumn::payload) || request.mapper != nullptr || wants(LogColumn::mutations),
       model::filter_values(request.predicate, "id"), wants(LogColumn::mutations)};
-  const std::uint64_t first = first_record_number(map.live_name);
+  const std::uint64_t first = map.first_number();
   const std::uint64_t from = from_number(request).value_or(first);
   if (from < first) {
     return number_dropped(from, first, map.path);
@@ -133,8 +135,14 @@ class LogWalkBase {
 
   void segment(const SegmentContext& context) {
     context_ = &context;
+    last_seq_.reset();
     index_ = std::exchange(skipped_in_segment_, 0);
     run_first_ = number_;
+  }
+  Result<void> apply_durable_option(const StoreMap& map, const OpenOptions& opened,
+                                    const ScanRequest& request) {
+    durable_ = opened.options.contains("durable") || request.options.contains("durable");
+    return durable_ ? make_generation_durable(map) : Result<void>();
   }
   // The walk begins after so many frames of the log, and of its segment.
   void skip(std::uint64_t in_log, std::uint64_t in_segment) {
@@ -145,7 +153,9 @@ class LogWalkBase {
     Finding finding = damage_finding(context, damage, index_);
     if (finding.severity == Severity::error) {
       summary_.verdict = worse(summary_.verdict, finding.verdict);
-      ++number_;  // the hurt frame keeps its number, so that later ones keep theirs
+      // The lost frames keep their numbers, so that later ones keep theirs.
+      VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
+      number_ += lost.count;
       ++index_;
     }
     findings_.add(std::move(finding));
@@ -161,11 +171,23 @@ class LogWalkBase {
   }
 
  protected:
-  void count(std::size_t frames) {
-    number_ += frames;
-    index_ += frames;
+  Result<void> accept(std::span<const PlannedFrame> frames) {
+    if (frames.empty()) {
+      return {};
+    }
+    number_ += frames.size();
+    index_ += frames.size();
+    const auto& [offset, header] = frames.back();
+    last_seq_ = header.seq;
+    if (durable_) {
+      VARVE_TRY(
+          make_durable(context_->map, {context_->file().number, offset + header.frame_bytes()}));
+    }
+    return {};
   }
 
+  bool durable_ = false;
+  std::optional<std::uint32_t> last_seq_;  // in this segment
   bool strict_;
   ScanSummary& summary_;
   FindingSink& findings_;
@@ -220,13 +242,13 @@ class ForwardScan final : public LogWalkBase {
     }
   }
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
-    count(frames.size());
+    VARVE_TRY(accept(frames));
     if (follower_ != nullptr && !frames.empty()) {
       const std::uint64_t end = frames.back().offset + frames.back().header.frame_bytes();
       VARVE_ASSIGN(FrameBookmark bookmark,
-                   bookmark_at(*context_, {context_->position, end, number_, index_}));
-      follower_->set_bookmark(std::move(bookmark),
-                              first_record_number(context_->map.live_name) + number_);
+                   bookmark_at(*context_, {context_->position, end,
+                                           context_->map.start.ordinal + number_, index_}));
+      follower_->set_bookmark(std::move(bookmark), context_->map.first_number() + number_);
     }
     unfiltered_ += output.unfiltered;
     return delivery_.deliver(std::move(output.batch));
@@ -263,7 +285,7 @@ class Surveyor final : public LogWalkBase {
                            frames.back().offset + frames.back().header.frame_bytes(), frames.size(),
                            number_});
     }
-    count(frames.size());
+    VARVE_TRY(accept(frames));
     return true;
   }
 
@@ -289,6 +311,10 @@ Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
                     map.live_name + "@0");
   }
   VARVE_ASSIGN(const LogPlace place, place_of(*position, map.live_name, map.geometry, map.path));
+  if (place <= map.start.place && map.start.ordinal != 0) {
+    return place == map.start.place ? walk_log(map, options, handler)
+                                    : position_dropped(*position, map.path);
+  }
   std::uint64_t skipped = 0;
   bool begun = false;
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
@@ -304,7 +330,7 @@ Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
       if (!frames || map.segments[i].number != place.segment) {
         return no_record_at(*position, map.path);
       }
-      handler.skip(skipped + *frames, *frames);
+      handler.skip(skipped + *frames - map.start.ordinal, *frames);
     }
     VARVE_ASSIGN(const bool go_on, walk_image(map, i, *image, start, options, handler));
     if (!go_on) {
@@ -327,6 +353,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
+  VARVE_TRY(scan.apply_durable_option(map_, options_, request));
   VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
   if (!resumed.has_value()) {
     VARVE_TRY(walk_requested(map_, request, options, scan));
@@ -341,6 +368,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
   const WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
   Surveyor surveyor(options.threads, request.strict, summary, findings);
+  VARVE_TRY(surveyor.apply_durable_option(map_, options_, request));
   VARVE_TRY(walk_requested(map_, request, options, surveyor));
 
   struct Item {
@@ -448,7 +476,7 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
   VARVE_TRY(model::refuse_reversed_state(request));
   model::warn_of_state_option(request, "sorted-edges", findings);
   if (auto* const follower = sink.resumable_sink()) {
-    follower->set_extent(log_extent(map_.live_name));
+    follower->set_extent(log_extent(map_.live_name, map_.start.ordinal));
   }
   const Verdict structure = report_structure(findings);
   const bool unreadable =
@@ -480,7 +508,7 @@ void ArenaView::render(Face face, const Batch& batch, const RenderOptions& optio
   PayloadScratch scratch;
   std::optional<std::uint64_t> first_number;
   if (options_.options.contains("numbers")) {
-    first_number = first_record_number(map_.live_name);
+    first_number = map_.first_number();
   }
   for (std::size_t row = 0; row < batch.rows; ++row) {
     append_log_line(out, payloads_, batch, row, options, scratch, first_number);

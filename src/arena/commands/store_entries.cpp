@@ -13,10 +13,10 @@ bool is_file_or_sidecar(std::string_view name, std::string_view file) {
   return name == file || (name.starts_with(file) && name.substr(file.size()) == k_sidecar_suffix);
 }
 
+// By its name, since a writer may have made it after the store was mapped.
 bool is_generation(const StoreMap& map, const std::string& path) {
-  return std::ranges::any_of(map.generations, [&](const Generation& generation) {
-    return path == arena_entry(map, generation.name);
-  });
+  const std::string name = io::split_path(path).name;
+  return name.starts_with(k_generation_prefix) && path == arena_entry(map, name);
 }
 
 EntryRole role_in_root(const std::string& name) {
@@ -39,6 +39,12 @@ EntryRole role_in_root(const std::string& name) {
 EntryRole role_in_log(const StoreMap& map, const model::TreeEntry& entry) {
   if (entry.path == arena_entry(map, k_pointer_name)) {
     return EntryRole::pointer;
+  }
+  if (entry.path == arena_entry(map, k_first_record_name)) {
+    return EntryRole::first_record;
+  }
+  if (entry.path == arena_entry(map, k_counts_name)) {
+    return EntryRole::counts;
   }
   if (is_file_or_sidecar(entry.name, k_manifest_name)) {
     return EntryRole::manifest;

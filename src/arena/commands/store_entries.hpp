@@ -17,6 +17,8 @@ enum class EntryRole : std::uint8_t {
   key,               // the salt, the master key or its check file
   log_directory,     // the arena or a generation
   pointer,           // CURRENT
+  first_record,      // the note of lazy drops
+  counts,            // the cached counts of the segments
   manifest,          // a format.json or its sidecar
   checkpoint,        // documents.ckpt
   segment,           // of the live generation

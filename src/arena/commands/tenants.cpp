@@ -304,7 +304,11 @@ class TenantsView final : public StoreView {
 
  private:
   Result<std::unique_ptr<ArenaView>> open(const std::string& tenant) const {
-    return ArenaView::open(files_, path_ + "/" + tenant, options_);
+    const auto current = [&] { return ArenaView::open(files_, path_ + "/" + tenant, options_); };
+    VARVE_ASSIGN(auto view, current());
+    VARVE_ASSIGN(io::Pins pins, model::pin_current(view, current, &ArenaView::pin));
+    view->keep(std::move(pins));
+    return view;
   }
   std::unexpected<Error> refusal() const { return name_one_tenant(path_, tenants_.front()); }
   PayloadContext payloads_of(const std::string& label) const {

@@ -11,6 +11,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/read/lost_frames.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/reasons.hpp"
@@ -35,6 +36,19 @@ struct IndexedEnd {
                                   end.kind == SegmentEnd::Kind::marker);
   }
 };
+
+// Counts a stretch that has held an unknown number of records, as the other formats do.
+void count_unknown(VerifyReport& report) {
+  ++report.unknown_records;
+  ++report.counts.records;
+}
+
+// Whether the finding shows that records are gone or hidden, although no bad frame stands for them.
+bool shows_absent_records(const Finding& finding) {
+  constexpr std::array k_codes{"segment-gap", "segment-empty", "early-end", "committed-end-ahead",
+                               "frames-behind-end"};
+  return std::ranges::find(k_codes, finding.code) != k_codes.end();
+}
 
 class Verifier {
  public:
@@ -72,6 +86,7 @@ class Verifier {
                   [&](std::uint64_t end) { progress_.reach(report_.counts.bytes + end); });
     report_.counts.bytes += run.end;
     count_proven(run.frames);
+    seq_before_ = run.frames != 0 ? std::optional(run.largest_seq) : std::nullopt;
     return run.end;
   }
   // Frames of the next segment that are known to hold: it is walked from behind them.
@@ -120,6 +135,7 @@ class Verifier {
     report_.intact_records += frames.size();
     for (const PlannedFrame& frame : frames) {
       report_.counts.bytes += frame.header.frame_bytes();
+      last_seq_ = frame.header.seq;
     }
     progress_.reach(report_.counts.bytes);
     return true;
@@ -128,6 +144,8 @@ class Verifier {
   void segment(const SegmentContext& context) {
     context_ = &context;
     index_ = std::exchange(frames_before_, 0);
+    last_seq_ = std::exchange(seq_before_, std::nullopt);
+    has_unknown_ = false;
     complaints_ = 0;
     proven_bytes_ = 0;
     ++report_.counts.segments;
@@ -136,17 +154,20 @@ class Verifier {
 
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     add(damage_finding(context, damage, index_));
+    VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
     switch (damage.kind) {
       case Damage::Kind::committed:
       case Damage::Kind::earlier:
-        ++report_.lost_records;
-        ++report_.counts.records;
+        report_.lost_records += lost.count;
+        report_.counts.records += lost.count;
+        if (!lost.exact) {
+          count_unknown(report_);
+        }
         break;
       case Damage::Kind::torn:
       case Damage::Kind::limit:
       case Damage::Kind::undecided:
-        ++report_.unknown_records;
-        ++report_.counts.records;
+        count_unknown(report_);
         break;
       case Damage::Kind::in_progress:
         return true;
@@ -211,6 +232,9 @@ class Verifier {
 
   void add(Finding finding) {
     report_.verdict = model::verdict_after(report_.verdict, finding);
+    if (shows_absent_records(finding) && !std::exchange(has_unknown_, true)) {
+      count_unknown(report_);
+    }
     ++complaints_;
     findings_->add(std::move(finding));
   }
@@ -227,7 +251,10 @@ class Verifier {
   std::uint64_t index_ = 0;
   bool committed_ = false;
   std::uint64_t frames_before_ = 0;
-  std::uint64_t complaints_ = 0;  // about the segment at hand
+  std::optional<std::uint32_t> seq_before_;  // of the last of those
+  std::optional<std::uint32_t> last_seq_;    // in the segment at hand
+  bool has_unknown_ = false;                 // its end was counted as an unknown loss
+  std::uint64_t complaints_ = 0;             // about the segment at hand
   std::uint64_t proven_bytes_ = 0;
 };
 
@@ -275,6 +302,9 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
     if (auto shorter = indexed.check(context, end_of_run(summary.end))) {
       at_end.push_back(*std::move(shorter));
     }
+    if (std::ranges::any_of(at_end, shows_absent_records)) {
+      count_unknown(report);
+    }
     for (Finding& finding : at_end) {
       if (finding.severity == Severity::error) {
         report.verdict = worse(report.verdict, finding.verdict);
@@ -291,6 +321,9 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
     report.verdict = worse(report.verdict, finding.verdict);
     ++report.counts.records;
     ++(damage.kind == Damage::Kind::torn ? report.unknown_records : report.lost_records);
+    if (damage.kind != Damage::Kind::torn) {
+      count_unknown(report);  // the rest of the segment is not read
+    }
   }
   findings.add(std::move(finding));
   return {};
@@ -346,6 +379,15 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   report.counts.bytes = map_.other_bytes;
   report.counts.files =
       (map_.schema_present ? 1 : 0) + (map_.manifest ? 1 : 0) + (map_.pointer_present ? 1 : 0);
+  if (std::ranges::any_of(map_.findings, shows_absent_records)) {
+    count_unknown(report);
+  }
+  if (map_.start.ordinal != 0) {
+    findings.add(note_finding(
+        "dropped-records", map_.arena_prefix + std::string(k_first_record_name),
+        fmt::format("the counts include {} record(s) that were dropped lazily and are still stored",
+                    map_.start.ordinal)));
+  }
   VARVE_TRY(note_sidecars(map_, findings));
   for (Finding& finding : check_engine_files(map_, options_.options.contains("exit-codes"))) {
     report.verdict = model::verdict_after(report.verdict, finding);

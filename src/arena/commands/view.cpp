@@ -118,6 +118,9 @@ Json layout_json(const StoreMap& map) {
   detail.set("generations", std::move(generations));
   detail.set("store", map.schema ? schema_json(*map.schema) : Json());
   detail.set("document_checkpoint", map.document_checkpoint);
+  if (map.start.ordinal != 0) {
+    detail.set("dropped_records", map.start.ordinal);
+  }
   return detail;
 }
 
@@ -165,7 +168,7 @@ Result<StoreInfo> ArenaView::info() {
   }
   out.detail.set("segments", std::move(segments));
   if (all && !map_.segments.empty()) {
-    out.records = sum.frames;
+    out.records = sum.frames - std::min(sum.frames, map_.start.ordinal);
     out.units = sum.frames;
     if (sum.stored_bytes != 0) {
       out.compression_ratio =

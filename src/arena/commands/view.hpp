@@ -9,9 +9,11 @@
 
 #include "arena/format.hpp"
 #include "arena/payload/payload.hpp"
+#include "arena/read/pinned_log.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
 #include "arena/state/state.hpp"
+#include "engine/pinning_view.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {
@@ -23,7 +25,7 @@ struct FramePlace {
   std::uint64_t offset = 0;  // in the segment
 };
 
-class ArenaView final : public StoreView {
+class ArenaView final : public model::VersionView {
  public:
   static Result<std::unique_ptr<ArenaView>> open(io::FileSystem& files, const std::string& path,
                                                  const OpenOptions& options,
@@ -42,6 +44,9 @@ class ArenaView final : public StoreView {
                               FindingSink& findings) override;
   Result<StatsReport> stats(FindingSink& findings) override;
   Result<Json> plan(const ScanRequest& request) override;
+  io::Pins pin() override { return pin_log(map_); }
+  // Holds the pins for as long as the view lives.
+  void keep(io::Pins pins) { map_.pins = std::move(pins); }
 
   const StoreMap& map() const { return map_; }
   const PayloadContext& payloads() const { return payloads_; }
@@ -67,7 +72,8 @@ class ArenaView final : public StoreView {
   Result<ScanSummary> scan_state(const ScanRequest& request, BatchSink& sink,
                                  FindingSink& findings);
   // Folds the log. With `partial` what can be read is folded although the format refuses the log.
-  Result<Verdict> fold(LiveState& state, bool partial, unsigned threads, FindingSink& findings);
+  Result<Verdict> fold(LiveState& state, bool partial, unsigned threads, FindingSink& findings,
+                       bool is_optional = false);
   static void render_state(const Batch& batch, const RenderOptions& options, std::string& out);
   // Without an index the frame is none of the log's: it stands behind an end, or in a payload.
   Result<GetResult> get_frame(std::size_t position, std::uint64_t offset,

@@ -10,7 +10,7 @@
 namespace varve::arena {
 
 // Record numbers repeat only after a truncation, so the log has one epoch.
-inline model::LogExtent log_extent(std::string_view generation) {
+inline model::LogExtent log_extent(std::string_view generation, std::uint64_t dropped_lazily = 0) {
   // A compaction's generation states the number after the last record that it replaced.
   constexpr std::string_view k_compacted = "gen-c";
   model::LogExtent extent;
@@ -22,6 +22,11 @@ inline model::LogExtent log_extent(std::string_view generation) {
     if (const auto end = base::whole_number<std::uint64_t>(rest.substr(0, rest.find('-')))) {
       extent.predecessor = {0, *end};
     }
+  }
+  if (dropped_lazily != 0) {  // as after any other drop
+    extent.first += dropped_lazily;
+    extent.restarted = false;
+    extent.predecessor = {};
   }
   return extent;
 }

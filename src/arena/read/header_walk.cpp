@@ -5,7 +5,7 @@
 
 namespace varve::arena {
 
-Result<HeaderSummary> walk_headers(const SegmentImage& image) {
+Result<HeaderSummary> walk_headers(const SegmentImage& image, std::uint64_t from) {
   constexpr std::uint64_t k_window_bytes = std::uint64_t{64} << 10;
   constexpr std::uint64_t k_least_window_bytes = 512;
   HeaderSummary out;
@@ -13,7 +13,7 @@ Result<HeaderSummary> walk_headers(const SegmentImage& image) {
   std::uint64_t window_begin = 0;
   // Small frames are read through, between large ones only the headers.
   std::uint64_t ahead = k_least_window_bytes;
-  std::uint64_t at = 0;
+  std::uint64_t at = from;
   for (;;) {
     const std::uint64_t room = image.logical_bytes() - std::min(at, image.logical_bytes());
     HeaderCheck check;

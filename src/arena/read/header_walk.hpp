@@ -16,7 +16,7 @@ struct HeaderSummary {
   RunEnd end;
 };
 
-// Steps 1 to 6 of section 3.2 from the start to the first thing that is not a frame.
-Result<HeaderSummary> walk_headers(const SegmentImage& image);
+// Steps 1 to 6 of section 3.2 from the frame at `from` to the first thing that is not a frame.
+Result<HeaderSummary> walk_headers(const SegmentImage& image, std::uint64_t from = 0);
 
 }  // namespace varve::arena

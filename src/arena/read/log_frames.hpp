@@ -41,7 +41,9 @@ inline std::unexpected<Error> not_a_frame(const SegmentImage& image, std::uint64
 template <class Visit>
 Result<void> each_frame(const io::Directory& directory, const Geometry& geometry, LogPlace from,
                         LogPlace to, Visit visit) {
-  base::Buffer data;
+  constexpr std::uint64_t k_first_read_bytes = std::uint64_t{32} << 10;
+  constexpr std::uint64_t k_max_read_bytes = std::uint64_t{1} << 20;
+  RawChunk chunk;
   base::Buffer room;
   for (; from.segment <= to.segment; from = {from.segment + 1, 0}) {
     const bool last = from.segment == to.segment;
@@ -53,17 +55,24 @@ Result<void> each_frame(const io::Directory& directory, const Geometry& geometry
     const std::uint64_t logical = last ? to.offset : geometry.segment_bytes;
     const SegmentImage image(std::move(file), from.segment, std::min(identity.size_bytes, logical),
                              logical);
-    while (!last || from.offset < to.offset) {
-      VARVE_ASSIGN(const UnitCheck unit, check_at(image, from.offset, data, room));
-      if (unit.kind != UnitKind::frame) {
-        if (last || unit.kind == UnitKind::invalid) {
-          return not_a_frame(image, from.offset, unit.fault);
+    ChunkReader reader(image, {from.offset}, UINT64_MAX);
+    chunk.end.reset();
+    for (auto bytes = k_first_read_bytes; !chunk.end;
+         bytes = std::min(2 * bytes, k_max_read_bytes)) {
+      reader.begin_with(bytes);
+      VARVE_TRY(reader.next(chunk));
+      for (const PlannedFrame& frame : chunk.frames) {
+        StoredFrame stored{{from.segment, frame.offset}, frame.header, chunk.data_of(frame), {}};
+        if (const auto fault = check_planned(
+                frame.header, stored.data, [&] { return room.reserve(frame.header.raw_len); },
+                stored.payload)) {
+          return not_a_frame(image, frame.offset, *fault);
         }
-        break;
+        VARVE_TRY(visit(stored));
       }
-      VARVE_TRY(
-          visit(StoredFrame{from, unit.header, {data.data(), unit.header.comp_len}, unit.payload}));
-      from.offset += unit.header.frame_bytes();
+    }
+    if (chunk.end->kind == UnitKind::invalid || (last && chunk.end->offset < to.offset)) {
+      return not_a_frame(image, chunk.end->offset, chunk.end->fault);
     }
   }
   return {};

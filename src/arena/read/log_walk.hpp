@@ -29,21 +29,9 @@ struct SegmentContext {
   }
 };
 
-// Opens a segment; one that is gone was removed by a compaction (ErrorCode::locked,
-// reasons::k_changing).
-inline Result<std::unique_ptr<SegmentImage>> open_for_walk(const StoreMap& map,
-                                                           std::size_t position) {
-  auto image = map.open_segment(position);
-  if (!image && is_missing(image.error())) {
-    return fail(ErrorCode::locked, reasons::k_changing,
-                "a compaction removed the segment meanwhile",
-                map.segment_path(map.segments[position]));
-  }
-  if (image && map.is_final(position)) {
-    VARVE_TRY(fix_horizon(**image));
-  }
-  return image;
-}
+// Opens a segment; one that is gone is ErrorCode::locked, reasons::k_changing. The first call on a
+// pinned map fixes the end of a log that is being written, for all walks under those pins.
+Result<std::unique_ptr<SegmentImage>> open_for_walk(const StoreMap& map, std::size_t position);
 
 // Evidence that a segment's log once continued past its end: `frames-behind-end`,
 // `committed-end-ahead`, and `early-end` for a segment that was left with room for any frame.
@@ -89,10 +77,17 @@ Result<bool> walk_one_segment(const StoreMap& map, std::size_t position, const W
   return walk_image(map, position, *image, 0, options, handler);
 }
 
+// Leaves out the records that were dropped lazily.
 template <class Handler>
 Result<bool> walk_log(const StoreMap& map, const WalkOptions& options, Handler& handler) {
   for (std::size_t position = 0; position < map.segments.size(); ++position) {
-    VARVE_ASSIGN(const bool go_on, walk_one_segment(map, position, options, handler));
+    const LogPlace start = std::max(map.start.place, {map.segments[position].number, 0});
+    if (start.segment != map.segments[position].number) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto image, open_for_walk(map, position));
+    VARVE_ASSIGN(const bool go_on,
+                 walk_image(map, position, *image, start.offset, options, handler));
     if (!go_on) {
       return false;
     }

@@ -58,6 +58,13 @@ std::unexpected<Error> no_record_at(Position position, const std::string& path) 
               "no record starts at position " + position.text(), path);
 }
 
+std::unexpected<Error> position_dropped(Position position, const std::string& path) {
+  return fail(ErrorCode::invalid_argument, reasons::k_stale_position,
+              "the record at position " + position.text() +
+                  " was dropped; restart from the log's first record",
+              path);
+}
+
 Result<std::optional<std::uint64_t>> frames_before(const SegmentImage& image,
                                                    std::uint64_t offset) {
   ChunkReader reader(image, {0, false, offset}, UINT64_MAX);

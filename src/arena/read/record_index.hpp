@@ -1,31 +1,37 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Where the records of one generation are, by their ordinal. No file stores this, so frames are
-// counted by their headers, from the nearest place that is already known.
+// Where the records of one generation are, by their ordinal. Frames are counted by their headers,
+// from the nearest place that is already known.
+//
+// The writer of a bare arena caches the ordinal of each segment's first record in .varve-counts:
+//
+//   byte 24 * segment   ordinal | the first frame's seq and CRC | XXH3 of generation, segment and
+//   both
+//
+// The file is never synced. An entry is used only if its hash matches and the segment starts with
+// that frame, so one that is missing, torn or stale costs only the time to count.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <tuple>
 #include <vector>
 
 #include "arena/codec/layout.hpp"
+#include "arena/read/segment_image.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::arena {
-
-// The place of a record, or of the log's end, and the number of records before it.
-struct RecordMark {
-  std::uint64_t ordinal = 0;
-  LogPlace place;
-};
 
 // The segments of one generation.
 struct SegmentRun {
   const io::Directory& directory;
   Geometry geometry;
   std::uint32_t last_segment = 0;
+  std::uint64_t first_number = 0;  // of ordinal 0, for messages
 };
+
+// Ends the message about damage that can be passed, before the next number.
+inline constexpr const char* k_continues_at = "; the log continues at record ";
 
 class RecordIndex {
  public:
@@ -36,39 +42,51 @@ class RecordIndex {
   // generation that start is `to`.
   void adopt(const RecordIndex& other, const RecordMark& from, std::uint32_t end_segment,
              const RecordMark& to);
-  // For another generation. Files that it shares with this one will not be counted again.
-  void restart();
+  // What is needed to seek `target`, as an index of its own.
+  RecordIndex excerpt(const RecordMark& target) const;
+
+  // Reads the cached counts of the first `segments` segments, as far as they are valid.
+  void load(const io::Directory& arena, std::uint64_t generation, std::size_t segments);
+  // Writes the counts that were found since the last call. A failure loses only those.
+  void save(io::Directory& arena, std::uint64_t generation);
+  // The mark at the start of a segment, if that is known without counting.
+  std::optional<RecordMark> start_of(const SegmentRun& run, std::uint32_t segment);
 
   // Remembers the mark unless a known one is close before it.
   void note(const RecordMark& mark);
+  // The same for the mark of a frame with this CRC and seq.
+  void note_frame(const RecordMark& mark, std::uint32_t crc32, std::uint32_t seq);
   // The last known mark that is not past the ordinal or the place of `target`.
   RecordMark nearest(const RecordMark& target) const;
 
-  // Counts from `from` to the first mark that reaches the ordinal or the place of `target`. Stops
-  // earlier at the log's end, and at a frame of the last segment whose length is in doubt. The same
-  // doubt in an earlier segment is ErrorCode::damaged, because no later record can be numbered.
-  Result<RecordMark> count(const SegmentRun& run, RecordMark from, const RecordMark& target);
-  Result<RecordMark> seek(const SegmentRun& run, const RecordMark& target) {
-    return count(run, nearest(target), target);
-  }
+  // Counts to the first mark that reaches the ordinal or the place of `target`; from `known`, if
+  // that is nearest. Stops earlier at the log's end, and at a frame of the last segment whose
+  // length is in doubt. Damage in an earlier segment is passed if the number of its records can be
+  // established. Otherwise, and for a target within it, the result is ErrorCode::damaged.
+  Result<RecordMark> seek(const SegmentRun& run, const RecordMark& target,
+                          const RecordMark& known = {});
 
   static RecordMark at_ordinal(std::uint64_t ordinal) { return {ordinal, {UINT32_MAX, 0}}; }
   static RecordMark at_place(LogPlace place) { return {UINT64_MAX, place}; }
 
  private:
-  // A segment before the last that was counted to its end.
-  struct Counted {
-    std::uint64_t records = 0;
-    std::optional<std::uint32_t> last_seq;
-    bool in_use = true;  // by this generation
+  struct SegmentStart {
+    std::uint64_t ordinal = 0;
+    std::uint64_t first_frame = 0;  // its CRC and seq
+    bool saved = false;
   };
-  using FileVersion =
-      std::tuple<std::uint64_t, std::uint64_t, std::int64_t>;  // device, inode, time
+
+  Result<RecordMark> count(const SegmentRun& run, RecordMark from, const RecordMark& target);
+  // The first mark after the damage at `at`, if its ordinal can be established.
+  std::optional<RecordMark> pass_damage(const SegmentRun& run, const SegmentImage& image,
+                                        const RecordMark& at,
+                                        std::optional<std::uint32_t> seq_before);
 
   std::uint64_t distance_bytes_ = std::uint64_t{64} << 10;
   std::vector<std::vector<RecordMark>> marks_{
-      std::vector<RecordMark>(1)};  // ascending, grouped by segment
-  std::map<FileVersion, Counted> counted_;
+      std::vector<RecordMark>(1)};                // ascending, grouped by segment
+  std::map<std::uint32_t, SegmentStart> starts_;  // by segment
+  bool has_unsaved_ = false;
 };
 
 // ErrorCode::invalid_argument for a number outside [first, end): number-dropped or number-ahead.

@@ -229,6 +229,22 @@ Result<void> read_committed_end(StoreMap& map) {
   return {};
 }
 
+Result<void> read_lazy_start(StoreMap& map) {
+  VARVE_ASSIGN(const auto bytes, read_small_file(*map.arena, k_first_record_name));
+  if (!bytes) {
+    return {};
+  }
+  const auto start = parse_first_record(base::as_bytes(*bytes), map.live_name);
+  map.start = start.value_or(FirstRecord());
+  if (!start) {
+    map.add(note_finding("first-record-invalid",
+                         map.arena_prefix + std::string(k_first_record_name),
+                         "the file is incomplete or corrupt, so records that were dropped lazily "
+                         "may be read again; the next lazy drop rewrites it"));
+  }
+  return {};
+}
+
 Result<void> report_leftovers(bool by_pointer, StoreMap& map) {
   constexpr const char* k_orphan = "orphan-generation";
   std::vector<std::string> later;

@@ -31,4 +31,7 @@ Result<void> report_leftovers(bool by_pointer, StoreMap& map);
 
 void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map);
 
+// Sets `start` from the file first_record.
+Result<void> read_lazy_start(StoreMap& map);
+
 }  // namespace varve::arena

@@ -7,11 +7,13 @@
 #include <cerrno>
 #include <utility>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "base/bytes.hpp"
 #include "base/reasons.hpp"
 #include "engine/inner_swap.hpp"
+#include "engine/pinning_view.hpp"
 
 namespace varve::arena {
 
@@ -44,6 +46,10 @@ Result<std::optional<std::string>> read_small_file(const io::Directory& director
                   (*file)->path());
     }
   }
+}
+
+std::uint64_t StoreMap::first_number() const {
+  return first_record_number(live_name) + start.ordinal;
 }
 
 void StoreMap::add(Finding finding) {
@@ -97,6 +103,7 @@ class Mapper {
     if (map_.live) {
       VARVE_TRY(read_manifests());
       VARVE_TRY(read_committed_end(map_));
+      VARVE_TRY(read_lazy_start(map_));
       VARVE_TRY(list_segments());
       VARVE_TRY(refuse_other_directory());
       check_segments();
@@ -345,6 +352,10 @@ class Mapper {
       if (entry.name == k_document_checkpoint_name) {
         note_checkpoint();
       }
+      if (entry.name == k_document_checkpoint_name || entry.name == k_manifest_name ||
+          entry.name == std::string(k_manifest_name).append(k_sidecar_suffix)) {
+        map_.generation_files.push_back(entry.name);
+      }
       const auto number = segment_number(entry.name);
       if (!number) {
         continue;
@@ -353,10 +364,12 @@ class Mapper {
         damaged("segment-gap", map_.live_prefix + entry.name, "a segment is not a regular file");
         continue;
       }
-      map_.segments.push_back(
-          {*number, entry.name, entry.identity.size_bytes, entry.identity.allocated_bytes});
+      map_.segments.push_back({*number, entry.name, entry.identity.size_bytes,
+                               entry.identity.allocated_bytes, entry.identity.inode,
+                               entry.identity.modified_ns});
     }
     std::ranges::sort(map_.segments, {}, &SegmentFile::number);
+    std::ranges::sort(map_.generation_files);
     report_renamed_segments(entries, map_);
     return {};
   }
@@ -417,6 +430,7 @@ class Mapper {
         break;
       }
     }
+    bool noted_trimmed = false;  // a bare log may have thousands, by its writer's choice
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       const SegmentFile& segment = map_.segments[i];
       if (segment.file_bytes > map_.geometry.segment_bytes) {
@@ -427,7 +441,8 @@ class Mapper {
         // It was complete before the next segment was created, or before CURRENT named it.
         damaged("segment-empty", map_.segment_path(segment),
                 "the segment is an empty file; only a backup has its records");
-      } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i))) {
+      } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i)) &&
+                 !std::exchange(noted_trimmed, map_.store_is_arena)) {
         note("trimmed-copy", map_.segment_path(segment),
              "the segment was trimmed; it is read as if zeros followed");
       }
@@ -473,7 +488,6 @@ Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
                            const MapOptions& options) {
   // A compaction may publish a new generation while the names are read, and remove the one that
   // CURRENT named a moment ago: then look again.
-  constexpr int k_attempts = 5;
   for (int attempt = 1;; ++attempt) {
     auto map = Mapper(files, options).run(path);
     if (!options.generation.empty()) {
@@ -488,7 +502,7 @@ Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
                !is_missing(map.error()) || !identity || identity->type != io::FileType::directory) {
       return map;
     }
-    if (attempt == k_attempts) {
+    if (attempt == model::k_max_version_attempts) {
       return fail(ErrorCode::locked, reasons::k_changing,
                   "compactions keep replacing the generation; try again later", path);
     }

@@ -3,6 +3,7 @@
 // manifests, the segments (sections 1, 2 and 7 steps 1 to 3). Reads only.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -12,7 +13,9 @@
 
 #include "arena/codec/manifest.hpp"
 #include "arena/payload/encryption.hpp"
+#include "arena/read/first_record.hpp"
 #include "arena/read/segment_image.hpp"
+#include "io/file_pins.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
 
@@ -23,6 +26,15 @@ struct SegmentFile {
   std::string name;
   std::uint64_t file_bytes = 0;  // when it was listed: the horizon of every reader
   std::uint64_t allocated_bytes = 0;
+  std::uint64_t inode = 0;
+  std::int64_t modified_ns = 0;
+};
+
+// Where all walks of a pinned log end in its last segment: see open_for_walk().
+struct SharedHorizon {
+  static constexpr std::uint64_t k_unset = UINT64_MAX;
+  std::atomic<bool> sought = false;
+  std::atomic<std::uint64_t> offset = k_unset;
 };
 
 struct Generation {
@@ -73,6 +85,10 @@ struct StoreMap {
   std::optional<LogPlace> committed_end;  // read before the segments were listed; unset if invalid
   std::vector<SegmentFile> segments;      // sorted by number
   std::uint64_t other_bytes = 0;          // of the manifests and the pointer
+  std::vector<std::string> generation_files;  // the manifest, sidecar and checkpoint in `live`
+  FirstRecord start;                          // the records before it were dropped lazily
+  io::Pins pins;                              // set by pin_current_map()
+  std::unique_ptr<SharedHorizon> horizon;     // null unless the log was pinned
 
   // What is wrong or odd so far, in the order of the checks.
   std::vector<Finding> findings;
@@ -80,6 +96,8 @@ struct StoreMap {
   std::optional<Error> refusal;
 
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
+  // Of the oldest record that was not dropped.
+  std::uint64_t first_number() const;
   bool is_final(std::size_t position) const { return position + 1 == segments.size(); }
   std::string segment_path(const SegmentFile& segment) const { return live_prefix + segment.name; }
   std::string checkpoint_path() const {

@@ -103,7 +103,7 @@ class Folder {
           frame.offset >= request_.until->second) {
         return false;
       }
-      if (!frame.view.decoded || frame.view.fault) {
+      if (frame.view.decoded ? frame.view.fault.has_value() : !request_.skips_other_payloads) {
         VARVE_TRY(refuse(refusal_of(*context_, frame.offset, index_, frame.view)));
       }
       for (std::size_t i = 0; i < frame.mutations; ++i) {

@@ -18,6 +18,8 @@ struct FoldRequest {
   WalkOptions walk;
   // Stop before this place: segment position and offset of a frame's start.
   std::optional<std::pair<std::size_t, std::uint64_t>> until;
+  // Pass over payloads that are not transactions.
+  bool skips_other_payloads = false;
 };
 
 // Applies every transaction. Errors unless `partial`: what section 8 refuses (corrupt-frame,

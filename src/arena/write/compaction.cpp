@@ -12,6 +12,7 @@
 #include "arena/codec/generation_name.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
+#include "arena/read/position.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
@@ -94,7 +95,7 @@ class Compactor {
   Result<std::vector<model::Removal>> check() {
     VARVE_TRY(trim_ ? refuse_hidden_frames(journal_.map, journal_.opening.frames_behind_end, {},
                                            journal_.consent())
-                    : look_behind_ends(0, SIZE_MAX));
+                    : look_behind_ends({}, SIZE_MAX));
     VARVE_TRY(freeze());
     VARVE_ASSIGN(Superseded old, superseded(journal_.map, report_.old_generation));
     report_.warning = std::move(old.warning);
@@ -109,11 +110,12 @@ class Compactor {
     }
     const LogPlace to = trim_->to.value_or(carried_);
     carried_ = trim_->from;
-    VARVE_ASSIGN(linking_, linking_ && carried_.segment < to.segment ? can_link() : false);
+    const bool keeps_whole_segment = carried_.segment < to.segment || cuts_between_segments();
+    VARVE_ASSIGN(linking_, linking_ && keeps_whole_segment ? can_link() : false);
     if (linking_) {
       return trim_->to ? link_and_copy_tail(to) : copy_head(to);
     }
-    VARVE_TRY(look_behind_ends(carried_.segment, SIZE_MAX));
+    VARVE_TRY(look_behind_ends(carried_, SIZE_MAX));
     VARVE_TRY(begin_writer(0));
     VARVE_TRY(carry_to(to));
     return {};
@@ -121,9 +123,10 @@ class Compactor {
 
   Result<void> begin_writer(std::uint32_t segment) {
     VARVE_ASSIGN(auto directory, arena().open_directory(name_));
-    VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry(), segment));
+    VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry(), segment,
+                                           journal_.segment_shape()));
     verified_ = writer_->end();
-    return writer_->limit_segments(journal_.segment_limit());
+    return {};
   }
 
   Result<bool> can_link() {
@@ -148,13 +151,15 @@ class Compactor {
   Result<void> link_and_copy_tail(LogPlace to) {
     VARVE_ENSURE(carried_ == LogPlace());
     const std::uint32_t cut = to.offset == 0 ? to.segment - 1 : to.segment;
-    VARVE_TRY(look_behind_ends(cut, cut));
+    VARVE_TRY(look_behind_ends({cut, 0}, cut));
     VARVE_TRY(link_segments(0, cut, 0));
+    linked_segments_ = cut;
     carried_ = {cut, 0};
     {
       const std::lock_guard guard(journal_.tail_mutex);
-      VARVE_ASSIGN(const RecordMark mark, journal_.index.seek({*old_, geometry(), to.segment},
-                                                              RecordIndex::at_place(carried_)));
+      VARVE_ASSIGN(const RecordMark mark,
+                   journal_.index.seek({*old_, geometry(), to.segment},
+                                       RecordIndex::at_place(carried_), journal_.start));
       index_.adopt(journal_.index, {}, cut, {});
       records_ = mark.ordinal;
     }
@@ -166,17 +171,33 @@ class Compactor {
     return {};
   }
 
-  // A drop copies only the segment with the first record that it keeps; link_rest() follows.
-  Result<void> copy_head(LogPlace end) {
-    VARVE_TRY(begin_writer(0));
-    while (records_ == 0 && carried_.segment < end.segment) {
-      VARVE_TRY(carry_to({carried_.segment + 1, 0}));
-    }
-    VARVE_TRY(look_behind_ends(trim_->from.segment, carried_.segment - 1));
-    linking_ = records_ != 0;  // else only the last segment is left, and is carried over
-    return linking_ ? writer_->finish_segment() : Result<void>();
+  bool cuts_between_segments() const {
+    return trim_ && !trim_->to && trim_->from.segment != 0 && trim_->from.offset == 0;
   }
 
+  // A drop copies only the segment in which it cuts, and links the closed ones while appends
+  // continue; link_rest() follows.
+  Result<void> copy_head(LogPlace end) {
+    if (!cuts_between_segments()) {
+      VARVE_TRY(begin_writer(0));
+      last_carried_ = carried_;
+      VARVE_TRY(carry_to({carried_.segment + 1, 0}));
+      const LogPlace head_end = last_carried_;
+      while (records_ == 0 && carried_.segment < end.segment) {
+        VARVE_TRY(carry_to({carried_.segment + 1, 0}));
+      }
+      VARVE_TRY(look_behind_ends(head_end, carried_.segment - 1));
+      linking_ = records_ != 0;
+      if (!linking_) {
+        return {};  // only the last segment is left, and is carried over
+      }
+      VARVE_TRY(writer_->finish_segment());
+    }
+    linked_segments_ = end.segment - carried_.segment;
+    return link_segments(carried_.segment, end.segment, copied_segments());
+  }
+
+  std::uint32_t copied_segments() const { return writer_ ? writer_->end().segment + 1 : 0; }
   bool links_rest() const { return linking_ && !trim_->to; }
 
   // Takes over the remaining segments, and continues in the last. The caller holds tail_mutex.
@@ -184,13 +205,15 @@ class Compactor {
     VARVE_TRY(journal_.writer_guard.run([this] { return journal_.writer->sync(); }));
     LogPlace end = journal_.writer->end();
     const std::uint64_t dropped = trim_->first_number - journal_.first_number;
-    VARVE_ASSIGN(const RecordMark first, journal_.index.seek({*old_, geometry(), end.segment},
-                                                             RecordIndex::at_place(carried_)));
+    VARVE_ASSIGN(const RecordMark first,
+                 journal_.index.seek({*old_, geometry(), end.segment},
+                                     RecordIndex::at_place(carried_), journal_.start));
     if (first.ordinal != dropped + records_) {
       return journal_.uncountable(first);
     }
-    const std::uint32_t target = writer_->end().segment + 1;
-    VARVE_TRY(link_segments(carried_.segment, end.segment + 1, target));
+    const std::uint32_t target = copied_segments();
+    VARVE_TRY(link_segments(carried_.segment + linked_segments_, end.segment + 1,
+                            target + linked_segments_));
     index_.adopt(journal_.index, first, end.segment + 1, {records_, {target, 0}});
     records_ = *journal_.records - dropped;
     end.segment = end.segment - carried_.segment + target;
@@ -200,10 +223,13 @@ class Compactor {
                  LogWriter::resume(std::move(directory), geometry(),
                                    {end, last.size_bytes, journal_.writer->next_seq()}, 0));
     verified_ = end;
-    return writer_->limit_segments(journal_.segment_limit());
+    return writer_->limit_segments(journal_.segment_shape());
   }
 
   Result<void> verify() {
+    if (!writer_) {
+      return {};  // nothing was copied
+    }
     VARVE_TRY(read_back([&](const StoredFrame& frame) { return source_.confirm(frame.payload); }));
     VARVE_TRY(source_.confirmed());
     return links_rest() ? Result<void>() : catch_up();
@@ -212,7 +238,7 @@ class Compactor {
   const StoreMap& old_map() const { return remapped_ ? *remapped_ : journal_.map; }
 
   // The old segments that are copied will be removed, with what stands behind their ends.
-  Result<void> look_behind_ends(std::size_t first, std::size_t last) {
+  Result<void> look_behind_ends(LogPlace first, std::size_t last) {
     const bool replaced = journal_.generation != journal_.map.live_name;
     if (replaced &&
         journal_.segment_limit() != 0) {  // it may have linked another writer's segments
@@ -221,7 +247,7 @@ class Compactor {
                                         {journal_.generation, journal_.geometry}));
     }
     if (!replaced || remapped_) {
-      VARVE_ASSIGN(remains_, find_earlier_remains(old_map(), first, last));
+      VARVE_ASSIGN(remains_, find_earlier_remains(old_map(), first.segment, last, first.offset));
     }
     return refuse_hidden_frames(old_map(), journal_.opening.frames_behind_end, remains_,
                                 journal_.consent());
@@ -324,7 +350,8 @@ class Compactor {
 
   Result<void> add_frame(base::ByteSpan frame) {
     VARVE_ASSIGN(const LogPlace place, writer_->add(frame));
-    index_.note({records_++, place});
+    index_.note_frame({records_++, place}, decode_header(frame.data()).crc32,
+                      writer_->next_seq() - 1);
     return {};
   }
 
@@ -371,6 +398,7 @@ class Compactor {
         writer_->set_next_seq(frame.header.seq);
       }
       VARVE_TRY(add_frame(bytes));
+      last_carried_ = frame.place;
       ++frames;
       return {};
     };
@@ -423,9 +451,27 @@ class Compactor {
       VARVE_TRY(writer_->create_committed_end());
     }
     VARVE_TRY(check_old_directory());
+    VARVE_TRY(carry_start());
     VARVE_TRY(new_->sync());
     VARVE_TRY(arena().sync());
+    journal_.save_counts(index_, generation_id(name_));
     return journal_.writer_guard.run([this] { return switch_generation(); });
+  }
+
+  // Keeps the records that were dropped lazily out of sight in the new generation too.
+  Result<void> carry_start() {
+    if (!trim_ || trim_->start.place <= trim_->from) {
+      return {};
+    }
+    RecordMark mark{journal_.first_number + trim_->start.ordinal - trim_->first_number,
+                    {trim_->start.place.segment - trim_->from.segment, trim_->start.place.offset}};
+    if (!links_rest() && mark.place.segment >= linked_segments_) {  // a copy may have moved it
+      VARVE_ASSIGN(mark, index_.seek({*new_, geometry(), writer_->end().segment},
+                                     RecordIndex::at_ordinal(mark.ordinal)));
+    }
+    VARVE_ENSURE(mark.ordinal <= records_ && mark.place <= writer_->end());
+    VARVE_ASSIGN(start_, journal_.note_start(name_, mark));
+    return {};
   }
 
   Result<void> switch_generation() {
@@ -448,6 +494,7 @@ class Compactor {
     journal_.writer = std::move(writer_);
     journal_.set_generation(name_);
     journal_.records = records_;
+    journal_.start = start_;
     journal_.index = std::move(index_);
     journal_.space_bytes = 0;
     report_.written.actions.push_back(
@@ -500,9 +547,12 @@ class Compactor {
   std::unique_ptr<LogWriter> writer_;
   RecordIndex index_;  // of the new log, as is the count
   std::uint64_t records_ = 0;
-  LogPlace carried_;      // of the old log: all before it is in the new one
-  LogPlace verified_;     // of the new log
-  bool linking_ = false;  // whole segments are taken over by hard links
+  LogPlace carried_;                   // of the old log: all before it is in the new one
+  LogPlace last_carried_;              // the last frame of those
+  std::uint32_t linked_segments_ = 0;  // before appends had to wait
+  FirstRecord start_;                  // of the new log
+  LogPlace verified_;                  // of the new log
+  bool linking_ = false;               // whole segments are taken over by hard links
   bool published_ = false;
 };
 
@@ -522,10 +572,10 @@ Result<CompactionReport> Journal::Impl::compact(LiveStateSource& source) {
   return Compactor(*this, source, std::nullopt).run();
 }
 
-Result<std::string> Journal::Impl::copy_records(const Trim& trim) {
+Result<void> Journal::Impl::copy_records(const Trim& trim) {
   NoState source;
-  VARVE_ASSIGN(CompactionReport report, Compactor(*this, source, trim).run());
-  return std::move(report.new_generation);
+  VARVE_TRY(Compactor(*this, source, trim).run());
+  return {};
 }
 
 Result<CompactionReport> Journal::compact(LiveStateSource& source) {

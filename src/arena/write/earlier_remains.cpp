@@ -28,11 +28,13 @@ std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t posi
 
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map,
                                                          std::size_t first_position,
-                                                         std::size_t last_position) {
+                                                         std::size_t last_position,
+                                                         std::uint64_t first_offset) {
   std::vector<EarlierRemains> out;
   for (std::size_t i = first_position; i <= last_position && i + 1 < map.segments.size(); ++i) {
     VARVE_ASSIGN(const auto image, map.open_segment(i));
-    VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+    const std::uint64_t from = i == first_position ? first_offset : 0;
+    VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image, from));
     if (headers.end.kind == UnitKind::invalid) {
       return std::unexpected(hurt_header({map, i, *image}, headers));
     }
@@ -43,7 +45,7 @@ Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map,
     }
     // A hurt length may have led the headers here: then this is no end, and damage is what to say.
     const std::uint32_t number = map.segments[i].number;
-    VARVE_TRY(each_frame(*map.live, map.geometry, {number, 0}, {number, headers.end.offset},
+    VARVE_TRY(each_frame(*map.live, map.geometry, {number, from}, {number, headers.end.offset},
                          [](const StoredFrame&) { return Result<void>(); }));
     out.push_back({i,
                    {behind->first_nonzero, behind->last_nonzero + 1},

@@ -19,10 +19,12 @@ struct EarlierRemains {
   bool needs_consent = false;
 };
 
+// The first segment is read from the frame at `first_offset`.
 // Errors: a frame before such an end does not hold (ErrorCode::damaged).
 Result<std::vector<EarlierRemains>> find_earlier_remains(const StoreMap& map,
                                                          std::size_t first_position = 0,
-                                                         std::size_t last_position = SIZE_MAX);
+                                                         std::size_t last_position = SIZE_MAX,
+                                                         std::uint64_t first_offset = 0);
 
 // ErrorCode::damaged, frames-behind-end, for the segment at `position`.
 std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position);

@@ -141,12 +141,18 @@ Result<void> Journal::Impl::open() {
   if (map.unlockable) {
     return std::unexpected(*map.unlockable);
   }
+  if ((options.lazy_drop || options.without_holes) && !map.store_is_arena) {
+    return fail(
+        ErrorCode::invalid_argument, "not-bare",
+        "lazy_drop and without_holes need a bare arena, because the store's engine knows neither",
+        path);
+  }
   VARVE_ASSIGN(lock, StoreLock::take(map, environment));
   VARVE_TRY(read_map());
   VARVE_TRY(settle_names(map));
   if (map.segments.empty()) {
     VARVE_TRY(may_begin(map));
-    VARVE_TRY(create_segment_file(*map.live, 0, map.geometry));
+    VARVE_TRY(create_segment_file(*map.live, 0, map.geometry, segment_shape()));
     opening.written.actions.push_back(
         {map.live_prefix + segment_name(0), "create", 0, map.geometry.new_segment_bytes()});
     VARVE_TRY(read_map());
@@ -154,7 +160,10 @@ Result<void> Journal::Impl::open() {
   WalkOptions walk;
   walk.threads = options.threads;
   walk.settle_ms = 0;  // nobody else writes
-  VARVE_ASSIGN(const WriteBackPlan plan, plan_write_back(map, walk, broken_tail(options)));
+  VARVE_ASSIGN(WriteBackPlan plan, plan_write_back(map, walk, broken_tail(options)));
+  if (options.without_holes) {
+    plan.extensions.clear();
+  }
   VARVE_TRY(write_back(plan));
   opening.tail = to_text(plan.tail.kind);
   if (plan.torn) {
@@ -171,7 +180,7 @@ Result<void> Journal::Impl::open() {
   VARVE_ASSIGN(writer, LogWriter::resume(std::move(directory), map.geometry,
                                          {end, extended.size_bytes, plan.tail.next_seq},
                                          zero_ahead_bytes()));
-  VARVE_TRY(writer->limit_segments(segment_limit()));
+  VARVE_TRY(writer->limit_segments(segment_shape()));
   if (map.has_committed_end && !opening.frames_behind_end) {
     const auto update = committed_end_update(map, end);
     VARVE_TRY(writer->maintain_committed_end(!update));
@@ -184,9 +193,7 @@ Result<void> Journal::Impl::open() {
     VARVE_TRY(writer->create_committed_end());
   }
   set_generation(map.live_name);
-  if (map.segments.size() == 1) {
-    records = plan.tail.frames;
-  }
+  VARVE_TRY(resume_numbers(end, plan.tail.frames));
   payloads = PayloadContext::of(map.schema, map.key);
   return {};
 }
@@ -276,9 +283,10 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
       durable = durable || item->durable;
       if (records) {
         item->number = first_number + *records;
-        index.note({(*records)++, place});
+        index.note_frame({(*records)++, place}, decode_header(item->frame.data()).crc32, item->seq);
       }
     }
+    save_counts(index, generation_hash);
     if (durable) {
       return writer->sync();
     }

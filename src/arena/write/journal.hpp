@@ -42,6 +42,7 @@ struct Trim {
   LogPlace from;
   std::optional<LogPlace> to;  // unset: up to the end, with what is appended meanwhile
   std::optional<std::uint64_t> end_number = {};  // the number of the record at `to`
+  RecordMark start = {};  // if it is past `from`, the records before it are dropped lazily
 };
 
 inline BrokenTail broken_tail(const JournalOptions& options) {
@@ -91,9 +92,8 @@ class Journal::Impl {
   Result<CompactionReport> compact(LiveStateSource& source);
   // Takes compaction_mutex, or fails if a compaction, drop or truncation is running.
   Result<std::unique_lock<std::mutex>> begin_compaction();
-  // Replaces the log by these of its records, and returns the new generation's name. The caller
-  // holds compaction_mutex.
-  Result<std::string> copy_records(const Trim& trim);
+  // Replaces the log by these of its records. The caller holds compaction_mutex.
+  Result<void> copy_records(const Trim& trim);
   std::unexpected<Error> uncountable(const RecordMark& at) const;
 
   // The caller holds tail_mutex.
@@ -103,12 +103,17 @@ class Journal::Impl {
   void set_generation(std::string name);
   Result<std::unique_ptr<io::Directory>> open_generation() const;
   Result<void> count_records();  // sets `records`
+  void save_counts(RecordIndex& counts, std::uint64_t of_generation) const;
+  // Durably notes where this generation, or the one about to be published, starts. Returns the next
+  // value of `start`.
+  Result<FirstRecord> note_start(std::string_view of_generation, const RecordMark& mark) const;
   Result<void> refuse_if_dead() const;
   Result<void> write_waiting();
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
   std::optional<std::uint64_t> segment_limit() const {
     return map.store_is_arena ? options.segment_bytes : 0;
   }
+  SegmentShape segment_shape() const { return {segment_limit(), options.without_holes}; }
   std::uint64_t zero_ahead_bytes() const {
     return options.sync_each ? options.zero_ahead_bytes : 0;
   }
@@ -132,7 +137,8 @@ class Journal::Impl {
   std::unique_ptr<LogWriter> writer;
   std::string generation;  // the name of the live directory
   std::uint64_t generation_hash = 0;
-  std::uint64_t first_number = 0;
+  std::uint64_t first_number = 0;  // of its first frame
+  FirstRecord start;
   std::optional<std::uint64_t> records;  // in the generation; once set, it stays set
   RecordIndex index;
 
@@ -146,6 +152,7 @@ class Journal::Impl {
   std::mutex reserve_mutex;                   // the reserve file; only tried under tail_mutex
   std::atomic<bool> counted = false;          // `records` is known to be set
   std::atomic<std::int64_t> space_bytes = 0;  // that appends may take before make_space() checks
+  std::atomic<bool> disk_full = false;  // an append was refused, so the next drop must free space
 
  private:
   Result<void> commit(std::span<Item* const> batch);
@@ -154,6 +161,7 @@ class Journal::Impl {
   Result<void> make_space(std::uint64_t frame_bytes);
   void grow_reserve(std::uint64_t log_bytes);
   Result<void> read_map();
+  Result<void> resume_numbers(LogPlace end, std::uint64_t last_segment_frames);
   Result<void> write_back(const WriteBackPlan& plan);
 };
 

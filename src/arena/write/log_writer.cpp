@@ -19,19 +19,39 @@ constexpr std::size_t k_max_pending_bytes = std::size_t{4} << 20;
 constexpr std::uint64_t k_min_limit_bytes = std::uint64_t{4} << 20;
 constexpr std::uint64_t k_max_limit_bytes = std::uint64_t{12} << 20;
 
-}  // namespace
-
-Result<std::unique_ptr<io::File>> create_segment_file(io::Directory& directory,
-                                                      std::uint32_t number,
-                                                      const Geometry& geometry) {
+Result<std::unique_ptr<io::File>> create_with_length(io::Directory& directory, std::uint32_t number,
+                                                     std::uint64_t length) {
   VARVE_ASSIGN(auto file,
                directory.open_file(segment_name(number), io::OpenMode::create_exclusive));
   const std::string before = number == 0 ? std::string(k_manifest_name) : segment_name(number - 1);
   VARVE_TRY(io::take_after(*file, directory, before, io::MadeFor::writing));
-  VARVE_TRY(file->truncate(geometry.new_segment_bytes()));
+  VARVE_TRY(file->truncate(length));
   VARVE_TRY(file->sync());
   VARVE_TRY(directory.sync());
   return file;
+}
+
+}  // namespace
+
+std::uint64_t SegmentShape::limit_bytes(std::uint64_t earlier_bytes) const {
+  return limit == 0
+             ? UINT64_MAX
+             : limit.value_or(std::clamp(earlier_bytes / 16, k_min_limit_bytes, k_max_limit_bytes));
+}
+
+std::uint64_t SegmentShape::file_bytes(const Geometry& geometry, std::uint64_t earlier_bytes,
+                                       std::uint64_t frame_bytes) const {
+  const std::uint64_t frames = limit_bytes(earlier_bytes);
+  return without_holes && frames < geometry.segment_bytes
+             ? std::min(std::max(frames, frame_bytes) + k_header_bytes, geometry.segment_bytes)
+             : geometry.new_segment_bytes();
+}
+
+Result<std::unique_ptr<io::File>> create_segment_file(io::Directory& directory,
+                                                      std::uint32_t number,
+                                                      const Geometry& geometry,
+                                                      const SegmentShape& shape) {
+  return create_with_length(directory, number, shape.file_bytes(geometry));
 }
 
 Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directory> directory,
@@ -50,10 +70,12 @@ Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directo
 }
 
 Result<std::unique_ptr<LogWriter>> LogWriter::begin(std::unique_ptr<io::Directory> directory,
-                                                    const Geometry& geometry,
-                                                    std::uint32_t segment) {
+                                                    const Geometry& geometry, std::uint32_t segment,
+                                                    const SegmentShape& shape) {
   std::unique_ptr<LogWriter> writer(new LogWriter(std::move(directory), geometry, 0));
-  VARVE_TRY(writer->create_segment(segment));
+  writer->segment_ = segment;
+  VARVE_TRY(writer->limit_segments(shape));
+  VARVE_TRY(writer->create_segment(segment, 0));
   return writer;
 }
 
@@ -69,24 +91,25 @@ auto LogWriter::guarded(Step step) -> decltype(step()) {
   return outcome;
 }
 
-Result<void> LogWriter::create_segment(std::uint32_t number) {
-  VARVE_ASSIGN(auto created, create_segment_file(*directory_, number, geometry_));
+Result<void> LogWriter::create_segment(std::uint32_t number, std::uint64_t frame_bytes) {
+  const std::uint64_t length = shape_.file_bytes(geometry_, earlier_bytes_, frame_bytes);
+  VARVE_ASSIGN(auto created, create_with_length(*directory_, number, length));
   VARVE_ASSIGN(file_, io::watch_for_replacement(std::move(created)));
   segment_ = number;
-  file_bytes_ = geometry_.new_segment_bytes();
+  file_bytes_ = length;
   base_ = 0;
   ahead_.reset();
   return {};
 }
 
-std::uint64_t LogWriter::limit_bytes() const {
-  return limit_ == 0 ? UINT64_MAX
-                     : limit_.value_or(
-                           std::clamp(earlier_bytes_ / 16, k_min_limit_bytes, k_max_limit_bytes));
+void LogWriter::set_zero_ahead(std::uint64_t step_bytes) {
+  constexpr std::uint64_t k_first_step_bytes = std::uint64_t{16} << 10;
+  zero_ahead_bytes_ = step_bytes;
+  zero_step_bytes_ = std::min(step_bytes, k_first_step_bytes);
 }
 
-Result<void> LogWriter::limit_segments(std::optional<std::uint64_t> bytes) {
-  limit_ = bytes;
+Result<void> LogWriter::limit_segments(const SegmentShape& shape) {
+  shape_ = shape;
   earlier_bytes_ = 0;
   for (std::uint32_t number = 0; number < segment_ && ends_segments_early(); ++number) {
     VARVE_ASSIGN(const io::FileIdentity earlier, directory_->identity_of(segment_name(number)));
@@ -95,12 +118,16 @@ Result<void> LogWriter::limit_segments(std::optional<std::uint64_t> bytes) {
   return {};
 }
 
-Result<void> LogWriter::finish_segment() {
+Result<void> LogWriter::finish_segment() { return close_segment(0); }
+
+Result<void> LogWriter::close_segment(std::uint64_t min_file_bytes) {
   VARVE_TRY(write_pending());
-  if (file_bytes_ < geometry_.segment_bytes) {
+  const std::uint64_t used = base_ + k_header_bytes;
+  if (omits_holes()) {  // this also frees what was reserved past the file's end
+    VARVE_TRY(file_->truncate(std::min(std::max(used, min_file_bytes), geometry_.segment_bytes)));
+  } else if (file_bytes_ < geometry_.segment_bytes) {
     VARVE_TRY(file_->truncate(geometry_.segment_bytes));
   }
-  const std::uint64_t used = base_ + k_header_bytes;
   if (ends_segments_early() && used <= geometry_.segment_bytes) {
     base::Bytes marker;  // shows that the end is planned; a log that was resumed here may lack it
     append_marker(marker);
@@ -115,11 +142,11 @@ Result<void> LogWriter::finish_segment() {
 }
 
 // Section 6 step 4. The old segment is whole and durable before the new name exists.
-Result<void> LogWriter::roll_over() {
-  VARVE_TRY(finish_segment());
+Result<void> LogWriter::roll_over(std::uint64_t frame_bytes) {
+  VARVE_TRY(close_segment(file_bytes_));
   const std::uint64_t unused = std::max(std::exchange(reserved_end_, 0), base_) - base_;
   earlier_bytes_ += base_;
-  VARVE_TRY(create_segment(segment_ + 1));
+  VARVE_TRY(create_segment(segment_ + 1, frame_bytes));
   if (unused != 0) {
     std::ignore = reserve(unused);  // the write reports a full disk
   }
@@ -132,7 +159,7 @@ Result<void> LogWriter::grow(std::uint64_t end) {
   if (file_bytes_ >= wanted) {
     return {};
   }
-  const std::uint64_t target = geometry_.logical_bytes(wanted, true);
+  const std::uint64_t target = omits_holes() ? wanted : geometry_.logical_bytes(wanted, true);
   VARVE_TRY(file_->truncate(target));
   VARVE_TRY(file_->sync());
   file_bytes_ = target;
@@ -147,7 +174,10 @@ Result<void> LogWriter::fill_ahead(std::uint64_t end) {
   const std::uint64_t most = std::min(file_bytes_, limit_bytes());
   if (!ahead_) {
     // What stands at base_ is a marker: zeros begin behind it.
-    ahead_.emplace(std::min(base_ + k_header_bytes, most), zero_ahead_bytes_, most);
+    ahead_.emplace(std::min(base_ + k_header_bytes, most), zero_step_bytes_, most);
+  } else if (const std::uint64_t filled = ahead_->filled_bytes(); end + k_header_bytes > filled) {
+    zero_step_bytes_ = std::min(2 * zero_step_bytes_, zero_ahead_bytes_);
+    ahead_.emplace(filled, zero_step_bytes_, most);
   }
   return ahead_->reserve(*file_, std::min(end + k_header_bytes, most));
 }
@@ -174,11 +204,13 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
     return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
   return guarded([&]() -> Result<LogPlace> {
-    if (end().offset >= limit_bytes()) {
-      VARVE_TRY(roll_over());
+    const bool outgrows_file = omits_holes() && end().offset != 0 &&
+                               end().offset + frame.size() + k_header_bytes > file_bytes_;
+    if (end().offset >= limit_bytes() || outgrows_file) {
+      VARVE_TRY(roll_over(frame.size()));
     }
     if (frame.size() > geometry_.segment_bytes - end().offset) {
-      VARVE_TRY(roll_over());
+      VARVE_TRY(roll_over(frame.size()));
     }
     const LogPlace place = end();
     const std::size_t at = pending_.size();

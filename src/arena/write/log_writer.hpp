@@ -13,6 +13,20 @@
 
 namespace varve::arena {
 
+// JournalOptions::segment_bytes and without_holes.
+struct SegmentShape {
+  std::optional<std::uint64_t> limit = 0;
+  // A file gets the length of the limit, and the next one begins when a frame does not fit. Readers
+  // rely on the length that they listed, so a published file never shrinks.
+  bool without_holes = false;
+
+  // Where a segment ends early after `earlier_bytes` of log; UINT64_MAX if it is filled.
+  std::uint64_t limit_bytes(std::uint64_t earlier_bytes) const;
+  // The length of its new file, whose first frame has `frame_bytes`.
+  std::uint64_t file_bytes(const Geometry& geometry, std::uint64_t earlier_bytes = 0,
+                           std::uint64_t frame_bytes = 0) const;
+};
+
 // Not thread-safe. After a failure every call returns ErrorCode::poisoned: the state of the tail is
 // unknown (section 6 step 7).
 class LogWriter {
@@ -30,12 +44,13 @@ class LogWriter {
   // Begins a log with this segment, which must not exist.
   static Result<std::unique_ptr<LogWriter>> begin(std::unique_ptr<io::Directory> directory,
                                                   const Geometry& geometry,
-                                                  std::uint32_t segment = 0);
+                                                  std::uint32_t segment = 0,
+                                                  const SegmentShape& shape = {});
 
   // From now on ends segments early, as JournalOptions::segment_bytes describes.
-  Result<void> limit_segments(std::optional<std::uint64_t> bytes);
+  Result<void> limit_segments(const SegmentShape& shape);
   bool ends_segments_early() const { return limit_bytes() < geometry_.segment_bytes; }
-  // Makes the last segment whole and durable, so that another can follow it.
+  // Makes the last segment of an unpublished log whole and durable, so that another can follow it.
   Result<void> finish_segment();
 
   // Takes a frame, as append_frame() makes it, under the next seq. Gives where it will stand. It is
@@ -56,8 +71,10 @@ class LogWriter {
   // The same, but creates the file if needed, and makes it durable.
   Result<void> create_committed_end();
 
-  // From the next write on; 0: none.
-  void set_zero_ahead(std::uint64_t step_bytes) { zero_ahead_bytes_ = step_bytes; }
+  // From the next write on; 0: none. The step starts small, since another drop may soon follow.
+  void set_zero_ahead(std::uint64_t step_bytes);
+  // Makes the next sync() cover what an earlier writer may have left unsynced.
+  void assume_unsynced() { dirty_ = true; }
 
   const Geometry& geometry() const { return geometry_; }
   // Where the next frame goes, if it fits.
@@ -79,11 +96,14 @@ class LogWriter {
             std::uint64_t zero_ahead_bytes)
       : directory_(std::move(directory)),
         geometry_(geometry),
-        zero_ahead_bytes_(zero_ahead_bytes) {}
+        zero_ahead_bytes_(zero_ahead_bytes),
+        zero_step_bytes_(zero_ahead_bytes) {}
 
-  Result<void> create_segment(std::uint32_t number);
-  std::uint64_t limit_bytes() const;
-  Result<void> roll_over();
+  Result<void> create_segment(std::uint32_t number, std::uint64_t frame_bytes);
+  std::uint64_t limit_bytes() const { return shape_.limit_bytes(earlier_bytes_); }
+  bool omits_holes() const { return shape_.without_holes && ends_segments_early(); }
+  Result<void> close_segment(std::uint64_t min_file_bytes);
+  Result<void> roll_over(std::uint64_t frame_bytes);
   Result<void> grow(std::uint64_t end);
   Result<void> fill_ahead(std::uint64_t end);
   Result<void> write_pending();
@@ -94,12 +114,13 @@ class LogWriter {
   std::unique_ptr<io::Directory> directory_;
   Geometry geometry_;
   std::uint64_t zero_ahead_bytes_;
+  std::uint64_t zero_step_bytes_;  // doubles up to that
   std::unique_ptr<io::File> file_;
   std::unique_ptr<io::File> committed_end_;
   std::uint32_t segment_ = 0;
   std::uint64_t file_bytes_ = 0;
   std::uint64_t base_ = 0;  // where pending_ begins
-  std::optional<std::uint64_t> limit_ = 0;
+  SegmentShape shape_;
   std::uint64_t earlier_bytes_ = 0;  // in the segments before the last
   std::uint64_t reserved_end_ = 0;   // in the last segment
   base::Bytes pending_;
@@ -112,6 +133,7 @@ class LogWriter {
 // Creates seg_<number>.bin with the length of a new segment and makes file and name durable.
 Result<std::unique_ptr<io::File>> create_segment_file(io::Directory& directory,
                                                       std::uint32_t number,
-                                                      const Geometry& geometry);
+                                                      const Geometry& geometry,
+                                                      const SegmentShape& shape = {});
 
 }  // namespace varve::arena

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The journal as a write-ahead log: record numbers, dropping and truncating, and the disk space
 // that these need. A drop and a truncation move the records that they keep into a new generation,
-// whose name states the first number (codec/generation_name.hpp).
+// whose name states the first number (codec/generation_name.hpp). A lazy drop only notes the new
+// start (read/first_record.hpp), until it can leave whole segments behind.
 #include <algorithm>
 #include <tuple>
 
@@ -16,6 +17,7 @@
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
 #include "io/sync_ancestors.hpp"
+#include "io/take_after.hpp"
 
 namespace varve::arena {
 
@@ -41,16 +43,23 @@ class FrozenLog {
   }
 
   const std::string& generation() const { return generation_; }
-  std::uint64_t first_number() const { return first_record_number(generation_); }
-  std::uint64_t end_number() const { return first_number() + end_.ordinal; }
+  const RecordMark& start() const { return start_; }
+  // Of the generation's first frame, which may have been dropped lazily.
+  std::uint64_t base_number() const { return first_record_number(generation_); }
+  std::uint64_t first_number() const { return base_number() + start_.ordinal; }
+  std::uint64_t end_number() const { return base_number() + end_.ordinal; }
+
+  Result<RecordMark> seek(const RecordMark& target) const {
+    return index_for(target).seek(run(), target, start_);
+  }
 
   // `number` must be in [first_number(), end_number()].
   Result<LogPlace> place_of_number(std::uint64_t number) {
     if (number == end_number()) {
       return end_.place;
     }
-    const std::uint64_t ordinal = number - first_number();
-    VARVE_ASSIGN(const RecordMark mark, index_.seek(run(), RecordIndex::at_ordinal(ordinal)));
+    const std::uint64_t ordinal = number - base_number();
+    VARVE_ASSIGN(const RecordMark mark, seek(RecordIndex::at_ordinal(ordinal)));
     if (mark.ordinal != ordinal) {
       return journal_.uncountable(mark);
     }
@@ -63,24 +72,27 @@ class FrozenLog {
     if (position.offset == offset_of(end_.place)) {
       return Trim{end_number(), end_.place, std::nullopt};
     }
+    if (place < start_.place) {
+      return position_dropped(position, journal_.path);
+    }
     if (place > end_.place) {
       return no_record_at(position, journal_.path);
     }
     const RecordMark target = RecordIndex::at_place(place);
-    if (position.offset - offset_of(index_.nearest(target).place) >
+    if (position.offset - offset_of(index_for(target).nearest(target).place) >
         offset_of(end_.place) - position.offset) {
       if (const auto kept = records_from(place)) {
         return Trim{end_number() - *kept, place, std::nullopt};
       }
     }
-    VARVE_ASSIGN(const RecordMark mark, index_.seek(run(), target));
+    VARVE_ASSIGN(const RecordMark mark, seek(target));
     if (mark.place < place) {
       return journal_.uncountable(mark);
     }
     if (mark.place != place) {
       return no_record_at(position, journal_.path);
     }
-    return Trim{first_number() + mark.ordinal, place, std::nullopt};
+    return Trim{base_number() + mark.ordinal, place, std::nullopt};
   }
 
   // About how much the trim copies.
@@ -95,11 +107,17 @@ class FrozenLog {
       : journal_(journal),
         directory_(std::move(directory)),
         generation_(journal.generation),
-        index_(journal.index),
+        start_(journal.start),
         end_{*journal.records, journal.writer->end()},
         next_seq_(journal.writer->next_seq()) {}
 
-  SegmentRun run() const { return {*directory_, journal_.map.geometry, end_.place.segment}; }
+  SegmentRun run() const {
+    return {*directory_, journal_.map.geometry, end_.place.segment, base_number()};
+  }
+  RecordIndex index_for(const RecordMark& target) const {
+    const std::lock_guard guard(journal_.tail_mutex);
+    return journal_.index.excerpt(target);
+  }
   std::uint64_t offset_of(LogPlace place) const {
     return journal_.map.geometry.global_offset(place.segment, place.offset);
   }
@@ -123,7 +141,7 @@ class FrozenLog {
   const Journal::Impl& journal_;
   std::unique_ptr<io::Directory> directory_;
   std::string generation_;
-  RecordIndex index_;
+  RecordMark start_;
   RecordMark end_;
   std::uint32_t next_seq_;
 };
@@ -148,15 +166,43 @@ Result<void> remove_unpublished(io::Directory& arena, std::string_view live) {
   return {};
 }
 
-// `choose` returns what to keep of the log, or nullopt to leave it as it is. Returns the name of
-// the new generation.
+// Drops lazily instead of by `drop`. Returns the trim that does so, if it removes whole segments.
+Result<std::optional<Trim>> drop_lazily(Journal::Impl& journal, const FrozenLog& log,
+                                        const Trim& drop) {
+  const RecordMark start{drop.first_number - log.base_number(), drop.from};
+  if (start.place.segment != 0) {
+    // If the segment's own start is damaged, only a copy gets rid of the earlier ones.
+    const auto cut = log.seek(RecordIndex::at_place({start.place.segment, 0}));
+    return cut ? Trim{log.base_number() + cut->ordinal, cut->place, std::nullopt, std::nullopt,
+                      start}
+               : drop;
+  }
+  if (start.ordinal > log.start().ordinal) {
+    VARVE_TRY(journal.sync());  // the start must never be past the durable end
+    const std::lock_guard reserve(journal.reserve_mutex);
+    VARVE_ASSIGN(const auto held, journal.writer_guard.lock(journal.tail_mutex));
+    VARVE_TRY(journal.refuse_if_dead());
+    VARVE_TRY(
+        io::with_reserve(*journal.map.store, k_generation_overhead_bytes, [&]() -> Result<void> {
+          VARVE_ASSIGN(journal.start, journal.note_start(journal.generation, start));
+          return {};
+        }));
+  }
+  return std::nullopt;
+}
+
+// `choose` returns what to keep of the log, or nullopt to leave it as it is. Returns where the log
+// starts afterwards.
 template <class Choose>
-Result<std::string> trim_log(Journal::Impl& journal, Choose choose) {
+Result<Position> trim_log(Journal::Impl& journal, Choose choose) {
   VARVE_ASSIGN(const auto turn, journal.writer_guard.lock(journal.trim_mutex));
   VARVE_ASSIGN(const auto one_at_a_time, journal.begin_compaction());
   VARVE_ASSIGN(FrozenLog log, FrozenLog::of(journal));
-  VARVE_ASSIGN(const std::optional<Trim> trim, choose(log));
-  std::string generation;
+  VARVE_ASSIGN(std::optional<Trim> trim, choose(log));
+  if (trim && !trim->to && journal.options.lazy_drop &&
+      (!journal.disk_full || trim->from.segment != 0)) {
+    VARVE_ASSIGN(trim, drop_lazily(journal, log, *trim));
+  }
   if (trim) {
     // If this fails, the copy may still find enough space.
     std::ignore = remove_unpublished(*journal.map.arena, log.generation());
@@ -164,17 +210,19 @@ Result<std::string> trim_log(Journal::Impl& journal, Choose choose) {
     const std::lock_guard reserve(journal.reserve_mutex);
     VARVE_TRY(io::with_reserve(*journal.map.store,
                                log.bytes_of(*trim) + k_generation_overhead_bytes,
-                               [&]() -> Result<void> {
-                                 VARVE_ASSIGN(generation, journal.copy_records(*trim));
-                                 return {};
-                               }));
+                               [&] { return journal.copy_records(*trim); }));
+    journal.disk_full = false;
   }
-  return generation;
+  const std::lock_guard guard(journal.tail_mutex);
+  const LogPlace start = journal.start.place;
+  return Position{journal.generation_hash,
+                  journal.map.geometry.global_offset(start.segment, start.offset)};
 }
 
 // Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
 // lock keeps a second creator away.
-Result<void> create_if_absent(io::FileSystem& files, const std::string& path) {
+Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
+                              const SegmentShape& shape) {
   VARVE_ASSIGN(const auto directory, files.make_directories(path));
   const auto is_staged = [](const io::DirectoryEntry& entry) {
     return entry.name.starts_with("." + std::string(k_manifest_name) + ".");
@@ -210,7 +258,7 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path) {
   const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
   VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
                               io::Replace::no_under_lock, io::system_environment()));
-  VARVE_TRY(create_segment_file(*directory, 0, geometry));
+  VARVE_TRY(create_segment_file(*directory, 0, geometry, shape));
   return {};
 }
 
@@ -239,12 +287,63 @@ Result<void> Journal::Impl::count_records() {
   VARVE_ASSIGN(const auto directory, open_generation());
   const LogPlace end = writer->end();
   VARVE_ASSIGN(const RecordMark mark,
-               index.seek({*directory, map.geometry, end.segment}, RecordIndex::at_place(end)));
+               index.seek({*directory, map.geometry, end.segment, first_number},
+                          RecordIndex::at_place(end), start));
   if (mark.place != end) {
     return uncountable(mark);
   }
   records = mark.ordinal;
+  save_counts(index, generation_hash);
   return {};
+}
+
+void Journal::Impl::save_counts(RecordIndex& counts, std::uint64_t of_generation) const {
+  if (map.store_is_arena) {
+    counts.save(*map.arena, of_generation);
+  }
+}
+
+Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segment_frames) {
+  index.load(*map.arena, generation_hash, map.segments.size());
+  if (const auto last = index.start_of({*map.live, map.geometry, end.segment}, end.segment)) {
+    records = last->ordinal + last_segment_frames;
+  }
+  if (options.lazy_drop) {
+    writer->assume_unsynced();
+  }
+  if (map.start.ordinal == 0) {
+    return {};
+  }
+  if (map.start.place > end) {
+    // The log has lost durable records, and the note would hide those that take their place.
+    VARVE_TRY(map.arena->remove_file(k_first_record_name));
+    opening.written.actions.push_back(
+        {map.arena_prefix + std::string(k_first_record_name), "remove", 0, 0});
+    return map.arena->sync();
+  }
+  // A killed writer may have left this slot unsynced, and the other one is overwritten next.
+  start = map.start;
+  VARVE_ASSIGN(const auto note, map.arena->open_file(k_first_record_name, io::OpenMode::read));
+  return note->data_sync();
+}
+
+Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
+                                              const RecordMark& mark) const {
+  const bool may_be_new = start.ordinal == 0;
+  VARVE_ASSIGN(const auto note,
+               map.arena->open_file(k_first_record_name,
+                                    may_be_new ? io::OpenMode::create : io::OpenMode::read_write));
+  if (may_be_new) {
+    VARVE_ASSIGN(const auto live, open_generation());
+    VARVE_TRY(io::take_after(*note, *live, segment_name(0), io::MadeFor::writing));
+  }
+  VARVE_TRY(note->write_at(base::as_bytes(first_record_slot(of_generation, mark)),
+                           start.free_slot * k_first_record_slot_bytes));
+  VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
+  if (may_be_new) {
+    VARVE_TRY(map.arena->sync());
+  }
+  return FirstRecord{mark, 1 - start.free_slot};
 }
 
 void Journal::Impl::grow_reserve(std::uint64_t log_bytes) {
@@ -284,6 +383,7 @@ Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
   if (reserved || !io::is_out_of_space(reserved.error())) {
     return {};  // the write reports any other fault
   }
+  disk_full = true;
   reserved.error().message += "; nothing was appended: drop old records or free disk space";
   return reserved;
 }
@@ -291,7 +391,7 @@ Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
 Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
                                                          const std::string& path,
                                                          const JournalOptions& options) {
-  VARVE_TRY(create_if_absent(files, path));
+  VARVE_TRY(create_if_absent(files, path, {options.segment_bytes, options.without_holes}));
   return open(files, path, options);
 }
 
@@ -299,7 +399,8 @@ Result<RecordNumbers> Journal::numbers() {
   VARVE_ASSIGN(const auto held, impl_->writer_guard.lock(impl_->tail_mutex));
   VARVE_TRY(impl_->count_records());
   impl_->counted = true;
-  return RecordNumbers{impl_->first_number, impl_->first_number + *impl_->records};
+  return RecordNumbers{impl_->first_number + impl_->start.ordinal,
+                       impl_->first_number + *impl_->records};
 }
 
 Result<std::uint64_t> Journal::append_numbered(std::span<const std::span<const std::byte>> payloads,
@@ -316,9 +417,7 @@ Result<std::uint64_t> Journal::append_numbered(std::span<const std::span<const s
 }
 
 Result<Position> Journal::drop_before(Position position) {
-  VARVE_ASSIGN(const std::string generation,
-               trim_log(*impl_, [&](FrozenLog& log) { return log.keep_from(position); }));
-  return Position{generation_id(generation), 0};
+  return trim_log(*impl_, [&](FrozenLog& log) { return log.keep_from(position); });
 }
 
 Result<void> Journal::drop_before_number(std::uint64_t number) {
@@ -326,7 +425,8 @@ Result<void> Journal::drop_before_number(std::uint64_t number) {
     if (number > log.end_number()) {
       return number_ahead(number, log.end_number(), impl_->path);
     }
-    if (number <= log.first_number()) {
+    number = std::max(number, log.first_number());  // a lazy drop may have left records to remove
+    if (number == log.base_number()) {
       return std::nullopt;
     }
     VARVE_ASSIGN(const LogPlace from, log.place_of_number(number));
@@ -347,7 +447,7 @@ Result<void> Journal::truncate_after(std::uint64_t number) {
       return std::nullopt;
     }
     VARVE_ASSIGN(const LogPlace to, log.place_of_number(number + 1));
-    return Trim{log.first_number(), {}, to, number + 1};
+    return Trim{log.base_number(), {}, to, number + 1, log.start()};
   }));
   return {};
 }

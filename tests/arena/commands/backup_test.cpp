@@ -111,6 +111,7 @@ TEST_F(ArenaBackup, AStoreThatKeepsChangingIsNotCopied) {
   const StoreLock lock = locked_by_another(files_);
   files_.set_hook([&](const io::Call& call) {
     if (call.kind == io::CallKind::write && call.path.ends_with("format.json")) {
+      ASSERT_TRUE(files_.set_size("/store/seg_0.bin", 1));  // a pin is no help against this
       ASSERT_TRUE(files_.erase("/store/seg_0.bin"));
       put(files_, "/store/seg_0.bin", k_log);
     }

@@ -106,8 +106,7 @@ TEST(Structure, LengthsOfSegments) {
   put(files, "/s/format.json", R"({"magic":"HMS_ARENA","version":3,"segment_size":67108864})");
   put(files, "/s/seg_0.bin", three_frames());
   put(files, "/s/seg_1.bin", "");
-  EXPECT_EQ(verify(files, "/s").words(),
-            "trimmed-copy trimmed-copy no-checksum-sidecar segment-empty");
+  EXPECT_EQ(verify(files, "/s").words(), "trimmed-copy no-checksum-sidecar segment-empty");
   // Without its marker, the early end is not a planned one.
   ASSERT_TRUE(files.set_size("/s/seg_0.bin", 90).has_value());
   ASSERT_TRUE(files.set_size("/s/seg_0.bin", k_step_bytes).has_value());

@@ -100,7 +100,8 @@ TEST(ArenaWalker, HurtFramesInARowAreOneGap) {
     put(files, "/s/seg_1.bin", marker());
     const Verified verified = verify(*open_view(files, "/s", {}, k_half_step));
     EXPECT_EQ(verified.words(Severity::warning), "crc@" + std::to_string(first.size()));
-    EXPECT_EQ(verified.report.lost_records, 1U);
+    EXPECT_EQ(verified.report.lost_records, behind.empty() ? 1U : 2U);
+    EXPECT_EQ(verified.report.unknown_records, behind.empty() ? 1U : 0U);
   }
 }
 

@@ -6,33 +6,12 @@
 #include "arena/format.hpp"
 #include "io/read_meter.hpp"
 #include "store/restore.hpp"
-#include "tests/arena/crash_checks.hpp"
+#include "tests/arena/short_log.hpp"
 #include "tests/arena/transactions.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::arena::test {
 namespace {
-
-JournalOptions restarting(std::uint64_t segment_bytes) {
-  JournalOptions options = quiet_options();
-  options.segment_bytes = segment_bytes;
-  options.keep_valid_prefix = true;
-  return options;
-}
-
-Result<void> extend_log(Journal& journal, std::uint64_t count) {
-  VARVE_ASSIGN(const RecordNumbers numbers, journal.numbers());
-  std::vector<std::string> texts;
-  for (std::uint64_t i = 0; i < count; ++i) {
-    texts.push_back(crash_payload(numbers.end + i));
-  }
-  return journal.append_all(spans_of(texts), true);
-}
-
-bool reads_back(LogReader& reader, std::uint64_t number) {
-  const auto record = reader.read_number(number);
-  return record && *record && base::as_text((*record)->payload) == crash_payload(number);
-}
 
 TEST(ArenaShortSegments, MatchAModelWithAndWithoutHardLinks) {
   for (const io::Mount mount : {io::Mount::local, io::Mount::fuse}) {
@@ -81,8 +60,13 @@ TEST(ArenaShortSegments, LostRecordsAreNoPlannedEnd) {
     put(files, "/log/seg_0.bin", left);
     EXPECT_EQ(verify(files, "/log").words(Severity::warning),
               fmt::format("early-end@{}", first.size()));
-    EXPECT_EQ(LogReader::open(files, "/log").value()->read_number(5).error().reason, "early-end");
+    const auto reader = LogReader::open(files, "/log").value();
+    EXPECT_TRUE(reads_back(*reader, 0));
+    EXPECT_EQ(reader->read_number(1).error().reason, "early-end");
+    EXPECT_TRUE(reads_back(*reader, 5));  // by the stored counts
   }
+  ASSERT_TRUE(files.erase("/log/.varve-counts"));
+  EXPECT_EQ(LogReader::open(files, "/log").value()->read_number(5).error().reason, "early-end");
 }
 
 TEST(ArenaShortSegments, DropsRunBesideAppendsAndTruncations) {
@@ -120,7 +104,10 @@ TEST(ArenaShortSegments, CostsDoNotGrowWithTheLog) {
     const auto journal = Journal::open_or_create(files, path, restarting(k_segment)).value();
     ASSERT_TRUE(extend_log(*journal, records));
     const auto reader = LogReader::open(files, path).value();
-    EXPECT_GT(cost([&] { return reads_back(*reader, records - 1); }), 10 * k_segment);
+    EXPECT_LT(cost([&] { return reads_back(*reader, records - 1); }), 2 * k_segment);
+    for (std::uint64_t number = records; number > 0; number -= 5) {  // finds the marks
+      ASSERT_TRUE(reads_back(*reader, number - 1));
+    }
     std::uint64_t bytes = 0;
     for (std::uint64_t i = 0; i < 100; ++i) {
       bytes += cost([&] { return reads_back(*reader, i * 7919 % records); });

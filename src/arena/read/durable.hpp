@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// For a reader that must not pass on a record which a power failure could take back.
+#pragma once
+
+#include "arena/read/store_map.hpp"
+
+namespace varve::arena {
+
+// Makes the frames of the map's generation before `end` durable. The caller has read them. Nothing
+// is synced where the writer is known to have done so: it syncs a segment before it begins the
+// next, and may keep committed_end. Needs no write access. Returns a place up to which frames are
+// durable.
+Result<LogPlace> make_durable(const StoreMap& map, LogPlace end);
+
+// Makes durable that this is the live generation, whose predecessor may lack some of its records.
+Result<void> make_generation_durable(const StoreMap& map);
+
+}  // namespace varve::arena

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The half of a LogReader that reads frames at known places, and follows the writer's changes.
+//
+// A read first tries the place as given: one read of a cached file, the frames' checks, and a stat
+// that shows whether the generation is still live. Only if that fails does it find out why: a stale
+// position, the end of a segment or of the log, an append in progress, or damage. The segments are
+// listed again only when they have changed.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "arena/read/log_walk.hpp"
+#include "varve/arena_reader.hpp"
+
+namespace varve::arena {
+
+// One thread at a time. Payloads are valid until the next read.
+class PositionReader {
+ public:
+  // read_frames() skips no more than this.
+  static constexpr std::uint64_t k_max_skipped_bytes = 4096;
+
+  PositionReader(io::FileSystem& files, std::string path, const ReaderOptions& options);
+
+  // Maps the store. This must succeed once before any other call.
+  Result<void> remap();
+  // The same, unless only frames were appended or dropped lazily since then.
+  Result<void> refresh();
+  // Whether the map's generation is still live. Updates the map's start.
+  bool is_current();
+
+  const StoreMap& map() const { return map_; }
+  const std::string& path() const { return path_; }
+  // How many live directories this reader has met.
+  std::uint64_t directories() const { return directories_; }
+  // Of the record that was read last.
+  const FrameHeader& last_header() const { return last_header_; }
+  Position position_at(LogPlace place) const {
+    return {generation_, map_.geometry.global_offset(place.segment, place.offset)};
+  }
+
+  // The record at the position; with `cross_segments` also the first one after a segment's end.
+  Result<std::optional<Record>> find(Position position, bool cross_segments);
+  // Skips `skip` frames from `from` on, and returns up to `limit` valid ones, as they are stored.
+  // Stops at anything unusual, which find() explains. The caller checks is_current() afterwards.
+  std::span<const Record> read_frames(Position from, std::uint64_t skip, std::size_t limit);
+  // Applies ReaderOptions::durable to the records before `end`, which were just read.
+  Result<void> settle(Position end);
+
+ private:
+  struct OpenSegment {
+    std::uint64_t number = 0;
+    std::unique_ptr<io::File> file;
+  };
+
+  bool has_same_names();
+  const io::File* segment_file(std::uint64_t number);
+  Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload);
+  Error in_store(Error error) const;
+  std::optional<Record> read_directly(Position position);
+  Result<std::optional<Record>> investigate(Position position, bool cross_segments);
+  Result<void> require_boundary(const SegmentImage& image, Position position, LogPlace place);
+  Result<void> require_torn(const SegmentContext& segment, const RunEnd& at) const;
+  Result<void> require_true_end(const SegmentContext& segment, const RunEnd& at);
+
+  io::FileSystem& files_;
+  const std::string path_;
+  const ReaderOptions options_;
+  StoreMap map_;
+  std::uint64_t generation_ = 0;
+  io::FileIdentity live_;
+  std::optional<io::FileIdentity> quiet_arena_;  // any change of a name in it changes this
+  std::unique_ptr<io::File> first_record_;       // null if there is none
+  std::uint64_t directories_ = 0;
+  std::vector<OpenSegment> open_;  // by number, modulo its size
+  std::uint64_t last_opened_ = 0;
+  std::size_t batch_bytes_ = 0;  // of the frames that were read last
+  std::optional<LogPlace> checked_end_;
+  std::optional<LogPlace> checked_boundary_;
+  std::optional<std::uint64_t> durable_end_;  // a global offset
+  FrameHeader last_header_;
+  std::vector<Record> records_;
+  base::Buffer data_;
+  base::Buffer room_;
+  base::Bytes plain_;
+};
+
+}  // namespace varve::arena

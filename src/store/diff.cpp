@@ -176,11 +176,14 @@ class DiffSide {
     const std::size_t end = taken_ + rows_.size();
     for (indexed_ = std::max(indexed_, taken_); indexed_ < end; ++indexed_) {
       index_.emplace(rows_[indexed_ - taken_].key, indexed_);
+      ++search_steps_;
     }
+    ++search_steps_;
     const auto found = index_.lower_bound({key, 0});
     return (found != index_.end() && found->first == key ? found->second : end) - taken_;
   }
 
+  std::uint64_t search_steps() const { return search_steps_; }
   bool failed() const { return error_.has_value(); }
   // The result of the scan, once its last row has been read.
   Result<Verdict> outcome() const {
@@ -231,6 +234,7 @@ class DiffSide {
   std::size_t taken_ = 0;
   std::size_t indexed_ = 0;  // up to this number the rows of the window are in the index
   std::set<std::pair<std::string_view, std::size_t>> index_;
+  std::uint64_t search_steps_ = 0;
 };
 
 // How many rows to skip on each side to come to the nearest pair of equal rows; all of both windows
@@ -264,6 +268,7 @@ Result<DiffSummary> with_verdict(DiffSummary summary, const DiffSide& a, const D
   VARVE_ASSIGN(const Verdict verdict_a, a.outcome());
   VARVE_ASSIGN(const Verdict verdict_b, b.outcome());
   summary.verdict = worse(verdict_a, verdict_b);
+  summary.search_steps = a.search_steps() + b.search_steps();
   return summary;
 }
 

@@ -29,6 +29,7 @@ struct DiffSummary {
   std::uint64_t only_b = 0;
   Verdict verdict = Verdict::clean;  // the worse of the two scans
   bool stopped = false;              // the counts are incomplete
+  std::uint64_t search_steps = 0;    // rows that were indexed or looked up to find common ones
 };
 
 // Receives a row that only one store has, as a JSON line without a line feed. False stops the diff.

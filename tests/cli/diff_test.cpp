@@ -2,30 +2,35 @@
 // `varve diff` on stores that differ in many places.
 #include <gmock/gmock.h>
 
-#include <chrono>
-
+#include "store/diff.hpp"
 #include "tests/cli/fake_format.hpp"
 
 namespace varve::test {
 namespace {
 
 TEST(Diff, TakesNoLongerForADifferenceBecauseThereAreMany) {
-  std::string a = "LINES 1\n";
-  std::string b = a;
-  for (int i = 0; i < 60'000; ++i) {
-    const std::string row = std::to_string(i) + " row";
-    a += row + '\n';
-    b += row + (i % 4 == 0 ? " changed\n" : "\n");
+  for (const std::uint64_t rows : {6000U, 60'000U}) {
+    std::string a = "LINES 1\n";
+    std::string b = a;
+    for (std::uint64_t i = 0; i < rows; ++i) {
+      const std::string row = std::to_string(i) + " row";
+      a += row + '\n';
+      b += row + (i % 4 == 0 ? " changed\n" : "\n");
+    }
+    const ScratchDirectory scratch;
+    FindingList findings;
+    const auto input = [&](const char* name, const std::string& text) {
+      write_file(scratch / name, text);
+      return store::DiffInput{
+          lines_format().open(io::posix_file_system(), (scratch / name).string(), {}).value(),
+          findings};
+    };
+    const auto found = store::diff(input("a", a), input("b", b), {}, {}, nullptr, {}).value();
+    EXPECT_EQ(std::tuple(found.same, found.only_a, found.only_b),
+              std::tuple(rows / 4 * 3, rows / 4, rows / 4));
+    EXPECT_GT(found.search_steps, rows / 4);
+    EXPECT_LT(found.search_steps, 2 * rows);
   }
-  const ScratchDirectory scratch;
-  write_file(scratch / "a", a);
-  write_file(scratch / "b", b);
-  const auto begin = std::chrono::steady_clock::now();
-  const RunResult result = run_fake(
-      {"diff", "--only", "log", "--brief", (scratch / "a").string(), (scratch / "b").string()});
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(15));
-  EXPECT_EQ(result.exit_code, 4) << result.err;
-  EXPECT_EQ(result.out, "log: 45,000 rows the same, 15,000 only in A, 15,000 only in B\n");
 }
 
 TEST(Diff, FindsARepeatedRowAtItsNextPlace) {

@@ -9,6 +9,7 @@
 #include "cli/exit_codes.hpp"
 #include "io/read_meter.hpp"
 #include "model/descriptor.hpp"
+#include "model/snapshot.hpp"
 #include "store/diff.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -56,6 +57,9 @@ class FaceComparison {
   Result<store::DiffSummary> compare(Face face) {
     VARVE_ASSIGN(ScanRequest request, scan_request(session_, a_, face));
     request.partial = true;
+    if (face == Face::state && !session_.has("only")) {  // the records have been compared
+      request.options[model::k_optional_state_option] = "1";
+    }
     // One thread compares, so more threads than this only cost memory.
     constexpr unsigned k_max_default_threads = 4;
     if (request.threads == 0) {
@@ -86,6 +90,8 @@ class FaceComparison {
                                  bool print, store::DiffCensus census) {
     VARVE_ASSIGN(auto view_a, open_view(session_, a_));
     VARVE_ASSIGN(auto view_b, open_view(session_, b_));
+    VARVE_TRY(model::share_snapshot(*view_a, held_a_));
+    VARVE_TRY(model::share_snapshot(*view_b, held_b_));
     return store::diff({std::move(view_a), to_a}, {std::move(view_b), to_b}, request,
                        render_options(session_, a_), print ? handler(request.face) : nullptr,
                        census);
@@ -138,6 +144,8 @@ class FaceComparison {
   FindingList& findings_a_;
   FindingList& findings_b_;
   std::unique_ptr<model::StateCensus> census_;
+  model::Snapshot held_a_;  // both faces are those of one moment
+  model::Snapshot held_b_;
   bool census_made_ = false;
 };
 

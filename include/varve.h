@@ -370,7 +370,12 @@ enum {
    * Damage in records that are known to have been durable is still refused. */
   VARVE_LOG_KEEP_VALID_PREFIX = 2,
   /* Make no sparse, short segments. Drops and truncations then copy all that they keep. */
-  VARVE_LOG_FILL_SEGMENTS = 4
+  VARVE_LOG_FILL_SEGMENTS = 4,
+  /* A drop only notes the first record, and removes a segment once all its records are dropped.
+   * Since 0.4. */
+  VARVE_LOG_LAZY_DROP = 16,
+  /* Make segments about as long as their records, for tools that ignore holes. Since 0.4. */
+  VARVE_LOG_WITHOUT_HOLES = 32
 };
 
 /* As varve_log_open_with_key(), with a sum of these flags. Since 0.3. */
@@ -424,6 +429,16 @@ varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, va
 varve_code varve_log_reader_open_with_key(const char* path, const char* key_file,
                                           varve_log_reader** reader, varve_error** error);
 
+/* Flags of varve_log_reader_open_with_flags(). */
+enum {
+  /* Return a record only once it is durable, syncing its segment if the writer has not. */
+  VARVE_LOG_READER_DURABLE = 1
+};
+
+/* As varve_log_reader_open_with_key(), with a sum of these flags. Since 0.4. */
+varve_code varve_log_reader_open_with_flags(const char* path, const char* key_file, uint32_t flags,
+                                            varve_log_reader** reader, varve_error** error);
+
 /* Returns the position at which the log starts. Since 0.2. */
 varve_code varve_log_reader_first(varve_log_reader* reader, varve_position* first,
                                   varve_error** error);
@@ -446,6 +461,12 @@ varve_code varve_log_reader_first_number(varve_log_reader* reader, uint64_t* fir
  * record before it, which this reader returned last, was replaced. Since 0.2. */
 varve_code varve_log_reader_read_number(varve_log_reader* reader, uint64_t number, uint32_t wait_ms,
                                         varve_bytes* payload, varve_error** error);
+
+/* As varve_log_reader_read_number(), for up to `limit` consecutive records. `count` receives how
+ * many of `payloads` were set; only 0 means the end of the log. Since 0.4. */
+varve_code varve_log_reader_read_batch(varve_log_reader* reader, uint64_t number, size_t limit,
+                                       uint32_t wait_ms, varve_bytes* payloads, size_t* count,
+                                       varve_error** error);
 
 /* Frees the reader. Since 0.2. */
 void varve_log_reader_close(varve_log_reader* reader);

@@ -50,6 +50,14 @@ arena::Durability native_durability(int sync) {
   return sync != 0 ? arena::Durability::synced : arena::Durability::written;
 }
 
+Result<void> require_known_flags(std::uint32_t flags, std::uint32_t known) {
+  if ((flags & ~known) != 0) {
+    return fail(ErrorCode::invalid_argument, "flags",
+                "this version does not know one of the flags");
+  }
+  return {};
+}
+
 }  // namespace
 
 extern "C" {
@@ -70,10 +78,11 @@ varve_code varve_log_open_with_flags(const char* path, const char* key_file, uin
     *log = nullptr;
     arena::JournalOptions options;
     options.key_file = key_file != nullptr ? key_file : "";
-    if (flags > (VARVE_LOG_CREATE | VARVE_LOG_KEEP_VALID_PREFIX | VARVE_LOG_FILL_SEGMENTS)) {
-      return fail(ErrorCode::invalid_argument, "flags",
-                  "this version does not know one of the flags");
-    }
+    VARVE_TRY(require_known_flags(flags, VARVE_LOG_CREATE | VARVE_LOG_KEEP_VALID_PREFIX |
+                                             VARVE_LOG_FILL_SEGMENTS | VARVE_LOG_LAZY_DROP |
+                                             VARVE_LOG_WITHOUT_HOLES));
+    options.lazy_drop = (flags & VARVE_LOG_LAZY_DROP) != 0;
+    options.without_holes = (flags & VARVE_LOG_WITHOUT_HOLES) != 0;
     options.keep_valid_prefix = (flags & VARVE_LOG_KEEP_VALID_PREFIX) != 0;
     if ((flags & VARVE_LOG_FILL_SEGMENTS) != 0) {
       options.segment_bytes = 0;
@@ -187,10 +196,17 @@ varve_code varve_log_reader_open(const char* path, varve_log_reader** reader, va
 
 varve_code varve_log_reader_open_with_key(const char* path, const char* key_file,
                                           varve_log_reader** reader, varve_error** error) {
+  return varve_log_reader_open_with_flags(path, key_file, 0, reader, error);
+}
+
+varve_code varve_log_reader_open_with_flags(const char* path, const char* key_file, uint32_t flags,
+                                            varve_log_reader** reader, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr && reader != nullptr, "path and reader"));
     *reader = nullptr;
-    const arena::ReaderOptions options{key_file != nullptr ? key_file : ""};
+    VARVE_TRY(require_known_flags(flags, VARVE_LOG_READER_DURABLE));
+    const arena::ReaderOptions options{key_file != nullptr ? key_file : "",
+                                       (flags & VARVE_LOG_READER_DURABLE) != 0};
     VARVE_ASSIGN(auto opened,
                  arena::LogReader::open(io::posix_file_system(),
                                         store::store_path(io::posix_file_system(), path), options));
@@ -247,6 +263,22 @@ varve_code varve_log_reader_read_number(varve_log_reader* reader, uint64_t numbe
                  reader->reader->read_number(number, std::chrono::milliseconds(wait_ms)));
     *payload =
         found ? varve_bytes{found->payload.data(), found->payload.size()} : varve_bytes{nullptr, 0};
+    return {};
+  });
+}
+
+varve_code varve_log_reader_read_batch(varve_log_reader* reader, uint64_t number, size_t limit,
+                                       uint32_t wait_ms, varve_bytes* payloads, size_t* count,
+                                       varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && payloads != nullptr && count != nullptr,
+                         "reader, payloads and count"));
+    *count = 0;
+    VARVE_ASSIGN(const auto found,
+                 reader->reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
+    for (const arena::NumberedRecord& record : found) {
+      payloads[(*count)++] = {record.payload.data(), record.payload.size()};
+    }
     return {};
   });
 }

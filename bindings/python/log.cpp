@@ -43,8 +43,8 @@ std::vector<PositionPair> append_records(arena::Journal& journal,
 // reader, because a thread of the parent may have been waiting in this one.
 class SharedLogReader {
  public:
-  SharedLogReader(const std::string& path, const std::string& key_file)
-      : files_(io::posix_file_system().anchored()), path_(path), key_file_(key_file) {
+  SharedLogReader(const std::string& path, const std::string& key_file, bool durable)
+      : files_(io::posix_file_system().anchored()), path_(path), options_{key_file, durable} {
     reader();
   }
 
@@ -78,22 +78,23 @@ class SharedLogReader {
     return unwrap(reader().first_number());
   }
 
-  // (position, payload), or None.
-  py::object numbered(std::uint64_t number, std::uint32_t wait_ms) {
-    std::optional<arena::NumberedRecord> found;
-    std::string payload;
+  // A list of (position, payload).
+  py::list numbered(std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
+    std::vector<std::pair<PositionPair, std::string>> copies;
     {
       const InHandle away;
       const std::scoped_lock lock(open_.get().mutex);
-      found = unwrap(reader().read_number(number, std::chrono::milliseconds(wait_ms)));
-      if (found) {
-        payload = base::as_text(found->payload);
+      const auto found =
+          unwrap(reader().read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
+      for (const arena::NumberedRecord& record : found) {
+        copies.emplace_back(pair_of(record.position), base::as_text(record.payload));
       }
     }
-    if (!found) {
-      return py::none();
+    py::list out;
+    for (const auto& [position, payload] : copies) {
+      out.append(py::make_tuple(position, py::bytes(payload)));
     }
-    return py::make_tuple(pair_of(found->position), py::bytes(payload));
+    return out;
   }
 
   void close() {
@@ -109,7 +110,7 @@ class SharedLogReader {
     }
     std::unique_ptr<arena::LogReader>& own = open_.get().reader;
     if (!own) {
-      own = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), {key_file_}));
+      own = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), options_));
     }
     return *own;
   }
@@ -121,7 +122,7 @@ class SharedLogReader {
 
   io::FileSystem& files_;
   std::string path_;
-  std::string key_file_;
+  arena::ReaderOptions options_;
   std::atomic<bool> closed_ = false;
   io::PerProcess<Open> open_;
 };
@@ -132,12 +133,15 @@ void define_log(py::module_& module) {
   const py::call_guard<InHandle> without_gil;
   py::class_<arena::Journal>(module, "Log")
       .def(py::init([](const std::string& path, const std::string& key_file, bool create,
-                       bool keep_valid_prefix, std::optional<std::uint64_t> segment_bytes) {
+                       bool keep_valid_prefix, std::optional<std::uint64_t> segment_bytes,
+                       bool lazy_drop, bool without_holes) {
         const InHandle away;
         arena::JournalOptions options;
         options.key_file = key_file;
         options.keep_valid_prefix = keep_valid_prefix;
         options.segment_bytes = segment_bytes;
+        options.lazy_drop = lazy_drop;
+        options.without_holes = without_holes;
         const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
         io::FileSystem& files = io::posix_file_system();
         return unwrap(open(files, store::store_path(files, path), options));
@@ -192,7 +196,7 @@ void define_log(py::module_& module) {
           without_gil)
       .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
   py::class_<SharedLogReader>(module, "LogReader")
-      .def(py::init<const std::string&, const std::string&>(), without_gil)
+      .def(py::init<const std::string&, const std::string&, bool>(), without_gil)
       .def("first", &SharedLogReader::first, without_gil)
       .def("record", &SharedLogReader::record)
       .def("first_number", &SharedLogReader::first_number, without_gil)

@@ -89,6 +89,25 @@ static void use_numbers(const char* directory) {
   CHECK(first == 70 && end == 70);
   varve_log_reader_close(reader);
   check_ok(varve_log_close(log, &error), &error, "close");
+
+  const varve_bytes three[] = {{"a", 1}, {"bb", 2}, {"ccc", 3}};
+  varve_bytes batch[4] = {{NULL, 0}};
+  size_t count = 0;
+  varve_position start = {0, 0};
+  check_ok(varve_log_open_with_flags(path, NULL, VARVE_LOG_LAZY_DROP | VARVE_LOG_WITHOUT_HOLES,
+                                     &log, &error),
+           &error, "open an outbox");
+  CHECK(varve_log_reader_open_with_flags(path, NULL, 1U << 31, &reader, NULL) ==
+        VARVE_INVALID_ARGUMENT);
+  check_ok(varve_log_reader_open_with_flags(path, NULL, VARVE_LOG_READER_DURABLE, &reader, &error),
+           &error, "open a durable reader");
+  check_ok(varve_log_append_numbered(log, three, 3, 0, &first, &error), &error, "append");
+  check_ok(varve_log_drop_before_number(log, 71, &error), &error, "drop lazily");
+  check_ok(varve_log_reader_first(reader, &start, &error), &error, "first");
+  check_ok(varve_log_reader_read_batch(reader, 71, 4, 0, batch, &count, &error), &error, "batch");
+  CHECK(start.offset == 17 && count == 2 && batch[0].size == 2 && batch[1].size == 3);
+  varve_log_reader_close(reader);
+  check_ok(varve_log_close(log, &error), &error, "close");
 }
 
 int main(int argc, char** argv) {

@@ -78,19 +78,24 @@ class Log:
 
     With `keep_valid_prefix`, a log restarts after a power failure: it keeps its valid records under
     their numbers and saves the rest in lost+found, unless that is known to have been durable.
-    `segment_bytes` bounds what a drop or truncation copies (default: 4 to 12 MiB; 0: no bound)."""
+    `segment_bytes` bounds what a drop or truncation copies (default: 4 to 12 MiB; 0: no bound).
+    With `lazy_drop`, a drop only notes the first record, and removes whole segments later.
+    `without_holes` makes segments about as long as their records, for tools such as plain tar."""
 
     def __init__(self, path: _Path, key_file: _Path | None = None, *,
-                 keep_valid_prefix: bool = False, segment_bytes: int | None = None) -> None:
+                 keep_valid_prefix: bool = False, segment_bytes: int | None = None,
+                 lazy_drop: bool = False, without_holes: bool = False) -> None:
         self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False,
-                                  keep_valid_prefix, segment_bytes)
+                                  keep_valid_prefix, segment_bytes, lazy_drop, without_holes)
 
     @classmethod
     def open_or_create(cls, path: _Path, *, keep_valid_prefix: bool = False,
-                       segment_bytes: int | None = None) -> Log:
+                       segment_bytes: int | None = None, lazy_drop: bool = False,
+                       without_holes: bool = False) -> Log:
         """Opens a log, and first creates it if `path` is missing or an empty directory."""
         log = cls.__new__(cls)
-        log._native = _varve.Log(os.fsencode(path), b"", True, keep_valid_prefix, segment_bytes)
+        log._native = _varve.Log(os.fsencode(path), b"", True, keep_valid_prefix, segment_bytes,
+                                 lazy_drop, without_holes)
         return log
 
     def append(self, payload: bytes, sync: bool = True) -> Position:
@@ -149,10 +154,12 @@ class Log:
 
 
 class LogReader:
-    """Reads an arena by position or number, without a lock, while any process writes."""
+    """Reads an arena by position or number, without a lock, while any process writes. With
+    `durable`, it returns a record only once that is on disk, and syncs it if the writer has not."""
 
-    def __init__(self, path: _Path, key_file: _Path | None = None) -> None:
-        self._native = _varve.LogReader(os.fsencode(path), os.fsencode(key_file or ""))
+    def __init__(self, path: _Path, key_file: _Path | None = None, *,
+                 durable: bool = False) -> None:
+        self._native = _varve.LogReader(os.fsencode(path), os.fsencode(key_file or ""), durable)
 
     def first(self) -> Position:
         """The position at which the log starts."""
@@ -182,8 +189,19 @@ class LogReader:
         """The record with this number, or None if it is the next to be appended and does not
         arrive within `wait` seconds. Raises varve.Error with the reason "number-dropped",
         "number-ahead", or "truncated" if the record that was read before it has been replaced."""
-        found = _wait_for(functools.partial(self._native.numbered, _number(number)), wait)
-        return None if found is None else NumberedRecord(number, Position(*found[0]), found[1])
+        found = self.read_batch(number, 1, wait)
+        return found[0] if found else None
+
+    def read_batch(self, number: int, limit: int = 1000,
+                   wait: float | None = 0) -> list[NumberedRecord]:
+        """As `read_number`, for up to `limit` consecutive records. It may return fewer although the
+        log has more; only an empty list means the end."""
+        if operator.index(limit) < 1:
+            raise ValueError(f"a batch must allow at least one record, not {limit}")
+        read = functools.partial(self._native.numbered, _number(number), limit)
+        found = _wait_for(lambda wait_ms: read(wait_ms) or None, wait)
+        return [NumberedRecord(at, Position(*position), payload)
+                for at, (position, payload) in enumerate(found or (), number)]
 
     def numbered_records(self, start: int | None = None,
                          wait: float | None = 0) -> Iterator[NumberedRecord]:

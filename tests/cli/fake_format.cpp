@@ -448,13 +448,13 @@ std::span<const Format* const> fake_formats() {
 namespace {
 
 RunResult run_here(std::span<const Format* const> over, const std::vector<std::string>& arguments,
-                   const std::string& input) {
+                   const std::string& input, io::FileSystem& files = io::posix_file_system()) {
   const int in = ::memfd_create("in", MFD_CLOEXEC);
   EXPECT_EQ(::write(in, input.data(), input.size()), static_cast<ssize_t>(input.size()));
   ::lseek(in, 0, SEEK_SET);
   const int out = ::memfd_create("out", MFD_CLOEXEC);
   const int err = ::memfd_create("err", MFD_CLOEXEC);
-  const cli::Context context{over, io::posix_file_system(), io::system_environment(), in, out, err};
+  const cli::Context context{over, files, io::system_environment(), in, out, err};
   RunResult result;
   result.exit_code = cli::run(context, arguments);
   ::close(in);
@@ -464,6 +464,10 @@ RunResult run_here(std::span<const Format* const> over, const std::vector<std::s
 }
 
 }  // namespace
+
+RunResult run_on(io::FileSystem& files, const std::vector<std::string>& arguments) {
+  return run_here(formats(), arguments, {}, files);
+}
 
 RunResult run_fake(const std::vector<std::string>& arguments, const std::string& input) {
   return run_here(fake_formats(), arguments, input);

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""An operator's routine with a log in use: backups, following, repairs, odd file systems."""
+import json
+import os
+import random
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import varve
+
+VARVE = os.path.abspath(os.environ["VARVE"])
+
+
+def rot(path, offset=100):
+    """Flips a bit as a disk does, without changing the file's times."""
+    before = path.stat()
+    with path.open("r+b") as file:
+        byte = os.pread(file.fileno(), 1, offset)[0]
+        os.pwrite(file.fileno(), bytes([byte ^ 1]), offset)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+class Routine(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(scratch.name)
+        self.log = self.filled("wal")
+
+    def filled(self, path):
+        log = varve.Log.open_or_create(path, segment_bytes=10200, lazy_drop=True,
+                                       without_holes=True)
+        self.addCleanup(log.close)
+        log.append_numbered(random.Random(n).randbytes(1000) for n in range(55))
+        return log
+
+    def varve(self, *words, code=0, given=None):
+        done = subprocess.run([VARVE, *map(str, words)], input=given, capture_output=True,
+                              text=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def night(self, *more, store="wal"):
+        report = json.loads(self.varve("backup", store, "--into", "b", "--json", *more))
+        return Path(report["detail"]["target"])
+
+    def numbers(self, *words):
+        return [json.loads(line)["number"] for line in self.varve(*words, "--numbers").splitlines()]
+
+    def test_a_backup_shares_renamed_segments_but_not_a_rotten_one(self):
+        def links(backup):
+            return [path.stat().st_nlink for path in sorted(backup.rglob("seg_*"))]
+        rot(self.night() / "wal/seg_2.bin")
+        self.assertEqual(links(self.night()), [2, 2, 1, 2, 2, 1])
+        self.log.drop_before_number(23)
+        last = self.night()
+        self.assertEqual(links(last), [2, 3, 3, 1])
+        self.varve("restore", last, "-o", "back")
+        self.varve("salvage", "wal", "-o", "salvaged")
+        for copy in ("back", "salvaged"):
+            self.varve("diff", "wal", copy)
+            self.assertEqual(self.numbers("cat", copy), list(range(23, 55)))
+
+    def test_pruning_takes_only_unused_backups_of_this_store(self):
+        self.filled("other/wal")
+        Path("b/lost+found").mkdir(parents=True)
+        self.varve("backup", "wal", "-o", "b/by-hand")
+        foreign = self.night(store="other/wal")
+        used, old, recent = (self.night() for _ in range(3))
+        with varve.Log(used) as log:
+            log.append(b"only here")
+        self.night("--keep-last", 1, "--dry-run")
+        self.assertTrue(old.exists())
+        new = self.night("--keep-last", 2)
+        self.assertCountEqual(Path("b").iterdir(),
+                              [Path("b/lost+found"), Path("b/by-hand"), foreign, used, recent, new])
+        for words in (["--into", "b", "--keep-last", 0], ["-o", "x", "--keep-last", 1],
+                      ["--into", "wal/b"]):
+            self.varve("backup", "wal", *words, code=64)
+
+    def test_another_queue_at_the_same_path_is_another_store(self):
+        for _ in range(2):
+            self.varve("init", "--format", "tay", "jobs")
+            self.night("--keep-last", 1, store="jobs")
+            shutil.rmtree("jobs")
+        self.assertEqual(len(os.listdir("b")), 2)
+
+    def test_a_damaged_backup_neither_prunes_nor_counts(self):
+        good = self.night()
+        rot(Path("wal/seg_5.bin"))
+        self.varve("backup", "wal", "--into", "b", "--keep-last", 1, code=2)
+        rot(Path("wal/seg_5.bin"))
+        self.night("--keep-last", 2)
+        self.assertTrue(good.exists())
+        last = self.night("--keep-last", 1)
+        self.assertEqual(list(Path("b").iterdir()), [last])
+
+    def test_a_consumer_continues_across_lazy_drops(self):
+        follow = ("follow", "wal", "--durable", "--cursor-file", "cursor", "--limit", 4)
+        with varve.LogReader("wal", durable=True) as reader:
+            for first in range(0, 20, 4):
+                self.log.drop_before_number(first - 1 if first % 8 else first)
+                self.assertEqual(self.numbers(*follow), list(range(first, first + 4)))
+                self.assertEqual([record.payload for record in reader.read_batch(first, 2)],
+                                 [random.Random(first + n).randbytes(1000) for n in range(2)])
+
+    def test_a_lazy_drop_leaves_the_store_of_an_engine_alone(self):
+        self.varve("init", "--format", "arena", "warm")
+        with self.assertRaises(varve.Error) as caught:
+            varve.Log("warm", lazy_drop=True)
+        self.assertEqual(caught.exception.reason, "not-bare")
+
+    def test_a_repair_shares_only_intact_sealed_segments(self):
+        os.mkdir("feed")
+        self.varve("init", "--format", "jss", "feed")
+        for n in range(4):
+            self.varve("seal", "feed")
+            self.varve("append", "feed", given=json.dumps(
+                {"kind": "create", "did": "did:plc:a", "collection": "a.b.c", "rkey": str(n),
+                 "record": {}}))
+        rot(sorted(Path("feed").glob("*.jss"))[-3], 290)
+        subprocess.run([VARVE, "salvage", "--replace", "feed"], capture_output=True, check=False)
+        self.varve("verify", "feed")
+        self.assertEqual([path.stat().st_nlink for path in sorted(Path("feed").glob("*.jss"))][-4:],
+                         [2, 1, 2, 1])
+
+    def test_removed_files_that_fuse_keeps_are_not_copied(self):
+        for name in (".fuse_hidden0000000400000001", ".nfs-notes"):
+            Path("wal", name).write_text("x")
+        self.assertEqual([path.name for path in self.night().glob("wal/.*")], [".nfs-notes"])
+
+    def test_on_an_overlay_a_lock_is_seen_and_a_lower_directory_is_replaced(self):
+        backup = self.night()
+        self.log.close()
+        os.mkdir("lower")
+        os.rename("wal", "lower/wal")
+        mount = ("mkdir -p top all && mount -t tmpfs none top && mkdir top/up top/work"
+                 " && mount -t overlay"
+                 " -o lowerdir=lower,upperdir=top/up,workdir=top/work,userxattr,xino=off none all")
+
+        def on_overlay(script):
+            command = ["env", "unshare", "-rm", "sh", "-c", f"{mount} && {script}", VARVE]
+            return subprocess.run(command, capture_output=True, text=True, check=False)
+        if on_overlay("flock all true").returncode:
+            self.skipTest("overlayfs cannot be mounted here")
+        done = on_overlay(f'"$0" restore {backup} -o all/wal --replace'
+                          f' && "$0" diff {backup} all/wal'
+                          ' && flock all/wal/.hms.lock "$0" backup all/wal -o live')
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(json.loads(Path("live/backup.json").read_text())["detail"]["lock"], "busy")
+
+
+if __name__ == "__main__":
+    unittest.main()

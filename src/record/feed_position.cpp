@@ -32,6 +32,11 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
   }
   VARVE_TRY(load_last_rows());
+  if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
+      !note_.is_unplaced(1)) {
+    options_.notify(
+        "--from applies only to an empty archive; --refetch all fetches earlier records");
+  }
   if (note_.exact_from_seq) {
     seq_ = last_placed() - static_cast<std::uint64_t>(note_.seq_offset);
   } else if (anchor_) {
@@ -254,9 +259,11 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
   return added;
 }
 
-Result<void> FeedPosition::set_quiet_until(std::int64_t time_us) {
+Result<void> FeedPosition::set_quiet_until(std::int64_t time_us, bool ends_resync) {
   note_.quiet_until_us = time_us;
-  note_.quiet_after_seq = next_row_ - 1;
+  const bool has_ended =
+      ends_resync || !ends_in_resync() || !has_rows() || note_.quiet_after_seq == last_placed();
+  note_.quiet_after_seq = last_placed() - (has_ended ? 0 : 1);
   return save_note();
 }
 

@@ -78,7 +78,11 @@ class FeedPosition final : private Overlap::Target {
   // Gives up the position, and asks for all accounts again. The rows stay.
   Result<void> start_over();
   // Remembers that the filter has matched nothing between the last row and this time.
-  Result<void> set_quiet_until(std::int64_t time_us);
+  // `ends_resync`: if the last row belongs to a resync, its host has finished that.
+  Result<void> set_quiet_until(std::int64_t time_us, bool ends_resync);
+  bool ends_in_resync() const {
+    return anchor_ && (is_sync(anchor_kind_) || is_kind(anchor_kind_, jss::Kind::create_resync));
+  }
 
   // Queues the event unless it is a repeat or filtered out. Its views must live until commit().
   // Cause::seqs_unusable if the event contradicts the position; causes of Overlap::offer().

@@ -90,6 +90,7 @@ Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
 }
 
 Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
+  ++fetched;
   VARVE_TRY(fetched_.add(row));
   return is_sync(row.kind) || is_kind(row.kind, jss::Kind::remove) ? Result<void>()
                                                                    : fetched_rows_.add(row);

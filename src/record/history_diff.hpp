@@ -72,6 +72,7 @@ class HistoryDiff {
 
   const Terms terms;
   RowSpool changes;
+  std::uint64_t fetched = 0;
   std::uint64_t unknown_records = 0;  // recorded ones of which the server says nothing
   std::vector<jss::IncompleteAccount> repaired;
 

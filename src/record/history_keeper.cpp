@@ -15,6 +15,8 @@ namespace varve::serve {
 namespace {
 
 constexpr std::string_view k_incomplete_accounts = "incomplete";
+// In the note's list, so that any later run finishes what --history has begun.
+constexpr const char* k_added_scope = "added accounts or collections";
 // Of a run that ends by itself.
 constexpr unsigned k_max_history_failures = 5;
 // The pause after a failure doubles, to about eight minutes.
@@ -182,7 +184,7 @@ Result<void> HistoryKeeper::follow_filter() {
 
 Result<void> HistoryKeeper::begin(const RecordHost& host) {
   std::set<std::string> refetched = position_.note().refetch;
-  const bool adds = options_.history && !is_covered_;
+  const bool adds = (options_.history || refetched.contains(k_added_scope)) && !is_covered_;
   const bool takes_all = refetched.contains(jss::k_all_accounts) || (adds && covered_.empty());
   HistoryScope scope = wanted_;
   if (!takes_all && adds) {
@@ -206,6 +208,10 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   job.has_all_collections = scope.collections == wanted_.collections;
   if (scope.empty()) {
     return finish();  // those accounts are no longer recorded
+  }
+  if (adds) {
+    VARVE_TRY(
+        position_.change_note([](jss::RecordNote& note) { note.refetch.insert(k_added_scope); }));
   }
   StreamAddress address = host.subscriber.address();
   address.legacy = false;  // that stream leaves out resyncs
@@ -231,6 +237,9 @@ Result<void> HistoryKeeper::append_block() {
     options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
                                 job.diff.terms.scope.text(), job.records,
                                 job.records == 1 ? "" : "s", job.deletes));
+    if (job.diff.fetched == 0) {
+      options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());
+    }
     if (!job.outcome->is_complete) {
       options_.notify("warning: " + job.host +
                       " lacks some of its earlier events, so the history may be incomplete");
@@ -264,12 +273,13 @@ Result<void> HistoryKeeper::finish() {
     scope.accounts.add(job.scope.accounts);
     scope.collections.add(job.scope.collections);
     VARVE_TRY(set_covered(std::move(scope)));
-  } else {
+  } else if (options_.history) {
     repaired_seq_ = job.diff.terms.last_seq;
   }
   VARVE_TRY(position_.change_note([&](jss::RecordNote& note) {
-    std::erase_if(note.refetch,
-                  [&](const std::string& name) { return job.refetched.contains(name); });
+    std::erase_if(note.refetch, [&](const std::string& name) {
+      return name == k_added_scope ? is_covered_ : job.refetched.contains(name);
+    });
     std::erase_if(note.incomplete, [&](const jss::IncompleteAccount& one) {
       return job.has_all_collections && job.scope.accounts.includes(one.did) &&
              std::ranges::count(job.diff.repaired, one) != 0;

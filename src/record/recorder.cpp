@@ -324,13 +324,17 @@ Flow<> Recorder::wait(const Turn& last) {
     failed.lack.reset();
   }
   failed.refusal = is_refusal(last) ? std::optional(last.error) : std::nullopt;
+  const bool key_refused = last.cause == Cause::key_refused;
+  const char* const advice =
+      key_refused ? "; check the key in VARVE_API_KEY or --api-key-file" : "";
   if (hosts_.all_refuse()) {
-    return turn(Cause::fatal, last.error);
+    Error error = last.error;
+    error.message += advice;
+    return turn(Cause::fatal, std::move(error));
   }
   if (attempt_.replayed && ++vain_replays_ >= k_max_vain_replays) {
     counters_.rewind_stuck = 1;
   }
-  const bool key_refused = last.cause == Cause::key_refused;
   counters_.key_refused |= key_refused ? 1U : 0U;
   ++counters_.retries;
   // Resuming at a seq is cheaper than a rewind, so a host that was working gets one more chance.
@@ -338,8 +342,7 @@ Flow<> Recorder::wait(const Turn& last) {
                                                !had_rows || last.cause != Cause::lost);
   options_.notify(fmt::format(
       "{}{}{}; {} in {:.1f} s", last.cause == Cause::lost && !failed.refusal ? "" : "warning: ",
-      last.error.text(), key_refused ? "; check the key in VARVE_API_KEY or --api-key-file" : "",
-      &host() == &failed ? "retrying" : "trying " + host().name,
+      last.error.text(), advice, &host() == &failed ? "retrying" : "trying " + host().name,
       static_cast<double>(wait_us) / 1e6));
   world_.wait(wait_us, [this] { return finished(); });
   return {};

@@ -113,6 +113,7 @@ class Recorder {
   Flow<> take_notice(const StreamChunk::Other& other);
   Result<void> set_aside(const StreamChunk& chunk, bool is_replay);
   Flow<> take_silence();
+  Flow<> vouch();
   SilenceFacts silence_facts(std::int64_t quiet_us) const;
   Flow<> rest(const SilenceFacts& facts, std::int64_t quiet_us);
   Flow<bool> probe_longer_rewinds();

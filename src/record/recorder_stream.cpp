@@ -310,14 +310,25 @@ Flow<> Recorder::take_silence() {
       position_.trust_next_replay();
       return turn(Cause::renewal);
     case SilenceRuling::vouch:
-      connection_.vouched = true;
-      VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us));
-      hosts_.progressed();
+      VARVE_TRY(vouch());
       break;
     case SilenceRuling::wait:
       break;
   }
   return rest(facts, quiet_us);
+}
+
+// A host is also silent while it is stuck in a resync. Only a later event shows the end of that.
+Flow<> Recorder::vouch() {
+  connection_.vouched = true;
+  bool ends_resync = false;
+  if (position_.ends_in_resync() && position_.seq() && host().name == position_.note().source) {
+    VARVE_ASSIGN(const auto next, row_of_host(nullptr, *position_.seq() + 1));
+    ends_resync = next && next->time_us > counters_.last_time_us;
+  }
+  VARVE_TRY(position_.set_quiet_until(connection_.opened_at_us, ends_resync));
+  hosts_.progressed();
+  return {};
 }
 
 Flow<> Recorder::rest(const SilenceFacts& facts, std::int64_t quiet_us) {
@@ -359,7 +370,7 @@ Flow<> Recorder::end_quiet_connection() {
     VARVE_ASSIGN(const auto replayed,
                  host().subscriber.first_event(time_cursor(since_us), k_anchor_wait_us));
     if (!replayed || replayed->time_us < since_us) {
-      VARVE_TRY(position_.set_quiet_until(quiet_before_us_));
+      VARVE_TRY(position_.set_quiet_until(quiet_before_us_, false));
     }
   }
   counters_.stalled = 1;

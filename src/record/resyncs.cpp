@@ -39,8 +39,7 @@ Result<std::vector<Resync>> find_last_resyncs(RecordedArchive& archive,
   Predicate placed;
   placed.seq_last = last.empty() ? 0 : note.last_placed(last[0].seq);
   if (placed.seq_last == 0U ||
-      (note.quiet_after_seq >= placed.seq_last && note.quiet_after_seq <= last[0].seq &&
-       note.quiet_until_us > last[0].time_us)) {
+      (note.quiet_after_seq == placed.seq_last && note.quiet_until_us > last[0].time_us)) {
     return found;
   }
   struct Candidate {

@@ -148,6 +148,13 @@ class Histories(Network):
                              (restated, restated != 0))
         self.check()
 
+    def test_any_later_run_finishes_an_interrupted_history(self):
+        url = self.host("source", download([0], 0)).url
+        self.record(url, "--did", did(0), "--history", "--limit", 1)
+        self.assertIn("incomplete", varve("info", self.copy).stdout)
+        self.assertEqual(self.record(url, "--did", did(0), *IDLE)["restated"], 2)
+        self.assertNotIn("incomplete", varve("info", self.copy).stdout)
+
     def test_a_refetch_repairs_only_on_evidence(self):
         last = row(3, 1000) | {"seq": 99}
         url = self.host("source", [*download(range(3), 0), row(0, -901, 900, "delete"),

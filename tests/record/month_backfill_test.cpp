@@ -260,5 +260,8 @@ TEST(RecordMonth, BackfillsAndAddedAccountsEqualTheTrueRepositories) {
   }
 }
 
+// A filtered recorder connects while its host is stuck in a resync, and the host then fails.
+TEST(RecordMonth, ASilenceDoesNotEndAResync) { BackfillMonth(79).run(); }
+
 }  // namespace
 }  // namespace varve::serve::test

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve append` on the files of a collector: overlapping, repeated, out of order and cut."""
 
+import gzip
 import json
 import random
 import unittest
@@ -63,7 +64,7 @@ class Imports(RecordTest):
 
     def test_a_repeat_may_have_the_time_of_another_server(self):
         self.load(stream(50))
-        self.assertEqual(self.load(stream(60, late_us=20 * 10**6)[45:])["appended"], 10)
+        self.assertEqual(self.load(stream(60, late_us=900 * 10**6)[45:])["appended"], 10)
 
     def test_the_same_statement_at_another_time_is_no_repeat(self):
         lines = [status(n, 1, active=n != 1) for n in range(3)]
@@ -84,6 +85,12 @@ class Imports(RecordTest):
         report = self.load(lines[2:], lines)
         self.assertEqual((report["skipped"], report["out_of_order"]), (4, 2))
         self.assertIn("lacks this event", report["log"])
+
+    def test_new_seqs_hide_neither_an_overlap_nor_a_revival(self):
+        first = [line(3), line(4, 2, "delete")]
+        report = self.load(first, [line(3, cursor=50), line(5, cursor=51)])
+        self.assertEqual((report["appended"], report["log"]), (3, ""))
+        self.assertIn("undoes", self.load([line(1, cursor=60), line(2, cursor=61)])["log"])
 
     def test_a_resync_keeps_its_kind_across_groups_and_runs(self):
         write(self.source, [*(row(0, n) for n in range(250)), *resync(1, 300, *range(-700, 0)),
@@ -107,6 +114,16 @@ class Imports(RecordTest):
         before = (self.directory / "0.jsonl").read_bytes()
         varve("append", self.copy, "--set-aside", self.directory / "0.jsonl", text="{", code=73)
         self.assertEqual((self.directory / "0.jsonl").read_bytes(), before)
+
+    def test_passes_a_compressed_file_that_is_cut(self):
+        write(self.copy, [])
+        cut = self.directory / "cut.gz"
+        cut.write_bytes(gzip.compress("\n".join(stream(300)).encode())[:-500])
+        run = varve("append", self.copy, cut, "-", "--set-aside", self.directory / "bad",
+                    text=line(999))
+        self.assertIn("the rest of this input is skipped", run.stderr)
+        keys = [one["rkey"] for one in log(self.copy)]
+        self.assertEqual((keys[0], keys[-1]), ("k0", "k999"))
 
     def test_ordinary_mistakes_warn_once_and_leave_the_tables_readable(self):
         for change, words in (({"rkey": ""}, '"rkey"'), ({"collection": ""}, '"collection"'),

@@ -67,6 +67,7 @@ class LineAppender final : public Appender, public BlockGroups {
   }
   Result<void> end_of_input() override {
     ledger_.begin_input();
+    has_stored_input_ = false;
     return {};
   }
   std::span<const WriteReport::Action> opening() const override { return writer_->opening(); }
@@ -116,16 +117,20 @@ class LineAppender final : public Appender, public BlockGroups {
     const Event as_sent = event;
     resyncs_->mark(event);
     ImportKeys keys = ImportKeys::of(event);
-    // An unused seq shows that the event is new.
-    if (event.seq == 0 || is_used) {
-      VARVE_ASSIGN(const auto found, ledger_.find(keys));
+    VARVE_ASSIGN(const auto found, ledger_.find(keys));
+    // Within an input, a higher seq shows that the server stored the event later.
+    if (event.seq != 0 && !is_used && has_stored_input_) {
+      if (found == ImportLedger::Finding::outdated) {
+        warning_ = "the event has a new seq, but undoes a later change of its record or account";
+      }
+    } else {
       if (found == ImportLedger::Finding::repeat) {
         return skip(nullptr);
       }
       if (found == ImportLedger::Finding::outdated) {
-        return skip(is_used ? nullptr
-                            : "the store has a later change of this record or account, which the "
-                              "event would undo");
+        return skip(
+            "the store has a later change of this record or account, which the "
+            "event would undo");
       }
     }
     if (is_used) {
@@ -133,6 +138,7 @@ class LineAppender final : public Appender, public BlockGroups {
     }
     VARVE_ASSIGN(keys.seq, writer_->append(event));
     ledger_.add(keys);
+    has_stored_input_ = true;
     return {};
   }
 
@@ -174,6 +180,7 @@ class LineAppender final : public Appender, public BlockGroups {
       }
     }
     VARVE_ASSIGN(const bool appended, ledger_.add_if_new(streamed, append));
+    has_stored_input_ = has_stored_input_ || appended;
     for (std::uint32_t row = 0; appended && row < rows.rows; ++row) {
       if (is_kind(rows.kind[row], Kind::sync)) {
         resyncs_->add(event_at(rows, row));
@@ -191,6 +198,7 @@ class LineAppender final : public Appender, public BlockGroups {
   std::uint64_t written_seq_;  // a reader sees the rows up to this one
   ImportLedger ledger_;
   std::optional<ResyncTracker> resyncs_;  // from the first line of a stream on
+  bool has_stored_input_ = false;         // an event of the current one
   const char* warning_ = nullptr;
   std::uint64_t skipped_ = 0;
 };

@@ -16,6 +16,8 @@ constexpr std::size_t k_min_listed_rows = 32'768;
 constexpr std::size_t k_max_import_slots = std::size_t{1} << 20;  // 24 MiB
 // By how much the times of one event may differ between servers.
 constexpr std::int64_t k_max_skew_us = 60'000'000;
+// And by how much more, if the input's first commit shows that its server lags.
+constexpr std::int64_t k_max_import_lag_us = 3'600'000'000;
 constexpr std::int64_t k_time_bias_us = std::int64_t{1} << 61;  // makes a clamped time positive
 
 MaxTable::Value moment_of(const ImportKeys& row) {
@@ -89,7 +91,7 @@ Result<void> ImportLedger::index_store(Predicate rows) {
 }
 
 Result<void> ImportLedger::cover_store(std::int64_t time_us) {
-  const std::int64_t since_us = time_us - k_max_skew_us;
+  const std::int64_t since_us = time_us - lag_us_.value_or(0) - k_max_skew_us;
   const bool lacks_rows =
       !store_index_ || (store_index_->last_seq < unlisted_seq_ && time_us <= unlisted_us_);
   if (lacks_rows && (!store_index_ || store_index_->latest_us < since_us)) {
@@ -120,6 +122,9 @@ Result<ImportLedger::Finding> ImportLedger::find(const ImportKeys& event) {
   if (event.time_us > latest_us() && doubtful_events_ == 0) {
     return Finding::absent;
   }
+  if (!lag_us_ && event.rev_us != 0) {
+    lag_us_ = std::clamp<std::int64_t>(event.time_us - event.rev_us, 0, k_max_import_lag_us);
+  }
   if (!list_index_) {
     list_index_.emplace(scratch_, 8 * k_min_listed_rows);
     indexed_ = 0;
@@ -133,7 +138,7 @@ Result<ImportLedger::Finding> ImportLedger::find(const ImportKeys& event) {
       store_index_.reset();
       return std::unexpected(covered.error());
     }
-    if (event.time_us - k_max_skew_us <= store_index_->latest_us) {
+    if (event.time_us - lag_us_.value_or(0) - k_max_skew_us <= store_index_->latest_us) {
       VARVE_ASSIGN(const Finding stored, find_import(store_index_->table, event));
       found = stored == Finding::absent ? found : stored;
     }

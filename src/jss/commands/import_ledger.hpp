@@ -55,7 +55,10 @@ class ImportLedger {
                           const std::function<Result<bool>()>& append);
   // For rows without keys: the last seq and the latest time among them.
   void pass(std::uint64_t seq, std::int64_t time_us);
-  void begin_input() { doubtful_events_ = k_doubtful_events; }
+  void begin_input() {
+    doubtful_events_ = k_doubtful_events;
+    lag_us_.reset();
+  }
   // The latest time of any row, if that is not long before the last event given to find().
   std::int64_t latest_us() const { return std::max(listed_us_, unlisted_us_); }
 
@@ -69,6 +72,7 @@ class ImportLedger {
 
   io::Directory& scratch_;
   Reader read_;
+  std::optional<std::int64_t> lag_us_;            // of the input's server, by its first commit
   unsigned doubtful_events_ = k_doubtful_events;  // the next ones, which are looked up in any case
 
   std::vector<ImportKeys> listed_;

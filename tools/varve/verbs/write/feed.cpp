@@ -184,6 +184,16 @@ Result<void> Feed::read(const std::string& path) {
     return {};
   }
   Error& error = outcome.error();
+  // A killed collector leaves a compressed file without its end. The next file is still readable.
+  if (settings_.offers_set_aside && error.reason == "encoding") {
+    could_set_aside_ = settings_.set_aside == nullptr;
+    if (!could_set_aside_) {
+      session_.warn_once(fmt::format("{}: {}: {}; the rest of this input is skipped",
+                                     next_.input_name(), next_.place.text(), error.message));
+      VARVE_TRY(settings_.set_aside->add(path, next_.place, error, ""));
+      return appender_.end_of_input();
+    }
+  }
   if (error.code == ErrorCode::invalid_argument || error.code == ErrorCode::limit) {
     error.path = next_.input_name();
     error.message = fmt::format(

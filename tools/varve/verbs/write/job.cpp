@@ -143,6 +143,9 @@ Result<void> check_job_usage(const Session& session) {
   }
   for (const Option& option : session.command().options) {
     if (session.has(option.name) && job_option_help(option, action).empty()) {
+      if (option.value_name == "DURATION") {  // as in every verb, a malformed value comes first
+        VARVE_TRY(parse_duration(option.name, session.arguments().value(option.name)));
+      }
       return job_usage_error(fmt::format("--{} does not apply to job {}", option.name, action));
     }
   }

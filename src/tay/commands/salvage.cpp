@@ -377,7 +377,7 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (is_in(snapshot.listing.staging)) {
     return {Treatment::leave, "temporary"};
   }
-  if (entry.is_file() && entry.path == k_errors_name) {
+  if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {
     return {Treatment::foreign};
   }
   const bool of_v2 = entry.path == k_store_v2_name || entry.path == k_current_name ||

@@ -76,7 +76,7 @@ Result<std::string> read_pipe_once(const std::string& path, const struct stat& p
 
 Result<std::string> read_secret(FileSystem& files, const std::string& path, std::size_t max_bytes) {
   const auto file = files.open_file(path, OpenMode::read);
-  if (struct stat info{}; !file && &files == &posix_file_system() &&
+  if (struct stat info{}; !file && &files.anchored() == &posix_file_system().anchored() &&
                           ::stat(path.c_str(), &info) == 0 &&
                           (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))) {
     return read_pipe_once(path, info, max_bytes);

@@ -4,6 +4,8 @@
 //
 // Exceptions that a format forces:
 // - A bare log has no state, and only jss has retention and only a log drops and truncations.
+// - kladde's `explain` shows every page, also the free ones and the header slots, which a flush
+//   overwrites in place. It may exit with code 75.
 // - With too few descriptors, a file that is removed before it is read is gone (exit code 75). Only
 //   the segments that a log links into its next generation can be found again.
 #include <gmock/gmock.h>
@@ -244,6 +246,9 @@ TEST_P(BusyStores, EveryCommandAnswersForOneMoment) {
     };
     const RunResult result = run_on(files, command.words);
     disturbed += moments.size() > 1 ? 1 : 0;
+    if (result.exit_code == 75 && verb == "explain" && GetParam().store == "kladde") {
+      continue;
+    }
     if (result.exit_code != 0 && (verb != "diff" || result.exit_code != 4)) {
       ADD_FAILURE() << "exit code " << result.exit_code << ": " << result.err;
       continue;

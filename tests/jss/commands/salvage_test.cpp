@@ -247,7 +247,6 @@ TEST_F(Salvage, BesideACompactionNoRecordIsMissed) {
   write(files, 1);
   files.settle();
   const auto before = files.image();
-  std::uint64_t refused = 0;
   bool met = true;
   for (std::uint64_t call = 0; met; ++call) {
     SCOPED_TRACE("compacted before call " + std::to_string(call));
@@ -267,14 +266,9 @@ TEST_F(Salvage, BesideACompactionNoRecordIsMissed) {
     FindingList findings;
     const auto report = format().salvage(there, k_store, request, findings);
     there.set_hook(nullptr);
-    if (report) {
-      EXPECT_FALSE(Sight::of(there, "/new").lines.empty());
-    } else {
-      EXPECT_EQ(report.error().code, ErrorCode::locked) << report.error().text();
-      ++refused;
-    }
+    ASSERT_TRUE(report) << report.error().text();
+    EXPECT_FALSE(Sight::of(there, "/new").lines.empty());
   }
-  EXPECT_GT(refused, 0U);
 }
 
 TEST_F(Salvage, AHurtBlockOfUncountedRowsIsNotCalledNoLoss) {

@@ -300,7 +300,7 @@ TEST_F(Epochs, OtherFilesInTheRootAndAbandonedEpochsAreNotes) {
 }
 
 // The compaction happens before each call of the reader in turn.
-TEST_F(Epochs, AReaderThatMeetsACompactionFollowsItOrIsToldToRetry) {
+TEST_F(Epochs, AReaderThatMeetsACompactionFollowsItOrFinishesOnTheOldEpoch) {
   const std::string before = indexed_store(fresh());
   Builder next(fresh());
   for (int epoch = 1; epoch <= 3; ++epoch) {
@@ -308,7 +308,7 @@ TEST_F(Epochs, AReaderThatMeetsACompactionFollowsItOrIsToldToRetry) {
   }
   const std::string after = next.publish({});
   int followed = 0;
-  int retries = 0;
+  int finished = 0;
   for (int moment = 0, calls = 1; moment < calls; ++moment) {
     io::SimulatedFileSystem files;
     ASSERT_TRUE(files.copy_from(io::posix_file_system(), before, "/s"));
@@ -330,17 +330,13 @@ TEST_F(Epochs, AReaderThatMeetsACompactionFollowsItOrIsToldToRetry) {
       FindingList findings;
       return view->verify(request, findings);
     }();
-    if (verified) {
-      EXPECT_EQ(verified->verdict, Verdict::clean) << moment;
-      followed += verified->counts.records == 1 ? 1 : 0;
-    } else {
-      EXPECT_EQ(exit_code(verified.error()), 75) << moment << ": " << verified.error().text();
-      ++retries;
-    }
+    ASSERT_TRUE(verified) << moment << ": " << verified.error().text();
+    EXPECT_EQ(verified->verdict, Verdict::clean) << moment;
+    ++(verified->counts.records == 1 ? followed : finished);
     calls = std::max(calls, moment + (calls > moment ? 2 : 0));
   }
   EXPECT_GT(followed, 0);
-  EXPECT_GT(retries, 0);
+  EXPECT_GT(finished, 0);
 }
 
 }  // namespace

@@ -128,6 +128,14 @@ class Routine(unittest.TestCase):
         self.assertEqual([path.stat().st_nlink for path in sorted(Path("feed").glob("*.jss"))][-4:],
                          [2, 1, 2, 1])
 
+    def test_a_repair_keeps_the_numbers_if_only_dropped_records_are_lost(self):
+        self.log.drop_before_number(52)
+        self.log.close()
+        for offset, keeps in ((100, True), (3300, False)):
+            rot(next(Path("wal").rglob("seg_0.bin")), offset)
+            self.varve("salvage", "wal", "-o", offset, code=2)
+            self.assertEqual(self.numbers("cat", offset)[0] == 52, keeps)
+
     def test_removed_files_that_fuse_keeps_are_not_copied(self):
         for name in (".fuse_hidden0000000400000001", ".nfs-notes"):
             Path("wal", name).write_text("x")

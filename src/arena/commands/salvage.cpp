@@ -217,7 +217,12 @@ class SalvageWalk {
         VARVE_ASSIGN(const auto settled, settled_remains(image, end, WalkOptions().settle_ms));
         if (!settled) {
           finding.severity = Severity::warning;
-          finding.message = "a writer appended frames during the salvage; they are set aside";
+          finding.message = "a writer appended frames during the salvage; the new store lacks them";
+          tell(std::move(finding));
+          rebuild(behind->first_nonzero, "zeros");
+          VARVE_TRY(remains(behind->last_nonzero + 1));
+          rebuild(file_end, "zeros");
+          return {};
         }
       }
       continues_ = keep_behind_end_ && finding.severity == Severity::error && behind->frame &&

@@ -143,7 +143,11 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 
 Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
                                base::Bytes checkpoint, const std::string& path) {
-  const bool moved = report.verdict == Verdict::damaged || report.set_aside.records != 0;
+  const bool lost_only_dropped = map.start.ordinal != 0 && !map.refusal &&
+                                 report.lost.records == 0 && report.unknown_records == 0 &&
+                                 !report.absent_unknown;
+  const bool moved =
+      (report.verdict == Verdict::damaged && !lost_only_dropped) || report.set_aside.records != 0;
   std::string name = moved ? salvaged_generation_name(map.live_name, report) : map.live_sub;
   if (!checkpoint.empty() && !map.schema) {
     name = map.live_sub;  // to which the checkpoint is bound

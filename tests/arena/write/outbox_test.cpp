@@ -220,6 +220,23 @@ TEST(ArenaOutbox, ANoteThatIsCorruptOrPastTheEndHidesNoRecord) {
   }
 }
 
+TEST(ArenaOutbox, AnAppendDuringASalvageIsNoLoss) {
+  io::SimulatedFileSystem files;
+  const auto journal = Journal::open_or_create(files, "/log", outbox_options(90'000)).value();
+  ASSERT_TRUE(extend_log(*journal, 3));
+  varve::test::CountingFileSystem watched(files);
+  watched.after_read = [&, left = 3](std::size_t bytes) mutable {
+    EXPECT_TRUE(bytes < 1000 || left-- <= 0 || extend_log(*journal, 2));
+  };
+  SalvageRequest request;
+  request.threads = 1;
+  FindingList findings;
+  const SalvageReport report = format().salvage(watched, "/log", request, findings).value();
+  EXPECT_EQ(findings.findings().back().code, "frames-behind-end");
+  EXPECT_EQ(report.verdict, Verdict::clean);
+  EXPECT_EQ(report.missing_bytes(), 0U);
+}
+
 TEST(ArenaOutbox, NumbersContinuePastTheHighestRestart) {
   io::SimulatedFileSystem files;
   const auto journal = Journal::open_or_create(files, "/log", quiet_options()).value();

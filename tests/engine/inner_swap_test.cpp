@@ -53,5 +53,21 @@ TEST(InnerSwap, AfterAnyCrashTheStoreIsRefusedUntilBothVersionsAreComplete) {
   }
 }
 
+TEST(InnerSwap, KeepsTheLockAndOverwritesNothing) {
+  io::SimulatedFileSystem files;
+  put_inner_version(files, "/s", "old");
+  put_inner_version(files, "/s/varve.before-test", "first");
+  put_inner_version(files, "/s/varve-repair/new", "new");
+  ASSERT_TRUE(files.put("/s/.lock", {}) && files.put("/s/varve-repair/new/.lock", {}));
+  const io::FileIdentity lock = files.identity_of("/s/.lock").value();
+  ASSERT_TRUE(plan_inner_swap(**files.open_directory("/s/varve-repair"),
+                              **files.open_directory("/s"), "varve.before-test"));
+  ASSERT_TRUE(finish_inner_swap(files, "/s"));
+  EXPECT_TRUE(files.identity_of("/s/.lock")->same_object(lock));
+  EXPECT_EQ(inner_version(files, "/s/varve.before-test"), "firstfirst");
+  EXPECT_EQ(inner_version(files, "/s/varve.before-test~"), "oldold");
+  EXPECT_TRUE(files.identity_of("/s/varve.before-test~/.lock"));
+}
+
 }  // namespace
 }  // namespace varve::model

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "bench/arena_logs.hpp"
+#include "bench/arena_outbox.hpp"
 #include "bench/arena_peers.hpp"
 #include "bench/arena_positions.hpp"
 #include "bench/arena_reads.hpp"
@@ -195,6 +196,13 @@ int main(int argc, char** argv) {
   bench::get_one(runner, directory);
   bench::read_at_positions(runner, directory, 100'000);
   bench::read_at_positions(runner, directory, 10'000'000);
+  bench::outbox(runner, directory, 1, 0);
+  bench::outbox(runner, directory, 100, 0);
+  bench::outbox(runner, directory, 100, 100'000);
+  bench::long_log(runner, directory, "100 MB", 100'000'000);
+  if (!runner.quick()) {
+    bench::long_log(runner, directory, "2 GB", 2'000'000'000);
+  }
   bench::state_of_both_forms(runner, directory);
   runner.note("peak resident memory", static_cast<double>(bench::peak_resident_bytes()), "bytes");
   std::filesystem::remove_all(directory);

@@ -40,6 +40,10 @@ bool within_bounds(const Record& record) {
 }
 
 bool RecordDecoder::take(std::uint32_t& out) {
+  if (cursor_.peek_u8().value_or(0x80) < 0x80) {  // most fields take one byte
+    out = *cursor_.u8();
+    return true;
+  }
   const auto value = cursor_.varint();
   if (!value || *value > k_max_u32) {
     return false;
@@ -70,7 +74,7 @@ bool RecordDecoder::read_fields(Record& record) {
   return false;
 }
 
-std::expected<std::optional<Record>, Fault> RecordDecoder::next() {
+[[gnu::flatten]] std::expected<std::optional<Record>, Fault> RecordDecoder::next() {
   if (cursor_.at_end()) {
     return std::nullopt;
   }

@@ -233,8 +233,8 @@ class Salvage {
     }
     VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source_.file, world_, journal));
     return hides || journal.corrupt || journal.malformed > 0 ||
-                   source_.load.generation == Generation::older
-               ? "its latest changes may be missing"
+                   (source_.load.generation == Generation::older && !source_.older_is_complete)
+               ? "the file cannot show that it has the latest changes"
                : nullptr;
   }
 
@@ -261,8 +261,8 @@ class Salvage {
     if (reason != nullptr || (cut && damage->examined)) {
       const std::string message =
           reason != nullptr
-              ? std::string("the losses of the document cannot all be named, because ") + reason +
-                    "; only a backup helps"
+              ? std::string("the document may have losses that cannot be named, because ") +
+                    reason + "; if it has, only a backup helps"
               : "the journal ends in bytes that fail their checksum; unless a crash explains that, "
                 "the latest changes are lost and only a backup helps";
       report_.detail.set("needs_backup", message);
@@ -273,7 +273,8 @@ class Salvage {
       const bool exist =
           state.exists(world_.header.root_allocation) && state.exists(world_.header.schema_table);
       sink.add(aside(Severity::error, exist ? word::value : word::dangling, 0,
-                     "the schema table is lost"));
+                     "the schema table is lost; if the program can still open the copy, "
+                     "Document::purge restores it"));
     }
     Json values = Json::array();
     for (const DamagedValue& value : damage->values) {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "io/forwarding.hpp"
+#include "kladde/codec/record_count.hpp"
+#include "kladde/codec/roots.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/data_pages.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -86,6 +88,22 @@ Result<bool> mend(SalvageSource& source) {
   return came_back;
 }
 
+// Whether the older world is intact and its journal has every record that was committed since.
+Result<bool> leads_to(const SalvageSource& source, const LookedAtWorld& older, const World& newer) {
+  FindingList findings;
+  const Policy policy = Policy::report(findings);
+  VARVE_ASSIGN(const Journal folded,
+               read_journal(*source.file, older.world, source.load, policy, {}));
+  VARVE_ASSIGN(const Journal latest, read_journal(*source.file, newer, source.load, policy, {}));
+  const auto count_of = [](const World& world) {
+    return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
+  };
+  return all_holds(older) && findings.errors() == 0 && latest.transactions == 0 &&
+         !latest.went_on && roots_of(older.world.header) == roots_of(newer.header) &&
+         count_of(older.world).since_epoch == count_of(newer).since_epoch &&
+         count_of(older.world).records + folded.records == count_of(newer).records;
+}
+
 class CorrectedFile final : public io::ForwardingFile {
  public:
   using ForwardingFile::ForwardingFile;
@@ -162,8 +180,10 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   if (!verified || came_back || !verified->bad_pages.empty()) {
     VARVE_TRY(correct_bits(files, path, load, source));
   }
-  if (verified && !came_back && source.corrected.empty() && first == Generation::newer &&
-      source.governing == verified->header.epoch) {
+  const bool would_drop =
+      request.options.contains("drop-damaged") && !request.options.contains("world");
+  if (verified && !would_drop && !came_back && source.corrected.empty() &&
+      first == Generation::newer && source.governing == verified->header.epoch) {
     source.taken = {*std::move(verified), true, {}};
     if (!source.taken.world.bad_pages.empty()) {
       load.generation = Generation::older;
@@ -182,6 +202,10 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
     VARVE_ASSIGN(const auto of_newer, whole_allocations(*source.file, load, newer->world));
     VARVE_ASSIGN(const auto of_older, whole_allocations(*source.file, load, older->world));
     take_older = of_older > of_newer || (of_older == of_newer && older->table_whole);
+  }
+  if (newer && older && (take_older || (would_drop && !all_holds(*newer)))) {
+    VARVE_ASSIGN(source.older_is_complete, leads_to(source, *older, newer->world));
+    take_older = take_older || source.older_is_complete;
   }
   auto& taken = take_older ? older : newer;
   auto& left = take_older ? newer : older;

@@ -48,6 +48,7 @@ struct SalvageSource {
   std::unique_ptr<io::File> corrected_file;
   const io::File* stored = nullptr;  // without the corrections
   LookedAtWorld taken;
+  bool older_is_complete = false;  // it was taken, and its journal leads to the newest state
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
   std::optional<LookedAtWorld> other;

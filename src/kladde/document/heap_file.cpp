@@ -44,13 +44,20 @@ Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted
 // A locked staging file that is a store with this header and no allocations.
 Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name,
                                    const Header& header) {
-  VARVE_ASSIGN(auto staged, io::StagedFile::take_up(directory, "." + name + ".new"));
+  const auto rival = [&] {
+    return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
+                directory.path() + "/" + name);
+  };
+  auto taken = io::StagedFile::take_up(directory, "." + name + ".new");
+  if (!taken && taken.error().code == ErrorCode::locked) {
+    return rival();
+  }
+  VARVE_ASSIGN(auto staged, std::move(taken));
   // Between opening and locking, another process may have published this very file.
   VARVE_ASSIGN(const bool still_staged, staged.file().is_at_path());
   if (!still_staged) {
     staged.keep();
-    return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
-                directory.path() + "/" + name);
+    return rival();
   }
   VARVE_TRY(staged.file().truncate(0));
   std::array<std::byte, k_slot_count * k_page_bytes> slots{};
@@ -283,6 +290,10 @@ Result<void> Heap::drop_dead_slots() {
 
 Result<void> Heap::purge() {
   VARVE_ASSIGN(const std::vector<Id> carried, foreign_ids());
+  if (const auto stored = stored_schema(); !stored && stored.error().reason == word::type_table &&
+                                           store_->exists(store_->roots().schema_table)) {
+    VARVE_TRY(store_schema(declared_));  // salvage has left zeros in its place
+  }
   const Scope scope(*this);  // undoes the edits unless they are in the new file
   VARVE_TRY(drop_dead_slots());
   VARVE_ASSIGN(const std::uint64_t epoch, replace_file(images_, carried, store_->roots()));

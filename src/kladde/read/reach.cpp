@@ -38,8 +38,9 @@ class ReachCheck {
     if (typed && !table &&
         (bytes->empty() || bytes->front() == '\0' ||
          bytes->contains(std::string(k_hole_bytes, '\0')))) {
-      lost(word::value,
-           "the schema table has been overwritten with zeros, so the value cannot be checked");
+      error(word::value,
+            "the schema table has been overwritten with zeros; if the program can still open the "
+            "file, Document::purge restores it");
       return {};
     }
     if (!table) {

@@ -35,7 +35,7 @@ RopePool::Root RopePool::build(std::span<const Piece> pieces) {
   return connect(left, middle, build(pieces.subspan(half + 1)));
 }
 
-void RopePool::update(Root root) {
+[[gnu::always_inline]] inline void RopePool::update(Root root) {
   Node& node = nodes_[root];
   const Node& left = nodes_[node.left];
   const Node& right = nodes_[node.right];
@@ -43,7 +43,7 @@ void RopePool::update(Root root) {
   node.height = static_cast<std::uint8_t>(1 + std::max(left.height, right.height));
 }
 
-RopePool::Root RopePool::connect(Root left, Root middle, Root right) {
+[[gnu::always_inline]] inline RopePool::Root RopePool::connect(Root left, Root middle, Root right) {
   nodes_[middle].left = left;
   nodes_[middle].right = right;
   update(middle);

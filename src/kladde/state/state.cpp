@@ -156,7 +156,7 @@ void State::transfer(const Record& record) {
   }
 }
 
-void State::note_write(const Record& record, std::span<const Extent> extents) {
+[[gnu::flatten]] void State::note_write(const Record& record, std::span<const Extent> extents) {
   if (record.length == 0) {
     noted_.push_back({record.id, record.offset, 0, RecordKind::write, 0});
   }

@@ -125,6 +125,35 @@ TEST_F(DocumentSalvage, OneBadBitInTheJournalIsCorrectedOrReported) {
   }
 }
 
+TEST_F(DocumentSalvage, NothingIsDroppedThatTheOlderWorldAndItsJournalHave) {
+  const auto files = memory(bytes_);
+  auto document = must(Document<Club>::open(*files, k_path, {.consolidate = false}));
+  must(document.root().field(&Club::motto).set(club_.motto = std::string(3000, 'Z')));
+  must(document.flush());
+  base::Bytes damaged = files->get(k_path).value();
+  const auto opened = must(open_strictly(*files, k_path));
+  for (const DataUse& use : opened.world.data_uses) {
+    const std::span page(&damaged[use.page * k_page_bytes], k_page_bytes);
+    if (base::as_text(page).contains("ZZZZZZ")) {
+      std::ranges::fill(page, std::byte{0});
+    }
+  }
+  EXPECT_FALSE(salvage(damaged, false).second == club_);
+  const auto [detail, found] = salvage(damaged, true);
+  EXPECT_TRUE(found == club_);
+  EXPECT_EQ(detail.find("needs_backup"), nullptr);
+}
+
+TEST_F(DocumentSalvage, APurgeRestoresALostSchema) {
+  const auto files = memory(bytes_);
+  auto store = must(Store::open(*files, k_path));
+  write(*store, store->roots().schema_table, std::string(50, '\0'));
+  store.reset();
+  EXPECT_EQ(look_at(kladde(), *files, k_path).verdict, Verdict::damaged);
+  must(must(Document<Club>::open(*files, k_path)).purge());
+  EXPECT_EQ(look_at(kladde(), *files, k_path).verdict, Verdict::clean);
+}
+
 TEST_F(DocumentSalvage, EveryLossOfADestroyedPageIsNamedOrNeedsABackup) {
   unsigned named = 0;
   unsigned unnamed = 0;

@@ -179,7 +179,8 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   }
   out += '\n';
   out += unknown_records_note(report.verdict, report.unknown_records);
-  if (const std::uint64_t zeroed = zeroed_allocations(report); zeroed != 0) {
+  if (const std::uint64_t zeroed = zeroed_allocations(report);
+      zeroed != 0 && count_in_detail(report, "damaged_value_count") == 0) {
     out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));
   }
   out += damaged_values_text(session, report);

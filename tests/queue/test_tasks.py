@@ -17,6 +17,7 @@ from served import PATIENCE_S, until
 
 # isort: split
 from varve.tasks import JobFailed, QueueError
+from varve.tasks._client import TemporaryServer
 
 SHOP = NOTE + """
 import asyncio, http.client, os, subprocess, time
@@ -167,6 +168,14 @@ class Tasks(Application):
                          list(range(60)))
         self.worker()
         self.assertEqual(self.shop.attempt.enqueue().result(PATIENCE_S), 1)
+
+    def test_only_a_repeated_refusal_of_the_server_is_final(self):
+        self.write("jobs/foreign", "")
+        server = TemporaryServer(self.store, "producer")
+        server.keep_running()
+        self.assertEqual(server._process.wait(PATIENCE_S), 73)  # as after a race to create it
+        server.keep_running()
+        self.assertRaisesRegex(QueueError, "code 73", until, server.keep_running)
 
     def test_a_long_backoff_and_a_key_outlast_restart_and_compaction(self):
         worker, task = self.worker(), self.shop.patient.using(unique="k")

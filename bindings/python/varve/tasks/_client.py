@@ -109,6 +109,7 @@ class TemporaryServer:
         self._options = ["--temporary", role, *options]
         self._process: subprocess.Popen[bytes] | None = None
         self._next_start = 0.0
+        self._refusals = 0  # in a row
         self._scratch = ""
         self._pid = os.getpid()
         self._lock = threading.Lock()
@@ -128,7 +129,9 @@ class TemporaryServer:
                 if (code := self._process.poll()) is None:
                     return
                 self.stop()
-                if code in _FINAL_EXIT_CODES:
+                # One may be a lost race for a store that is being created or salvaged.
+                self._refusals = self._refusals + 1 if code in _FINAL_EXIT_CODES else 0
+                if self._refusals > 1:
                     raise QueueError(f"the server of {self._path} exited with code {code}; the "
                                      "reason is on stderr", "no_listener")
             if time.monotonic() < self._next_start:

@@ -83,6 +83,10 @@ CEILINGS = [
       for work in ("random inserts", "ascending inserts", "300,000 string pairs",
                    "random overwrites", "half reads, half overwrites", "random erases",
                    "100,000 rollbacks of one put")),
+    ("kladde_map", "aged strings, processor time over that LMDB's", 1, "times"),
+    ("kladde_map", "aged strings, that of the worst commit over LMDB WRITEMAP", 5, "times"),
+    ("kladde_map", "aged values of 1 to 100 KB, processor time over that LMDB's", 2.5, "times"),
+    ("kladde_map", "300000 aged pairs, peak memory", 4, "times the data"),
     ("kladde_map", "ten million overwrites, longest commit", 250, "ms"),
     ("kladde_map", "ten million overwrites, last million over first", 1.3, "times"),
     *(("kladde_map", f"opening {kind}, over reading and checksumming", 3, "times")

@@ -34,6 +34,8 @@ Result<std::string> statement_of(Session& session) {
   return statement;
 }
 
+bool uses_duckdb(const Session& session) { return session.arguments().value("engine") == "duckdb"; }
+
 Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
                                                         const Target& target) {
   query::StoreSource source;
@@ -51,11 +53,13 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   if (session.has("duckdb-memory")) {
     VARVE_ASSIGN(source.duckdb_memory_bytes,
                  model::parse_size("duckdb-memory", session.arguments().value("duckdb-memory")));
+    if (!uses_duckdb(session)) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "--duckdb-memory applies only to --engine duckdb");
+    }
   }
   return query::StoreTables::open(std::move(source));
 }
-
-bool uses_duckdb(const Session& session) { return session.arguments().value("engine") == "duckdb"; }
 
 Result<int> run_statement(Session& session, const Target& target, query::StoreTables& tables,
                           std::string_view statement) {
@@ -81,11 +85,9 @@ Result<int> sql(Session& session, const std::string& path) {
   if (session.has("spreadsheet") && !session.has("csv")) {
     return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
   }
-  for (const std::string option : {"allow-read", "duckdb-memory"}) {
-    if (session.has(option) && !uses_duckdb(session)) {
-      return fail(ErrorCode::invalid_argument, "usage",
-                  "--" + option + " applies only to --engine duckdb");
-    }
+  if (session.has("allow-read") && !uses_duckdb(session)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--allow-read applies only to --engine duckdb");
   }
   if (session.has("int64") && !session.json()) {
     session.warn_once("--int64 has no effect without --json");

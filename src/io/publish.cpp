@@ -28,6 +28,12 @@ Result<StagedFile> StagedFile::create(Directory& directory, std::string name) {
 Result<StagedFile> StagedFile::take_up(Directory& directory, std::string name) {
   VARVE_ASSIGN(auto file, directory.open_file(name, OpenMode::create));
   VARVE_TRY(file->lock(LockKind::exclusive));
+  // Between opening and locking, another process may have published this very file.
+  VARVE_ASSIGN(const bool still_staged, file->is_at_path());
+  if (!still_staged) {
+    return fail(ErrorCode::locked, "locked", "another process has just finished this file",
+                file->path());
+  }
   return StagedFile(directory, std::move(name), std::move(file));
 }
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/bytes.hpp"
+#include "io/forwarding.hpp"
 #include "tests/sim/crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 
@@ -31,6 +32,21 @@ class PublishTest : public ::testing::Test {
   FixedEnvironment environment_;
   std::unique_ptr<Directory> directory_;
 };
+
+TEST_F(PublishTest, AFileThatARivalPublishedBeforeTheLockIsNotTakenUp) {
+  struct Overtaken : ForwardingDirectory {
+    using ForwardingDirectory::ForwardingDirectory;
+    Result<std::unique_ptr<File>> open_file(std::string_view name, OpenMode mode) const override {
+      auto file = inner().open_file(name, mode);
+      VARVE_TRY(inner().rename(name, inner(), "published"));
+      return file;
+    }
+  } directory(std::move(directory_));
+  const auto staged = StagedFile::take_up(directory, "name");
+  ASSERT_FALSE(staged);
+  EXPECT_EQ(staged.error().code, ErrorCode::locked);
+  EXPECT_EQ(text("/d/published"), "old");
+}
 
 TEST_F(PublishTest, ReplacesAndLeavesNothingBehind) {
   ASSERT_TRUE(publish_bytes(*directory_, "name", as_bytes("new"), Replace::yes, environment_));

@@ -44,21 +44,12 @@ Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted
 // A locked staging file that is a store with this header and no allocations.
 Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name,
                                    const Header& header) {
-  const auto rival = [&] {
-    return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
-                directory.path() + "/" + name);
-  };
   auto taken = io::StagedFile::take_up(directory, "." + name + ".new");
   if (!taken && taken.error().code == ErrorCode::locked) {
-    return rival();
+    return fail(ErrorCode::locked, "locked", "another process is creating the file; try again",
+                directory.path() + "/" + name);
   }
   VARVE_ASSIGN(auto staged, std::move(taken));
-  // Between opening and locking, another process may have published this very file.
-  VARVE_ASSIGN(const bool still_staged, staged.file().is_at_path());
-  if (!still_staged) {
-    staged.keep();
-    return rival();
-  }
   VARVE_TRY(staged.file().truncate(0));
   std::array<std::byte, k_slot_count * k_page_bytes> slots{};
   encode_slot(std::span(slots).first<k_page_bytes>(), header, std::array{std::byte{0}});

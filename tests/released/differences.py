@@ -14,7 +14,7 @@ def in_gtest(text):
     for run in text.split("[ RUN      ] ")[1:]:
         test = run.split("\n", 1)[0]
         _, *parts = re.split(r"(?m)(\w+\.[ch]pp:\d+|unknown file): Failure$", run)
-        for line, message in zip(parts[::2], parts[1::2]):
+        for line, message in zip(parts[::2], parts[1::2], strict=True):
             step = re.search(r"(\w+\.txt:\d+): \$", message)
             place = f"{step[1] if step else test} {line}"
             keys = re.findall(r"(?m)^schema \S+: .*", message)

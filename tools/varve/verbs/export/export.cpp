@@ -113,6 +113,9 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
 Result<void> refuse_follow_options(const Arguments& arguments) {
   for (const std::string& name : split_words("idle-exit metrics prefix reconcile resync-wait")) {
     if (arguments.has(name)) {
+      if (lists_word("idle-exit resync-wait", name)) {
+        VARVE_TRY(parse_duration(name, arguments.value(name)));
+      }
       return fail(ErrorCode::invalid_argument, "usage", "--" + name + " needs --follow");
     }
   }

@@ -1,7 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The tests that take seconds each. A full run starts them first; `scripts/test --quick` omits them.
 string(JOIN "|" varve_slow_tests
-  "^engines" "^life.*EveryReader" "\\.on_nfs$" "AddressSpaceLimit")
+  "^engines" "^life.*EveryReader" "^oracle" "^remote" "^exports" "\\.on_nfs$"
+  "^docs.(cookbook|examples)" "^python.(options|queries|tables)" "^repair.(drill|service)"
+  "^queue.(server|tasks)" "^record.(endurance|history|unattended)" "^cli.Repair" "KilledExport"
+  "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
+  "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
+  "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
+  "RemoteEconomy" "UnknownEntries/arena" "PushdownNever")
 
 # Gives the tests that follow the labels `folders`, and the slow ones also the label `slow`.
 function(varve_label folders)

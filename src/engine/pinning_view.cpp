@@ -123,6 +123,10 @@ class PinningView final : public StoreView, public SnapshotView {
 Result<std::unique_ptr<StoreView>> open_pinning_view(const std::string& path,
                                                      const OpenOptions& options, OpenVersion open) {
   VARVE_ASSIGN(auto first, open());
+  // Remote files cannot be pinned, and a shared version would outlive its view's connection.
+  if (path.contains("://")) {
+    return first;
+  }
   return std::make_unique<PinningView>(path, options, std::move(open), std::move(first));
 }
 

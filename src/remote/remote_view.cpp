@@ -64,8 +64,7 @@ class NotedRows final : public ExplainSink {
 };
 
 // A view of a local format over remote files, opened when it is first needed.
-// It passes on no snapshot of its inner view, which could outlive the file system that it reads.
-class GuardedView : public StoreView {
+class GuardedView : public StoreView, public model::SnapshotView {
  public:
   GuardedView(std::unique_ptr<RemoteFileSystem> files, std::string path, ViewOpener opener)
       : files_(std::move(files)), path_(std::move(path)), opener_(std::move(opener)) {}
@@ -136,6 +135,15 @@ class GuardedView : public StoreView {
     return guarded([&] { return inner_->snapshot_plan(request, body); }, [] { return false; });
   }
 
+  Result<model::Snapshot> hold() override {
+    VARVE_TRY(open());
+    return model::hold_snapshot(*inner_);
+  }
+  Result<void> share(model::Snapshot& snapshot) override {
+    VARVE_TRY(open());
+    return model::share_snapshot(*inner_, snapshot);
+  }
+
  protected:
   RemoteFileSystem& files() { return *files_; }
 
@@ -176,7 +184,7 @@ bool is_contiguous(const std::vector<RemoteSegment>& segments) {
 }
 
 // An archive behind a server's services, whose listing and planner say what need not be fetched.
-class ArchiveView final : public GuardedView, public model::SnapshotView {
+class ArchiveView final : public GuardedView {
  public:
   ArchiveView(const std::shared_ptr<RemoteArchive>& archive, const std::string& path,
               const OpenOptions& options, RemoteScanSource source)

@@ -173,7 +173,8 @@ static void warn_of_invalid_record(const char* path) {
   static const char k_empty_type[] =
       "{\"kind\":\"create\",\"did\":\"did:plc:a\",\"record\":{\"$type\":\"\"}}";
   static const char k_valid_with_mark[] =
-      "\xef\xbb\xbf{\"kind\":\"create\",\"did\":\"did:plc:a\",\"record\":{}}";
+      "\xef\xbb\xbf{\"kind\":\"create\",\"did\":\"did:plc:a\",\"collection\":\"a.b.c\","
+      "\"rkey\":\"k\",\"record\":{}}";
   varve_writer* writer = NULL;
   CHECK(varve_create("jss", path, NULL, NULL) == VARVE_OK);
   CHECK(varve_writer_open(path, NULL, &writer, NULL) == VARVE_OK);

@@ -21,6 +21,9 @@ class ReachCheck {
       : pages_(pages), header_(world.header), state_(state), max_(max_bytes), findings_(findings) {}
 
   Result<void> run() {
+    if (header_.schema_table == 0) {
+      return {};
+    }
     const bool typed = header_.root_fingerprint != Fingerprint{};
     for (const Id id : {header_.root_allocation, header_.schema_table}) {
       if (typed && id != 0 && !state_.exists(id)) {

@@ -82,6 +82,17 @@ TEST_F(TypedFile, VerifyIsNotCleanWhereTheDocumentDoesNotOpen) {
   }
 }
 
+TEST(UntypedFile, IsNotDamagedByAFreedRoot) {
+  const varve::test::ScratchDirectory scratch;
+  const std::string path = scratch / "file";
+  const std::string generator = VARVE_TEST_SOURCE_DIR "/tests/oracle/make_kladde.py";
+  varve::test::run_command({"/usr/bin/python3", "-B", generator, "--out", path, "--flushes=6",
+                            "--transactions=30", "--seed=1"});
+  const auto verified = run_tool({"verify", path});
+  EXPECT_EQ(verified.exit_code, 0);
+  EXPECT_THAT(verified.out, HasSubstr("dangling-root"));
+}
+
 TEST_F(TypedFile, DiffShowsThePartsThatDiffer) {
   const auto diff = run_tool({"diff", make("a", {{"pot", "cup"}, {{"a/b", 1}, {"pot", 3}}}),
                               make("b", {{"lid", "pot", "cup"}, {{"pot", 2}}})});

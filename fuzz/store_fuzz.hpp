@@ -196,7 +196,14 @@ inline void look_at_salvage(const Format& format, io::SimulatedFileSystem& files
   VerifyRequest verify;
   verify.threads = 1;
   const auto again = (*view)->verify(verify, of_new);
-  require(again.has_value() && again->verdict == Verdict::clean);
+  require(again.has_value());
+  // A kladde document can have valid pages again while its value is lost. The report must say so.
+  const bool value_is_lost =
+      report->detail.find("needs_backup") != nullptr &&
+      std::ranges::all_of(of_new.findings(), [](const Finding& finding) {
+        return finding.severity != Severity::error || finding.unit == "types";
+      });
+  require(again->verdict == Verdict::clean || (verdict != Verdict::clean && value_is_lost));
 }
 
 // Threads, writers and salvage each cost as much as all the rest: a number from the input says

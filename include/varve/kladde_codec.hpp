@@ -220,8 +220,7 @@ template <class T>
 concept Vector = std::derived_from<T, std::vector<typename T::value_type>> ||
                  std::same_as<T, std::deque<typename T::value_type>>;
 template <class T>
-concept Map = requires { typename T::mapped_type; } && !is_instance<T, std::multimap> &&
-              !is_instance<T, std::unordered_multimap>;
+concept Map = requires { typename T::mapped_type; };
 template <class T>
 concept Set = is_instance<T, std::set> || is_instance<T, std::unordered_set>;
 // Other clocks count from an instant that may differ in the next run.

@@ -50,6 +50,11 @@ macro(varve_find_libraries find)
   varve_find_module(arena ZSTD libzstd)  # through base::TextDecoder, for passphrase files
   varve_find_module(jss ZSTD libzstd)
   varve_find_module(rest SQLITE sqlite3)
+  varve_find_module(rest UTF8PROC libutf8proc)
+  if("rest" IN_LIST varve_parts)
+    # Its pkg-config file passes on a macro that is meant for building the library itself.
+    set_property(TARGET PkgConfig::VARVE_UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
+  endif()
   if("tay" IN_LIST varve_parts)
     # It has neither a CMake nor a pkg-config file in Debian.
     find_library(VARVE_CCTZ cctz HINTS ${varve_cctz_hint} REQUIRED)

@@ -32,8 +32,8 @@ target_include_directories(varve_objects PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
 target_include_directories(varve_objects SYSTEM PRIVATE ${varve_private_includes})
-# Alone, so that their neighbours do not need CCTZ and SQLite.
-set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp
+# Alone, so that their neighbours do not need CCTZ, SQLite and utf8proc.
+set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp query/text_search.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
 varve_batch(varve_objects)

@@ -73,6 +73,15 @@ struct JobListing {
   bool newest_first = false;  // instead of sorted by id
 };
 
+// One page of the newest jobs.
+struct JobBrowsing {
+  JobFilter filter;   // without `error`
+  std::string after;  // the `next` of the previous page
+  std::uint64_t limit = 1;
+  bool with_summary = false;
+  OpenOptions open;
+};
+
 struct ListedSchedule {
   std::string id;
   std::string worker;
@@ -172,6 +181,10 @@ class JobQueueFormat {
   // For the rows of such a scan.
   virtual Result<FindJobFailure> job_failures(io::FileSystem& files,
                                               const std::string& path) const = 0;
+  // From the store's owner if it answers, else from one replay of the readable records. Takes no
+  // lock. docs/internals/explorer.md describes the document.
+  virtual Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
+                                   const JobBrowsing& browsing) const = 0;
   // Sorted by id; from the store's owner if one listens.
   virtual Result<std::vector<ListedSchedule>> schedules(io::FileSystem& files,
                                                         const std::string& path,

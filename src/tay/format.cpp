@@ -144,6 +144,10 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                             const model::JobListing& listing) const override {
     return tay::ask_for_jobs(files, path, listing);
   }
+  Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
+                           const model::JobBrowsing& browsing) const override {
+    return tay::browse_jobs(files, path, browsing);
+  }
   Result<model::FindJobFailure> job_failures(io::FileSystem& files,
                                              const std::string& path) const override {
     return tay::job_failures(files, path);

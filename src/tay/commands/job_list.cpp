@@ -11,8 +11,9 @@
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_client.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/job_reports.hpp"
 #include "tay/queue/policy_file.hpp"
-#include "tay/read/examine.hpp"
+#include "tay/read/job_values.hpp"
 #include "tay/state/recurrence.hpp"
 
 namespace varve::tay {
@@ -50,6 +51,18 @@ model::ListedJob listed_job(MapFields in) {
 }
 
 // What an owner would reply to `schedules`.
+Json stored_schedules(const Examination& found) {
+  Json all = Json::array();
+  for (const auto& [id, schedule] : found.epoch.schedules()) {
+    ScheduleInfo info = stored_schedule_info(id, schedule);
+    if (const auto rule = Recurrence::of(info.definition); !rule && info.problem.empty()) {
+      info.problem = rule.error().message;
+    }
+    all.push(schedule_json(info));
+  }
+  return Json::object().set("schedules", std::move(all));
+}
+
 Result<Bytes> replayed_schedules(io::FileSystem& files, const std::string& path,
                                  const WriteRequest& request) {
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
@@ -62,20 +75,89 @@ Result<Bytes> replayed_schedules(io::FileSystem& files, const std::string& path,
   if (found.first) {
     return std::unexpected(to_error(*found.first));
   }
-  Json all = Json::array();
-  for (const auto& [id, schedule] : found.epoch.schedules()) {
-    ScheduleInfo info = stored_schedule_info(id, schedule);
-    if (const auto rule = Recurrence::of(info.definition); !rule && info.problem.empty()) {
-      info.problem = rule.error().message;
-    }
-    all.push(schedule_json(info));
-  }
   Bytes out;
-  VARVE_TRY(encode_json(Json::object().set("schedules", std::move(all)).text(), false, out));
+  VARVE_TRY(encode_json(stored_schedules(found).text(), false, out));
+  return out;
+}
+
+Result<Json> browse_served(io::FileSystem& files, const std::string& path, const Json& page,
+                           bool with_summary) {
+  Json out = Json::object().set("served", true);
+  for (const std::string type : {"jobs", "summary", "schedules"}) {
+    if (type == "jobs" || with_summary) {
+      VARVE_ASSIGN(const Bytes reply, ask_owner(files, path, type, page, k_listing_timeout));
+      if (type == "jobs" && !MapFields(reply).has("newest")) {
+        return fail(ErrorCode::unsupported, reasons::k_unknown_type, "the server cannot sort jobs");
+      }
+      out.set(type, Json::raw(value_json(reply)));
+    }
+  }
+  return out;
+}
+
+Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, const Json& fields,
+                             const model::JobBrowsing& browsing) {
+  WriteRequest request;
+  request.options = browsing.open.options;
+  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
+  VARVE_ASSIGN(const Snapshot snapshot,
+               take_pinned_snapshot(files, path, options.budgets.directory_entries));
+  ExamineRequest reading;
+  reading.threads = browsing.open.threads;
+  reading.budgets = options.budgets;
+  VARVE_ASSIGN(const Examination found, examine(snapshot, reading));
+  Json out = Json::object().set("served", false);
+  ErrorLog errors(*snapshot.root);
+  const auto loaded = errors.load(&found.jobs);
+  if (found.first && found.first->verdict != Verdict::torn) {
+    out.set("problem", to_error(*found.first).text());
+  } else if (!loaded) {
+    out.set("problem", loaded.error().text());
+  }
+  const QueuePolicies policies = read_policies(*snapshot.root).value_or(QueuePolicies());
+
+  Bytes encoded;
+  VARVE_TRY(encode_json(fields.text(), false, encoded));
+  MapFields in(encoded);
+  VARVE_ASSIGN(const JobPage page, select_page(found.jobs, in, browsing.limit));
+  Json jobs = Json::array();
+  const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+    const ByteSpan definition = values.definition.bytes;
+    JobCopy copy{found.jobs.jobs()[index], Bytes(definition.begin(), definition.end())};
+    if (copy.job.state == JobState::retryable) {
+      const auto policy = policies.find(std::string(found.jobs.text(copy.job.queue)));
+      copy.job.eligible_at =
+          retry_due_ms(copy.job, policy != policies.end() ? &policy->second : nullptr, errors);
+    }
+    Json job = job_members(copy, errors.find(copy.job.id, copy.job.inserted_at), true);
+    if (!browsing.filter.id.empty() && !values.result.empty()) {
+      job.set("result", Json::raw(value_json(values.result)));
+    }
+    jobs.push(std::move(job));
+    return true;
+  };
+  VARVE_TRY(for_each_job(snapshot, found, page.jobs, take));
+  out.set("jobs", page_reply(found.jobs, page, page.jobs.size()).set("jobs", std::move(jobs)));
+  if (browsing.with_summary) {
+    out.set("summary", summarize_jobs(found.jobs, errors, policies))
+        .set("schedules", stored_schedules(found));
+  }
   return out;
 }
 
 }  // namespace
+
+Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
+                         const model::JobBrowsing& browsing) {
+  const Json page = page_request(browsing.filter, browsing.after)
+                        .set("limit", browsing.limit)
+                        .set("newest", true);
+  if (auto served = browse_served(files, path, page, browsing.with_summary);
+      served || served.error().reason == "filter") {
+    return served;
+  }
+  return browse_replayed(files, path, page, browsing);
+}
 
 Json page_request(const model::JobFilter& filter, std::string_view after) {
   const auto unless_empty = [](std::string_view text) {

@@ -9,6 +9,8 @@ namespace varve::tay {
 Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
                           const model::JobListing& listing);
 Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::string& path);
+Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
+                         const model::JobBrowsing& browsing);
 // Each as an object with `queue` and the members of its policy, sorted by queue.
 Result<std::vector<Json>> list_policies(io::FileSystem& files, const std::string& path);
 Result<std::vector<model::ListedSchedule>> list_schedules(io::FileSystem& files,

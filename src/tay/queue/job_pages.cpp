@@ -13,6 +13,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/job_reports.hpp"
 #include "tay/read/job_values.hpp"
 
 namespace varve::tay {
@@ -44,12 +45,7 @@ JobRank rank_after(MapFields& in, bool newest) {
                   newest);
 }
 
-struct JobPage {
-  bool newest = false;
-  std::string_view error;
-  std::vector<JobEngine::Index> jobs;
-  std::uint64_t matches = 0;  // on this and all later pages
-};
+}  // namespace
 
 Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs) {
   const auto items = [&in](const char* key) {
@@ -131,6 +127,8 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
       .set("next", next.empty() ? Json() : Json(base::to_hex(next)));
   return out;
 }
+
+namespace {
 
 bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::Index index) {
   return page.error.empty() ||

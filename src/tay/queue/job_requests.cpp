@@ -9,6 +9,7 @@
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
+#include "tay/queue/job_reports.hpp"
 #include "tay/queue/policy_file.hpp"
 
 namespace varve::tay {
@@ -108,6 +109,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"cancel", "cancelled", &JobProtocol::cancel_or_retry},
       Route{"retry", "retried", &JobProtocol::cancel_or_retry},
       Route{"counts", "counts", &JobProtocol::counts},
+      Route{"summary", "summary", &JobProtocol::counts},
       Route{"schedule", "scheduled", &JobProtocol::schedule},
       Route{"cancel_schedule", "schedule_cancelled", &JobProtocol::cancel_schedule},
       Route{"schedules", "schedules", &JobProtocol::list_schedules},
@@ -224,6 +226,10 @@ Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {
 // The arguments are left out unless asked for, because they could exceed the client's frame size.
 Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   VARVE_ASSIGN(const JobCopy copy, engine_.copy(index));
+  return job_members(copy, full ? engine_.last_error(index) : std::nullopt, full);
+}
+
+Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full) {
   const JobInfo info = job_info(copy);
   const JobDefinition& definition = info.definition;
   Json job = Json::object();
@@ -246,7 +252,7 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
         .set("attempted_at", optional_json(info.attempted_at_ms))
         .set("completed_at", optional_json(info.completed_at_ms))
         .set("ended_at", copy.job.terminal_at == k_nil ? Json() : Json(copy.job.terminal_at));
-    if (const auto error = engine_.last_error(index)) {
+    if (error) {
       job.set("last_error", Json::object()
                                 .set("message", error->message)
                                 .set("traceback", error->traceback)
@@ -332,14 +338,6 @@ Result<Json> JobProtocol::cancel_or_retry(Request& request) {
     VARVE_TRY(request.message.type == "retry" ? engine_.retry(index) : engine_.cancel(index));
     return job_reply(request, index);
   });
-}
-
-Result<Json> JobProtocol::counts(Request& /*request*/) {
-  Json states = Json::object();
-  for (std::size_t i = 0; i < k_job_states; ++i) {
-    states.set(std::string(to_text(static_cast<JobState>(i))), engine_.jobs().states()[i]);
-  }
-  return std::move(Json::object().set("counts", std::move(states)));
 }
 
 // `set_policy` first changes the given members of one queue's policy.

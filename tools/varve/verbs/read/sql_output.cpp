@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/read/sql_output.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cmath>
+#include <ranges>
 #include <utility>
 
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "encoders/text/csv.hpp"
 #include "query/distinct_names.hpp"
+#include "terminal/fitted_rows.hpp"
 #include "terminal/numbers.hpp"
 
 namespace varve::cli {
@@ -124,8 +124,8 @@ class CsvOutput final : public SqlOutput {
   std::string line_;
 };
 
-// The widths are those of the first rows; what comes later and is wider moves its line. On a
-// terminal, the widest text columns are shortened and the last columns left out until lines fit.
+// In a pipe, the widths are those of the first rows; what comes later and is wider moves its line.
+// A terminal gets the rows in pages, each laid out to fit.
 class TableOutput final : public SqlOutput {
  public:
   explicit TableOutput(Session& session)
@@ -150,7 +150,7 @@ class TableOutput final : public SqlOutput {
   Result<bool> row(std::span<const SqlValue> values) override {
     std::vector<std::string> cells;
     for (std::size_t i = 0; i < values.size(); ++i) {
-      cells.push_back(date_of(i, values[i]).value_or(cell_of(values[i])));
+      cells.push_back(fitted_ ? terminal_cell(i, values[i]) : cell_of(values[i]));
       const bool number = std::holds_alternative<std::int64_t>(values[i]) ||
                           std::holds_alternative<double>(values[i]) ||
                           std::holds_alternative<std::monostate>(values[i]);
@@ -169,20 +169,16 @@ class TableOutput final : public SqlOutput {
     if (widths_.empty() && !header_.empty()) {
       VARVE_TRY(release());
     }
-    if (shortened_ || widths_.size() < header_.size()) {
+    if (shortened_) {
       session_.out().flush();
-      session_.message(terminal::shortened(
-          fmt::format(
-              "truncated to fit, showing {} of {} columns; --json or --csv prints everything",
-              widths_.size(), header_.size()),
-          max_width_ - std::string_view("varve: ").size()));
+      session_.message("very long values were cut; --json or --csv prints them in full");
     }
     return {};
   }
 
  private:
   static constexpr std::size_t k_held_rows = 1000;
-  static constexpr std::size_t k_min_text_width = 12;
+  static constexpr std::size_t k_max_cell_width = 4000;  // about two screens
 
   // From 1973 to 9999. A smaller number stands for "never", or comes from another branch of a CASE.
   std::optional<std::string> date_of(std::size_t column, const SqlValue& value) const {
@@ -214,36 +210,35 @@ class TableOutput final : public SqlOutput {
     return out;
   }
 
-  void fit_widths() {
-    const auto width_of = [&](std::size_t column, std::size_t cap) {
-      return numeric_[column] ? widths_[column] : std::min(widths_[column], cap);
-    };
-    const auto fits = [&](std::size_t cap) {
-      std::size_t total = 2 * (widths_.size() - 1);
-      for (std::size_t i = 0; i < widths_.size(); ++i) {
-        total += width_of(i, cap);
+  std::string terminal_cell(std::size_t column, const SqlValue& value) {
+    std::string cell;
+    if (const auto* text = std::get_if<std::string_view>(&value)) {
+      for (const char* separator = ""; const auto line : std::views::split(*text, '\n')) {
+        cell += std::exchange(separator, "\n");
+        cell += terminal::printable(std::string_view(line.begin(), line.end()));
       }
-      return total <= max_width_;
-    };
-    while (widths_.size() > 1 && !fits(k_min_text_width)) {
-      widths_.pop_back();
+    } else {
+      cell = date_of(column, value).value_or(cell_of(value));
     }
-    std::size_t cap = k_min_text_width;
-    while (cap < max_width_ && fits(cap + 1)) {
-      ++cap;
-    }
-    for (std::size_t i = 0; i < widths_.size(); ++i) {
-      widths_[i] = width_of(i, cap);
-    }
+    std::string shown = terminal::shortened(cell, k_max_cell_width);
+    shortened_ = shortened_ || shown != cell;
+    return shown;
   }
 
-  std::string fit(const std::string& text, std::size_t width) {
-    std::string out = fitted_ ? terminal::shortened(text, width) : text;
-    shortened_ = shortened_ || (fitted_ && out != text);
-    return out;
+  Result<bool> write_page() {
+    const bool is_first = !std::exchange(has_page_, true);
+    if (!is_first && held_.empty()) {
+      return true;
+    }
+    return session_.out().write(
+        (is_first ? "" : "\n") +
+        terminal::fitted_rows(header_, std::exchange(held_, {}), numeric_, max_width_));
   }
 
   Result<bool> release() {
+    if (fitted_) {
+      return write_page();
+    }
     for (const std::string& name : header_) {
       widths_.push_back(terminal::display_width(name));
     }
@@ -251,9 +246,6 @@ class TableOutput final : public SqlOutput {
       for (std::size_t i = 0; i < cells.size(); ++i) {
         widths_[i] = std::max(widths_[i], terminal::display_width(cells[i]));
       }
-    }
-    if (fitted_) {
-      fit_widths();
     }
     bool more = true;
     std::vector<std::string> rule;
@@ -276,13 +268,12 @@ class TableOutput final : public SqlOutput {
     line_.clear();
     for (std::size_t i = 0; i < widths_.size(); ++i) {
       line_ += i == 0 ? "" : "  ";
-      const std::string cell = numeric_[i] ? cells[i] : fit(cells[i], widths_[i]);
+      const std::string& cell = cells[i];
       const std::size_t width = terminal::display_width(cell);
       const std::string padding(widths_[i] > width ? widths_[i] - width : 0, ' ');
       line_ += numeric_[i] ? padding + cell : cell + padding;
     }
     line_.erase(line_.find_last_not_of(' ') + 1);
-    line_ = fit(line_, max_width_);
     line_ += '\n';
     return session_.out().write(line_);
   }
@@ -291,6 +282,7 @@ class TableOutput final : public SqlOutput {
   std::vector<std::int64_t> unit_us_;  // of the columns that print as dates
   std::size_t max_width_;
   bool shortened_ = false;
+  bool has_page_ = false;
   std::vector<std::string> header_;
   std::vector<bool> numeric_;  // of the held rows, or nothing else
   std::vector<std::vector<std::string>> held_;

@@ -2,16 +2,20 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Checks the manual without running its examples. Prints each problem; exits 1 if there is any.
 
-    check_pages.py VARVE"""
+    check_pages.py VARVE
+    check_pages.py --installed DIRECTORY    only the links of an installed manual"""
 import os
+import pathlib
 import re
 import sys
+from collections.abc import Iterator
 
 import pages
 import reference
 
 INDEX = "docs/README.md"
 MESSAGES = "docs/safety/troubleshooting.md"
+OLD_ALERTS = "docs/record.md"  # where release 0.2 had the recorder's alert rules
 HEADINGS = ["Start", "Bluesky archives", "Job queue", "Logs and documents", "Query and export",
             "Keep data safe", "The library", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
@@ -143,7 +147,7 @@ def unknown_messages(root):
 def wrong_structure(root):
     if re.findall(r"^## (.*)", prose(pages.Page(INDEX, root)), re.M) != HEADINGS:
         yield f"{INDEX}: the headings must be {', '.join(HEADINGS)}"
-    listed = reachable(root, INDEX, 1)
+    listed = reachable(root, INDEX, 1) | {OLD_ALERTS}
     for page in pages.find(root, "docs/**/*.md"):
         if page.name not in listed and page.path.parent.name not in ("formats", "site"):
             yield f"{INDEX} does not list {page.name}"
@@ -155,16 +159,40 @@ def wrong_structure(root):
             yield f"{name} has no example of how to {task}"
 
 
+def missing_cited_pages(root: pathlib.Path) -> Iterator[str]:
+    """The help, the headers and the docstrings send users to pages by name."""
+    for folder in ("bindings", "include", "src", "tools"):
+        for path in sorted((root / folder).rglob("*")):
+            if path.suffix in (".cpp", ".hpp", ".h", ".py"):
+                for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text(encoding="utf-8")):
+                    if not (root / name).exists():
+                        yield f"{path.relative_to(root)} cites {name}, which does not exist"
+
+
+def outdated_alerts() -> Iterator[str]:
+    rules = pages.block("docs/archives/deploy.md", "Monitoring", "yaml")
+    if pages.block(OLD_ALERTS, "Recording", "yaml") != rules:
+        yield f"{OLD_ALERTS}: the rules differ from those of docs/archives/deploy.md"
+
+
+def report(problems: list[str]) -> int:
+    print("\n".join([*problems, f"{len(problems)} problems"]))
+    return 1 if problems else 0
+
+
 def main():
+    if sys.argv[1] == "--installed":
+        root = pathlib.Path(sys.argv[2])
+        return report([f"{page.name}: {problem}" for page in pages.find(root, "**/*.md")
+                       for problem in broken_links(page, root)])
     root, program = pages.ROOT, reference.Program(sys.argv[1])
     problems = [*wrong_structure(root), *unsourced_figures(root), *unresolved_citations(root),
-                *unknown_messages(root)]
+                *unknown_messages(root), *missing_cited_pages(root), *outdated_alerts()]
     for page in pages.find(root, "*.md", *(f"{folder}/**/*.md" for folder in SOURCE_FOLDERS)):
         found = [*broken_links(page, root), *wrong_paths(page, root)]
         found += [] if page.generated else wrong_commands(page, program)
         problems += [f"{page.name}: {problem}" for problem in dict.fromkeys(found)]
-    print("\n".join([*problems, f"{len(problems)} problems"]))
-    return 1 if problems else 0
+    return report(problems)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the nginx configurations of docs/archives/scale.md on loopback, and mirrors an archive
-through
-them. Exits 77 where nginx is absent.
+"""Runs the nginx configurations of docs/archives/scale.md and serving.md on loopback, and copies
+an archive through them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
 import filecmp
@@ -110,7 +109,7 @@ def nginx(home, configuration, hosts):
     port = free_port()
     for name, server in hosts.items():
         configuration = configuration.replace(f"{name}:8480", f"127.0.0.1:{server.port}")
-    configuration = configuration.replace("listen 80;", f"listen 127.0.0.1:{port};")
+    configuration = re.sub(r"listen \d+", f"listen 127.0.0.1:{port}", configuration)
     configuration = configuration.replace("/var/cache/nginx/archive", str(home / "cache"))
     user = "user root;" if os.geteuid() == 0 else ""
     (home / "conf").write_text(NGINX.format(home=home, user=user, block=configuration))
@@ -184,6 +183,21 @@ def check_cache(scratch, archive, origin):
     varve("verify", scratch / "third")
 
 
+def check_tls(scratch, archive, origin):
+    certificate = scratch / "fullchain.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", scratch / "key.pem",
+                    "-out", certificate], check=True, capture_output=True)
+    configuration = pages.block("docs/archives/serving.md", "TLS", "nginx")
+    front = nginx(scratch / "tls", configuration.replace("/etc/ssl/varve", str(scratch)),
+                  {"127.0.0.1": origin})
+    source = ("--ca-file", certificate, f"https://127.0.0.1:{front.port}")
+    varve("mirror", *source, scratch / "through-tls")
+    expect(same(archive, scratch / "through-tls"), "the copy through TLS is the archive")
+    varve("record", "--from", 39_999, "--idle-exit", "1s", *source, scratch / "streamed")
+    expect(varve("cat", scratch / "streamed").count("\n") == 2, "a stream passes the proxy")
+
+
 def main():
     if shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin") is None:
         print("skipped: the recipes need nginx")
@@ -194,6 +208,7 @@ def main():
         make_archive(archive)
         origin = Served(archive, scratch / "origin.log")
         check_shards(scratch, archive, origin)
+        check_tls(scratch, archive, origin)
         check_cache(scratch, archive, origin)
     finally:
         for process in reversed(Process.running):

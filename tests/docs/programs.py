@@ -14,7 +14,7 @@ import pages
 
 SEPARATOR = "\f"
 INCLUDE = re.compile(r"^#include .*$", re.M)
-CPP_HEADERS = ("cstdio", "cstring", "memory", "span", "string", "varve/result.hpp")
+CPP_HEADERS = ("cstdio", "cstdlib", "cstring", "memory", "span", "string", "varve/result.hpp")
 MAIN = """#line 1 "guide.cpp"
 struct Example {
   const char* page;
@@ -63,7 +63,9 @@ def compiled(page, language, includes):
             continue
         includes.update(INCLUDE.findall(one.text))
         code = f'#line {one.start + 1} "{page.name}"\n{INCLUDE.sub("", one.text)}'
-        (before if one.attribute == "global" else body).append(code)
+        (before if one.attribute in ("global", "main") else body).append(code)
+        if one.attribute == "main":
+            body.append("if (main() != 0) { std::exit(1); }")
     return "\n".join(before), "\n".join(body)
 
 

@@ -9,8 +9,9 @@ import pages
 ENTRY = re.compile(r" {2,6}((?:-\w, )?--[\w-]+(?: \S+)?|[A-Z\[]\S*)(?: +(.*))?")
 PAGE_NAME = re.compile(r"\bdocs/([\w/-]+\.md)")
 MANUAL_PLACE = "The manual is in "  # this paragraph differs between installations
-HEAD = """This page is generated from `varve VERB --help`; `varve man` prints the same text.
-An option that several commands share is described once, under [common options](#common-options).
+RARE_OPTIONS = "Less common options"
+HEAD = """This page is generated from `varve COMMAND --help`; `varve man` prints the same text.
+Rarely needed options that commands share are described under [common options](#common-options).
 All commands use the same [exit codes](exit-codes.md) and the same forms of
 [durations, sizes and times](values.md)."""
 
@@ -25,10 +26,14 @@ class Help:
         self.examples = [line.rpartition("  # ")[::2] for line in examples.strip().splitlines()]
         self.prose: list[str] = []
         self.entries: list[Entry] = []
+        self.rare: list[Entry] = []
         for paragraph in paragraphs:
             lines = paragraph.splitlines()
             if any(ENTRY.fullmatch(line) for line in lines):
+                known = len(self.entries)
                 self._add_entries(lines)
+                if lines[0] == RARE_OPTIONS:
+                    self.rare += self.entries[known:]
             elif paragraph.startswith(MANUAL_PLACE):
                 self.prose += [f"See docs/{name}." for name in PAGE_NAME.findall(paragraph)]
             else:
@@ -48,8 +53,9 @@ def long_name(entry: Entry) -> str:
 
 
 def common_options(helps: dict[str, Help]) -> list[Entry]:
-    """Of an option's meanings, the one that most commands have, if at least two do."""
-    options = [entry for one in helps.values() for entry in one.entries if entry[0][0] == "-"]
+    """Of a rarely needed option's meanings, the one that most commands have, if at least two do."""
+    options = [entry for one in helps.values() for entry in one.entries
+               if entry in one.rare or long_name(entry) == "--help"]
     by_name = {long_name(entry): entry for entry in sorted(options, key=options.count)
                if options.count(entry) > 1}
     return [by_name[name] for name in sorted(by_name)]

@@ -53,9 +53,12 @@ install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE
               "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/CHANGELOG.md"
               "${PROJECT_SOURCE_DIR}/CONTRIBUTING.md" "${PROJECT_SOURCE_DIR}/SECURITY.md"
         DESTINATION "${varve_doc_dir}/varve" COMPONENT Runtime)
-# The manual, which the help cites as docs/PAGE.
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION "${varve_doc_dir}/varve"
-        COMPONENT Runtime PATTERN site EXCLUDE)
+# The manual, which the help cites as docs/PAGE, and the files to which it links.
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" "${PROJECT_SOURCE_DIR}/examples"
+        DESTINATION "${varve_doc_dir}/varve"
+        COMPONENT Runtime PATTERN site EXCLUDE PATTERN CMakeLists.txt EXCLUDE)
+install(FILES "${PROJECT_SOURCE_DIR}/bench/README.md" DESTINATION "${varve_doc_dir}/varve/bench"
+        COMPONENT Runtime)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE-APACHE"
         DESTINATION "${varve_doc_dir}/libvarve-dev" COMPONENT Development)
 

@@ -32,7 +32,7 @@ def make_sample(root, directory):
                        check=True, stdout=subprocess.DEVNULL)
 
     oracle("make_jss.py", "--out", directory / "archive", "--segments", "3", "--events", "6000",
-           "--seed", "1")
+           "--seed", "1", "--varied")
     shutil.copytree(directory / "archive", directory / "damaged")
     segment = directory / "damaged/seg_0000000001.jss"
     oracle("hurt.py", segment, "flip 5000.3", "-o", segment)

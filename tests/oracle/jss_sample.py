@@ -22,6 +22,8 @@ _VERBS = ("finds keeps paints reads carries measures remembers opens follows men
           "crosses watches writes plants counts draws hears").split()
 _EXTRA = ("today again slowly, twice; without a map, before dawn 🌊 in the rain — of course "
           "with friends, für immer, almost… near the lake 🪨 after work").split()
+_ABROAD = ("Élection à Orléans", "une élection sous la pluie", "Москва зимой", "МОСКВА весной",
+           "今日は川沿いを散歩しました", "Καλημέρα από την Αθήνα", "صباح الخير", "Grüße von der Straße")
 
 POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 REPOST, FOLLOW = "app.bsky.feed.repost", "app.bsky.graph.follow"
@@ -44,7 +46,10 @@ class Account:
 
 class World:
     def __init__(self, seed, accounts=None, words=14, start_seq=1, start_us=START,
-                 rate=2.0, noise=0):
+                 rate=2.0, noise=0, varied=False):
+        # A generator of its own, so that all other choices stay the same.
+        self.variety = random.Random("varied %d" % seed) if varied else None
+        self.sync_rev = None
         self.random = random.Random(seed)
         self.seq, self.now, self.tick = start_seq, start_us, start_us - 10 ** 6
         self.noise = noise
@@ -95,6 +100,29 @@ class World:
 
     # ------------------------------------------------ records
 
+    def vary(self, post):
+        r = self.variety
+
+        def media(key, mime_type):
+            ref = dagcbor.Link(b"\x01\x55\x12\x20" + r.randbytes(32))
+            return {key: {"$type": "blob", "ref": ref, "mimeType": mime_type, "size": 500_000},
+                    "alt": "a " + r.choice(_NOUNS), "aspectRatio": {"width": 4, "height": 3}}
+
+        pick = r.random()
+        if pick < 0.06:
+            post["text"] += " — " + r.choice(_ABROAD)
+        elif pick < 0.09:
+            post["tags"] = r.sample(_NOUNS[:6], 2)
+        elif pick < 0.10:
+            post["embed"] = {"$type": "app.bsky.embed.gallery", "items": [
+                {"$type": "app.bsky.embed.gallery#image", **media("image", "image/jpeg")}
+                for _ in range(r.randrange(5, 9))]}
+        elif pick < 0.12:
+            post["embed"] = {"$type": "app.bsky.embed.video", **media("video", "video/mp4")}
+        if "embed" in post and r.random() < 0.05:
+            post["labels"] = {"$type": "com.atproto.label.defs#selfLabels",
+                              "values": [{"val": "graphic-media"}]}
+
     def record(self, collection):
         r, out = self.random, {"$type": collection, "createdAt": iso(self.now)}
         if self.noise:
@@ -110,6 +138,8 @@ class World:
                     "alt": self.text(), "aspectRatio": {"width": 1200, "height": 900},
                     "image": {"$type": "blob", "ref": blob, "mimeType": "image/jpeg",
                               "size": r.randrange(10_000, 900_000)}}]}
+            if self.variety:
+                self.vary(out)
         elif collection in (LIKE, REPOST):
             out["subject"] = self.subject() or {"uri": "at://did:plc:%s/%s/3k" % ("a" * 24, POST),
                                                 "cid": dagcbor.cid_text(dagcbor.cid_of(b""))}
@@ -145,7 +175,10 @@ class World:
             self.posts.append(("at://%s/%s/%s" % (account.did, POST, rkey), cid))
             if len(self.posts) > 5000:
                 del self.posts[:2500]
-        return self.event(kind, account, collection, rkey, self.tid(), payload)
+        rev = self.tid()
+        if self.variety and kind == 7:
+            rev = self.sync_rev
+        return self.event(kind, account, collection, rkey, rev, payload)
 
     def create(self):
         account = self.account()
@@ -206,6 +239,7 @@ class World:
         """A sync row; some of the account's records follow as create_resync."""
         account = max(self.accounts, key=lambda a: (not a.gone) * min(len(a.records), 12))
         rev, self.synced_did = self.tid(), account.did
+        self.sync_rev = rev
         kept = list(account.records)[:5]
         account.records = {}
         self.pending = [(account, path) for path in kept]

@@ -30,7 +30,7 @@ class Maker:
     def __init__(self, args):
         self.args = args
         self.world = World(args.seed, args.accounts, args.words, args.start_seq,
-                           rate=args.rate, noise=args.noise)
+                           rate=args.rate, noise=args.noise, varied=args.varied)
         self.made, self.templates, self.turn = 0, [], 0
         self.kinds = Counter()
         total = args.events
@@ -144,6 +144,9 @@ def arguments():
                         help="events a second of witnessed time (default 2)")
     parser.add_argument("--noise", type=int, default=0, metavar="N",
                         help="N bytes that do not compress in each record (default 0)")
+    parser.add_argument("--varied", action="store_true",
+                        help="the same events, but some posts have other scripts, tags, galleries, "
+                        "videos or labels, and the resync's rows have the revision of their sync")
     parser.add_argument("--start-seq", type=int, default=1)
     args = parser.parse_args()
     if not 1 <= args.events_per_block <= 1 << 18:

@@ -4,10 +4,12 @@
 #include "jss/commands/table_view.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <functional>
 #include <sstream>
 #include <utility>
 
+#include "base/words.hpp"
 #include "engine/forwarding_view.hpp"
 #include "engine/json_line.hpp"
 #include "engine/scan_delivery.hpp"
@@ -209,8 +211,11 @@ Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
   }
   if (const auto named = options.options.find(model::k_extra_columns_option);
       named != options.options.end()) {
+    std::string words = named->second;
+    std::ranges::replace_if(
+        words, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_'; }, ' ');
     std::erase_if(spec->on_request,
-                  [&](const FieldColumn& column) { return !named->second.contains(column.name); });
+                  [&](const FieldColumn& column) { return !base::lists_word(words, column.name); });
   }
   return std::make_unique<TableView>(std::move(store), std::move(*spec));
 }

@@ -112,7 +112,13 @@ class FieldWriter {
           append_element(*text);
         }
         return false;
+      case FieldColumn::Type::blob:
+        text_ = text_or_cid(item);
+        return !text_.empty() && add_text(text_);
       case FieldColumn::Type::text_per_item: {
+        if (!item.member(field_.item_key) && item.member("$type")) {
+          return false;
+        }
         std::string text;
         for (const FieldColumn::Path& path : field_.item_paths) {
           follow_path(item, path,

@@ -2,9 +2,25 @@
 #include "jss/payload/table_spec.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace varve::jss {
+
+namespace {
+
+// Paths into a post's media: its embed, or the part beside a quoted record.
+std::vector<FieldColumn::Path> in_media(std::initializer_list<FieldColumn::Path> tails) {
+  std::vector<FieldColumn::Path> paths;
+  for (const auto& head : {FieldColumn::Path{"embed"}, FieldColumn::Path{"embed", "media"}}) {
+    for (const FieldColumn::Path& tail : tails) {
+      std::ranges::copy(tail, std::back_inserter(paths.emplace_back(head)));
+    }
+  }
+  return paths;
+}
+
+}  // namespace
 
 TableSpec plain_table(std::string name, std::string collection) {
   return {std::move(name),
@@ -61,14 +77,20 @@ const std::vector<TableSpec>& builtin_tables() {
               {{"display_name", text, {Path{"displayName"}}},
                {"description", text, {Path{"description"}}}}),
     };
-    const std::vector images{Path{"embed", "images", each}, Path{"embed", "media", "images", each}};
+    const std::vector images = in_media({Path{"images", each}, Path{"items", each}});
     std::vector<FieldColumn>& of_posts = specs.front().on_request;
     of_posts.push_back({"mentions", text_set, {Path{"facets", each, "features", each, "did"}}});
     // The oldest records name a blob by `cid`.
     of_posts.push_back(
-        {"images", text_per_item, images, {Path{"image", "ref"}, Path{"image", "cid"}}});
-    of_posts.push_back({"image_alts", text_per_item, images, {Path{"alt"}}});
+        {"images", text_per_item, images, {Path{"image", "ref"}, Path{"image", "cid"}}, "image"});
+    of_posts.push_back({"image_alts", text_per_item, images, {Path{"alt"}}, "image"});
     std::ranges::for_each(specs, add_common_columns);
+    of_posts.push_back({"embed_type", text, {Path{"embed", "$type"}}});
+    of_posts.push_back({"video", blob, in_media({Path{"video", "ref"}, Path{"video", "cid"}})});
+    of_posts.push_back({"video_alt", text, in_media({Path{"alt"}})});
+    const FieldColumn labels{"labels", text_set, {Path{"labels", "values", each, "val"}}};
+    of_posts.push_back(labels);
+    std::ranges::find(specs, "profiles", &TableSpec::name)->on_request.push_back(labels);
     return specs;
   }();
   return tables;

@@ -24,6 +24,7 @@ struct FieldColumn {
     text_set,       // the distinct texts that all paths lead to; null if there are none
     json,           // anything
     text_per_item,  // one text or CID for each item that the paths lead to; null if there are none
+    blob,           // its CID, stored as a link or as text
     cid,            // of the record itself; it has no paths
   };
   using Path = std::vector<std::string>;  // keys from the record down
@@ -32,6 +33,7 @@ struct FieldColumn {
   Type type = Type::text;
   std::vector<Path> paths;            // the first that has a value of the type counts
   std::vector<Path> item_paths = {};  // of text_per_item: from an item to its text, else ""
+  std::string item_key = {};  // an item that has a `$type` but not this key is another variant
 };
 
 struct TableSpec {

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The columns for a post's media and labels in each interface, and in the manual's sample."""
+
+import contextlib
+import json
+import pathlib
+import sqlite3
+import subprocess
+import unittest
+
+import varve
+from query_support import ENGINES, archive, commit, printed, run, scratch, sql
+
+CID = "bafkreibme22gw2h7y2h7tg2fhqotaqjucnbc24deqo72b6mkl2egezxhvy"
+BLOB = {"ref": {"$link": CID}}
+ITEMS = [
+    {"$type": "g#image", "image": BLOB},
+    {"$type": "g#future", "alt": "not an image"},
+]
+POSTS = [
+    commit(
+        0,
+        0,
+        embed={"$type": "g", "items": ITEMS},
+        labels={"values": [{"val": "nudity"}]},
+    ),
+    commit(0, 1, embed={"$type": "q", "media": {"video": BLOB, "alt": "a cat"}}),
+    commit(0, 2, embed={"items": ITEMS[1:], "video": {"ref": 7}}, labels=[]),
+]
+COLUMNS = "embed_type,images,image_alts,video,video_alt,labels"
+ROWS = [
+    ("g", [CID], [""], None, None, ["nudity"]),
+    ("q", None, None, CID, "a cat", None),
+    (None,) * 6,
+]
+AS_TEXT = [
+    tuple(json.dumps(v) if isinstance(v, list) else v for v in row) for row in ROWS
+]
+
+
+class Media(unittest.TestCase):
+    def test_every_interface_has_the_same_values(self):
+        path, statement = archive(POSTS), f"select {COLUMNS} from posts"
+        rows = varve.open(path).table("posts", columns=COLUMNS.split(","))
+        self.assertEqual([tuple(row.values()) for row in rows], ROWS)
+        for engine in ENGINES:
+            self.assertEqual(sql(path, engine, statement + " order by seq"), AS_TEXT)
+        for more in ((), ("--follow", "--idle-exit=100ms")):
+            target = scratch() / "posts.db"
+            run(
+                "export",
+                path,
+                "--table=posts",
+                f"--columns=seq,{COLUMNS}",
+                "-o",
+                target,
+                *more,
+            )
+            with contextlib.closing(sqlite3.connect(target)) as database:
+                self.assertEqual(
+                    database.execute(statement + " order by seq").fetchall(), AS_TEXT
+                )
+
+    def test_a_statements_own_names_keep_their_meaning(self):
+        statement = "select video, labels from posts, (select 1 video, 2 labels) where images notnull"
+        for engine in ENGINES:
+            self.assertEqual(sql(archive(POSTS), engine, statement), [(1, 2)])
+            rows = printed(
+                "sql",
+                "--json",
+                "--engine",
+                engine,
+                archive(POSTS),
+                "select *, video_alt from posts",
+            )
+            self.assertNotIn("video", rows[0])
+
+    def test_the_sample_is_varied_and_its_resync_survives_a_stream(self):
+        sample, copy = scratch() / "sample", scratch() / "copy"
+        script = pathlib.Path(__file__).resolve().parents[2] / "oracle/make_jss.py"
+        subprocess.check_output(
+            ["/usr/bin/python3", "-B", script, "--out", sample, "--varied"]
+        )
+        counts = "count(images ->> 4), count(video), count(labels), sum(text like '%Москва%')"
+        self.assertNotIn(0, sql(sample, "sqlite", f"select {counts} from posts")[0])
+        run("init", "--format=jss", copy)
+        run("append", copy, text=run("cat", sample, "--as=v2").stdout)
+        self.assertEqual(len(printed("cat", copy, "--kind=create_resync")), 5)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -70,7 +70,8 @@ Result<void> FeedFilter::read_accounts(std::vector<FilterTerm>& terms) const {
       continue;
     }
     if (!jss::is_did(line)) {
-      return invalid(fmt::format("line {} is not a DID; write one DID per line", number));
+      return invalid(fmt::format("line {} is not a DID; write one DID per line{}", number,
+                                 jss::handle_advice(line)));
     }
     terms.push_back({"did", std::string(line)});
   }

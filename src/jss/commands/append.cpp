@@ -159,8 +159,9 @@ class LineAppender final : public Appender, public BlockGroups {
     }
     return fail(ErrorCode::invalid_argument, "seq",
                 "seq " + std::to_string(event.seq) +
-                    " is already used, but the event is newer than the store's last row; record "
-                    "another server's stream into a new archive");
+                    " is already used, but the event is newer than the store's last row; either "
+                    "an earlier line had too high a seq, or this is another server's stream; use a "
+                    "new archive");
   }
 
   Result<bool> append_block(const PressedBlock& block, const BlockColumns& rows,

@@ -99,6 +99,11 @@ const char* EventLineParser::take_text(Value value, std::string& memory, std::st
   if (value.get_string().get(text) == simdjson::SUCCESS) {
     memory = text;
   } else {
+    if (ondemand::json_type type{}; value.type().get(type) == simdjson::SUCCESS &&
+                                    type != ondemand::json_type::object &&
+                                    type != ondemand::json_type::string) {
+      return "expected text in quotes";
+    }
     base::Bytes bytes;
     if (const char* wrong = take_bytes(value, bytes)) {
       return wrong;

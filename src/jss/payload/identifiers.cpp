@@ -84,4 +84,14 @@ bool is_did(std::string_view text) {
   });
 }
 
+std::string handle_advice(std::string_view text) {
+  text.remove_prefix(text.starts_with('@') ? 1 : 0);
+  if (!text.contains('.') || text.find_first_of(":/@, ") != std::string_view::npos) {
+    return {};
+  }
+  return "; to find the DID of this handle, open "
+         "https://public.api.bsky.app/xrpc/com.atproto.identity.resolveHandle?handle=" +
+         std::string(text);
+}
+
 }  // namespace varve::jss

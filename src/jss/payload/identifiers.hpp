@@ -2,6 +2,7 @@
 // The identifiers that filters take (section 18). Rows need not hold valid ones.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 namespace varve::jss {
@@ -12,5 +13,7 @@ bool is_nsid(std::string_view text);
 bool is_collection_wildcard(std::string_view text);
 // "did:plc:..."
 bool is_did(std::string_view text);
+// For text that looks like a handle, the end of a message that says how to find its DID; else "".
+std::string handle_advice(std::string_view text);
 
 }  // namespace varve::jss

@@ -70,7 +70,8 @@ Result<RowFilter> RowFilter::compile(const std::vector<std::string>& kinds,
   }
   for (const std::string& did : dids) {
     if (!is_did(did)) {
-      return fail(ErrorCode::invalid_argument, "did", "not a DID: \"" + did + "\"");
+      return fail(ErrorCode::invalid_argument, "did",
+                  "not a DID: \"" + did + "\"" + handle_advice(did));
     }
     if (filter.dids_.insert(did).second) {
       filter.did_keys_.push_back(BloomKey::of(did));

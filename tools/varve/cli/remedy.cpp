@@ -122,6 +122,11 @@ std::string next_step(const Session& session, const Error& error, const std::str
 
 std::string error_with_remedy(const Session& session, const Error& error,
                               const std::string& store) {
+  if (const std::string output = session.arguments().value("output");
+      error.system_errno == ENOENT && serve::is_remote(output) && !error.path.empty() &&
+      output.starts_with(error.path)) {
+    return "-o takes a local path, not a URL; write there and then upload it";
+  }
   // An error in an option has nothing to do with the store.
   const bool of_argument = error.path.empty() && error.code == ErrorCode::invalid_argument;
   const bool of_option = of_argument && session.has(error.reason);

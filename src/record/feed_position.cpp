@@ -45,7 +45,7 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   }
   if (!note_.source.empty() && note_.filters != filter_.hash() && !options_.history) {
     options_.notify(
-        "warning: the filters differ from those of the previous run; they apply only to new "
+        "warning: the filters differ from those of the last recorded row; they apply only to new "
         "events, unless you pass --history");
   }
   return {};
@@ -207,6 +207,11 @@ Result<void> FeedPosition::start_live(std::int64_t time_us) {
   reach_live();
   note_.from_time_us = time_us;
   return save_note();
+}
+
+Result<void> FeedPosition::end_backfill() {
+  note_.backfill_to_seq.reset();
+  return stored_note_.backfill_to_seq ? save_note() : Result<void>();
 }
 
 Result<void> FeedPosition::start_over() {

@@ -75,6 +75,10 @@ class FeedPosition final : private Overlap::Target {
   Result<void> start_live(std::int64_t time_us);
   // Remembers that the rows are past the source's download. It is saved with the next rows.
   void reach_live() { note_.live_after_seq = note_.live_after_seq.value_or(next_row_ - 1); }
+  // Between these two, `info` calls the recording incomplete. The first is saved with the next
+  // rows.
+  void begin_backfill(std::uint64_t last_seq) { note_.backfill_to_seq = last_seq; }
+  Result<void> end_backfill();
   // Gives up the position, and asks for all accounts again. The rows stay.
   Result<void> start_over();
   // Remembers that the filter has matched nothing between the last row and this time.

@@ -73,6 +73,7 @@ Flow<> Recorder::backfill() {
   VARVE_TRY(check_place(&*source));
   VARVE_TRY(find_start(*source));
   VARVE_TRY(accept(history));
+  position_.begin_backfill(source->last_seq());
   while (position_.seq() && *position_.seq() < source->last_seq()) {
     const model::Stretch next = model::next_stretch(
         model::cursor_before(*position_.seq() + 1, source->extent()), source->extent());
@@ -88,6 +89,7 @@ Flow<> Recorder::backfill() {
          .is_listed = gap.recorded}));
     attempt_.skips_gap = false;
   }
+  VARVE_TRY(position_.end_backfill());
   if (position_.overlap() != nullptr && !position_.seq() && !attempt_.skips_gap) {
     return turn(Cause::no_overlap);  // nothing that recent is sealed, and the stream was tried
   }
@@ -138,7 +140,8 @@ void Recorder::announce_backfill(const SourceArchive& source, std::uint64_t firs
   }
   if (removed > bytes / 2) {
     options_.notify(
-        fmt::format("warning: --keep will remove {:.0f} % of this backfill; to fetch less, begin a "
+        fmt::format("warning: --keep will remove {:.0f} % of this backfill, in whole segments; to "
+                    "fetch less, begin a "
                     "new archive with a later --from",
                     100 * static_cast<double>(removed) / static_cast<double>(bytes)));
   }

@@ -126,6 +126,7 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
   }
   if (connection_.caught_up &&
       (position_.overlap() == nullptr || !position_.overlap()->is_seeking())) {
+    VARVE_TRY(position_.end_backfill());  // the stream may have finished it
     VARVE_TRY(history_.advance(host()));
   }
   return finished() ? turn(Cause::finished) : Flow<>();
@@ -334,6 +335,7 @@ Flow<> Recorder::vouch() {
 Flow<> Recorder::rest(const SilenceFacts& facts, std::int64_t quiet_us) {
   if (!facts.is_seeking) {
     connection_.caught_up = true;
+    VARVE_TRY(position_.end_backfill());
     if (!std::exchange(connection_.probed_end, true)) {
       VARVE_ASSIGN(const bool in_download, ends_in_download());
       if (in_download) {

@@ -247,6 +247,15 @@ class Messages(Network):
         said = self.record(url, "--keep", "6m", "--limit", 0)["log"]
         self.assertIn("warning: --keep removes the segments older than 6 minutes: now 3 of", said)
 
+    def test_info_reports_a_backfill_until_it_is_finished(self):
+        url = self.host("a", [row(n % 2, n) for n in range(20)]).url
+        for name, filters, rest in (("all", (), ("--limit", 15)), ("some", ("--did", did(0)), IDLE)):
+            copy = self.directory / name
+            varve("record", url, copy, *filters, "--from", 1, "--limit", 5)
+            self.assertRegex(varve("info", copy).stdout, "incomplete .*backfill.* seq 20")
+            varve("record", url, copy, *filters, *rest)
+            self.assertNotIn("backfill", varve("info", copy).stdout)
+
     def test_warns_that_a_long_list_fetches_the_whole_feed(self):
         file = self.directory / "dids"
         file.write_text("\n".join(map(did, range(10_001))))

@@ -65,6 +65,10 @@ void RecordNote::fit_to(std::uint64_t last_seq) {
     exact_from_seq.reset();
   }
   std::erase_if(incomplete, [&](const IncompleteAccount& one) { return one.sync_seq > last_seq; });
+  if (exact_from_seq &&
+      backfill_to_seq <= last_placed(last_seq) - static_cast<std::uint64_t>(seq_offset)) {
+    backfill_to_seq.reset();
+  }
   if (quiet_after_seq > last_seq) {
     quiet_until_us = 0;
   }
@@ -94,6 +98,7 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   note.quiet_until_us = bounded_member(json, "quiet_until_us").value_or(0);
   note.quiet_after_seq = note_member<std::uint64_t>(json, "quiet_after_seq").value_or(0);
   note.jumped_at_us = bounded_member(json, "jumped_at_us");
+  note.backfill_to_seq = note_member<std::uint64_t>(json, "backfill_to_seq");
   note.live_after_seq = note_member<std::uint64_t>(json, "live_after_seq");
   if (const auto ranges = note_member<simdjson::dom::array>(json, "unplaced")) {
     for (const simdjson::dom::element one : *ranges) {
@@ -138,6 +143,9 @@ void add_incomplete_accounts(const RecordNote& note, Json& object) {
   }
   if (!note.incomplete.empty()) {
     object.set("incomplete_accounts", std::move(accounts));
+  }
+  if (note.backfill_to_seq) {
+    object.set("backfill_to_seq", *note.backfill_to_seq);
   }
   if (!note.refetch.empty()) {
     object.set("refetch", Json::Array(note.refetch.begin(), note.refetch.end()));

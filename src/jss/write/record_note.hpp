@@ -61,6 +61,8 @@ struct RecordNote {
   std::vector<IncompleteAccount> incomplete;  // each until its next sync or deletion
   // The accounts whose records are yet to be fetched again: DIDs, or k_all_accounts.
   std::set<std::string> refetch;
+  // During a backfill, the last seq of the source's archive.
+  std::optional<std::uint64_t> backfill_to_seq;
 
   // The recording reached its source's live end after this row.
   std::optional<std::uint64_t> live_after_seq;
@@ -81,7 +83,7 @@ struct RecordNote {
 // The oldest ranges beyond this number are forgotten.
 inline constexpr std::size_t k_max_source_ranges = 4096;
 
-// Sets the members "incomplete_accounts" and "refetch", unless they are empty.
+// Sets the members "incomplete_accounts", "refetch" and "backfill_to_seq", unless they are empty.
 void add_incomplete_accounts(const RecordNote& note, Json& object);
 
 Result<RecordNote> read_record_note(const io::Directory& directory);

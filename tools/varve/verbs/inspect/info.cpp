@@ -47,6 +47,71 @@ void add_detail(Table& table, std::size_t& lines, const std::string& prefix, con
                        : scalar_text(json)});
 }
 
+// What an operator asks of a queue first.
+std::string queue_summary(const Json& detail, const Session& session) {
+  const Json::Object* const states = detail.find("states")->as_object();
+  if (states == nullptr) {
+    return "The jobs of a large queue are counted only with --full.\n\n";
+  }
+  Table table({Table::Align::left, Table::Align::right});
+  for (const auto& [state, count] : *states) {
+    const std::uint64_t jobs = *count.as_uint64();
+    const bool has_failed = jobs != 0 && lists_word("retryable discarded", state);
+    table.add({has_failed ? session.style().red(state) : state, terminal::grouped(jobs)});
+  }
+  return session.style().bold(terminal::counted(*detail.find("jobs")->as_uint64(), "job")) + '\n' +
+         table.text(session.width(), 2) + '\n';
+}
+
+void add_queue_settings(Table& table, const Json& detail) {
+  for (const char* const key : {"lock", "schedules"}) {
+    if (const Json* const value = detail.find(key)) {
+      table.add({key, scalar_text(*value)});
+    }
+  }
+  const Json* const manifest = detail.find("MANIFEST");
+  if (const Json* const kept =
+          manifest != nullptr ? manifest->find("terminal_retention") : nullptr) {
+    const Json::Object* const period = kept->as_object();
+    table.add({"retention", period != nullptr
+                                ? period->front().second.text() + ' ' + period->front().first
+                                : scalar_text(*kept)});
+  }
+}
+
+void add_recording(Table& table, const Json& detail) {
+  const auto add = [&](const char* name, const std::string& value) { table.add({name, value}); };
+  if (const Json* const gaps = detail.find("gaps")) {
+    for (const Json& gap : *gaps->as_array()) {
+      add("gap", scalar_text(*gap.find("text")));
+    }
+  }
+  if (const Json* const accounts = detail.find("incomplete_accounts")) {
+    for (const Json& one : *accounts->as_array()) {
+      add("incomplete",
+          fmt::format("{}: its resync at seq {} may be unfinished", scalar_text(*one.find("did")),
+                      scalar_text(*one.find("sync_seq"))));
+    }
+  }
+  if (const Json* const accounts = detail.find("refetch")) {
+    for (const Json& one : *accounts->as_array()) {
+      add("incomplete",
+          scalar_text(one) + ": `record` has not finished fetching the records again");
+    }
+  }
+  if (const Json* const seq = detail.find("backfill_to_seq")) {
+    add("incomplete",
+        "`record` has not finished its backfill, which ends at the server's seq " + seq->text());
+  }
+  if (const Json* const sources = detail.find("sources")) {
+    for (const Json& range : *sources->as_array()) {
+      add("source",
+          fmt::format("seq {} to {} from {}", scalar_text(*range.find("first_seq")),
+                      scalar_text(*range.find("last_seq")), scalar_text(*range.find("source"))));
+    }
+  }
+}
+
 std::string info_text(const StoreInfo& info, const Session& session) {
   Table table({Table::Align::left, Table::Align::left});
   const auto add = [&](const char* name, const std::string& value) {
@@ -76,35 +141,19 @@ std::string info_text(const StoreInfo& info, const Session& session) {
     add("sealed", *info.sealed ? "yes" : "no");
   }
   add("tail", terminal::printable(info.tail));
-  if (const Json* const gaps = info.detail.find("gaps")) {
-    for (const Json& gap : *gaps->as_array()) {
-      add("gap", scalar_text(*gap.find("text")));
-    }
-  }
-  if (const Json* const accounts = info.detail.find("incomplete_accounts")) {
-    for (const Json& one : *accounts->as_array()) {
-      add("incomplete",
-          fmt::format("{}: its resync at seq {} may be unfinished", scalar_text(*one.find("did")),
-                      scalar_text(*one.find("sync_seq"))));
-    }
-  }
-  if (const Json* const accounts = info.detail.find("refetch")) {
-    for (const Json& one : *accounts->as_array()) {
-      add("incomplete",
-          scalar_text(one) + ": `record` has not finished fetching the records again");
-    }
-  }
-  if (const Json* const sources = info.detail.find("sources")) {
-    for (const Json& range : *sources->as_array()) {
-      add("source",
-          fmt::format("seq {} to {} from {}", scalar_text(*range.find("first_seq")),
-                      scalar_text(*range.find("last_seq")), scalar_text(*range.find("source"))));
-    }
+  add_recording(table, info.detail);
+  const bool shows_queue =
+      terminal::is_terminal(session.context().output) && info.detail.find("states") != nullptr;
+  if (shows_queue) {
+    add_queue_settings(table, info.detail);
   }
 
   const terminal::Style& style = session.style();
   std::string out = style.bold(fmt::format("{} version {}", info.format, info.version)) + '\n' +
                     table.text(session.width(), 2);
+  if (shows_queue) {
+    return queue_summary(info.detail, session) + out + "\n--json prints the format's own fields.\n";
+  }
   Table detail({Table::Align::left, Table::Align::left});
   std::size_t lines = 0;
   add_detail(detail, lines, "", info.detail);

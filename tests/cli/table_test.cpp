@@ -33,6 +33,18 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
   }
 }
 
+TEST(CommandTable, HelpFollowsTheUsersTasks) {
+  EXPECT_THAT(run_fake({"--help"}).out,
+              testing::ContainsRegex("Bluesky feed\n  record .*job queue\n  job .*document\n  init "
+                                     ".*About varve\n  help [^\n]*\n[^\n]*\n[^\n]*\n\n"));
+  for (const std::string& action : cli::split_words(cli::find_command("job")->actions)) {
+    const std::string help = run_fake({"job", action, "--help"}).out;
+    EXPECT_THAT(help, StartsWith("  varve job " + action + " "));
+    EXPECT_EQ(run_fake({"help", "job", action}).out, help);
+  }
+  EXPECT_EQ(run_fake({"help", "cat", "add"}).exit_code, 64);
+}
+
 TEST(CommandTable, FormatsBringTheirOptions) {
   const RunResult help = run_fake({"cat", "--help"});
   EXPECT_THAT(help.out, HasSubstr("--word WORD"));
@@ -75,6 +87,9 @@ TEST(CommandTable, CompletionsParseAndComplete) {
   EXPECT_EQ(complete("varve cat --pay"), "--payload\n");
   EXPECT_EQ(complete("varve cat --payload s"), "sha256\n");
   EXPECT_EQ(complete("varve cat --format b"), "bare\n");
+  EXPECT_EQ(complete("varve job re"), "retry\nresume\n");
+  EXPECT_EQ(complete("varve job list jobs --s"), "--state\n");
+  EXPECT_EQ(complete("varve job serve jobs --socket-"), "--socket-mode\n");
   EXPECT_EQ(complete("varve help exit"), "exit-codes\n");
   write_file(scratch / "a b.jss", "");
   EXPECT_EQ(complete("varve cat " + (scratch / "a").string()),

@@ -57,7 +57,7 @@ enum SharedOptions : std::uint32_t {
 // The options that name a path to write.
 inline constexpr std::string_view k_output_options = "output html receipt cursor-file";
 
-// Where a verb stands in `varve --help`.
+// What a verb does to a store.
 enum class Group : std::uint8_t { look, read, write, other };
 
 struct Command {

@@ -46,6 +46,35 @@ std::string operand_words(const Command& command) {
   return command.name == "completions" ? "bash zsh fish" : "";
 }
 
+// The options that are offered after a verb and one of its actions, or after any other word.
+struct OfferedOptions {
+  std::string action;
+  std::string pattern;  // for a shell's `case` on those two words
+  std::vector<Option> options;
+};
+
+std::vector<OfferedOptions> offered_options(const Command& command,
+                                            std::span<const Format* const> formats) {
+  std::vector<OfferedOptions> all;
+  for (const std::string& action : split_words(command.actions)) {
+    Command narrowed = command;
+    narrowed.options = command.action_help(command, action).options;
+    all.push_back({action, command.name + ':' + action, listed_options_of(narrowed, formats)});
+  }
+  all.push_back({"", command.name + ":*", listed_options_of(command, formats)});
+  return all;
+}
+
+std::string fish_option(const Option& option, const std::string& condition) {
+  std::string out = fmt::format("complete -c varve -n '{}' -l {}", condition, option.name);
+  out += option.short_name != 0 ? fmt::format(" -s {}", option.short_name) : "";
+  if (!option.value_name.empty()) {
+    out += option.names_a_file ? " -r" : " -x";
+  }
+  out += option.choices.empty() ? "" : fmt::format(" -a '{}'", option.choices);
+  return out + fmt::format(" -d '{}'\n", in_fish_quotes(option.help));
+}
+
 std::string bash_values(const Command& command, const std::vector<Option>& options) {
   std::string out;
   for (const Option& option : options) {
@@ -99,13 +128,15 @@ std::string bash_completion(std::span<const Format* const> formats) {
           "\"$current\")); return; }} ;;\n",
           command->name, command->actions);
     }
-    std::string names;
-    for (const Option& option : options) {
-      names += fmt::format("{}--{}", names.empty() ? "" : " ", option.name);
-      names += option.short_name != 0 ? fmt::format(" -{}", option.short_name) : "";
+    for (const OfferedOptions& offered : offered_options(*command, formats)) {
+      std::string names;
+      for (const Option& option : offered.options) {
+        names += fmt::format("{}--{}", names.empty() ? "" : " ", option.name);
+        names += option.short_name != 0 ? fmt::format(" -{}", option.short_name) : "";
+      }
+      words += fmt::format("        {}) options='{}'; words='{}' ;;\n", offered.pattern, names,
+                           operand_words(*command));
     }
-    words += fmt::format("        {}) options='{}'; words='{}' ;;\n", command->name, names,
-                         operand_words(*command));
   }
   return fmt::format(R"(# bash completion for varve, printed by `varve completions bash`
 _varve() {{
@@ -118,7 +149,7 @@ _varve() {{
     fi
     case "$verb:$previous" in
 {}    esac
-    case "$verb" in
+    case "$verb:${{COMP_WORDS[2]}}" in
 {}    esac
     case "$current" in
         -*) COMPREPLY=($(compgen -W "$options" -- "$current")) ;;
@@ -141,16 +172,18 @@ std::string zsh_completion(std::span<const Format* const> formats) {
   std::string cases;
   for (const Command* command : commands()) {
     verbs += fmt::format("    '{}:{}'\n", command->name, in_zsh_spec(command->summary));
-    cases += fmt::format("      {})\n        _arguments \\\n", command->name);
-    for (const Option& option : listed_options_of(*command, formats)) {
-      cases += zsh_option(option) + " \\\n";
+    for (const OfferedOptions& offered : offered_options(*command, formats)) {
+      cases += fmt::format("      {})\n        _arguments \\\n", offered.pattern);
+      for (const Option& option : offered.options) {
+        cases += zsh_option(option) + " \\\n";
+      }
+      if (!command->actions.empty()) {
+        cases += fmt::format("          '1:action:({})' \\\n", command->actions);
+      }
+      const std::string words = operand_words(*command);
+      cases += words.empty() ? "          '*:file:_files' ;;\n"
+                             : fmt::format("          '1:word:({})' ;;\n", words);
     }
-    if (!command->actions.empty()) {
-      cases += fmt::format("          '1:action:({})' \\\n", command->actions);
-    }
-    const std::string words = operand_words(*command);
-    cases += words.empty() ? "          '*:file:_files' ;;\n"
-                           : fmt::format("          '1:word:({})' ;;\n", words);
   }
   return fmt::format(R"(#compdef varve
 # zsh completion for varve, printed by `varve completions zsh`
@@ -163,7 +196,7 @@ _varve() {{
   case $state in
     verb) _describe 'verb' verbs ;;
     rest)
-      case $line[1] in
+      case "${{line[1]}}:${{line[2]}}" in
 {}      esac ;;
   esac
 }}
@@ -175,26 +208,29 @@ _varve "$@"
 std::string fish_completion(std::span<const Format* const> formats) {
   std::string out =
       "# fish completion for varve, printed by `varve completions fish`\n"
+      "function __varve_is; contains -- $argv (commandline -opc)[2]; end\n"
       "complete -c varve -n __fish_use_subcommand -l version -d 'version, libraries, CPU path'\n";
   for (const Command* command : commands()) {
     out += fmt::format("complete -c varve -f -n __fish_use_subcommand -a {} -d '{}'\n",
                        command->name, in_fish_quotes(command->summary));
-    const std::string seen = fmt::format("'__fish_seen_subcommand_from {}'", command->name);
+    const std::string seen = "__varve_is " + command->name;
     if (!command->actions.empty()) {
       out += fmt::format("complete -c varve -f -n '__fish_prev_arg_in {}' -a '{}'\n", command->name,
                          command->actions);
     }
     if (const std::string words = operand_words(*command); !words.empty()) {
-      out += fmt::format("complete -c varve -f -n {} -a '{}'\n", seen, words);
+      out += fmt::format("complete -c varve -f -n '{}' -a '{}'\n", seen, words);
     }
-    for (const Option& option : listed_options_of(*command, formats)) {
-      out += fmt::format("complete -c varve -n {} -l {}", seen, option.name);
-      out += option.short_name != 0 ? fmt::format(" -s {}", option.short_name) : "";
-      if (!option.value_name.empty()) {
-        out += option.names_a_file ? " -r" : " -x";
+    for (const OfferedOptions& offered : offered_options(*command, formats)) {
+      std::string condition = seen;
+      if (!offered.action.empty()) {
+        condition += "; and __fish_seen_subcommand_from " + offered.action;
+      } else if (!command->actions.empty()) {
+        condition += "; and not __fish_seen_subcommand_from " + command->actions;
       }
-      out += option.choices.empty() ? "" : fmt::format(" -a '{}'", option.choices);
-      out += fmt::format(" -d '{}'\n", in_fish_quotes(option.help));
+      for (const Option& option : offered.options) {
+        out += fish_option(option, condition);
+      }
     }
   }
   return out;

@@ -48,15 +48,13 @@ std::string paragraphs(const std::string& text, std::size_t width) {
   return out;
 }
 
-// The examples that `varve --help` begins with: the first one of each verb that looks or reads.
 std::vector<Example> first_steps() {
-  std::vector<Example> examples;
-  for (const Command* command : commands()) {
-    if (command->group <= Group::read && !command->examples.empty() && examples.size() < 6) {
-      examples.push_back(command->examples.front());
-    }
-  }
-  return examples;
+  return {{"record URL feed --keep 7d", "keep a week of Bluesky's feed"},
+          {"sql feed 'select text from posts'", "query it"},
+          {"job add jobs --worker mail.send", "add a job to a queue"},
+          {"job list jobs --state discarded", "see which jobs failed, and why"},
+          {"cat payments", "print the records of a log"},
+          {"verify payments", "check any store"}};
 }
 
 // Found from the program's own path, because an installation can be moved.
@@ -81,18 +79,32 @@ std::string full_description(const Command& command) {
   return command.page.empty() ? text : fmt::format("{}\n\nSee {}.", text, command.page);
 }
 
-std::string_view group_title(Group group) {
-  switch (group) {
-    case Group::look:
-      return "Inspect a store";
-    case Group::read:
-      return "Read its contents";
-    case Group::write:
-      return "Write, repair, copy";
-    case Group::other:
-      return "About varve";
+std::vector<HelpSection> help_sections() {
+  constexpr std::pair<const char*, const char*> k_tasks[] = {
+      {"Keep and query a Bluesky feed", "record sql export serve mirror plan seal"},
+      {"Run a job queue", "job convert"},
+      {"Write and read a log or a document", "init append cat follow get state compact"},
+      {"Check and repair", "info verify backup restore recover salvage"},
+      {"Inspect in detail", "stats map explain diff torture"}};
+  std::vector<HelpSection> sections;
+  std::vector<const Command*> others(commands().begin(), commands().end());
+  for (const auto& [title, names] : k_tasks) {
+    sections.push_back({title, {}});
+    for (const std::string& name : split_words(names)) {
+      if (const Command* const command = find_command(name); std::erase(others, command) != 0) {
+        sections.back().commands.push_back(command);
+      }
+    }
   }
-  return {};
+  sections.push_back({"About varve", std::move(others)});
+  return sections;
+}
+
+std::string program_description() {
+  return "Varve verifies, repairs, writes, queries and serves append-only stores: archives of "
+         "Bluesky's feed, job queues, logs and documents. VERB is one of the commands below; most "
+         "of them work on every kind of store. A STORE is a file or a directory, whose format is "
+         "detected from its content. Commands that read a store never modify or lock it.";
 }
 
 std::string usage_line(const Command& command) {
@@ -125,27 +137,14 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
                          std::size_t width) {
   std::string out = example_lines(first_steps(), style, width);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
-  out += paragraphs(
-      "Varve verifies, reads, repairs, writes, queries and serves append-only stores. "
-      "A STORE is a file or a directory; its format is detected from its content. Verbs that read "
-      "a store never modify it.",
-      width);
-  Group group = Group::other;
-  Table verbs({Table::Align::left, Table::Align::left});
-  const auto end_group = [&] {
-    if (!verbs.empty()) {
-      out += style.bold(group_title(group)) + '\n' + verbs.text(width, 2) + '\n';
+  out += paragraphs(program_description(), width);
+  for (const HelpSection& section : help_sections()) {
+    Table verbs({Table::Align::left, Table::Align::left});
+    for (const Command* command : section.commands) {
+      verbs.add({command->name, command->summary});
     }
-    verbs = Table({Table::Align::left, Table::Align::left});
-  };
-  for (const Command* command : commands()) {
-    if (command->group != group) {
-      end_group();
-      group = command->group;
-    }
-    verbs.add({command->name, command->summary});
+    out += style.bold(section.title) + '\n' + verbs.text(width, 2) + '\n';
   }
-  end_group();
   if (!formats.empty()) {
     Table table({Table::Align::left, Table::Align::left});
     for (const Format* format : formats) {
@@ -153,7 +152,7 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
     }
     out += style.bold("Formats") + '\n' + table.text(width, 2) + '\n';
   }
-  out += "`varve VERB --help` describes a verb; `varve help exit-codes` lists the exit codes.\n";
+  out += "`varve VERB --help` describes a command; `varve help exit-codes` lists the exit codes.\n";
   return terminal::fitted(out + manual_paragraph() + '\n', width);
 }
 

@@ -4,6 +4,7 @@
 
 #include <span>
 #include <string>
+#include <vector>
 
 #include "cli/command.hpp"
 #include "terminal/style.hpp"
@@ -27,7 +28,15 @@ std::string usage_line(const Command& command);
 std::string option_heading(const Option& option);
 // The help of an option with its choices.
 std::string option_text(const Option& option);
-std::string_view group_title(Group group);
+
+struct HelpSection {
+  std::string title;
+  std::vector<const Command*> commands;
+};
+// Every command once, under the task that it serves most.
+std::vector<HelpSection> help_sections();
+// What the program is for, in one paragraph.
+std::string program_description();
 
 // The paragraphs about a verb: its description, why it has no dry run, and its page in the manual.
 std::string full_description(const Command& command);

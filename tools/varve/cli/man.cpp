@@ -78,18 +78,14 @@ std::string program_man_page(std::span<const Format* const> formats) {
   out += ".SH NAME\nvarve \\- verify, read, recover and write append\\-only stores\n";
   out += ".SH SYNOPSIS\n.B varve\n.I VERB\n[\\fIOPTIONS\\fR] \\fISTORE\\fR...\n";
   out += ".SH DESCRIPTION\n" +
-         roff_paragraphs(
-             "A STORE is a file or a directory; its format is detected from its content. Verbs "
-             "that read a store never change its content or timestamps, and never lock it. "
-             "Standard output carries data; everything else goes to standard error.");
-  Group group = Group::other;
-  for (const Command* command : commands()) {
-    if (command->group != group || command == commands().front()) {
-      group = command->group;
-      out += fmt::format(".SH {}\n", upper(std::string(group_title(group))));
+         roff_paragraphs(program_description() +
+                         " Standard output carries data; everything else goes to standard error.");
+  for (const HelpSection& section : help_sections()) {
+    out += fmt::format(".SH {}\n", upper(section.title));
+    for (const Command* command : section.commands) {
+      out +=
+          fmt::format(".TP\n.BR varve\\-{} (1)\n{}\n", roff(command->name), roff(command->summary));
     }
-    out +=
-        fmt::format(".TP\n.BR varve\\-{} (1)\n{}\n", roff(command->name), roff(command->summary));
   }
   if (!formats.empty()) {
     out += ".SH FORMATS\n";

@@ -81,6 +81,10 @@ Result<void> check_operands(const Command& command, const std::vector<std::strin
     least += operand.optional ? 0 : 1;
     unlimited = unlimited || operand.repeats;
   }
+  if (operands.empty() && !command.actions.empty()) {
+    return command_usage(command, fmt::format("ACTION is missing; use one of {}",
+                                              fmt::join(split_words(command.actions), ", ")));
+  }
   if (operands.size() < least) {
     return command_usage(command,
                          fmt::format("{} is missing", command.operands[operands.size()].name));

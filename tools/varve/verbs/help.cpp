@@ -3,6 +3,7 @@
 #include "cli/help.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/exit_codes.hpp"
 #include "cli/session.hpp"
@@ -18,18 +19,23 @@ int run_help(Session& session) {
     session.out().print(program_help(formats, session.style(), session.width()));
     return k_done;
   }
-  const std::string& topic = operands.front();
+  const std::string topic = fmt::format("{}", fmt::join(operands, " "));
   if (topic == "exit-codes") {
     session.out().print(exit_code_help(session.style(), session.width()));
     return k_done;
   }
-  if (const Command* command = find_command(topic)) {
-    session.out().print(command_help(*command, formats, session.style(), session.width()));
+  const Command* const command = find_command(operands.front());
+  const bool has_action = operands.size() > 1;
+  if (command != nullptr && (!has_action || (command->action_help != nullptr &&
+                                             lists_word(command->actions, operands.back())))) {
+    session.out().print(
+        command_help(has_action ? command->action_help(*command, operands.back()) : *command,
+                     formats, session.style(), session.width()));
     return k_done;
   }
   return session.report(
       fail(ErrorCode::invalid_argument, "usage",
-           fmt::format("help: unknown topic '{}'; give a verb or exit-codes", topic))
+           fmt::format("help: unknown topic '{}'; give a command or exit-codes", topic))
           .error());
 }
 
@@ -37,10 +43,12 @@ const Registration k_help({
     .name = "help",
     .group = Group::other,
     .order = 1,
-    .summary = "show help for a verb, or the exit codes",
+    .summary = "show help for a command, or the exit codes",
     .description = "Prints the same text as `varve VERB --help`, or the table of exit codes.",
-    .operands = {{"TOPIC", "a verb, or exit-codes", true}},
-    .examples = {{"help exit-codes", "what each exit code means"}, {"help cat", "help on a verb"}},
+    .operands = {{"TOPIC", "a command, or exit-codes", true},
+                 {"ACTION", "an action of `job`", true}},
+    .examples = {{"help exit-codes", "what each exit code means"},
+                 {"help cat", "help on a command"}},
     .run = run_help,
 });
 

@@ -6,7 +6,9 @@
 #include <optional>
 #include <ranges>
 
+#include "base/json_path.hpp"
 #include "cli/exit_codes.hpp"
+#include "cli/text_input.hpp"
 #include "io/text_file.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
@@ -158,6 +160,9 @@ Result<void> check_job_usage(const Session& session) {
 Result<std::string> job_arguments(const Session& session) {
   constexpr std::uint64_t k_max_args_text_bytes = std::uint64_t{4} << 20;
   std::string text = session.arguments().value("args");
+  if (text == "-") {
+    return read_text(session.context().input, "--args");
+  }
   if (text.starts_with('@')) {
     return io::read_text_file(session.context().files, text.substr(1), k_max_args_text_bytes);
   }
@@ -257,8 +262,13 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
     return serve_jobs(session, target, *queue);
   }
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
-  VARVE_ASSIGN(const WriteReport done, queue->change_job(session.context().files, target.path,
-                                                         change, write_request(session, target)));
+  auto outcome = queue->change_job(session.context().files, target.path, change,
+                                   write_request(session, target));
+  if (!outcome && outcome.error().message.starts_with("args: invalid JSON")) {
+    outcome.error().message +=
+        " (" + base::place_of_syntax_error(change.args_json.value_or("")) + ')';
+  }
+  VARVE_ASSIGN(const WriteReport done, std::move(outcome));
   const std::string changed = action == "cancel" ? "cancelled" : "retried";
   if (session.json()) {
     print_write_report(session, target, done);
@@ -295,13 +305,14 @@ const Registration k_job({
     .name = "job",
     .group = Group::write,
     .order = 9,
-    .summary = "serve, add, list, retry or cancel jobs in a tay store",
+    .summary = "serve a queue; add, list, retry or cancel its jobs; limit or pause it",
     .description = job_description(),
     .operands = {{"ACTION", job_action_names(", ")},
                  {"STORE", "a tay store"},
                  {"ID", "the id of a job or a schedule, or the name of a queue", true}},
     .examples = {{"job add jobs --worker mail.send", "insert a job"},
                  {"job list jobs --state discarded", "show the jobs that failed every attempt"},
+                 {"job show jobs ID", "print one job with its result or error"},
                  {"job serve jobs", "accept producers and workers on a socket"},
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
@@ -309,7 +320,8 @@ const Registration k_job({
                  {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
                  {"job pause jobs bulk", "hold a queue back"},
                  {"job resume jobs bulk", "let it continue"},
-                 {"job schedules jobs", "show when each schedule runs next"}},
+                 {"job schedules jobs", "show when each schedule runs next"},
+                 {"job unschedule jobs ID", "end a schedule"}},
     .options =
         {{"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
          {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0, false,
@@ -336,7 +348,7 @@ const Registration k_job({
           "serve: serve Prometheus metrics at /metrics, and /healthz, on this address"},
          {"worker", "KEY",
           "add: the task that the job runs; list, retry, cancel: only jobs of this task"},
-         {"args", "JSON", "add: the arguments, a JSON object or @FILE (default {})"},
+         {"args", "JSON", "add: the arguments, a JSON object, @FILE, or - for stdin (default {})"},
          {"queue", "KEY",
           "add: the queue (default `default`); list, retry, cancel: only this queue"},
          {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},

@@ -32,17 +32,92 @@ class UserOutput : public testing::Test {
 TEST_F(UserOutput, TheSqlTableFitsTheTerminalButIsCompleteInAPipe) {
   for (const unsigned short columns : std::array<unsigned short, 3>{40, 80, 200}) {
     const RunResult result = on_terminal(columns, {"sql", store_, "select * from log"});
-    ASSERT_EQ(lines_of(result.out).size(), 4U) << result.err;
+    EXPECT_GE(std::ranges::count(result.out, 'x'), 300) << result.out;
+    EXPECT_THAT(result.out, testing::ContainsRegex("\ncollection +a.b.c\n"));
     for (const std::string& line : lines_of(result.out)) {
       EXPECT_LE(terminal::display_width(line), columns) << line;
     }
-    EXPECT_THAT(result.err, HasSubstr("truncated to fit"));
+    EXPECT_EQ(result.err, "");
   }
   EXPECT_EQ(on_terminal(80, {"sql", store_, "select seq from log"}).err, "");
   const std::string piped = run_real({"sql", store_, "select * from log"}).out;
   EXPECT_THAT(piped, HasSubstr(std::string(300, 'x')));
   EXPECT_THAT(piped, HasSubstr("-a,\\u202Eb"));
   EXPECT_EQ(terminal::shortened("\u6f22\u5b57\u6f22", 4), "\u6f22\u2026");
+}
+
+TEST_F(UserOutput, LongTextWrapsAndAnAddressStaysInOnePiece) {
+  const auto shown = [&](const std::string& query) {
+    return on_terminal(40, {"sql", store_, query});
+  };
+  const std::string text = "'the river keeps a layer of clay in every winter' || char(10, 27) as t";
+  EXPECT_EQ(shown("select " + text + ", 12 as n union all select 'end', 3").out,
+            "t                                      n\n"
+            "------------------------------------  --\n"
+            "the river keeps a layer of clay in    12\n"
+            "every winter\n\\x1B\n\n"
+            "end                                    3\n");
+  const std::string uri = "at://" + std::string(33, 'a');
+  EXPECT_EQ(shown("select '" + uri + "' as uri, 'a b' as text").out,
+            "uri\n  " + uri + "\ntext  a b\n");
+  EXPECT_THAT(shown("select zeroblob(9000)").err, HasSubstr("were cut"));
+  const std::string pages =
+      shown(
+          "with recursive t(n) as (select 1 union all select n + 1 from t limit 2000) "
+          "select iif(n < 2000, '#', '# the last row is wider') as c from t")
+          .out;
+  EXPECT_EQ(std::ranges::count(pages, '#'), 2000);
+  EXPECT_THAT(pages, testing::EndsWith("\n# the last row is wider\n"));
+}
+
+TEST_F(UserOutput, ReportsOnAQueueAreRearrangedOnlyForATerminal) {
+  const std::string jobs = (scratch_ / "jobs").string();
+  ASSERT_EQ(
+      run_real({"init", "--format=tay", "--format-version=2", "--retention=2d", jobs}).exit_code,
+      0);
+  ASSERT_EQ(run_real({"job", "add", jobs, "--worker", "w"}).exit_code, 0);
+  EXPECT_THAT(on_terminal(80, {"info", "--color=never", jobs}).out,
+              testing::AllOf(testing::StartsWith("1 job\n  available  1\n"), HasSubstr("48 hours"),
+                             Not(HasSubstr("physical_and_semantic"))));
+  EXPECT_THAT(run_real({"info", jobs}).out, testing::AllOf(testing::StartsWith("tay version 2"),
+                                                           HasSubstr("physical_and_semantic")));
+  EXPECT_THAT(on_terminal(80, {"salvage", "--color=never", jobs}).out,
+              testing::ContainsRegex("\n  kept +[0-9]+ +[0-9]+ +1 record"));
+  EXPECT_THAT(run_real({"salvage", jobs}).out, testing::ContainsRegex("fate +file +offset"));
+}
+
+TEST_F(UserOutput, VerifyOnATerminalOmitsARoutineNoteAndOffersARestore) {
+  const std::string log = (scratch_ / "log").string();
+  ASSERT_EQ(run_real({"init", "--format=arena", "--bare", log}).exit_code, 0);
+  EXPECT_THAT(on_terminal(200, {"verify", log}).out, HasSubstr("no problems found\nchecked"));
+  EXPECT_THAT(run_real({"verify", log}).out, HasSubstr("no-checksum-sidecar"));
+  ASSERT_EQ(run_real({"seal", store_}).exit_code, 0);
+  write_file(store_, read_file(store_).replace(300, 4, "oops"));
+  EXPECT_THAT(on_terminal(80, {"verify", store_}).out, HasSubstr("varve restore BACKUP -o"));
+}
+
+TEST_F(UserOutput, JobArgumentsComeFromStdin) {
+  const std::string jobs = (scratch_ / "jobs").string();
+  ASSERT_EQ(run_real({"init", "--format=tay", jobs}).exit_code, 0);
+  EXPECT_EQ(run_real({"job", "add", jobs, "--worker=w", "--args=-"}, "{\"to\":\n7}\n").exit_code,
+            0);
+  EXPECT_EQ(run_real({"job", "add", jobs, "--worker=w", "--args=-"}, "").exit_code, 64);
+  EXPECT_THAT(run_real({"job", "add", jobs, "--worker=w", "--args={\"a\":1,}"}).err,
+              HasSubstr("line 1, column 8"));
+  EXPECT_THAT(run_real({"job", "list", jobs}).out, HasSubstr("{\"to\":7}"));
+}
+
+TEST_F(UserOutput, OrdinaryMistakesNameTheirRemedy) {
+  EXPECT_THAT(run_real({"cat", store_, "--did", "@alice.example"}).err,
+              HasSubstr("resolveHandle?handle=alice.example\n"));
+  EXPECT_THAT(run_real({"cat", store_, "--did", "did:Web:a.b"}).err, Not(HasSubstr("handle")));
+  EXPECT_THAT(run_real({"append", store_}, R"({"kind":"delete","did":"did:plc:a","rkey":1})").err,
+              HasSubstr("expected text"));
+  for (const char* verb : {"backup", "salvage"}) {
+    EXPECT_THAT(run_real({verb, store_, "-o", "http://host.invalid/copy"}).err,
+                HasSubstr("not a URL"));
+  }
+  EXPECT_THAT(run_real({"job"}).err, HasSubstr("add, list, show"));
 }
 
 TEST_F(UserOutput, TheTableOfFindingsFitsANarrowTerminal) {

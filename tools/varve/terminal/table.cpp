@@ -43,7 +43,10 @@ std::string Table::text(std::size_t width, std::size_t indent, std::size_t hang)
 
   std::string out;
   const auto end_line = [&out] { out.erase(out.find_last_not_of(' ') + 1).append(1, '\n'); };
-  for (const auto& row : rows_) {
+  for (std::size_t number = 0; const auto& row : rows_) {
+    if (const auto heading = headings_.find(number++); heading != headings_.end()) {
+      out += wrap_strictly(heading->second, width, 0) + '\n';
+    }
     Place at;
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string_view cell =

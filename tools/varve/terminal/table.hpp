@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,8 @@ class Table {
   explicit Table(std::vector<Align> columns) : columns_(std::move(columns)) {}
   // As many cells as columns, or fewer; cells may hold colour codes.
   void add(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
+  // A line of its own above the next row.
+  void add_heading(std::string text) { headings_[rows_.size()] = std::move(text); }
   bool empty() const { return rows_.empty(); }
   // Lines begun with `indent` spaces. On a terminal none is longer than `width`: columns that do
   // not fit continue on the next line, `hang` spaces further in. A pipe gets longer lines instead.
@@ -24,6 +27,7 @@ class Table {
  private:
   std::vector<Align> columns_;
   std::vector<std::vector<std::string>> rows_;
+  std::map<std::size_t, std::string> headings_;  // by row
 };
 
 }  // namespace varve::terminal

@@ -22,12 +22,11 @@ using terminal::grouped;
 using terminal::printable;
 using terminal::Table;
 
-std::string verdict_line(const Session& session, const VerifyReport& report,
-                         const FindingList& findings) {
+std::string verdict_line(const Session& session, const VerifyReport& report, bool shows_findings) {
   std::string says;
   switch (report.verdict) {
     case Verdict::clean:
-      says = findings.total() == 0 ? "no problems found" : "no errors found";
+      says = shows_findings ? "no errors found" : "no problems found";
       break;
     case Verdict::torn:
       says = "the log ends in an incomplete or unverifiable unit; everything before it is verified";
@@ -196,6 +195,10 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     const Finding* first = first_error(findings);
     suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
             "show the first fault field by field");
+    if (terminal::is_terminal(session.context().output) && !serve::is_remote(report.path)) {
+      steps.push_back({fmt::format("varve restore BACKUP -o {} --replace", shell_word(report.path)),
+                       "return to a backup, without the later records; the original is kept"});
+    }
     if (may_salvage_help(findings)) {
       suggest_salvage("dry run: show what can be recovered and what is lost");
     }
@@ -294,8 +297,14 @@ std::string receipt_text(const VerifyReport& report) {
 std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,
                         const FindingList& findings, const std::vector<std::string>& unchecked,
                         double elapsed_s) {
-  std::string out = verdict_line(session, report, findings);
-  if (findings.total() != 0) {
+  // Every new log has this note, and it asks nothing of a person.
+  const auto routine = std::ranges::count(findings.findings(),
+                                          std::string_view("no-checksum-sidecar"), &Finding::code);
+  const bool shows_findings =
+      findings.total() >
+      (terminal::is_terminal(session.context().output) ? static_cast<std::uint64_t>(routine) : 0);
+  std::string out = verdict_line(session, report, shows_findings);
+  if (shows_findings) {
     out += '\n' + findings_text(session, findings) + '\n';
   }
   out += segments_text(session, report);

@@ -46,12 +46,19 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
   const terminal::Style& style = session.style();
   Table table({Table::Align::left, Table::Align::left, Table::Align::right, Table::Align::right,
                Table::Align::left, Table::Align::left, Table::Align::left});
-  table.add({style.dim("fate"), style.dim("file"), style.dim("offset"), style.dim("length"),
-             style.dim("what"), style.dim("sequence"), style.dim("reason and saved copy")});
+  // A path can take a terminal's whole width, so it heads its rows there.
+  const bool has_headings = terminal::is_terminal(session.context().output);
+  std::string_view file;
+  table.add({style.dim("fate"), has_headings ? "" : style.dim("file"), style.dim("offset"),
+             style.dim("length"), style.dim("what"), style.dim("sequence"),
+             style.dim("reason and saved copy")});
   std::size_t shown = 0;
   for (const SalvageRange& range : report.ranges) {
     if (++shown > k_most_ranges_shown) {
       break;
+    }
+    if (has_headings && std::exchange(file, range.file) != range.file) {
+      table.add_heading(printable(range.file.empty() ? report.path : range.file));
     }
     const std::string_view fate = to_text(range.fate);
     std::string why = printable(range.reason);
@@ -61,7 +68,8 @@ std::string ranges_text(const Session& session, const SalvageReport& report) {
     table.add({range.fate == Fate::kept   ? style.green(fate)
                : range.fate == Fate::lost ? style.red(fate)
                                           : style.yellow(fate),
-               printable(range.file), std::to_string(range.offset), std::to_string(range.length),
+               has_headings ? "" : printable(range.file), std::to_string(range.offset),
+               std::to_string(range.length),
                range.records == 0 ? printable(range.unit) : counted(range.records, "record"),
                seq_text(range), why});
   }

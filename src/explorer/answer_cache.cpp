@@ -12,6 +12,10 @@ namespace varve::serve {
 
 namespace {
 
+// A slow answer is kept for this multiple of the time that it took, which bounds the load of a page
+// that polls a store in use.
+constexpr int k_rest_factor = 3;
+
 std::size_t size_of(const HttpResponse& response) {
   std::size_t bytes = 0;
   for (const auto& part : response.body) {
@@ -66,16 +70,20 @@ void AnswerCache::run() {
     entry->response = std::move(response);
     entry->bytes = size_of(entry->response);
     entry->done = true;
-    kept_bytes_ += by_key_.contains(entry->key) ? entry->bytes : 0;
+    if (const auto now = std::chrono::steady_clock::now(); now - entry->begun > limits_.wait) {
+      entry->kept_until = now + k_rest_factor * (now - entry->begun);
+    }
+    kept_bytes_ += entry->sign->raised() ? 0 : entry->bytes;
     drop_old();
     done_.notify_all();
   }
 }
 
-HttpResponse AnswerCache::answer(const std::string& key, const Work& work) {
+HttpResponse AnswerCache::answer(const std::string& key, const Work& work,
+                                 const std::string& generation) {
   std::unique_lock lock(mutex_);
   call_off_forgotten();
-  const std::shared_ptr<Entry> entry = entry_of(key, work);
+  const std::shared_ptr<Entry> entry = entry_of(key, work, generation);
   if (entry == nullptr) {
     return refused_answer(503, "busy", "too many requests are in progress; try again");
   }
@@ -90,15 +98,31 @@ HttpResponse AnswerCache::answer(const std::string& key, const Work& work) {
       drop(found->second);
     }
   }
-  return entry->response;
+  entry->delivered = true;
+  drop_old();
+  const auto age = std::chrono::floor<std::chrono::seconds>(entry->asked - entry->begun);
+  HttpResponse response = entry->response;
+  response.headers.emplace_back("Age",
+                                std::to_string(entry->generation == generation ? 0 : age.count()));
+  return response;
 }
 
-std::shared_ptr<AnswerCache::Entry> AnswerCache::entry_of(const std::string& key,
-                                                          const Work& work) {
+// Whether the client that asked for it is about to ask again.
+bool AnswerCache::is_awaited(const Entry& entry) const {
+  return !entry.delivered && std::chrono::steady_clock::now() - entry.asked < limits_.forget;
+}
+
+std::shared_ptr<AnswerCache::Entry> AnswerCache::entry_of(const std::string& key, const Work& work,
+                                                          const std::string& generation) {
   const auto found = by_key_.find(key);
   if (found != by_key_.end()) {
-    entries_.splice(entries_.begin(), entries_, found->second);
-    return entries_.front();
+    if (const Entry& old = **found->second; !old.done || old.generation == generation ||
+                                            is_awaited(old) ||
+                                            std::chrono::steady_clock::now() < old.kept_until) {
+      entries_.splice(entries_.begin(), entries_, found->second);
+      return entries_.front();
+    }
+    drop(found->second);
   }
   if (!closing_ && threads_.size() < std::max(1U, limits_.threads)) {
     if (auto started = base::start_thread([this] { run(); })) {
@@ -111,7 +135,8 @@ std::shared_ptr<AnswerCache::Entry> AnswerCache::entry_of(const std::string& key
   auto entry = std::make_shared<Entry>();
   entry->key = key;
   entry->work = work;
-  entry->asked = std::chrono::steady_clock::now();
+  entry->generation = generation;
+  entry->begun = entry->asked = std::chrono::steady_clock::now();
   entries_.push_front(entry);
   by_key_.emplace(key, entries_.begin());
   queue_.push_back(entry);
@@ -140,7 +165,7 @@ void AnswerCache::drop_old() {
   for (auto at = entries_.end();
        at != entries_.begin() && (kept > limits_.kept || kept_bytes_ > limits_.kept_bytes);) {
     --at;
-    if ((*at)->done) {
+    if ((*at)->done && !is_awaited(**at)) {
       const auto place = at++;
       drop(place);
       --kept;

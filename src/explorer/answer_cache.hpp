@@ -47,7 +47,10 @@ class AnswerCache {
   // The answer under `key`: the kept one, or what `work` makes of it if that is quick. Else 202
   // with {"pending":true}; asking again under the same key waits for the same work. 503 if too
   // much is worked on. Only answers of status 200 are kept.
-  HttpResponse answer(const std::string& key, const Work& work);
+  //
+  // A change of the store, which `generation` names, never restarts work. It only expires a
+  // finished answer, whose header Age then has the seconds since its work began.
+  HttpResponse answer(const std::string& key, const Work& work, const std::string& generation = {});
 
  private:
   struct Entry {
@@ -55,14 +58,20 @@ class AnswerCache {
     Work work;
     std::shared_ptr<StopSign> sign = std::make_shared<StopSign>();
     std::chrono::steady_clock::time_point asked;
+    std::string generation;
+    std::chrono::steady_clock::time_point begun;
+    std::chrono::steady_clock::time_point kept_until;  // even if the store changes
     bool done = false;
+    bool delivered = false;
     HttpResponse response;
     std::size_t bytes = 0;
   };
   using Place = std::list<std::shared_ptr<Entry>>::iterator;
 
   void run();
-  std::shared_ptr<Entry> entry_of(const std::string& key, const Work& work);
+  std::shared_ptr<Entry> entry_of(const std::string& key, const Work& work,
+                                  const std::string& generation);
+  bool is_awaited(const Entry& entry) const;
   void call_off_forgotten();
   void drop_old();
   void drop(Place place);

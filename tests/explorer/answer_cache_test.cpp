@@ -46,6 +46,30 @@ TEST(AnswerCache, WorksOnceAndRemembers) {
   EXPECT_EQ(worked, 1);
 }
 
+TEST(AnswerCache, AChangingStoreDoesNotRestartWorkAndALargeAnswerIsDelivered) {
+  AnswerCache::Limits limits = quick_limits();
+  limits.kept_bytes = 0;
+  AnswerCache cache(limits);
+  std::promise<void> go;
+  std::atomic<int> worked = 0;
+  const auto work = [&, gone = go.get_future().share()](const auto&) {
+    gone.wait();
+    return answer_of(std::to_string(++worked));
+  };
+  int generation = 0;
+  const auto ask = [&] { return cache.answer("k", work, std::to_string(++generation)); };
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(ask().status, 202);
+  }
+  go.set_value();
+  // There is one thread, so the first answer is finished once this one is.
+  while (cache.answer("other", [](const auto&) { return answer_of(""); }).status != 200) {
+  }
+  const HttpResponse response = ask();
+  EXPECT_EQ(text_of(response), "1");
+  EXPECT_EQ(response.headers.at(0).first, "Age");
+}
+
 TEST(AnswerCache, FailuresAreNotRemembered) {
   AnswerCache cache;
   int worked = 0;

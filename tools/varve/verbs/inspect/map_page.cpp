@@ -97,7 +97,7 @@ const legend = (color, text) => { const i = make('i'); i.style.background = colo
   byId('legend').append(i, text); };
 for (const s in states) legend('var(--' + s + ')', states[s]);
 // The strip at a unit's foot tells its kind.
-const hues = ['#4c78a8', '#f2a541', '#9467bd', '#17a2b8', '#e377c2', '#8c6d4f', '#7f7f7f'];
+const hues = ['#a6cee3', '#3f63d0', '#9467bd', '#17a2b8', '#e377c2', '#8c6d4f', '#7f7f7f'];
 const kinds = new Map();
 for (const f of data.files) for (const u of f.units) if (!kinds.has(u.kind))
   kinds.set(u.kind, hues[Math.min(kinds.size, hues.length - 1)]);

@@ -23,6 +23,9 @@ constexpr std::chrono::milliseconds k_look_every{333};
 constexpr std::chrono::milliseconds k_look_over_network_every{5000};
 constexpr std::uint64_t k_unasked_bytes = std::uint64_t{4} << 30;
 constexpr std::uint64_t k_again_unasked_bytes = std::uint64_t{64} << 20;
+// A store in use is checked again only after a second, plus this multiple of the time that
+// verifying it took.
+constexpr double k_check_rest_factor = 50;
 constexpr int k_most_depth = 6;
 constexpr std::size_t k_most_files = 100'000;
 
@@ -161,12 +164,18 @@ ExploredStore::CheckState ExploredStore::check() {
     check_.reset();
   }
   const bool changed = result_ != nullptr && result_->generation != generation_;
-  const bool wanted =
-      result_ == nullptr ? bytes_ <= k_unasked_bytes : changed && bytes_ <= k_again_unasked_bytes;
+  CheckState state;
+  if (result_ != nullptr) {
+    state.age_s =
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - result_->begun).count();
+  }
+  const bool wanted = result_ == nullptr
+                          ? bytes_ <= k_unasked_bytes
+                          : changed && bytes_ <= k_again_unasked_bytes &&
+                                state.age_s >= 1 + k_check_rest_factor * result_->elapsed_s;
   if (wanted && check_ == nullptr) {
     begin_check_locked();
   }
-  CheckState state;
   state.result = result_;
   state.changed = changed;
   state.needs_asking = result_ == nullptr && check_ == nullptr;

@@ -34,14 +34,19 @@ class ExploredStore {
 
   // For an answer, not for a check: what an earlier answer learned of unchanged files is not read
   // again.
-  Result<std::unique_ptr<StoreView>> open(io::FileSystem& files) const {
-    return (remembering_ ? *remembering_ : format_).open(files, path_, open_);
+  Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, bool with_numbers = false) const {
+    OpenOptions options = open_;
+    if (with_numbers) {
+      options.options.emplace("numbers", "");
+    }
+    return (remembering_ ? *remembering_ : format_).open(files, path_, options);
   }
 
   struct CheckState {
     std::shared_ptr<const CheckResult> result;  // the last one that was finished; may be null
     StoreCheck::Progress progress;              // of the one that runs, if one does
     bool changed = false;                       // the store is not what the result is about
+    double age_s = 0;                           // since the check of `result` began
     bool needs_asking = false;                  // large: a check is begun only if asked for
   };
   // The check, begun if there is none yet and the store is not too large to be read unasked; a

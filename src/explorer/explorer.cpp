@@ -17,6 +17,10 @@ namespace {
 
 constexpr std::string_view k_api = "/api/";
 constexpr std::size_t k_longest_id = 64;
+constexpr std::pair<std::string_view, StoreDocument*> k_documents[] = {
+    {"record", record_document},    {"explain", explain_document}, {"stats", stats_document},
+    {"jobs", jobs_document},        {"table", table_document},     {"accounts", accounts_document},
+    {"activity", activity_document}};
 
 // The store's name or the last component of its path, of characters that need no escape anywhere;
 // different for each store.
@@ -59,6 +63,11 @@ class Explorer::Call {
     if (request_.method != "GET" && request_.method != "HEAD") {
       return refused_answer(405, "method", "this resource is read-only; use GET or HEAD");
     }
+    if (what == "status") {
+      return document_answer(Json::object()
+                                 .set("generation", store_.generation())
+                                 .set("check", check_json(store_.check())));
+    }
     if (what == "overview") {
       return overview();
     }
@@ -75,8 +84,10 @@ class Explorer::Call {
     if (what == "records") {
       return records();
     }
-    if (what == "record" || what == "explain" || what == "stats") {
-      return looked_up(what);
+    for (const auto& [name, document] : k_documents) {
+      if (name == what) {
+        return read(document);
+      }
     }
     return refused_answer(404, "path", "unknown API endpoint");
   }
@@ -94,20 +105,24 @@ class Explorer::Call {
   HttpResponse overview() {
     // The check is told as it is now; the rest is kept as long as the store does not change.
     const std::string generation = store_.generation();
-    HttpResponse response =
-        explorer_.answers_.answer(key("info", generation), [store = &store_](auto sign) {
+    HttpResponse response = explorer_.answers_.answer(
+        request_.path,
+        [store = &store_](auto sign) {
           ReadingFiles reading(store->files(), sign);
           return document_answer(info_document(*store, reading));
-        });
+        },
+        generation);
     if (response.status != 200) {
       return response;
     }
-    const auto* info = std::get_if<std::string>(response.body.data());
-    return document_answer(Json::object()
-                               .set("schema", "varve.overview/1")
-                               .set("generation", generation)
-                               .set("store", Json::raw(*info))
-                               .set("check", check_json(store_.check())));
+    auto& body = std::get<std::string>(response.body.front());
+    body = Json::object()
+               .set("schema", "varve.overview/1")
+               .set("generation", generation)
+               .set("store", Json::raw(body))
+               .set("check", check_json(store_.check()))
+               .text(true);
+    return response;
   }
 
   template <class Make>
@@ -133,36 +148,33 @@ class Explorer::Call {
       return failed_answer(query.error());
     }
     // A list that was begun on an older state of the store goes on in it.
-    const std::string generation = store_.generation();
-    std::string place = (query->after ? "a" + std::to_string(*query->after) : "") +
-                        (query->before ? "b" + std::to_string(*query->before) : "") + 's' +
-                        std::to_string(query->start) + 'l' + std::to_string(query->limit);
-    for (const std::string& warning : query->warnings) {
-      place += warning;
-    }
-    return explorer_.answers_.answer(
-        key("records\n" + place + '\n' + query->list_key(), generation),
-        [store = &store_, pages = &explorer_.pages_, generation, query = *query](auto sign) {
-          const auto page = pages->page(*store, generation, query, sign);
-          return page ? document_answer(*page) : failed_answer(page.error());
-        });
+    const std::string* const earlier = request_.parameter("generation");
+    const std::string current = store_.generation();
+    const auto work = [store = &store_, pages = &explorer_.pages_, query = *query,
+                       generation = earlier != nullptr ? *earlier : current](auto sign) {
+      const auto page = pages->page(*store, generation, query, sign);
+      return page ? document_answer(*page) : failed_answer(page.error());
+    };
+    return explorer_.answers_.answer(key() + query->list_key(), work, current);
   }
 
-  HttpResponse looked_up(std::string_view what) {
-    auto lookup = parse_lookup(what, request_);
-    if (!lookup) {
-      return failed_answer(lookup.error());
-    }
-    return explorer_.answers_.answer(
-        key(lookup->key(), store_.generation()), [store = &store_, lookup = *lookup](auto sign) {
-          ReadingFiles reading(store->files(), sign);
-          const auto document = lookup_document(*store, reading, lookup);
-          return document ? document_answer(*document) : failed_answer(document.error());
-        });
+  HttpResponse read(StoreDocument* make) {
+    const auto work = [store = &store_, make, request = request_](auto sign) {
+      ReadingFiles reading(store->files(), sign);
+      const auto document = make(*store, reading, request);
+      return document ? document_answer(*document) : failed_answer(document.error());
+    };
+    return explorer_.answers_.answer(key(), work, store_.generation());
   }
 
-  std::string key(const std::string& what, const std::string& generation) const {
-    return store_.id() + '\n' + generation + '\n' + what;
+  // The same for the same request, and only for it.
+  std::string key() const {
+    std::string out = request_.path;
+    for (const auto& [name, value] : request_.parameters) {
+      out += '\n' + std::to_string(name.size()) + ' ' + std::to_string(value.size()) + ' ' + name +
+             value;
+    }
+    return out;
   }
 
   Explorer& explorer_;

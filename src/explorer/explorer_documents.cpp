@@ -7,6 +7,7 @@
 #include "encoders/report_json.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
+#include "model/job_queue_format.hpp"
 #include "store/explain_store.hpp"
 #include "store/get.hpp"
 
@@ -16,6 +17,7 @@ namespace {
 
 constexpr std::size_t k_most_explain_rows = 2'000;
 constexpr std::size_t k_most_findings = 200;
+constexpr std::uint64_t k_jobs_per_page = 50;
 
 // What a page needs to know to show a value: the rest are numbers and texts.
 const char* type_name(ColumnType type) {
@@ -67,13 +69,45 @@ class RowList final : public ExplainSink {
   bool cut_ = false;
 };
 
+// As text, so that the numbers in a job's arguments stay numbers.
+Result<Json> browse_jobs(const ExploredStore& store, io::FileSystem& files,
+                         model::JobBrowsing browsing) {
+  VARVE_ASSIGN(const auto* const queue, model::as_job_queue(store.format()));
+  browsing.limit = k_jobs_per_page;
+  browsing.open = store.open_options();
+  VARVE_ASSIGN(const Json found, queue->browse_jobs(files, store.path(), browsing));
+  return Json::raw(found.text());
+}
+
+}  // namespace
+
+Result<Json> jobs_document(const ExploredStore& store, io::FileSystem& files,
+                           const HttpRequest& request) {
+  model::JobBrowsing browsing;
+  for (const auto& [name, value] : request.parameters) {
+    if (name == "state" || name == "queue") {
+      (name == "state" ? browsing.filter.states : browsing.filter.queues).push_back(value);
+    }
+  }
+  VARVE_ASSIGN(browsing.filter.worker, text_parameter(request, "task", k_longest_name));
+  VARVE_ASSIGN(browsing.filter.id, text_parameter(request, "id", k_longest_name));
+  VARVE_ASSIGN(browsing.after, text_parameter(request, "after", k_longest_name));
+  VARVE_ASSIGN(browsing.with_summary, flag_parameter(request, "summary"));
+  return browse_jobs(store, files, std::move(browsing));
+}
+
 Result<Json> explain_document(const ExploredStore& store, io::FileSystem& files,
-                              const Lookup& lookup) {
+                              const HttpRequest& request) {
+  VARVE_ASSIGN(const std::string file, text_parameter(request, "file", k_longest_name));
+  VARVE_ASSIGN(const auto offset, unsigned_parameter(request, "offset"));
+  if (!offset) {
+    return bad_parameter("offset", "missing");
+  }
   const output::ExplainTarget target{&files, &store.format(), store.path(), store.open_options()};
   RowList rows;
   FindingList findings(k_most_findings);
   output::StoreExplainer explainer(target, rows, findings);
-  VARVE_ASSIGN(const Verdict verdict, explainer.run({lookup.file, lookup.offset}));
+  VARVE_ASSIGN(const Verdict verdict, explainer.run({file, offset}));
   Json list = rows.take();
   return Json::object()
       .set("schema", "varve.explain/1")
@@ -85,22 +119,34 @@ Result<Json> explain_document(const ExploredStore& store, io::FileSystem& files,
       .set("findings", output::findings_json(findings));
 }
 
-Result<Json> record_document(StoreView& view, const Lookup& lookup) {
+Result<Json> record_document(const ExploredStore& store, io::FileSystem& files,
+                             const HttpRequest& request) {
+  VARVE_ASSIGN(const std::string key, text_parameter(request, "key", k_longest_name));
+  VARVE_ASSIGN(const bool typed, flag_parameter(request, "typed"));
+  if (key.empty()) {
+    return bad_parameter("key", "missing");
+  }
+  VARVE_ASSIGN(const auto view, store.open(files));
   FindingList findings(k_most_findings);
   RenderOptions options;
-  options.int64_as_string = true;
-  VARVE_ASSIGN(GetResult result, store::get(view, lookup.record, options, findings));
+  options.int64_as_string = !typed;
+  VARVE_ASSIGN(const GetResult result, store::get(*view, key, options, findings));
   Json json = Json::object();
   json.set("schema", "varve.record/1")
-      .set("key", lookup.record)
-      .set("document", std::move(result.document));
+      .set("key", key)
+      .set("document", Json::raw(result.document.text(!typed)));
+  // A job's error is not in the log.
+  if (store.format().descriptor().job_queue != nullptr &&
+      result.document.find("history") != nullptr) {
+    model::JobBrowsing browsing;
+    browsing.filter.id = key;
+    json.set("queue", browse_jobs(store, files, std::move(browsing)).value_or(Json()));
+  }
   if (result.raw) {
     json.set("raw_bytes", std::uint64_t{result.raw->size()});
   }
   return json.set("findings", output::findings_json(findings));
 }
-
-}  // namespace
 
 Json check_json(const ExploredStore::CheckState& state) {
   Json json = Json::object();
@@ -119,6 +165,7 @@ Json check_json(const ExploredStore::CheckState& state) {
   // Findings have a call of their own.
   FindingList none(0);
   json.set("report", output::verify_json(result.report, none, result.elapsed_s))
+      .set("age_s", state.age_s)
       .set("errors", result.findings.errors())
       .set("warnings", result.findings.warnings())
       .set("notes", result.findings.notes());
@@ -151,38 +198,9 @@ Json info_document(const ExploredStore& store, io::FileSystem& files) {
                   info ? Json() : output::error_json(info.error(), exit_code(info.error())));
 }
 
-std::string Lookup::key() const {
-  return what + '\n' + (offset ? std::to_string(*offset) : "-") + '\n' + file + '\n' + record;
-}
-
-Result<Lookup> parse_lookup(std::string_view what, const HttpRequest& request) {
-  Lookup lookup;
-  lookup.what = what;
-  if (what == "record") {
-    VARVE_ASSIGN(lookup.record, text_parameter(request, "key", k_longest_name));
-    if (lookup.record.empty()) {
-      return bad_parameter("key", "missing");
-    }
-  }
-  if (what == "explain") {
-    VARVE_ASSIGN(lookup.file, text_parameter(request, "file", k_longest_name));
-    VARVE_ASSIGN(lookup.offset, unsigned_parameter(request, "offset"));
-    if (!lookup.offset) {
-      return bad_parameter("offset", "missing");
-    }
-  }
-  return lookup;
-}
-
-Result<Json> lookup_document(const ExploredStore& store, io::FileSystem& files,
-                             const Lookup& lookup) {
-  if (lookup.what == "explain") {
-    return explain_document(store, files, lookup);
-  }
+Result<Json> stats_document(const ExploredStore& store, io::FileSystem& files,
+                            const HttpRequest& /*request*/) {
   VARVE_ASSIGN(const auto view, store.open(files));
-  if (lookup.what == "record") {
-    return record_document(*view, lookup);
-  }
   FindingList findings(k_most_findings);
   VARVE_ASSIGN(const StatsReport report, view->stats(findings));
   return output::stats_json(store.path(), store.format().name(), report, findings);

@@ -24,17 +24,17 @@ Result<Json> map_document(const CheckResult& result, const HttpRequest& request)
 // Parameters start, limit, severity, file, from, to. Errors: ErrorCode::invalid_argument.
 Result<Json> findings_document(const CheckResult& result, const HttpRequest& request);
 
-// What is looked up in the store itself: one record, the unit at a byte, the distributions.
-struct Lookup {
-  std::string what;    // "record", "explain" or "stats"
-  std::string record;  // the key, as `get` takes it
-  std::string file;    // of explain
-  std::optional<std::uint64_t> offset;
-  std::string key() const;
-};
-Result<Lookup> parse_lookup(std::string_view what, const HttpRequest& request);
-Result<Json> lookup_document(const ExploredStore& store, io::FileSystem& files,
-                             const Lookup& lookup);
+// The documents that are read from the store itself, through `files`. They may take long.
+// docs/internals/explorer.md lists their parameters. Errors: invalid_argument, and those of
+// reading.
+using StoreDocument = Result<Json>(const ExploredStore& store, io::FileSystem& files,
+                                   const HttpRequest& request);
+StoreDocument record_document, explain_document, stats_document;
+StoreDocument jobs_document;                                         // of a queue
+StoreDocument table_document, accounts_document, activity_document;  // of an archive
+
+// ErrorCode::unsupported for a store of another format.
+Result<void> require_archive(const ExploredStore& store);
 
 /// Bytes of a name in a request.
 inline constexpr std::size_t k_longest_name = 4096;

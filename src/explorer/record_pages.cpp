@@ -65,8 +65,8 @@ class RecordList {
     }
   }
 
-  Result<void> begin(const ExploredStore& store, ScanRequest request) {
-    VARVE_ASSIGN(view_, store.open(files_));
+  Result<void> begin(const ExploredStore& store, ScanRequest request, bool with_numbers = false) {
+    VARVE_ASSIGN(view_, store.open(files_, with_numbers));
     // Of 64 bits, that is: a "seq" of fewer is a counter that says nothing of the place in the log.
     const Schema& schema = view_->schema(face_);
     const int seq = schema.find("seq");
@@ -304,7 +304,7 @@ Result<Json> RecordPages::page(ExploredStore& store, const std::string& generati
   }
   if (list == nullptr) {
     list = std::make_unique<RecordList>(store.files(), query.face, sign);
-    VARVE_TRY(list->begin(store, request));
+    VARVE_TRY(list->begin(store, request, query.numbers));
     VARVE_TRY(list->skip(query.start));
   }
   VARVE_ASSIGN(std::vector<PageRow> rows, list->next(query.limit, query.soon));

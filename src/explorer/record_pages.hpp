@@ -25,6 +25,7 @@ struct RecordQuery {
   Face face = Face::log;
   bool newest_first = false;
   bool partial = false;  // state: use the intact records of a damaged log
+  bool numbers = false;  // log: as `cat --numbers`
   Predicate predicate;
   // Where the page begins: behind or before the row of that seq in the order of the list (formats
   // with seq, face log), or behind so many rows.
@@ -45,6 +46,12 @@ struct RecordQuery {
 // The query of a request's parameters. ErrorCode::invalid_argument for names, numbers or filters
 // that the format does not have.
 Result<RecordQuery> parse_record_query(const Format& format, const HttpRequest& request);
+
+// The time under `name`, in microseconds; a relative one counts from the parameter `now`. Adds a
+// warning if the text probably means another time.
+Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
+                                                   const std::string& name,
+                                                   std::vector<std::string>& warnings);
 
 // The filters of a list, for a page to offer them.
 Json filters_json(const Format& format, Face face);

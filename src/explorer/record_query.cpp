@@ -51,8 +51,11 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
 
 constexpr std::uint64_t k_max_now_us = 253'402'300'800'000'000;  // the year 10000
 
+}  // namespace
+
 Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
-                                                   const std::string& name, RecordQuery& query) {
+                                                   const std::string& name,
+                                                   std::vector<std::string>& warnings) {
   VARVE_ASSIGN(const std::string text, text_parameter(request, name, k_longest_value));
   if (text.empty()) {
     return std::nullopt;
@@ -69,18 +72,20 @@ Result<std::optional<std::int64_t>> time_parameter(const HttpRequest& request,
   }
   // The page labels its time fields as UTC, so a missing offset needs no warning.
   if (!time->warning.empty() && !text.contains(':')) {
-    query.warnings.push_back(name + ' ' + text + ": " + time->warning);
+    warnings.push_back(name + ' ' + text + ": " + time->warning);
   }
   return time->microseconds;
 }
+
+namespace {
 
 Result<void> take_places(const Format& format, const HttpRequest& request, RecordQuery& query) {
   VARVE_ASSIGN(query.after, unsigned_parameter(request, "after"));
   VARVE_ASSIGN(query.before, unsigned_parameter(request, "before"));
   VARVE_ASSIGN(query.predicate.seq_first, unsigned_parameter(request, "from"));
   VARVE_ASSIGN(query.predicate.seq_last, unsigned_parameter(request, "to"));
-  VARVE_ASSIGN(query.predicate.since_us, time_parameter(request, "since", query));
-  VARVE_ASSIGN(query.predicate.until_us, time_parameter(request, "until", query));
+  VARVE_ASSIGN(query.predicate.since_us, time_parameter(request, "since", query.warnings));
+  VARVE_ASSIGN(query.predicate.until_us, time_parameter(request, "until", query.warnings));
   VARVE_ASSIGN(const auto start, unsigned_parameter(request, "start"));
   query.start = start.value_or(0);
   VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
@@ -110,8 +115,8 @@ Result<void> take_places(const Format& format, const HttpRequest& request, Recor
 }  // namespace
 
 std::string RecordQuery::list_key() const {
-  std::string key =
-      fmt::format("{} {} {}", face == Face::log ? "log" : "state", newest_first, partial);
+  std::string key = fmt::format("{} {} {} {}", face == Face::log ? "log" : "state", newest_first,
+                                partial, numbers);
   const auto add = [&](const auto& value) {
     key += value ? fmt::format(" {}", *value) : std::string(" -");
   };
@@ -131,9 +136,11 @@ Result<RecordQuery> parse_record_query(const Format& format, const HttpRequest& 
   query.face = face == "state" ? Face::state : Face::log;
   VARVE_ASSIGN(query.newest_first, flag_parameter(request, "reverse"));
   VARVE_ASSIGN(query.partial, flag_parameter(request, "partial"));
+  VARVE_ASSIGN(query.numbers, flag_parameter(request, "numbers"));
   VARVE_TRY(take_places(format, request, query));
   constexpr std::string_view k_own =
-      "face reverse partial after before from to since until now start limit soon";
+      "face reverse partial after before from to since until now start limit soon numbers "
+      "generation";
   for (const auto& [name, value] : request.parameters) {
     if (name.starts_with("f.")) {
       VARVE_TRY(take_term(format, name.substr(2), value, query));

@@ -72,11 +72,12 @@ void StoreCheck::tell(const char* phase, std::uint64_t done, std::uint64_t total
 void StoreCheck::run(std::string generation) {
   auto result = std::make_shared<CheckResult>();
   result->generation = std::move(generation);
-  const auto begin = std::chrono::steady_clock::now();
+  result->begun = std::chrono::steady_clock::now();
   try {
     verify(*result);
     result->elapsed_s =
-        std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count() + 1e-6;
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - result->begun).count() +
+        1e-6;
     index_units(*result);
   } catch (const std::exception& e) {
     result->error = fail(ErrorCode::limit, "memory", e.what()).error();

@@ -2,6 +2,7 @@
 // The check of a whole store, and the index of its units, made in the background and kept.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -23,6 +24,7 @@ struct CheckResult {
   FindingList findings;
   output::UnitIndex units;
   std::optional<Error> error;  // why there is no report; its verdict is the report's then
+  std::chrono::steady_clock::time_point begun;
   double elapsed_s = 0;
 };
 

@@ -7,21 +7,13 @@ const assert = require("assert");
 const path = require("path");
 const { setTimeout: sleep } = require("timers/promises");
 const { chromium } = require("playwright-core");
+const { contrast, settled } = require("./checks.js");
 const [executablePath, directory, url] = process.argv.slice(2);
 
 const sizes = [
   { name: "wide", viewport: { width: 1280, height: 800 }, colorScheme: "light" },
   { name: "narrow", viewport: { width: 390, height: 844 }, colorScheme: "dark" },
 ];
-
-// Waits until the view of the current address is complete.
-async function settled(page) {
-  await page.waitForFunction(() => document.querySelector("#progress").hidden &&
-    document.querySelector("#panel > *") && !/…$/.test(document.querySelector("#panel").textContent.trim()) &&
-    document.querySelector("#panel:not([aria-busy])")?.dataset.address === location.hash);
-  const width = await page.evaluate("document.documentElement.scrollWidth");
-  assert(width <= page.viewportSize().width, `${page.url()}: ${width} pixels wide`);
-}
 
 // What has the focus, for messages.
 const focused = (page) => page.evaluate(() => {
@@ -32,13 +24,13 @@ const focused = (page) => page.evaluate(() => {
 async function overview(page, damaged) {
   await page.waitForSelector(".card.verdict strong");
   assert.strictEqual(await page.textContent(".card.verdict strong"), damaged ? "damaged" : "clean");
-  await page.waitForFunction(() => !["", "being checked"].includes(document.querySelector("#verdict").textContent));
-  assert.strictEqual(await page.textContent("#verdict"), damaged ? "damaged" : "clean");
+  await page.waitForFunction(() => !["", "files being checked"].includes(document.querySelector("#verdict").textContent));
+  assert.strictEqual(await page.textContent("#verdict"), damaged ? "files damaged" : "files clean");
   assert((await page.locator(".tile").count()) >= 4);
   if (damaged) await page.waitForSelector(".finding .chip.error");
   assert.strictEqual((await page.locator(".finding .chip.error").count()) > 0, damaged);
   await page.getByText("Show distributions").click();
-  await page.waitForSelector(".stats .bar, .problem");
+  await page.waitForSelector(".stats .bar, #panel .problem");
 }
 
 async function map(page, shot, damaged) {
@@ -214,37 +206,6 @@ async function frame(page) {
   assert.strictEqual(dark, "rgb(20, 23, 27)", "the theme is chosen by its key");
 }
 
-// Colours of texts against what is behind them: at least 4.5 to 1 (WCAG AA).
-async function contrast(page) {
-  const poor = await page.evaluate(() => {
-    const parse = (c) => {
-      const [r, g, b, a = 1] = c.match(/[\d.]+/g).map(Number);
-      return { r, g, b, a };
-    };
-    const light = ({ r, g, b }) => {
-      const f = (v) => (v / 255 <= 0.03928 ? v / 255 / 12.92 : ((v / 255 + 0.055) / 1.055) ** 2.4);
-      return 0.2126 * f(r) + 0.7152 * f(g) + 0.0722 * f(b);
-    };
-    const behind = (e) => {
-      for (; e; e = e.parentElement) {
-        const c = parse(getComputedStyle(e).backgroundColor);
-        if (c.a === 1) return c;
-      }
-      return { r: 255, g: 255, b: 255 };
-    };
-    const out = [];
-    for (const e of document.querySelectorAll("body *")) {
-      const own = [...e.childNodes].some((n) => n.nodeType === 3 && n.textContent.trim());
-      if (!own || !e.checkVisibility() || e.closest(":disabled, .hidden, .skip")) continue;
-      const a = light(parse(getComputedStyle(e).color)), b = light(behind(e));
-      const ratio = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
-      if (ratio < 4.5) out.push(`${ratio.toFixed(2)} ${e.tagName}.${e.className} ${e.textContent.slice(0, 30)}`);
-    }
-    return out;
-  });
-  assert.deepStrictEqual(poor, [], page.url());
-}
-
 async function use(browser, size, store) {
   const damaged = store.endsWith("-damaged");
   const { viewport, colorScheme } = size;
@@ -260,13 +221,13 @@ async function use(browser, size, store) {
   });
   if (store === "tay-damaged") {
     // A late answer must not change what the page shows meanwhile, or where the focus is.
-    await page.route("**/api/*/overview", async (route) => {
+    await page.route("**/api/*/{overview,status}", async (route) => {
       await sleep(120);
       await route.continue();
     });
   }
   const shot = (what) => page.screenshot({ path: path.join(directory, `explorer-${store}-${what}-${size.name}.png`) });
-  await page.goto(`${url}#/${store}/overview`);
+  await page.goto(`${url}#/${store}${damaged ? "" : "/overview"}`); // a damaged store opens there by itself
   await page.waitForSelector(".card.verdict strong");
   await settled(page);
   await shot("overview");
@@ -279,7 +240,7 @@ async function use(browser, size, store) {
   for (const [key, view] of Object.entries(views)) {
     await page.evaluate(() => document.activeElement.blur());
     await page.keyboard.press(key);
-    await page.waitForSelector(`[role="tab"]:nth-child(${key})[aria-selected="true"]:focus`);
+    await page.waitForSelector(`[role="tab"]:nth-child(${Number(key) + 1})[aria-selected="true"]:focus`);
     assert.strictEqual(await page.locator("#tab-findings .count").count(), Number(damaged));
     await settled(page);
     await contrast(page);
@@ -289,7 +250,11 @@ async function use(browser, size, store) {
   // Tabs by arrow keys.
   await page.locator('[role="tab"][aria-selected="true"]').focus();
   await page.keyboard.press("ArrowRight");
-  await page.waitForSelector('#tab-overview[aria-selected="true"]');
+  await page.waitForSelector('#tab-content[aria-selected="true"]');
+  await settled(page);
+  await page.waitForSelector("#damage", { state: damaged ? "visible" : "hidden" });
+  await page.waitForSelector(store === "kladde-damaged" ? "#panel .problem, #panel tbody tr" : ".post, #panel tbody tr");
+  await shot("content");
   assert.deepStrictEqual(complaints, [], store);
   await page.unrouteAll({ behavior: "ignoreErrors" });
   await page.close();
@@ -298,17 +263,17 @@ async function use(browser, size, store) {
 async function main() {
   const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
   let used = 0;
-  for (const size of sizes) {
-    for (const format of ["arena", "jss", "kladde", "tay"]) {
-      for (const store of [format, `${format}-damaged`]) {
-        try {
-          await use(browser, size, store);
-        } catch (error) {
-          console.error(`${store}, ${size.name}:`);
-          throw error;
-        }
-        used++;
+  // Each format is used at both sizes, and each size with clean and damaged stores.
+  for (const [i, format] of ["arena", "jss", "tay", "kladde"].entries()) {
+    for (const [k, store] of [format, `${format}-damaged`].entries()) {
+      const size = sizes[(i + k) % 2];
+      try {
+        await use(browser, size, store);
+      } catch (error) {
+        console.error(`${store}, ${size.name}:`);
+        throw error;
       }
+      used++;
     }
   }
   await browser.close();

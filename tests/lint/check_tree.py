@@ -31,7 +31,7 @@ ALLOWED = {
     "exports": CORE | {"store", "query", "encoders", "remote"},
     "serve": CORE | {"store", "http", "explorer", "jss"},
     **{name: CORE | {"store", "http", "remote", "jss"} for name in ("mirror", "record")},
-    "explorer": CORE | {"store", "http", "remote", "encoders", "jss"},
+    "explorer": CORE | {"store", "http", "remote", "query", "encoders", "jss"},
 }
 CLIENTS = {"remote", "mirror", "record"}
 # The folders above the formats that may use jss directly; the others go through the registry.

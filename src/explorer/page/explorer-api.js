@@ -19,7 +19,12 @@ function count(step) {
   byId("progress").hidden = busy === 0;
 }
 
-// The document under a path. Throws { title, message, status } where there is none.
+// Keeps the digits of an integer that a double cannot hold.
+const exactNumbers = (key, value, parsed) => (parsed && Number.isInteger(value) &&
+  !Number.isSafeInteger(value) ? JSON.rawJSON(parsed.source) : value);
+
+// The document under a path, with `asOf`, the time in milliseconds at which the store was so.
+// Throws { title, message, status } where there is none.
 export async function ask(path, parameters = {}, { signal, method = "GET" } = {}) {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) {
@@ -29,7 +34,7 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
     }
   }
   // Every retry must be the same query, also for a relative time such as "1h ago".
-  if (query.has("since") || query.has("until")) query.set("now", Date.now() * 1000);
+  if (!query.has("now") && (query.has("since") || query.has("until"))) query.set("now", Date.now() * 1000);
   const url = path + (query.size ? `?${query}` : "");
   let shown = false;
   const slow = setTimeout(() => { shown = true; count(1); }, 150);
@@ -42,8 +47,11 @@ export async function ask(path, parameters = {}, { signal, method = "GET" } = {}
         if (signal?.aborted) throw signal.reason;
         throw { title: "The server is not responding. ", message: "Is varve serve still running?" };
       }
-      const json = await response.json();
-      if (response.status === 200) return json;
+      if (!response.headers.get("Content-Type")?.includes("json")) {
+        throw { title: "The server is not responding. ", message: `The status is ${response.status}.` };
+      }
+      const json = JSON.parse(await response.text(), exactNumbers);
+      if (response.status === 200) return { ...json, asOf: Date.now() - 1000 * response.headers.get("Age") };
       if (response.status !== 202) {
         throw { title: titles[response.status], message: json.message, status: response.status,
           code: json.code };
@@ -65,5 +73,5 @@ export const apiOf = (store) => ({
   format: store.format,
   id: store.id,
   ask: (what, parameters, options) =>
-    ask(`/api/${encodeURIComponent(store.id)}/${what}`, parameters, options),
+    ask(`api/${encodeURIComponent(store.id)}/${what}`, parameters, options),
 });

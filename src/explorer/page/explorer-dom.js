@@ -50,6 +50,26 @@ export function timeText(microseconds) {
   return `${seconds}.${String(rest).padStart(6, "0")}`;
 }
 
+// Milliseconds since 1970 to a time in UTC, to the second.
+export const clockText = (ms) => (typeof ms === "number" && Math.abs(ms) < 2.534e14
+  ? new Date(ms).toISOString().slice(0, 19).replace("T", " ") : "");
+
+export function durationText(ms) {
+  const [size, unit] = [[86400e3, "d"], [3600e3, "h"], [60e3, "min"]].find(([one]) => ms >= 2 * one) ?? [1e3, "s"];
+  return `${grouped(Math.floor(ms / size))} ${unit}`;
+}
+
+// "5 min ago" or "in 2 h", with the exact time as its title.
+export function relative(ms) {
+  if (!clockText(ms)) return "";
+  const past = Date.now() - ms;
+  return el("time", { title: `${clockText(ms)} UTC` },
+    past < 0 ? `in ${durationText(-past)}` : `${durationText(past)} ago`);
+}
+
+// Text that is not UTF-8 arrives as an object.
+export const textOf = (value) => (typeof value === "object" && value ? JSON.stringify(value) : String(value ?? ""));
+
 // "0x1f" and "31" to a decimal text, or null.
 export function parseOffset(text) {
   const clean = text.trim().replace(/[,_ ]/g, "");
@@ -66,6 +86,36 @@ export function problem(error, mild = false) {
 }
 
 export const empty = (text) => el("p", { class: "empty" }, text);
+
+export const notice = (...text) => el("div", { class: "problem mild" }, el("p", {}, ...text));
+
+export const card = (title, ...body) => el("section", { class: "card" }, el("h2", {}, title), ...body);
+
+// `rows` are arrays of cells. On a narrow screen each row becomes a block, with its cells labelled.
+export const grid = (heads, rows, kind = "") => el("div", { class: "scroll" }, el("table", { class: `grid ${kind}` },
+  el("thead", {}, el("tr", {}, heads.map((head) => el("th", { scope: "col" }, head)))),
+  el("tbody", {}, rows.map((row) => el("tr", {}, row.map((cell, i) => el("td", { "data-label": heads[i] }, cell)))))));
+
+export const textField = (name, label, value, placeholder, kind) => el("label", { class: kind }, label,
+  el("input", { name, value: value ?? "", placeholder, autocomplete: "off", spellcheck: "false" }));
+
+// A form that passes its trimmed values to `submit`.
+export const filterForm = (submit, ...fields) => el("form", { class: "form", onsubmit: (event) => {
+  event.preventDefault();
+  submit(Object.fromEntries([...new FormData(event.target)].map(([name, value]) => [name, value.trim()])));
+} }, ...fields);
+
+export function copyButton(label, text) {
+  const button = el("button", { type: "button", onclick: async () => {
+    try {
+      await navigator.clipboard.writeText(text());
+      button.textContent = "Copied";
+    } catch {
+      button.textContent = "Copy failed";
+    }
+  } }, label);
+  return button;
+}
 
 const stateLabels = { hurt: "damaged", noticed: "warning" };
 export function chip(word) { return el("span", { class: `chip ${word}` }, stateLabels[word] ?? word); }

@@ -2,21 +2,28 @@
 // The frame of the page: which store, which view, the theme and the keys. The address says it all:
 // #/STORE/VIEW?parameters
 import { apiOf, ask } from "./explorer-api.js";
-import { byId, el, empty, problem, say } from "./explorer-dom.js";
+import { byId, durationText, el, empty, problem, say } from "./explorer-dom.js";
+import { archive } from "./explorer-archive.js";
 import { bytes } from "./explorer-bytes.js";
 import { findings } from "./explorer-findings.js";
+import { job } from "./explorer-job.js";
 import { map } from "./explorer-map.js";
 import { overview } from "./explorer-overview.js";
+import { queue } from "./explorer-queue.js";
 import { record, records } from "./explorer-records.js";
+import { documentTree, newestRecords } from "./explorer-values.js";
 
-const views = { overview, map, records, record, findings, bytes };
-const tabs = [["overview", "Overview"], ["map", "Map"], ["records", "Records"],
+const contents = { jss: ["Archive", archive], tay: ["Jobs", queue], kladde: ["Document", documentTree],
+  arena: ["Log", newestRecords] };
+const content = (context) => contents[context.store.format][1](context);
+const views = { content, job, overview, map, records, record, findings, bytes };
+const tabs = [["content"], ["overview", "Overview"], ["map", "Map"], ["records", "Records"],
   ["findings", "Findings"], ["bytes", "Bytes"]];
-const tabOf = (view) => (view === "record" ? "records" : view);
+const tabOf = (view) => ({ record: "records", job: "content" })[view] ?? view;
 
 let stores = [];
 let leave = null;      // of the view that is shown
-let current = null;    // { store, view, parameters }
+let current = null;    // { store, view, parameters, opening, asOf }
 let watching = null;
 
 export function addressOf(store, view, parameters = {}) {
@@ -37,7 +44,7 @@ function route() {
   for (const [name, value] of new URLSearchParams(query || "")) {
     parameters[name] = name in parameters ? [parameters[name], value].flat() : value;
   }
-  return { store, view: view in views ? view : "overview", parameters };
+  return { store, view: Object.hasOwn(views, view) ? view : "content", parameters, opening: !view };
 }
 
 function openTab(index) {
@@ -49,7 +56,8 @@ function openTab(index) {
 // The tabs outlive the views, so they keep the focus and the number of errors.
 function drawTabs() {
   const links = tabs.map(([name, title]) =>
-    el("a", { role: "tab", id: `tab-${name}`, "aria-controls": "panel" }, title));
+    el("a", { role: "tab", id: `tab-${name}`, "aria-controls": "panel" },
+      title ?? contents[current.store.format][0]));
   byId("tabs").replaceChildren(...links);
   links.forEach((link, i) => link.addEventListener("keydown", (event) => {
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
@@ -76,8 +84,12 @@ export function showCheck(check) {
   const report = check.report;
   const word = report ? report.verdict : check.running ? "being checked" : "not checked";
   verdict.className = `chip ${report ? report.verdict : ""}`;
-  verdict.textContent = word + (check.changed ? " before it changed" : "");
-  verdict.href = addressOf(current.store.id, "overview");
+  verdict.textContent = `files ${word}` + (check.changed && check.age_s >= 10 ? ` ${durationText(1000 * check.age_s)} ago` : "");
+  verdict.href = byId("damage").querySelector("a").href = addressOf(current.store.id, "overview");
+  byId("damage").hidden = word !== "damaged" || tabOf(current.view) !== "content";
+  if (word === "damaged" && current.opening && byId("panel").dataset.address === location.hash) {
+    location.replace(verdict.href);
+  }
   const tab = byId("tab-findings");
   tab?.querySelector(".count")?.remove();
   if (report && check.errors !== "0") {
@@ -85,12 +97,27 @@ export function showCheck(check) {
   }
 }
 
+function showAge() {
+  byId("refresh").hidden = !current.asOf;
+  const age = Date.now() - current.asOf;
+  byId("refresh").textContent = `↻ Read ${age < 2000 ? "just now" : `${durationText(age)} ago`}`;
+}
+
+// Calls `update` every few seconds while the page is visible, one call at a time.
+function follow(update, signal) {
+  setTimeout(async () => {
+    if (signal.aborted) return;
+    if (!document.hidden) await update().catch(() => {}); // the age shows that the view is stale
+    follow(update, signal);
+  }, 3000);
+}
+
 async function watch() {
   clearTimeout(watching);
   const { store } = current;
   let running = false;
   try {
-    const told = await ask(`/api/${encodeURIComponent(store.id)}/overview`);
+    const told = await ask(`api/${encodeURIComponent(store.id)}/status`);
     if (store !== current.store) return;
     running = told.check.running;
     showCheck(told.check);
@@ -120,11 +147,18 @@ function show() {
   byId("title").title = next.store.path;
   byId("format").textContent = next.store.format;
   byId("store").value = next.store.id;
-  document.title = `${tabs.find(([name]) => name === tabOf(next.view))[1]} of ${next.store.path}`;
+  document.title = `${byId(`tab-${tabOf(next.view)}`).firstChild.data} of ${next.store.path}`;
   if (!sameStore) byId("verdict").textContent = "";
+  if (!sameStore) byId("damage").hidden = true;
+  showAge();
   const context = { api: apiOf(next.store), store: next.store, parameters: next.parameters,
     signal: leave.signal, panel, address: (view, p) => addressOf(next.store.id, view, p),
-    go: (view, p) => { location.hash = addressOf(next.store.id, view, p); },
+    go: (view, p) => {
+      if (location.hash === context.address(view, p)) show();
+      else location.hash = context.address(view, p);
+    },
+    dated: (told) => { next.asOf = told.asOf; showAge(); },
+    follow: (update) => follow(update, context.signal),
     // The same view with other parameters, without a step in the history.
     become: (p) => {
       // The address changes before the event that ends this view.
@@ -172,7 +206,7 @@ function keys(event) {
     return;
   }
   if (field || byId("keys").open) return;
-  const number = "12345".indexOf(event.key);
+  const number = "c12345".indexOf(event.key);
   if (number >= 0) {
     openTab(number);
   } else if (event.key === "/") {
@@ -203,7 +237,7 @@ async function main() {
   document.addEventListener("keydown", keys);
   window.addEventListener("hashchange", show);
   try {
-    stores = (await ask("/api/stores")).stores;
+    stores = (await ask("api/stores")).stores;
   } catch (error) {
     byId("panel").replaceChildren(problem(error));
     return;
@@ -213,8 +247,15 @@ async function main() {
   picker.hidden = stores.length < 2;
   byId("title").classList.toggle("hidden", stores.length > 1);
   picker.addEventListener("change", () => {
-    location.hash = addressOf(picker.value, tabOf(current.view));
+    location.hash = addressOf(picker.value, tabOf(current.view).replace("content", ""));
   });
   show();
+  if (!current) return;
+  byId("refresh").addEventListener("click", show);
+  setInterval(showAge, 1000);
+  // A late verdict does not take the content away from somebody who is using it.
+  for (const type of ["keydown", "pointerdown", "wheel"]) {
+    document.addEventListener(type, () => { current.opening = false; });
+  }
 }
 main();

@@ -3,6 +3,9 @@
 import { bytesText, counted, el, grouped, problem, timeText } from "./explorer-dom.js";
 import { findingRow } from "./explorer-findings.js";
 
+// Counting the records of a store can mean reading all of it.
+const maxFollowedBytes = 64 << 20;
+
 const sentences = {
   clean: "Every byte that a checksum or rule covers was checked; no errors were found.",
   torn: "The log ends in an incomplete or unverifiable unit. Everything before it is verified.",
@@ -203,15 +206,17 @@ export async function overview(context) {
   if (fields) side.append(fields);
   else side.parentElement.classList.remove("columns");
   if (info) panel.append(...detailTables(info));
-  let generation = told.generation;
+  context.dated(told);
   document.addEventListener("store-told", (event) => {
     check(event.detail.check);
-    if (event.detail.generation !== generation && event.detail.store.info && info) {
-      generation = event.detail.generation;
-      panel.querySelector(".tiles")?.replaceWith(tiles(event.detail.store.info));
-    }
   }, { signal });
+  context.follow(async () => {
+    if (!info || info.bytes > maxFollowedBytes) return;
+    const now = await api.ask("overview", {}, { signal });
+    context.dated(now);
+    if (now.store.info) panel.querySelector(".tiles")?.replaceWith(tiles(now.store.info));
+  });
   document.addEventListener("checked", () => {
-    api.ask("overview", {}, { signal }).then((now) => check(now.check)).catch(() => {});
+    api.ask("status", {}, { signal }).then((now) => check(now.check)).catch(() => {});
   }, { signal });
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Records as a table, with the filters that the format has, and one record in full.
-import { chip, counted, el, empty, grouped, problem, roving, timeText } from "./explorer-dom.js";
+import { chip, copyButton, counted, el, empty, grouped, notice, problem, roving, textField as text, timeText }
+  from "./explorer-dom.js";
+import { failures, jobDetails } from "./explorer-job.js";
 import { jsonView } from "./explorer-json.js";
 
 const most = 100;
@@ -41,10 +43,6 @@ function cellOf(name, value, type) {
     el("div", { class: text.includes(" ") ? "cell" : text.length > 26 ? token : "cell word",
       title: text.length > 24 ? text.slice(0, 400) : null }, number ? grouped(text) : text.slice(0, 400)));
 }
-
-// By a job's diagnostic code, for a failure whose text the store does not have.
-const failures = [null, "returned an error", "raised an exception", "threw a value", "the worker died",
-  "timed out", "returned an invalid result", "interrupted"];
 
 // A job's row begins with what an operator looks for.
 function jobFirst(row) {
@@ -93,9 +91,6 @@ function field(spec, value) {
       autocomplete: "off", spellcheck: "false" }),
     list ? el("datalist", { id: list }, spec.choices.map((c) => el("option", { value: c }))) : null);
 }
-
-const text = (name, label, value, placeholder) => el("label", {}, label,
-  el("input", { name, value: value ?? "", placeholder, autocomplete: "off", spellcheck: "false" }));
 
 // Parameters of the address to what a form says; places are left out, so that the list begins anew.
 function submit(context, info, face, form) {
@@ -163,7 +158,7 @@ function pager(context, told, bySeq) {
   return el("div", { class: "pager" }, turn, el("span", { class: "soft" }, shown));
 }
 
-function gaps(context, told) {
+export function gaps(context, told) {
   if (told.verdict === "clean") return "";
   const text = told.findings.filter((f) => f.severity === "error").slice(0, 3).map((f) => f.message).join(" ");
   return el("div", { class: "problem mild" }, el("p", {}, el("b", {}, "Some data could not be read. "),
@@ -185,7 +180,7 @@ function pageOf(context, told, info, face) {
     context.go("record", key !== null ? { key, face: parameters.face } : place);
   };
   const columns = info.columns ? info.columns[face] : [];
-  const warnings = told.warnings.map((warning) => el("div", { class: "problem mild" }, el("p", {}, warning)));
+  const warnings = told.warnings.map((warning) => notice(warning));
   return [...warnings, gaps(context, told), told.rows.length === 0
     ? empty(Number(told.start) || parameters.after ? "There are no more records." : "No records match.")
     : table(told, columns, open), pager(context, told, bySeq)];
@@ -209,9 +204,11 @@ export async function records(context) {
   const show = (told) => list.replaceChildren(...pageOf(context, told, info, face));
   try {
     let told = await first;
+    context.dated(told);
     show(told);
     while (!backwards && told.more && told.rows.length < most) {
-      const next = bySeq ? { after: told.last_seq } : { start: Number(told.start) + told.rows.length };
+      const next = bySeq ? { after: told.last_seq }
+        : { start: Number(told.start) + told.rows.length, generation: told.generation };
       const rest = await api.ask("records", { ...asked(parameters), ...next, limit: most - told.rows.length },
         { signal });
       told = { ...rest, start: told.start, first_seq: told.first_seq, last_seq: rest.last_seq ?? told.last_seq,
@@ -251,25 +248,14 @@ async function placeOf(context, info, at) {
 async function fetchRecord(context) {
   const { api, signal, parameters } = context;
   if (parameters.key !== undefined) {
-    const told = await api.ask("record", { key: parameters.key }, { signal });
-    return { document: told.document, title: parameters.key, findings: told.findings };
+    const isJob = context.store.format === "tay" && parameters.key.length === 32;
+    const told = await api.ask("record", { key: parameters.key, typed: isJob ? 1 : undefined }, { signal });
+    context.dated(told);
+    return { document: told.document, job: told.queue?.jobs.jobs[0], findings: told.findings };
   }
   const told = await api.ask("records", { ...asked(parameters), limit: 1 }, { signal });
   if (told.rows.length === 0) throw { title: "Record not found. ", message: "The position is past the end of the list." };
-  return { document: told.rows[0].record, title: `number ${grouped(Number(told.start) + 1)}`,
-    findings: told.findings, cut: told.rows[0].cut_from_bytes };
-}
-
-function copyButton(document_) {
-  const button = el("button", { type: "button", onclick: async () => {
-    try {
-      await navigator.clipboard.writeText(JSON.stringify(document_, null, 2));
-      button.textContent = "Copied";
-    } catch {
-      button.textContent = "Copy failed";
-    }
-  } }, "Copy JSON");
-  return button;
+  return { document: told.rows[0].record, findings: told.findings, cut: told.rows[0].cut_from_bytes };
 }
 
 // Neighbours by seq, where there are any.
@@ -302,13 +288,14 @@ export async function record(context) {
     return;
   }
   const bytes = el("span");
-  head.append(el("span", { class: "spring" }), ...neighbours(context, info, found), bytes, copyButton(found.document));
+  head.append(el("span", { class: "spring" }), ...neighbours(context, info, found), bytes,
+    copyButton("Copy JSON", () => JSON.stringify(found.document, null, 2)));
   panel.replaceChildren(head,
     found.findings.some((f) => f.severity === "error") ? el("div", { class: "problem mild" }, el("p", {},
       chip("damaged"), " ", found.findings[0].message)) : "",
     found.cut ? el("p", { class: "soft" }, `The record is ${counted(found.cut, "byte")} as JSON, so its payload ` +
       "is omitted here. Use varve get to print it.") : "",
-    jsonView(found.document));
+    ...(found.job ? jobDetails(context, found.job) : []), jsonView(found.document));
   placeOf(context, info, found.document.at).then((place) => {
     if (place) bytes.append(el("a", { class: "button", href: context.address("bytes", place) }, "Bytes"));
   }).catch(() => {});

@@ -1,0 +1,334 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// One page of a typed table's live rows, newest first:
+//
+// 1. The table's versions are read backwards from the cursor, until enough match or time is up.
+// 2. The live table is asked for just those records, which drops the deleted and replaced ones.
+// 3. The markers since the oldest of them show which of their accounts are hidden.
+//
+// A page may thus be short or empty although more follow. Unlike a scan of the live table, this
+// needs no scratch files, and a search shows its first matches while it continues.
+#include <algorithm>
+#include <map>
+#include <ranges>
+#include <set>
+#include <utility>
+
+#include "base/reasons.hpp"
+#include "base/words.hpp"
+#include "encoders/report_json.hpp"
+#include "engine/batch_slice.hpp"
+#include "explorer/explorer_documents.hpp"
+#include "explorer/record_pages.hpp"
+#include "http/parameters.hpp"
+#include "jss/payload/identifiers.hpp"
+#include "jss/payload/log_schema.hpp"
+#include "jss/payload/marker_body.hpp"
+#include "jss/read/log_order.hpp"
+#include "jss/state/fold_scan.hpp"
+#include "model/descriptor.hpp"
+#include "model/snapshot.hpp"
+#include "model/uri_option.hpp"
+#include "query/text_search.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+constexpr std::uint64_t k_default_table_rows = 50;
+constexpr std::uint64_t k_max_table_rows = 50'000;
+constexpr std::size_t k_max_table_bytes = std::size_t{16} << 20;
+constexpr std::chrono::milliseconds k_search_slice(700);
+// More accounts than this occur in most blocks.
+constexpr std::size_t k_max_filtered_accounts = 128;
+constexpr std::size_t k_max_table_findings = 20;
+
+using Dids = std::set<std::string, std::less<>>;
+
+// A backward scan of at least the rows of these accounts, or of all rows if there are none.
+ScanRequest backwards(const ExploredStore& store, const Dids& dids) {
+  ScanRequest request;
+  request.reverse = request.partial = true;
+  request.threads = store.open_options().threads;
+  request.max_memory_bytes = store.open_options().max_memory_bytes;
+  if (dids.size() <= k_max_filtered_accounts && std::ranges::all_of(dids, jss::is_did)) {
+    for (const std::string& did : dids) {
+      request.predicate.terms.push_back({"did", did});
+    }
+  }
+  return request;
+}
+
+// Passes the identity and account rows to `take`, newest first, until it returns false. With
+// `down_to`, which is the seq of one of the request's rows, the scan ends at that row.
+Result<void> scan_markers(
+    StoreView& archive, ScanRequest request, std::uint64_t down_to, FindingSink& findings,
+    const std::function<bool(std::string_view did, const jss::MarkerBody&)>& take) {
+  request.columns = {"seq", "kind", "did", "payload"};
+  if (down_to == 0) {
+    request.predicate.terms.push_back({"kind", "identity"});
+    request.predicate.terms.push_back({"kind", "account"});
+  }
+  VARVE_TRY(jss::scan_batches(archive, request, findings, [&](const Batch& batch) {
+    const std::vector<Column>& c = batch.columns;
+    const std::vector<std::size_t> rows = jss::rows_by_seq(batch);
+    for (const std::size_t row : std::views::reverse(rows)) {
+      const std::string_view kind = c[jss::k_log_kind].bytes(row);
+      if ((kind == "identity" || kind == "account") &&
+          !take(c[jss::k_log_did].bytes(row),
+                jss::MarkerBody::read(base::as_bytes(c[jss::k_log_payload].bytes(row))))) {
+        return false;
+      }
+    }
+    return c[jss::k_log_seq].value<std::uint64_t>(rows.front()) > down_to;
+  }));
+  return {};
+}
+
+// Each account that has a marker, with its latest `handle`, `hidden` and `status` if it has one.
+Result<Json> read_accounts(const ExploredStore& store, StoreView& archive, const Dids& dids,
+                           std::uint64_t down_to, FindingSink& findings) {
+  std::map<std::string, Json> accounts;
+  const auto take = [&](std::string_view did, const jss::MarkerBody& body) {
+    if (dids.contains(did)) {
+      Json& account = accounts[std::string(did)];
+      if (!body.handle.empty() && account.find("handle") == nullptr) {
+        account.set("handle", body.handle);
+      }
+      if (body.active && account.find("hidden") == nullptr) {
+        account.set("hidden", body.is_hidden()).set("status", body.status);
+      }
+    }
+    return true;
+  };
+  if (!dids.empty()) {
+    VARVE_TRY(scan_markers(archive, backwards(store, dids), down_to, findings, take));
+  }
+  Json list = Json::array();
+  for (auto& [did, account] : accounts) {
+    list.push(std::move(account.set("did", did)));
+  }
+  return list;
+}
+
+const Column& column_named(const Batch& batch, std::string_view name) {
+  return batch.columns.at(static_cast<std::size_t>(batch.schema->find(name)));
+}
+
+class TablePage {
+ public:
+  TablePage(const ExploredStore& store, StoreView& archive, StoreView& table)
+      : store_(store), archive_(archive), table_(table), versions_(backwards(store, {})) {}
+
+  Result<Json> read(const HttpRequest& request) {
+    VARVE_TRY(choose_rows(request));
+    VARVE_TRY(choose_columns());
+    VARVE_ASSIGN(const auto pins, model::hold_snapshot(archive_));
+    VARVE_TRY(jss::scan_batches(table_, versions_, findings_,
+                                [this](const Batch& batch) { return take_matches(batch); }));
+    VARVE_ASSIGN(Json rows, live_rows());
+    VARVE_ASSIGN(Json accounts,
+                 read_accounts(store_, archive_, dids_, is_download_ ? 0 : oldest_seq_, findings_));
+    return Json::object()
+        .set("rows", std::move(rows))
+        .set("accounts", std::move(accounts))
+        .set("next", next_)
+        .set("warnings", Json::Array(warnings_.begin(), warnings_.end()))
+        .set("verdict", to_text(findings_.verdict()))
+        .set("findings", output::findings_json(findings_));
+  }
+
+ private:
+  struct Match {
+    std::uint64_t seq = 0;
+    std::string uri;
+    std::string line;
+  };
+
+  Result<void> choose_rows(const HttpRequest& request) {
+    Predicate& predicate = versions_.predicate;
+    VARVE_ASSIGN(predicate.seq_last, unsigned_parameter(request, "to"));
+    VARVE_ASSIGN(predicate.since_us, time_parameter(request, "since", warnings_));
+    VARVE_ASSIGN(predicate.until_us, time_parameter(request, "until", warnings_));
+    VARVE_ASSIGN(const std::string did, text_parameter(request, "did", k_longest_name));
+    if (!did.empty()) {
+      predicate.terms.push_back({"did", did});
+    }
+    VARVE_ASSIGN(const bool with_resyncs, flag_parameter(request, "resyncs"));
+    if (!with_resyncs) {
+      predicate.terms.push_back({"kind", "create"});
+      predicate.terms.push_back({"kind", "update"});
+    }
+    VARVE_ASSIGN(const std::string search, text_parameter(request, "q", k_longest_name));
+    for (const std::string& word : base::split_words(search)) {
+      words_.emplace_back(word);
+    }
+    VARVE_ASSIGN(thread_, text_parameter(request, "thread", k_longest_name));
+    VARVE_ASSIGN(is_download_, flag_parameter(request, "download"));
+    VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
+    limit_ = std::clamp<std::uint64_t>(limit.value_or(k_default_table_rows), 1, k_max_table_rows);
+    return {};
+  }
+
+  // A search looks at a post's text, and at every text field of another record.
+  Result<void> choose_columns() {
+    const Schema& schema = table_.schema(Face::log);
+    if (schema.find("uri") < 0) {
+      return bad_parameter("name", "not a table of records");
+    }
+    if (!thread_.empty() && schema.find("reply_root_uri") < 0) {
+      return bad_parameter("thread", "only posts have threads");
+    }
+    const bool has_text = schema.find("text") >= 0;
+    for (std::size_t i = 0; i < schema.fields.size(); ++i) {
+      const Field& field = schema.fields[i];
+      if (field.on_request && field.name != "image_alts") {
+        continue;
+      }
+      versions_.columns.push_back(field.name);
+      if (field.type == ColumnType::text &&
+          (has_text ? field.name == "text" : !base::lists_word("uri did kind", field.name))) {
+        searched_.push_back(i);
+      }
+    }
+    return {};
+  }
+
+  bool matches(const Batch& batch, std::size_t row) const {
+    const auto text = [row](const Column& column) {
+      return column.is_null(row) ? std::string_view() : column.bytes(row);
+    };
+    if (!thread_.empty() && text(column_named(batch, "uri")) != thread_ &&
+        text(column_named(batch, "reply_root_uri")) != thread_) {
+      return false;
+    }
+    return std::ranges::all_of(words_, [&](const query::TextSearch& word) {
+      return std::ranges::any_of(
+          searched_, [&](std::size_t i) { return word.found_in(text(batch.columns[i])); });
+    });
+  }
+
+  // False once the page is complete.
+  bool take_matches(const Batch& batch) {
+    const Column& seqs = column_named(batch, "seq");
+    std::vector<std::pair<std::uint64_t, std::size_t>> order;  // a block's seqs need not ascend
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      order.emplace_back(seqs.value<std::uint64_t>(row), row);
+    }
+    std::ranges::sort(order, std::greater());
+    // The first batch is always read, so that each page advances.
+    const bool is_late =
+        !is_download_ && deadline_ && std::chrono::steady_clock::now() > *deadline_;
+    deadline_ = deadline_.value_or(std::chrono::steady_clock::now() + k_search_slice);
+    for (const auto& [seq, row] : order) {
+      if (is_late || matches_.size() == limit_ || bytes_ > k_max_table_bytes) {
+        next_.set("to", seq).set("witnessed_at",
+                                 column_named(batch, "witnessed_at").value<std::int64_t>(row));
+        return false;
+      }
+      if (matches(batch, row)) {
+        Match match{seq, std::string(column_named(batch, "uri").bytes(row)), {}};
+        table_.render(Face::log, model::slice_batch(batch, row, 1), {PayloadForm::json, true, {}},
+                      match.line);
+        bytes_ += match.line.size();
+        oldest_seq_ = std::min(oldest_seq_, seq);
+        dids_.emplace(column_named(batch, "did").bytes(row));
+        matches_.push_back(std::move(match));
+      }
+    }
+    return true;
+  }
+
+  Result<Json> live_rows() {
+    Json rows = Json::array();
+    if (matches_.empty()) {
+      return rows;
+    }
+    ScanRequest request = backwards(store_, dids_);
+    request.face = Face::state;
+    request.columns = {"seq"};
+    request.predicate.seq_first = oldest_seq_;
+    for (const Match& match : matches_) {
+      model::want_uri(request, match.uri);
+    }
+    std::set<std::uint64_t> live;
+    VARVE_TRY(jss::scan_batches(table_, request, findings_, [&](const Batch& batch) {
+      const auto* const seqs = static_cast<const std::uint64_t*>(column_named(batch, "seq").values);
+      live.insert(seqs, seqs + batch.rows);
+      return true;
+    }));
+    for (Match& match : matches_) {
+      if (live.contains(match.seq)) {
+        rows.push(Json::raw(std::move(match.line)));
+      }
+    }
+    return rows;
+  }
+
+  const ExploredStore& store_;
+  StoreView& archive_;
+  StoreView& table_;
+  ScanRequest versions_;
+  std::vector<query::TextSearch> words_;
+  std::vector<std::size_t> searched_;
+  std::string thread_;
+  std::uint64_t limit_ = 0;
+  bool is_download_ = false;  // no deadline, and the accounts' markers from the whole archive
+  std::optional<std::chrono::steady_clock::time_point> deadline_;
+  std::vector<Match> matches_;
+  std::size_t bytes_ = 0;
+  std::uint64_t oldest_seq_ = UINT64_MAX;
+  Dids dids_;
+  Json next_;
+  std::vector<std::string> warnings_;
+  FindingList findings_{k_max_table_findings};
+};
+
+}  // namespace
+
+Result<void> require_archive(const ExploredStore& store) {
+  if (store.format().descriptor().typed_tables.open == nullptr) {
+    return fail(ErrorCode::unsupported, reasons::k_not_offered, "the store is not an archive");
+  }
+  return {};
+}
+
+Result<Json> table_document(const ExploredStore& store, io::FileSystem& files,
+                            const HttpRequest& request) {
+  VARVE_TRY(require_archive(store));
+  OpenOptions options = store.open_options();
+  // A view that remembers first indexes the whole active segment, which only an account repays.
+  VARVE_ASSIGN(auto view, request.parameter("did") != nullptr
+                              ? store.open(files)
+                              : store.format().open(files, store.path(), options));
+  StoreView& archive = *view;
+  VARVE_ASSIGN(options.options[model::k_table_option],
+               text_parameter(request, "name", k_longest_name));
+  VARVE_ASSIGN(const auto table,
+               store.format().descriptor().typed_tables.open(std::move(view), options));
+  return TablePage(store, archive, *table).read(request);
+}
+
+Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files,
+                               const HttpRequest& request) {
+  VARVE_TRY(require_archive(store));
+  VARVE_ASSIGN(const auto archive, store.open(files));
+  VARVE_ASSIGN(const std::string handle, text_parameter(request, "handle", k_longest_name));
+  FindingList findings(0);
+  Dids dids;
+  for (auto [at, end] = request.parameters.equal_range("did"); at != end; ++at) {
+    dids.insert(at->second);
+  }
+  const auto find_owner = [&](std::string_view did, const jss::MarkerBody& body) {
+    if (std::ranges::equal(body.handle, handle, {}, ascii_lower, ascii_lower)) {
+      dids.emplace(did);
+    }
+    return dids.empty();
+  };
+  if (!handle.empty()) {
+    VARVE_TRY(scan_markers(*archive, backwards(store, {}), 0, findings, find_owner));
+  }
+  VARVE_ASSIGN(Json accounts, read_accounts(store, *archive, dids, 0, findings));
+  return Json::object().set("accounts", std::move(accounts));
+}
+
+}  // namespace varve::serve

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// An archive: its events over time, then the newest rows of a table, a search or a thread.
+import { chart } from "./explorer-chart.js";
+import { card, clockText, counted, el, empty, filterForm, grouped, notice, problem, textField, textOf }
+  from "./explorer-dom.js";
+import { csvOf, post, tableOf, threadOf } from "./explorer-posts.js";
+import { gaps } from "./explorer-records.js";
+
+const tables = new Map([["app.bsky.feed.post", "posts"], ["app.bsky.feed.like", "likes"],
+  ["app.bsky.feed.repost", "reposts"], ["app.bsky.graph.follow", "follows"], ["app.bsky.graph.block", "blocks"],
+  ["app.bsky.actor.profile", "profiles"]]);
+const pageRows = 50;
+const threadRows = 1000;
+const maxDownloadRows = 100_000;
+const colouredSeries = 6;
+// A reply can be recorded before the post that it answers, if that post's host lags.
+const threadMarginUs = 3600e6;
+
+async function activity(context) {
+  const told = await context.api.ask("activity", {}, { signal: context.signal });
+  if (told.buckets.length === 0) return [empty("The archive has no events yet.")];
+  const all = told.series.map(({ name, total }, i) => ({ name: textOf(name), total: Number(total), indexes: [i] }));
+  const largest = all.filter((one) => one.name).sort((a, b) => b.total - a.total).slice(0, colouredSeries);
+  const rest = all.filter((one) => one.total && !largest.includes(one));
+  const series = largest.map((one, i) => ({ ...one, name: tables.get(one.name) ?? one.name, colour: `series-${i}`,
+    href: tables.has(one.name) ? context.address("content", { table: tables.get(one.name) })
+      : context.address("records", { "f.collection": one.name, "f.kind": "commit", reverse: 1 }) }));
+  if (rest.length) {
+    series.push({ name: "other", colour: "plain", indexes: rest.flatMap((one) => one.indexes),
+      total: rest.reduce((sum, one) => sum + one.total, 0) });
+  }
+  const parts = chart(told, series, (since, until) => context.go("content", { ...context.parameters, since, until }));
+  if (told.estimated) parts[0].append(el("span", {}, "bars estimated from the indexes"));
+  return parts;
+}
+
+// The parameters of the request `table` for what the address selects.
+async function selectionOf({ api, signal, parameters }) {
+  const { table = "posts", q, account, thread, since, until, resyncs } = parameters;
+  let did = account;
+  if (account && !account.startsWith("did:")) {
+    did = (await api.ask("accounts", { handle: account.replace(/^@/, "") }, { signal })).accounts[0]?.did;
+    if (!did) {
+      throw { title: "Unknown handle. ", message: `The archive has no identity event for ${account}. Enter the account's DID.` };
+    }
+  }
+  return { name: table, q, did, thread, since, until, now: since || until ? Date.now() * 1000 : undefined,
+    resyncs: q || did || thread ? 1 : resyncs };
+}
+
+// The rows of a selection, as far as they have been read.
+class Reader {
+  rows = [];
+  accounts = new Map();
+  notices = new Map();
+  next = {};
+
+  constructor(context, selection) {
+    this.context = context;
+    this.selection = { ...selection };
+  }
+
+  // Calls `progress` with each answer.
+  async readUpTo(count, progress) {
+    const { context, selection } = this;
+    while (this.next && this.rows.length < count) {
+      // Some rows turn out to be deleted, so asking for only a few would need many requests.
+      const limit = Math.max(pageRows, count - this.rows.length) + 10;
+      const told = await context.api.ask("table", { ...selection, to: this.next.to, limit }, { signal: context.signal });
+      this.rows = this.rows.concat(told.rows);
+      this.next = told.next;
+      this.learn(told.accounts);
+      for (const warning of told.warnings) this.notices.set(warning, notice(warning));
+      if (told.verdict !== "clean" && told.verdict !== "torn") this.notices.set("", gaps(context, told));
+      const root = told.rows.find((row) => row.uri === selection.thread && row.kind === "create");
+      if (root) selection.since = Math.max(0, root.witnessed_at - threadMarginUs);
+      progress(told);
+    }
+  }
+
+  learn(accounts) {
+    for (const one of accounts) this.accounts.set(one.did, { ...this.accounts.get(one.did), ...one });
+  }
+
+  // A handle or status may be much older than the rows, so this can take much longer than they did.
+  async readAccounts(fromRow) {
+    const dids = [...new Set(this.rows.slice(fromRow).flatMap((row) => [row.did, row.subject_did]))]
+      .filter((did) => /^did:[\w.:%-]{1,80}$/.test(did));
+    while (dids.length) {
+      const did = dids.splice(0, 64); // within the limits on the length of an address
+      this.learn((await this.context.api.ask("accounts", { did }, { signal: this.context.signal })).accounts);
+    }
+  }
+}
+
+function downloadButton(context, messages) {
+  const button = el("button", { type: "button", onclick: async () => {
+    button.disabled = true;
+    button.textContent = "Reading…";
+    try {
+      const reader = new Reader(context, { ...await selectionOf(context), download: 1 });
+      await reader.readUpTo(maxDownloadRows, () => { button.textContent = `${counted(reader.rows.length, "row")}…`; });
+      if (reader.rows.length === 0) throw { title: "Nothing to download. ", message: "No rows match." };
+      const href = URL.createObjectURL(csvOf(reader.rows.slice(0, maxDownloadRows), reader.accounts));
+      el("a", { href, download: `${context.store.id}-${reader.selection.name}.csv` }).click();
+      setTimeout(() => URL.revokeObjectURL(href), 60e3);
+      messages.replaceChildren(...reader.notices.values(), reader.next || reader.rows.length > maxDownloadRows
+        ? notice(`The file has only the newest ${grouped(maxDownloadRows)} rows. Use varve export for all of them.`) : "");
+    } catch (error) {
+      messages.replaceChildren(problem(error));
+    }
+    button.disabled = false;
+    button.textContent = "Download CSV";
+  } }, "Download CSV");
+  return button;
+}
+
+function controls(context) {
+  const { table, q, account, thread, since, until, resyncs } = context.parameters;
+  const messages = el("div");
+  const title = thread ? [el("a", { href: context.address("content") }, "Newest posts"), el("h2", {}, "Thread")]
+    : el("div", { class: "segmented tables", role: "group", "aria-label": "Table" }, [...tables.values()].map((name) =>
+      el("a", { href: context.address("content", { table: name, account, since, until, resyncs }),
+        "aria-current": String(name === (table ?? "posts")) }, name)));
+  const download = downloadButton(context, messages);
+  return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread && download),
+    thread ? "" : filterForm((values) => context.go("content", { table, resyncs, ...values }),
+      textField("q", "words", q, "search the text", "grow"), textField("account", "account", account, "handle or DID", "wide"),
+      textField("since", "since (UTC)", since, "e.g. 2h ago"), textField("until", "before (UTC)", until, "e.g. 2026-07-03"),
+      el("button", { class: "main" }, "Search"),
+      el("a", { class: "button", href: context.address("content", { table }) }, "Clear"), download),
+    messages];
+}
+
+async function showRows(context, list) {
+  const selection = await selectionOf(context);
+  const reader = new Reader(context, selection);
+  const { name, thread } = selection;
+  const view = { context, accounts: reader.accounts, words: (selection.q ?? "").split(" ").filter(Boolean) };
+  const body = el("div"), status = el("span", { class: "soft", role: "status" }, "Reading…");
+  const more = el("button", { "data-key": "n", hidden: true }, "Show older");
+  list.replaceChildren(body, el("div", { class: "pager" }, more, status, !selection.resyncs && el("a", {
+    href: context.address("content", { ...context.parameters, resyncs: 1 }),
+    title: "A resync sends an account's old records again." }, "Include resynced records")));
+  const draw = ({ rows } = reader) => body.replaceChildren(...reader.notices.values(), rows.length === 0 ? ""
+    : thread ? threadOf(view, rows)
+      : name === "posts" ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));
+  const read = async () => {
+    const before = reader.rows.length;
+    const found = () => counted(reader.rows.length, name.slice(0, -1));
+    more.hidden = true;
+    await reader.readUpTo(before + (thread ? threadRows : pageRows), (told) => {
+      if (reader.rows.length === told.rows.length) context.dated(told);
+      if (told.rows.length || !told.next) draw();
+      if (told.next) status.textContent = `${found()}; searching before ${clockText(told.next.witnessed_at / 1000)} UTC…`;
+    });
+    more.hidden = !reader.next;
+    status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${name} match.`;
+    const known = JSON.stringify([...reader.accounts]);
+    await reader.readAccounts(before);
+    if (known !== JSON.stringify([...reader.accounts])) draw();
+  };
+  more.addEventListener("click", () => read().catch((error) => list.append(problem(error))));
+  await read();
+}
+
+export async function archive(context) {
+  const { q, account, thread } = context.parameters;
+  const events = el("div", { class: "activity" }, empty("Counting…")), list = el("div", {}, empty("Reading…"));
+  const withChart = !q && !account && !thread;
+  context.panel.replaceChildren(withChart ? card(["Events ", el("small", { class: "soft" }, "including updates and deletes")], events) : "",
+    ...controls(context), list);
+  await Promise.all([showRows(context, list).catch((error) => list.lastChild.replaceWith(problem(error))),
+    withChart && activity(context).catch((error) => [problem(error)]).then((parts) => events.replaceChildren(...parts))]);
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// One job: why it failed or what it returned, its arguments, its attempts, and how to retry it.
+import { card, chip, clockText, copyButton, durationText, el, empty, grid, notice, problem, relative }
+  from "./explorer-dom.js";
+import { jsonView } from "./explorer-json.js";
+
+// By a job's diagnostic code, for a failure whose text the store does not have.
+export const failures = [null, "returned an error", "raised an exception", "threw a value", "the worker died",
+  "timed out", "returned an invalid result", "interrupted"];
+
+export const hasFailed = (one) => one.state === "retryable" || one.state === "discarded";
+export const errorOf = (one) => one.last_error?.message || failures[one.diagnostic];
+export const incomplete = (told) => (told.problem ? notice(el("b", {}, "Some data could not be read. "), told.problem) : "");
+
+const shellWord = (text) => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+
+export function jobDetails(context, one, attempts) {
+  const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
+  const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
+  const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")],
+    ["attempt", `${one.attempt} of ${one.max_attempts}`], ["timeout", `${one.timeout_ms / 1000} s`],
+    ["added", time(one.inserted_at)], ["started", time(one.attempted_at)], ["ended", time(one.ended_at)],
+    ["due", time(one.eligible_at)]].filter(([, value]) => value);
+  const command = `varve job retry ${shellWord(context.store.path.replace(/^-/, "./-"))} ${one.id}`;
+  const traceback = one.last_error?.traceback;
+  return [el("div", { class: "columns" },
+    el("div", {},
+      "result" in one ? card("Result", jsonView(one.result)) : null,
+      errorOf(one) ? card(hasFailed(one) ? "Error" : "Error of an earlier attempt",
+        el("p", { class: "failure" }, errorOf(one)),
+        traceback ? el("pre", { class: "json traceback", tabindex: 0 }, traceback.replaceAll("\t", "    ")) : null) : null,
+      card("Arguments", jsonView(one.args)), attempts),
+    el("div", {},
+      card("Job", el("dl", { class: "facts" }, facts.flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)]))),
+      hasFailed(one) ? card("Retry it", el("pre", { class: "json command" }, command),
+        copyButton("Copy the command", () => command)) : null))];
+}
+
+// The runs whose records are still in the log.
+async function attemptsOf(context, id) {
+  const runs = [];
+  for (let told = { more: true }; told.more;) {
+    told = await context.api.ask("records", { "f.job": id, after: told.last_seq, limit: 500 }, { signal: context.signal });
+    for (const { record: { type, event } } of told.rows) {
+      const kind = event?.kind ?? type, run = runs.at(-1);
+      if (kind === "inserted") runs.length = 0; // an expired job had the same id
+      if (kind === "started") runs.push({ number: event.attempt, at: Number(event.at) });
+      if ((kind === "finished" || kind === "cancelled") && run && !run.outcome) {
+        run.took = `${(event.at - run.at) / 1000} s`;
+        run.outcome = kind === "cancelled" ? kind : failures[event.diagnostic?.code] ?? "succeeded";
+      }
+    }
+  }
+  return runs.length === 0 ? el("p", { class: "soft" }, "A compaction has removed their records.")
+    : grid(["attempt", "started (UTC)", "took", "outcome"], runs.reverse().map((run) =>
+      [String(run.number), clockText(run.at), run.took ?? durationText(Date.now() - run.at), run.outcome ?? "running"]));
+}
+
+export async function job(context) {
+  const { panel, api, signal, parameters: { id } } = context;
+  document.addEventListener("step-up", () => context.go("content"), { signal });
+  const told = await api.ask("jobs", { id }, { signal });
+  context.dated(told);
+  const [one] = told.jobs.jobs;
+  panel.replaceChildren(incomplete(told));
+  if (!id || !one) throw { title: "Job not found. ", message: "Finished jobs are removed after the queue's retention." };
+  const attempts = empty("Reading the log…");
+  const hasRun = one.attempted_at !== null || errorOf(one);
+  panel.append(el("div", { class: "head" }, el("a", { href: context.address("content") }, "All jobs"),
+    el("h2", { class: "wrap" }, one.task), chip(one.state), el("span", { class: "spring" }),
+    el("a", { class: "button", href: context.address("records", { "f.job": id }) }, "Log records")),
+  ...jobDetails(context, one, hasRun ? card("Attempts", attempts) : null));
+  if (hasRun) attempts.replaceWith(await attemptsOf(context, id).catch(problem));
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Finds posts and failed jobs in stores that are being written, through a proxy at /varve/.
+//   node content.js CHROMIUM DIRECTORY VARVE
+"use strict";
+const assert = require("assert");
+const { execSync } = require("child_process");
+const { once } = require("events");
+const fs = require("fs");
+const http = require("http");
+const path = require("path");
+const { chromium } = require("playwright-core");
+const { contrast, settled } = require("./checks.js");
+const { servedQueue, workplace } = require("./live.js");
+const [executablePath, directory, varve] = process.argv.slice(2);
+
+const markup = "<img src=x><u>u</u>";
+const formula = '=SUM(1,2) "élection"';
+const looks = [[1280, "light"], [400, "dark"], ...(process.env.VARVE_ALL_SCREENSHOTS ? [[1280, "dark"], [400, "light"]] : [])];
+const place = workplace(varve);
+
+const did = (letter) => `did:plc:${letter.repeat(24)}`;
+const collection = "app.bsky.feed.post";
+const post = (who, rkey, text, parent) => ({ kind: "create", did: did(who), collection, rkey, rev: "3kaaaaaaaaaa2",
+  record: { text, createdAt: new Date().toISOString(), reply: parent && {
+    root: { uri: `at://${did("a")}/${collection}/root` }, parent: { uri: `at://${did(parent[0])}/${collection}/${parent[1]}` } } } });
+
+function makeArchive() {
+  execSync(`/usr/bin/python3 "${__dirname}/../oracle/make_jss.py" --out feed --events 600 --seed 1`, { cwd: place.cwd });
+  place.run(["append", "feed"], [
+    { kind: "identity", did: did("a"), record: { handle: "ada.example.net" } },
+    post("a", "root", "Who counts the votes?\nA long question, asked again and again. ".repeat(3)),
+    post("b", "first", `ÉLECTION ${markup}`, ["a", "root"]),
+    post("c", "second", formula, ["a", "root"]),
+    post("a", "third", "Thanks.", ["b", "first"]),
+    { kind: "account", did: did("c"), record: { active: false, status: "takendown" } },
+    ...Array.from({ length: 70 }, (_, i) => post("d", `n${i}`, `News of the day, part ${i}`)),
+    { ...post("e", "old", "Years ago"), kind: "create_resync" }]);
+}
+
+function makeEmbedded() {
+  place.run(["init", "--format", "arena", "--bare", "log"]);
+  place.run(["append", "log"], ["debit 5", "\0\x01", markup].map((text) => ({ payload: { $bytes: btoa(text).replaceAll("=", "") } })));
+  // struct Pantry { vector<string> shopping; map<string, uint64_t> stock; }, with the markup as a key.
+  place.run(["init", "--format", "kladde", "pantry"]);
+  place.run(["append", "pantry"], JSON.parse(fs.readFileSync(`${__dirname}/pantry.json`)));
+}
+
+async function makeQueue() {
+  const ask = await servedQueue(place, { "mail.send": () => ({ sent: true }), report: () => {
+    throw { type: "ValueError", message: `the printer is empty ${markup}`,
+      traceback: `Traceback (most recent call last):\n  File "report.py", line 7, in report\n    print_page("${markup}")` };
+  } });
+  await ask("schedule", { declaration_id: "nightly", task: "backup", args: {}, cron: "0 3 * * *" });
+  await ask("enqueue", { task: "resize", args: {}, options: { queue: markup } });
+  place.run(["job", "add", "jobs", "--worker", "report", "--max-attempts", "1", "--args",
+    `{"month":7,"${markup}":9007199254740993}`]);
+  return ask;
+}
+
+async function proxy(target) {
+  const server = http.createServer((request, response) => {
+    assert(request.url.startsWith("/varve/"), request.url);
+    http.get(target + request.url.slice("/varve/".length), (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode, answer.headers)));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return `http://127.0.0.1:${server.address().port}/varve/`;
+}
+
+// Checks the view at each size, and resolves to its text.
+async function look(page, name) {
+  for (const [width, colorScheme] of looks) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    await page.waitForSelector(`html[data-theme="${colorScheme}"]`);
+    await settled(page);
+    await contrast(page);
+    await page.screenshot({ path: path.join(directory, `content-${name}-${width}-${colorScheme}.png`) });
+  }
+  assert.strictEqual(await page.locator("img, u").count(), 0, "markup stays text");
+  return page.textContent("#panel");
+}
+
+async function useArchive(page) {
+  const texts = () => page.locator(".post .text").allTextContents();
+  const search = async (name, value) => {
+    await page.fill(`input[name="${name}"]`, value);
+    await page.keyboard.press("Enter");
+    await page.waitForURL(new RegExp(`${name}=`));
+  };
+  assert.doesNotMatch(await look(page, "archive"), /ÉLECTION|Years ago/);
+  assert.match(await page.textContent(".legend"), /posts \d+/);
+  await page.getByText("Show older").click();
+  await page.waitForFunction(() => document.querySelectorAll(".post").length > 100);
+
+  await search("q", "élection");
+  await look(page, "search");
+  assert.deepStrictEqual(await texts(), [formula, `ÉLECTION ${markup}`]);
+  assert.deepStrictEqual(await page.locator(".post .chip").allTextContents(), ["hidden: takendown"]);
+  const [download] = await Promise.all([page.waitForEvent("download"), page.getByText("Download CSV").click()]);
+  const read = "import csv, json; print(json.dumps(list(csv.DictReader(open(0, encoding='utf-8-sig')))))";
+  const rows = JSON.parse(execSync(`/usr/bin/python3 -c "${read}"`, { input: fs.readFileSync(await download.path()) }));
+  assert.deepStrictEqual(rows.map((row) => [row.text, row.hidden]), [[`'${formula}`, "true"], [`ÉLECTION ${markup}`, "false"]]);
+
+  await page.getByRole("link", { name: "Thread" }).last().click();
+  assert.match(await look(page, "thread"), /@ada\.example\.net.*Who counts.*ÉLECTION.*Thanks.*SUM.*4 posts in all/s);
+  await page.getByText("Newest posts").click();
+  await search("account", "@Ada.example.net");
+  await settled(page);
+  assert.deepStrictEqual((await texts()).map((text) => text.slice(0, 3)), ["Tha", "Who"]);
+  await page.getByText("Clear").click();
+  await settled(page);
+  await page.getByRole("link", { name: "likes", exact: true }).click();
+  assert.match(await look(page, "likes"), /subject_uri.*at:\/\/did/);
+}
+
+async function useQueue(page) {
+  await page.waitForSelector(".tile.discarded");
+  const dashboard = await look(page, "queue");
+  assert.match(dashboard, /\d s?(min)?oldest waiting.*nightly0 3 \* \* \*.*03:00:00 UTC/);
+  assert.doesNotMatch(dashboard, /No job server/);
+  await page.click(".tile.discarded");
+  await look(page, "discarded");
+  await page.getByRole("link", { name: "report" }).click();
+  const text = await look(page, "job");
+  for (const part of [`ValueError: the printer is empty ${markup}`, `print_page("${markup}")`, '"month": 7',
+    `"${markup}": 9007199254740993`, "raised an exception"]) assert(text.includes(part), `${part} in ${text}`);
+  place.run((await page.textContent(".command")).split(" ").slice(1));
+  while (await page.locator(".grid tbody tr").count() < 2) {
+    await page.click("#refresh");
+    await settled(page);
+  }
+  await page.getByText("All jobs").click();
+  await page.click(".tile.completed");
+  await settled(page);
+  await page.getByRole("link", { name: "mail.send" }).first().click();
+  await page.getByText('"sent"').waitFor();
+}
+
+async function main() {
+  makeArchive();
+  makeEmbedded();
+  const ask = await makeQueue();
+  let written = 0;
+  const write = () => {
+    place.run(["append", "feed"], [{ ...post("d", `w${written++}`), collection: "org.example.tick" }]);
+    ask("enqueue", { task: "mail.send", args: { to: `user${written}@example.net` } });
+    setTimeout(write, 300);
+  };
+  write();
+  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log");
+  const url = await proxy(/http\S+/.exec(served)[0]);
+  const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
+  const page = await browser.newPage({ reducedMotion: "reduce" });
+  page.on("console", (message) => assert.fail(message.text()));
+  page.on("pageerror", assert.fail);
+  page.on("request", (request) => assert(request.url().startsWith(url), request.url()));
+  await page.goto(url);
+  await useArchive(page);
+  await page.selectOption("#store", "jobs");
+  await useQueue(page);
+  await page.selectOption("#store", "pantry");
+  assert((await look(page, "document")).includes(`${markup}: 18446744073709551615`));
+  await page.selectOption("#store", "log");
+  await look(page, "log");
+  assert.deepStrictEqual(await page.locator(".grid :is(a, code)").allTextContents(), ["2", markup, "1", "hex 00 01", "0", "debit 5"]);
+  await page.getByRole("link", { name: "1", exact: true }).click();
+  assert.match(await page.textContent("pre.json"), /"AAE"/);
+  await browser.close();
+  console.log(`posts and jobs were found during ${written} writes to each store`);
+}
+setTimeout(() => assert.fail("the test hangs"), 600e3);
+main().then(() => process.exit(0));

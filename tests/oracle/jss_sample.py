@@ -48,7 +48,7 @@ class World:
     def __init__(self, seed, accounts=None, words=14, start_seq=1, start_us=START,
                  rate=2.0, noise=0, varied=False):
         # A generator of its own, so that all other choices stay the same.
-        self.variety = random.Random("varied %d" % seed) if varied else None
+        self.variety = random.Random(f"varied {seed}") if varied else None
         self.sync_rev = None
         self.random = random.Random(seed)
         self.seq, self.now, self.tick = start_seq, start_us, start_us - 10 ** 6

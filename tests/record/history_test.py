@@ -249,7 +249,7 @@ class Messages(Network):
 
     def test_info_reports_a_backfill_until_it_is_finished(self):
         url = self.host("a", [row(n % 2, n) for n in range(20)]).url
-        for name, filters, rest in (("all", (), ("--limit", 15)), ("some", ("--did", did(0)), IDLE)):
+        for name, filters, rest in (("all", (), ("--limit", 15)), ("one", ("--did", did(0)), IDLE)):
             copy = self.directory / name
             varve("record", url, copy, *filters, "--from", 1, "--limit", 5)
             self.assertRegex(varve("info", copy).stdout, "incomplete .*backfill.* seq 20")

@@ -121,6 +121,26 @@ TEST(JssArchive, OverlappingSeqsAreDamage) {
   }
 }
 
+TEST(JssArchive, AScanInEitherDirectionReportsWhatItCannotRead) {
+  const ScratchDirectory scratch;
+  const std::string active = varve::test::read_file(fixture("active.jss"));
+  varve::test::write_file(scratch / "cut.jss", active.substr(0, active.size() - 3));
+  varve::test::write_file(scratch / "gap.jss", std::string(active).replace(256, 16, 16, 'x'));
+  copy_tree(fixture("plan"), scratch / "hole");
+  fs::remove(scratch / "hole/seg_0000000004.jss");
+  for (const auto& [name, verdict] : {std::pair{"cut.jss", Verdict::torn},
+                                      {"gap.jss", Verdict::damaged},
+                                      {"hole", Verdict::damaged}}) {
+    for (const bool reverse : {false, true}) {
+      ScanRequest request;
+      request.reverse = reverse;
+      const Scanned scanned = scan_lines(*open_view(scratch / name), request);
+      EXPECT_EQ(scanned.summary.verdict, verdict) << name << reverse;
+      EXPECT_EQ(scanned.findings.size(), 1U) << name << reverse;
+    }
+  }
+}
+
 TEST(JssArchive, DamageOfOneMemberIsItsOwn) {
   const ScratchDirectory scratch;
   copy_tree(fixture("plan"), scratch / "a");

@@ -146,6 +146,11 @@ void define_log(py::module_& module) {
         io::FileSystem& files = io::posix_file_system();
         return unwrap(open(files, store::store_path(files, path), options));
       }))
+      .def("warning",
+           [](const arena::Journal& journal) {
+             const Json* const warning = journal.opening().written.detail.find("warning");
+             return py::bytes(warning != nullptr ? *warning->as_text() : "");
+           })
       .def("append_all", &append_records, without_gil)
       .def(
           "sync", [](arena::Journal& journal) { unwrap(journal.sync()); }, without_gil)

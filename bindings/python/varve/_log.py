@@ -7,6 +7,7 @@ import math
 import operator
 import os
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -87,6 +88,7 @@ class Log:
                  lazy_drop: bool = False, without_holes: bool = False) -> None:
         self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False,
                                   keep_valid_prefix, segment_bytes, lazy_drop, without_holes)
+        self._warn()
 
     @classmethod
     def open_or_create(cls, path: _Path, *, keep_valid_prefix: bool = False,
@@ -96,7 +98,12 @@ class Log:
         log = cls.__new__(cls)
         log._native = _varve.Log(os.fsencode(path), b"", True, keep_valid_prefix, segment_bytes,
                                  lazy_drop, without_holes)
+        log._warn()
         return log
+
+    def _warn(self) -> None:
+        if warning := self._native.warning():
+            warnings.warn(os.fsdecode(warning), stacklevel=3)
 
     def append(self, payload: bytes, sync: bool = True) -> Position:
         """Appends one record of 1 to 52,428,800 bytes; with `sync` it is durable on return."""

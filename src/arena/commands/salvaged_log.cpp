@@ -4,9 +4,20 @@
 #include <array>
 
 #include "arena/commands/salvage_files.hpp"
+#include "arena/read/writer_hints.hpp"
 #include "io/hard_link.hpp"
 
 namespace varve::arena {
+
+SalvagedLog::SalvagedLog(io::FileSystem& files, const StoreMap& map,
+                         std::unique_ptr<io::Directory> arena)
+    : files_(files), map_(map), arena_(std::move(arena)) {
+  // A later writer without the option has extended the last segment.
+  if (!map.segments.empty() && !map.geometry.is_full_length(map.segments.back().file_bytes, true) &&
+      has_hint(*map.arena, Hint::without_holes)) {
+    shape_ = {map.geometry.segment_bytes - k_header_bytes, true};
+  }
+}
 
 Result<std::unique_ptr<SalvagedLog>> SalvagedLog::create(io::FileSystem& files, const StoreMap& map,
                                                          const std::string& path) {
@@ -26,7 +37,7 @@ bool SalvagedLog::can_precede(std::uint32_t seq) const {
   if (!writer_) {
     return next_segment_ == 0 || seq == next_seq_ || seq == 0;
   }
-  const std::uint64_t size = map_.geometry.segment_bytes;
+  const std::uint64_t size = std::min(map_.geometry.segment_bytes, shape_.limit_bytes(0));
   const std::uint64_t end = writer_->end().offset + held_.size();
   return writer_->end().offset != 0 && end <= size &&
          (!salvage_nests_log(map_) || end + k_max_frame_bytes > size);
@@ -65,7 +76,8 @@ Result<void> SalvagedLog::begin_segment(std::size_t position, const SegmentImage
 Result<void> SalvagedLog::write_held() {
   if (!writer_) {
     VARVE_ASSIGN(auto directory, files_.open_directory(arena_->path()));
-    VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), map_.geometry, next_segment_));
+    VARVE_ASSIGN(writer_,
+                 LogWriter::begin(std::move(directory), map_.geometry, next_segment_, shape_));
     writer_->set_next_seq(next_seq_);
   }
   if (!held_.empty()) {
@@ -87,7 +99,7 @@ Result<void> SalvagedLog::add(const FrameHeader& header, base::ByteSpan data) {
 
 Result<void> SalvagedLog::finish() {
   VARVE_TRY(write_held());  // a new last segment also makes the links durable
-  return writer_->sync();
+  return shape_.without_holes ? writer_->finish_segment() : writer_->sync();
 }
 
 }  // namespace varve::arena

@@ -26,8 +26,7 @@ class SalvagedLog {
   Result<void> finish();
 
  private:
-  SalvagedLog(io::FileSystem& files, const StoreMap& map, std::unique_ptr<io::Directory> arena)
-      : files_(files), map_(map), arena_(std::move(arena)) {}
+  SalvagedLog(io::FileSystem& files, const StoreMap& map, std::unique_ptr<io::Directory> arena);
 
   bool can_precede(std::uint32_t seq) const;
   Result<void> write_held();
@@ -35,6 +34,7 @@ class SalvagedLog {
   io::FileSystem& files_;
   const StoreMap& map_;
   std::unique_ptr<io::Directory> arena_;
+  SegmentShape shape_;
   std::unique_ptr<LogWriter> writer_;  // null at first, and after a linked segment
   std::uint32_t next_segment_ = 0;     // while there is no writer, as is the seq
   std::uint32_t next_seq_ = 0;

@@ -12,10 +12,10 @@
 
 #include "arena/read/log_frames.hpp"
 #include "arena/read/lost_frames.hpp"
+#include "arena/read/writer_hints.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 #include "base/reasons.hpp"
-#include "io/take_after.hpp"
 
 namespace varve::arena {
 
@@ -214,7 +214,7 @@ void RecordIndex::save(io::Directory& arena, std::uint64_t generation) {
   base::Bytes bytes;
   std::uint32_t first = 0;
   for (auto& [segment, start] : starts_) {
-    if (std::exchange(start.saved, true) && bytes.empty()) {
+    if (segment == 0 || (std::exchange(start.saved, true) && bytes.empty())) {
       continue;
     }
     first = bytes.empty() ? segment : first;
@@ -224,10 +224,7 @@ void RecordIndex::save(io::Directory& arena, std::uint64_t generation) {
     base::store_le(entry + 8, start.first_frame);
     base::store_le(entry + 16, count_entry_hash(generation, segment, entry));
   }
-  const auto file = arena.open_file(k_counts_name, io::OpenMode::create);
-  if (file && io::take_after(**file, arena, k_lock_name, io::MadeFor::writing)) {
-    std::ignore = (*file)->write_at(bytes, first * k_count_entry_bytes);
-  }
+  write_counts(arena, bytes, first * k_count_entry_bytes);
 }
 
 std::optional<RecordMark> RecordIndex::start_of(const SegmentRun& run, std::uint32_t segment) {

@@ -8,6 +8,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
+#include "arena/read/writer_hints.hpp"
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
@@ -230,13 +231,20 @@ Result<void> read_committed_end(StoreMap& map) {
 }
 
 Result<void> read_lazy_start(StoreMap& map) {
+  // The hint is written after the file, so it is read before.
+  const bool expected = map.store_is_arena && has_hint(*map.arena, Hint::lazy_start, map.live_name);
   VARVE_ASSIGN(const auto bytes, read_small_file(*map.arena, k_first_record_name));
-  if (!bytes) {
-    return {};
-  }
-  const auto start = parse_first_record(base::as_bytes(*bytes), map.live_name);
+  const auto start =
+      bytes ? parse_first_record(base::as_bytes(*bytes), map.live_name) : std::nullopt;
   map.start = start.value_or(FirstRecord());
-  if (!start) {
+  if (expected && map.start.ordinal == 0) {
+    Finding lost = note_finding("first-record-lost", std::string(k_first_record_name),
+                                "first_record is missing or corrupt, so the log starts at record " +
+                                    std::to_string(map.first_number()) +
+                                    " again, which was already dropped; repeat the last drop");
+    lost.severity = Severity::warning;
+    map.add(std::move(lost));
+  } else if (bytes && !start) {
     map.add(note_finding("first-record-invalid",
                          map.arena_prefix + std::string(k_first_record_name),
                          "the file is incomplete or corrupt, so records that were dropped lazily "

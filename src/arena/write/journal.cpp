@@ -9,6 +9,7 @@
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/position.hpp"
+#include "arena/read/writer_hints.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "engine/caches.hpp"
 #include "io/disk_reserve.hpp"
@@ -163,6 +164,12 @@ Result<void> Journal::Impl::open() {
   VARVE_ASSIGN(WriteBackPlan plan, plan_write_back(map, walk, broken_tail(options)));
   if (options.without_holes) {
     plan.extensions.clear();
+    put_hint(*map.arena, Hint::without_holes);
+  }
+  must_copy = plan.tail.passed_damage;
+  if (const auto lost = std::ranges::find(map.findings, "first-record-lost", &Finding::code);
+      lost != map.findings.end()) {
+    opening.written.detail.set("warning", path + ": " + lost->message);
   }
   VARVE_TRY(write_back(plan));
   opening.tail = to_text(plan.tail.kind);

@@ -152,7 +152,8 @@ class Journal::Impl {
   std::mutex reserve_mutex;                   // the reserve file; only tried under tail_mutex
   std::atomic<bool> counted = false;          // `records` is known to be set
   std::atomic<std::int64_t> space_bytes = 0;  // that appends may take before make_space() checks
-  std::atomic<bool> disk_full = false;  // an append was refused, so the next drop must free space
+  // The next drop must remove its records: the disk is full, or a dropped one is damaged.
+  std::atomic<bool> must_copy = false;
 
  private:
   Result<void> commit(std::span<Item* const> batch);

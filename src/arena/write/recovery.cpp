@@ -77,7 +77,7 @@ Error refusal(const SegmentImage& image, const Damage& damage) {
 }  // namespace
 
 Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options,
-                               BrokenTail broken) {
+                               BrokenTail broken, const RecordMark& start) {
   WalkOptions strict = options;
   strict.policy = Policy::strict;
   TailHandler handler;
@@ -87,14 +87,29 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
   handler.largest_seq = proven.largest_seq;
   TailScanner scanner(image);
   std::optional<Damage> damage;
-  VARVE_ASSIGN(const SegmentEnd end, walk_segment(
-                                         image, true, proven.end, strict, handler,
-                                         [&](const Damage& met) -> Result<bool> {
-                                           damage = met;
-                                           return true;
-                                         },
-                                         scanner));
+  const auto walk_from = [&](std::uint64_t offset) {
+    damage.reset();
+    const auto stop = [&](const Damage& met) -> Result<bool> {
+      damage = met;
+      return true;
+    };
+    return walk_segment(image, true, offset, strict, handler, stop, scanner);
+  };
+  VARVE_ASSIGN(SegmentEnd end, walk_from(proven.end));
   TailState state;
+  if (end.offset < start.place.offset && end.kind != SegmentEnd::Kind::marker &&
+      handler.frames < start.ordinal) {
+    base::Buffer data;
+    VARVE_ASSIGN(const UnitCheck first,
+                 check_at(image, start.place.offset, data, handler.scratch.front()));
+    state.passed_damage = first.kind == UnitKind::frame || first.kind == UnitKind::marker;
+  }
+  if (state.passed_damage) {
+    handler.largest_seq +=
+        static_cast<std::uint32_t>(start.ordinal - std::max<std::uint64_t>(handler.frames, 1));
+    handler.frames = start.ordinal;
+    VARVE_ASSIGN(end, walk_from(start.place.offset));
+  }
   if (damage && damage->kind != Damage::Kind::torn) {
     state.waived = refusal(image, *damage);
     if (broken == BrokenTail::refuse ||

@@ -26,6 +26,7 @@ struct TailState {
   RunEnd bad;                    // the invalid frame, if torn
   std::uint64_t torn_bytes = 0;  // from the bad frame to the last non-zero byte
   std::optional<Error> waived;   // the refusal that BrokenTail::cut turned into a torn tail
+  bool passed_damage = false;    // among the records that were dropped lazily
 };
 
 // "end marker", "zero header", "fewer than 16 bytes left", "torn tail".
@@ -33,8 +34,10 @@ std::string_view to_text(TailState::Kind kind);
 
 // Walks the final segment. Committed damage is the error corrupt-committed (ErrorCode::damaged),
 // whose message names the reason and the proof; a search given up is ErrorCode::limit; an append
-// seen halfway, without the lock, is ErrorCode::locked.
+// seen halfway, without the lock, is ErrorCode::locked. Damage before `start`, the place of a lazy
+// drop in this segment, is passed.
 Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& options,
-                               BrokenTail broken = BrokenTail::refuse);
+                               BrokenTail broken = BrokenTail::refuse,
+                               const RecordMark& start = {});
 
 }  // namespace varve::arena

@@ -11,6 +11,7 @@
 #include "arena/read/later_generations.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/position.hpp"
+#include "arena/read/writer_hints.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
 #include "io/create_or_undo.hpp"
@@ -200,7 +201,7 @@ Result<Position> trim_log(Journal::Impl& journal, Choose choose) {
   VARVE_ASSIGN(FrozenLog log, FrozenLog::of(journal));
   VARVE_ASSIGN(std::optional<Trim> trim, choose(log));
   if (trim && !trim->to && journal.options.lazy_drop &&
-      (!journal.disk_full || trim->from.segment != 0)) {
+      (!journal.must_copy || trim->from.segment != 0)) {
     VARVE_ASSIGN(trim, drop_lazily(journal, log, *trim));
   }
   if (trim) {
@@ -211,7 +212,7 @@ Result<Position> trim_log(Journal::Impl& journal, Choose choose) {
     VARVE_TRY(io::with_reserve(*journal.map.store,
                                log.bytes_of(*trim) + k_generation_overhead_bytes,
                                [&] { return journal.copy_records(*trim); }));
-    journal.disk_full = false;
+    journal.must_copy = false;
   }
   const std::lock_guard guard(journal.tail_mutex);
   const LogPlace start = journal.start.place;
@@ -324,7 +325,9 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   // A killed writer may have left this slot unsynced, and the other one is overwritten next.
   start = map.start;
   VARVE_ASSIGN(const auto note, map.arena->open_file(k_first_record_name, io::OpenMode::read));
-  return note->data_sync();
+  VARVE_TRY(note->data_sync());
+  put_hint(*map.arena, Hint::lazy_start, generation);
+  return {};
 }
 
 Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
@@ -342,6 +345,9 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
   VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
   if (may_be_new) {
     VARVE_TRY(map.arena->sync());
+  }
+  if (may_be_new || of_generation != generation) {
+    put_hint(*map.arena, Hint::lazy_start, of_generation);
   }
   return FirstRecord{mark, 1 - start.free_slot};
 }
@@ -383,7 +389,7 @@ Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
   if (reserved || !io::is_out_of_space(reserved.error())) {
     return {};  // the write reports any other fault
   }
-  disk_full = true;
+  must_copy = true;
   reserved.error().message += "; nothing was appended: drop old records or free disk space";
   return reserved;
 }

@@ -180,7 +180,8 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
                                       BrokenTail broken) {
   WriteBackPlan plan;
   VARVE_ASSIGN(const auto image, map.open_segment(map.segments.size() - 1));
-  auto tail = examine_tail(*image, options, broken);
+  auto tail =
+      examine_tail(*image, options, broken, map.segments.size() == 1 ? map.start : FirstRecord());
   if (!tail && tail.error().code == ErrorCode::damaged && broken == BrokenTail::refuse &&
       map.store_is_arena && plan_write_back(map, options, BrokenTail::cut)) {
     tail.error().message +=

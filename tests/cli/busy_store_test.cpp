@@ -6,6 +6,8 @@
 // - A bare log has no state, and only jss has retention and only a log drops and truncations.
 // - kladde's `explain` shows every page, also the free ones and the header slots, which a flush
 //   overwrites in place. It may exit with code 75.
+// - An arena appends in place, so `explain` and `map` cannot show what was past its end. The marks
+//   for runs of bytes (~) are missing for a file that was removed meanwhile.
 // - With too few descriptors, a file that is removed before it is read is gone (exit code 75). Only
 //   the segments that a log links into its next generation can be found again.
 #include <gmock/gmock.h>
@@ -38,6 +40,7 @@ void PrintTo(const BusyWriter& writer, std::ostream* out) {
 struct BusyMoment {
   std::string log;
   std::string state;
+  std::string report = {};  // of the command under test, while nothing changes
 };
 
 class BusyStore {
@@ -68,7 +71,8 @@ class BusyStore {
     }
   }
 
-  void change() {
+  // Calls `between` in the middle of an operation that has two steps.
+  void change(const std::function<void()>& between) {
     if (operation_ == "append") {
       append(1);
     } else if (operation_ == "seal") {
@@ -76,6 +80,7 @@ class BusyStore {
     } else if (operation_ == "compact") {
       next_ -= format_.name() == "jss" ? 2 : 0;  // so that there are old versions to drop
       append_and_seal();
+      between();
       const auto done = format_.compact(files, "store", {});
       EXPECT_TRUE(done || done.error().code == ErrorCode::locked) << done.error().text();
     } else if (operation_ == "retention") {
@@ -166,8 +171,23 @@ bool has_the_count(const std::string& out, const BusyMoment& moment) {
 bool has_as_many_rows(const std::string& out, const BusyMoment& moment) {
   return lines_of(out).size() == lines_of(moment.log).size();
 }
-// For a report, whose exit code says that it has met neither a missing file nor a fault.
-bool has_a_report(const std::string& out, const BusyMoment&) { return !out.empty(); }
+// Without the time taken, the disk's allocation, and the space past a log's end.
+std::string essence(const std::string& report) {
+  std::string out;
+  for (const std::string& line : lines_of(report)) {
+    std::size_t end = line.contains(" s, ") ? line.rfind(';') : line.size();
+    for (const char* rest : {" bytes (", ", 1 zeros", ", 1 appended"}) {
+      end = std::min(end, line.find(rest));
+    }
+    if (!line.contains("  ~  ") && !line.contains("  zeros") && !line.contains("  appended")) {
+      out += line.substr(0, end) + '\n';
+    }
+  }
+  return out;
+}
+bool has_the_report(const std::string& out, const BusyMoment& moment) {
+  return essence(out) == essence(moment.report);
+}
 
 const std::vector<BusyCommand> k_busy_commands = {
     {{"cat", "store"}, has_the_rows},
@@ -194,12 +214,12 @@ const std::vector<BusyCommand> k_busy_commands = {
      }},
     {{"backup", "store", "-o", "copy"}, has_the_rows, "copy/store"},
     {{"salvage", "store", "-o", "copy"}, has_as_many_rows, "copy"},
-    {{"get", "store", "3"}, has_a_report},
-    {{"verify", "store"}, has_a_report},
-    {{"info", "store"}, has_a_report},
-    {{"stats", "store"}, has_a_report},
-    {{"explain", "store"}, has_a_report},
-    {{"map", "store"}, has_a_report},
+    {{"get", "store", "3"}, has_the_report},
+    {{"verify", "store"}, has_the_report},
+    {{"info", "store"}, has_the_report},
+    {{"stats", "store"}, has_the_report},
+    {{"explain", "store"}, has_the_report},
+    {{"map", "store"}, has_the_report},
 };
 
 class BusyStores : public testing::TestWithParam<BusyWriter> {
@@ -233,15 +253,23 @@ TEST_P(BusyStores, EveryCommandAnswersForOneMoment) {
     if (verb == "diff") {
       ASSERT_EQ(run_on(store.files, {"backup", "store", "-o", "first"}).exit_code, 0);
     }
-    std::vector<BusyMoment> moments{store.moment()};
+    const auto now = [&] {
+      BusyMoment moment = store.moment();
+      if (command.fits == has_the_report) {
+        moment.report = run_on(store.files, command.words).out;
+      }
+      return moment;
+    };
+    std::vector<BusyMoment> moments{now()};
     CountingFileSystem files(store.files);
     std::mutex turn;
+    int changes = 0;
     // Reads of headers and pointers are shorter. There are more changes than any command retries.
     files.after_read = [&](std::size_t bytes) {
       const std::lock_guard guard(turn);
-      if (bytes > 600 && moments.size() <= 12) {
-        store.change();
-        moments.push_back(store.moment());
+      if (bytes > 600 && changes++ < 12) {
+        store.change([&] { moments.push_back(now()); });
+        moments.push_back(now());
       }
     };
     const RunResult result = run_on(files, command.words);

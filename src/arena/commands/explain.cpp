@@ -116,12 +116,19 @@ class Explainer {
       return {};  // the gap went to the end of the file
     }
     if (end.kind == SegmentEnd::Kind::marker) {
-      std::byte marker[k_header_bytes];
-      VARVE_TRY(context.image.read(marker, at));
+      base::Bytes marker;  // a writer may have overwritten it by now
+      append_marker(marker);
       unit(at, marker, "end marker", "the segment ends here", Check::holds, k_marker_fields);
       at += k_header_bytes;
     }
     VARVE_ASSIGN(const auto nonzero, context.image.first_nonzero(at));
+    base::Buffer data;
+    VARVE_ASSIGN(const UnitCheck now, check_at(context.image, end.offset, data, room_));
+    if (nonzero && now.kind == UnitKind::frame) {
+      VARVE_TRY(stretch(context, at, file_bytes, "appended", "written while the log was read",
+                        Class::padding));
+      return {};
+    }
     const std::uint64_t zeros_end = std::min(nonzero.value_or(file_bytes), file_bytes);
     VARVE_TRY(stretch(context, at, zeros_end, "zeros",
                       end.kind == SegmentEnd::Kind::zero_header ? "the segment ends here" : "",
@@ -328,7 +335,10 @@ Result<ScanSummary> ArenaView::explain(const ExplainRequest& request, ExplainSin
                      "the arena's version and segment size (section 1.2)"});
   }
   for (const SmallFile& file : small) {
-    VARVE_ASSIGN(const auto text, read_small_file(*file.directory, file.name));
+    VARVE_ASSIGN(auto text, read_small_file(*file.directory, file.name));
+    if (file.name == k_pointer_name && map_.live) {  // it may name a later generation by now
+      text = map_.pointer_present ? std::optional(map_.pointer) : std::nullopt;
+    }
     if (!text || !wanted(file.path, text->size())) {
       continue;
     }

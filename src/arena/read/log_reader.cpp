@@ -48,6 +48,7 @@ class LogReader::Impl {
   PositionReader& log() { return log_; }
 
   Result<std::optional<Record>> find(Position position, bool cross_segments) {
+    forget_ahead();
     VARVE_ASSIGN(const auto record, log_.find(position, cross_segments));
     if (const auto settled = record ? log_.settle(record->next) : Result<void>(); !settled) {
       VARVE_TRY(log_.find(position, cross_segments));  // a drop meanwhile makes the position stale
@@ -89,21 +90,44 @@ class LogReader::Impl {
     return position.offset % log_.map().geometry.segment_bytes == 0;
   }
 
+  // The record at the cursor. Each read of an ascending run takes twice as many as the last.
+  std::span<const Record> take_ahead(Position position) {
+    constexpr std::size_t k_max_records = 512;
+    if (taken_ == ahead_.size() || ahead_[taken_].position != position) {
+      ahead_ = log_.read_frames(
+          position, 0, std::clamp<std::size_t>(2 * std::exchange(taken_, 0), 1, k_max_records));
+    }
+    if (ahead_.empty()) {
+      return {};
+    }
+    log_.select(ahead_[taken_]);
+    return ahead_.subspan(taken_++, 1);
+  }
+  // Precedes every other read, which reuses the buffers.
+  void forget_ahead() {
+    ahead_ = {};
+    taken_ = 0;
+  }
+
   // One read from the cursor or from a mark; empty if that is not enough.
   std::span<const Record> read_nearby(std::uint64_t number, std::size_t limit) {
     if (directories_ != log_.directories() || log_.map().key || number < base_number_) {
       return {};
     }
     std::span<const Record> records;
+    if (!cursor_ || limit != 1) {
+      forget_ahead();
+    }
     if (!cursor_) {
       const RecordMark mark = index_.nearest(RecordIndex::at_ordinal(number - base_number_));
       records = log_.read_frames(log_.position_at(mark.place), number - base_number_ - mark.ordinal,
                                  limit);
     } else if (cursor_->directories == directories_ && !starts_segment(cursor_->position)) {
-      records = log_.read_frames(cursor_->position, 0, limit);
+      records = limit == 1 ? take_ahead(cursor_->position)
+                           : log_.read_frames(cursor_->position, 0, limit);
     }
     return records.first(
-        !records.empty() && log_.is_current() && number >= first_number() ? records.size() : 0);
+        !records.empty() && log_.holds_lease() && number >= first_number() ? records.size() : 0);
   }
 
   Result<std::optional<Records>> deliver(std::uint64_t number, std::span<const Record> records) {
@@ -119,6 +143,7 @@ class LogReader::Impl {
   }
 
   Result<std::optional<Records>> search(std::uint64_t number, std::size_t limit, bool again) {
+    forget_ahead();
     if (again || !cursor_ || cursor_->directories != log_.directories()) {
       VARVE_TRY(again ? log_.remap() : log_.refresh());
       VARVE_TRY(move_cursor(number));
@@ -240,6 +265,8 @@ class LogReader::Impl {
   RecordIndex index_;
   std::size_t loaded_segments_ = 0;
   std::optional<NumberCursor> cursor_;
+  std::span<const Record> ahead_;
+  std::size_t taken_ = 0;  // of those
   std::vector<NumberedRecord> found_;
 };
 

@@ -98,6 +98,7 @@ Result<void> PositionReader::remap() {
     durable_end_.reset();
   }
   live_ = live;
+  lease_end_ = {};
   quiet_arena_.reset();
   first_record_.reset();
   map_ = std::move(map);
@@ -151,6 +152,14 @@ bool PositionReader::is_current() {
   }
   map_.start = start;
   return true;
+}
+
+bool PositionReader::holds_lease() {
+  const auto now = LeaseClock::now();
+  if (now >= lease_end_ && is_current()) {
+    lease_end_ = now + k_lease;
+  }
+  return now < lease_end_;
 }
 
 Result<std::optional<Record>> PositionReader::find(Position position, bool cross_segments) {
@@ -241,6 +250,7 @@ std::span<const Record> PositionReader::read_frames(Position from, std::uint64_t
     return {};
   }
   records_.clear();
+  window_offset_ = from.offset;
   room_.reserve(limit == 1 ? 0 : k_max_batch_bytes);
   std::size_t at = *begin;
   for (std::size_t used = 0; records_.size() < limit && window.has(at + k_header_bytes);) {
@@ -268,7 +278,7 @@ std::span<const Record> PositionReader::read_frames(Position from, std::uint64_t
 // Every failure, also of a system call, is left for investigate() to report.
 std::optional<Record> PositionReader::read_directly(Position position) {
   const auto records = read_frames(position, 0, 1);
-  if (records.empty() || !is_current() || position.offset < position_at(map_.start.place).offset) {
+  if (records.empty() || !holds_lease() || position.offset < position_at(map_.start.place).offset) {
     return std::nullopt;
   }
   return records.front();

@@ -11,6 +11,7 @@
 #include <span>
 #include <vector>
 
+#include "arena/read/lease.hpp"
 #include "arena/read/log_walk.hpp"
 #include "varve/arena_reader.hpp"
 
@@ -30,6 +31,8 @@ class PositionReader {
   Result<void> refresh();
   // Whether the map's generation is still live. Updates the map's start.
   bool is_current();
+  // The same, unless a recent check still holds (lease.hpp).
+  bool holds_lease();
 
   const StoreMap& map() const { return map_; }
   const std::string& path() const { return path_; }
@@ -37,6 +40,10 @@ class PositionReader {
   std::uint64_t directories() const { return directories_; }
   // Of the record that was read last.
   const FrameHeader& last_header() const { return last_header_; }
+  // Makes that one of the records of the last read_frames(), with no other read since.
+  void select(const Record& record) {
+    last_header_ = decode_header(data_.data() + (record.position.offset - window_offset_));
+  }
   Position position_at(LogPlace place) const {
     return {generation_, map_.geometry.global_offset(place.segment, place.offset)};
   }
@@ -80,6 +87,8 @@ class PositionReader {
   std::optional<LogPlace> checked_end_;
   std::optional<LogPlace> checked_boundary_;
   std::optional<std::uint64_t> durable_end_;  // a global offset
+  LeaseClock::time_point lease_end_;
+  std::uint64_t window_offset_ = 0;  // the global offset of data_
   FrameHeader last_header_;
   std::vector<Record> records_;
   base::Buffer data_;

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <iterator>
+#include <thread>
 #include <utility>
 
 #include "arena/read/later_generations.hpp"
+#include "arena/read/lease.hpp"
 #include "arena/read/position.hpp"
 #include "arena/write/superseded.hpp"
 #include "base/ensure.hpp"
@@ -257,6 +259,7 @@ Result<void> GenerationChange::switch_generation() {
                     std::back_inserter(report_.written.actions));
   published_ = true;  // until the pointer is known not to name the new generation
   const auto published = pointer_->publish(k_pointer_name, io::Replace::yes);
+  std::this_thread::sleep_for(k_lease);
   if (!published) {
     // If the rename happened it may or may not last: nobody can say which generation is live.
     const auto pointer = read_small_file(arena(), k_pointer_name);

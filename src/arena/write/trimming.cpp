@@ -4,11 +4,13 @@
 // whose name states the first number (codec/generation_name.hpp). A lazy drop only notes the new
 // start (read/first_record.hpp), until it can leave whole segments behind.
 #include <algorithm>
+#include <thread>
 #include <tuple>
 
 #include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/read/later_generations.hpp"
+#include "arena/read/lease.hpp"
 #include "arena/read/log_frames.hpp"
 #include "arena/read/position.hpp"
 #include "arena/read/writer_hints.hpp"
@@ -342,7 +344,9 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
   }
   VARVE_TRY(note->write_at(base::as_bytes(first_record_slot(of_generation, mark)),
                            start.free_slot * k_first_record_slot_bytes));
+  const auto seen_by_all = LeaseClock::now() + k_lease;
   VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
+  std::this_thread::sleep_until(seen_by_all);
   if (may_be_new) {
     VARVE_TRY(map.arena->sync());
   }

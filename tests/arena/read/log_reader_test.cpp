@@ -67,7 +67,7 @@ TEST_F(ArenaPositions, ASmallRecordCostsOneRead) {
   files_.set_trace(true);
   EXPECT_EQ(at(positions_[3]), "last");
   EXPECT_EQ(std::ranges::count(files_.trace(), io::CallKind::read, &io::Call::kind), 1);
-  EXPECT_EQ(files_.trace().size(), 2U);
+  EXPECT_LE(files_.trace().size(), 2U);
 }
 
 TEST_F(ArenaPositions, ThatAreNotAtARecordAreErrorsAndNotDamage) {

@@ -220,6 +220,61 @@ TEST(ArenaOutbox, ANoteThatIsCorruptOrPastTheEndHidesNoRecord) {
   }
 }
 
+TEST(ArenaOutbox, DamageInADroppedRecordBlocksNothingAndGoesWithTheNextDrop) {
+  for (const std::uint64_t first : {6U, 9U}) {
+    for (const std::uint64_t damaged : {0U, 5U, 6U}) {
+      for (const std::string& bytes : {noise(20), std::string(20, '\0')}) {
+        SCOPED_TRACE(fmt::format("first {}, damaged {}", first, damaged));
+        io::SimulatedFileSystem files;
+        const auto open = [&] {
+          return Journal::open_or_create(files, "/log", outbox_options(20'000));
+        };
+        ASSERT_TRUE(extend_log(*open().value(), 9));
+        ASSERT_TRUE(open().value()->drop_before_number(first));
+        const std::uint64_t at = read_log(files, "/log", *geometry_of(3)).at(damaged).place.offset;
+        put(files, "/log/seg_0.bin",
+            text_of_file(files, "/log/seg_0.bin").replace(at, bytes.size(), bytes));
+        ASSERT_EQ(open().has_value(), damaged < first);
+        if (damaged >= first) {
+          continue;
+        }
+        ASSERT_TRUE(extend_log(*open().value(), 2));
+        EXPECT_EQ(open().value()->numbers().value(), (RecordNumbers{first, 11}));
+        const auto reader = LogReader::open(files, "/log").value();
+        EXPECT_EQ(replayed_end(*reader, first), 11U);
+        EXPECT_EQ(verify(files, "/log").report.verdict, Verdict::damaged);
+        ASSERT_TRUE(open().value()->drop_before_number(10));
+        EXPECT_EQ(replayed_end(*reader, 10), 11U);
+        EXPECT_EQ(verify(files, "/log").words(Severity::warning), "");
+      }
+    }
+  }
+}
+
+TEST(ArenaOutbox, SingleReadsShareCallsAndStillSeeEachTrim) {
+  io::SimulatedFileSystem files({.environment = nullptr, .record = false});
+  const auto journal = Journal::open_or_create(files, "/log", outbox_options(1 << 20)).value();
+  ASSERT_TRUE(extend_log(*journal, 300));
+  varve::test::CountingFileSystem counted(files);
+  std::size_t reads = 0;
+  counted.after_read = [&](std::size_t bytes) { reads += bytes >= 512 ? 1 : 0; };
+  const auto reader = LogReader::open(counted, "/log").value();
+  const auto replay = [&](std::uint64_t number, std::uint64_t end) {
+    for (; number < end; ++number) {
+      ASSERT_TRUE(reads_back(*reader, number)) << number;
+    }
+  };
+  replay(0, 200);
+  EXPECT_LT(reads, 20U);
+  ASSERT_TRUE(reader->read(reader->first().value()));
+  replay(200, 210);
+  ASSERT_TRUE(journal->drop_before_number(211));
+  EXPECT_EQ(reader->read_number(210).error().reason, "number-dropped");
+  replay(211, 221);
+  ASSERT_TRUE(journal->truncate_after(220));
+  EXPECT_FALSE(reader->read_number(221).value());
+}
+
 TEST(ArenaOutbox, AnAppendDuringASalvageIsNoLoss) {
   io::SimulatedFileSystem files;
   const auto journal = Journal::open_or_create(files, "/log", outbox_options(90'000)).value();
@@ -317,6 +372,7 @@ TEST(ArenaBadSector, IsCountedOrCalledUnknownAndRepairedAlone) {
     const StoreMap map = map_store(log.files, "/log").value();
     std::string links;
     for (const SegmentFile& segment : map.segments) {
+      EXPECT_LE(segment.file_bytes, 20'000 + k_header_bytes);
       links += std::to_string(map.live->identity_of(segment.name)->links);
     }
     EXPECT_EQ(links, "212221");

@@ -185,7 +185,7 @@ inline void outbox(Runner& runner, const std::string& directory, std::uint64_t b
                    std::uint64_t backlog) {
   // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
   constexpr std::uint64_t k_rounds = 400;
-  const Measurement measurement{fmt::format("outbox, batches of {}, backlog of {}", batch, backlog),
+  const Measurement measurement{fmt::format("outbox, batches of {}, {} waiting", batch, backlog),
                                 "records", k_rounds * batch};
   if (!runner.wants(measurement.name)) {
     return;

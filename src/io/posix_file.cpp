@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -39,6 +40,19 @@ std::int64_t nanoseconds(const timespec& time) {
 // Whether the system's calls can say such an offset at all.
 bool is_offset(std::uint64_t offset) {
   return offset <= static_cast<std::uint64_t>(std::numeric_limits<off_t>::max());
+}
+
+// As fstatat, but sets only the type, device and inode. Since Linux 6.13, asking for a file's times
+// makes its next write change them, and a data sync may then have to write the inode too.
+int stat_object(int directory, const char* name, struct stat& info, int flags) {
+  struct statx found{};
+  if (::statx(directory, name, flags, STATX_TYPE | STATX_INO, &found) != 0) {
+    return ::fstatat(directory, name, &info, flags);  // a sandbox may refuse statx
+  }
+  info.st_mode = found.stx_mode;
+  info.st_dev = makedev(found.stx_dev_major, found.stx_dev_minor);
+  info.st_ino = found.stx_ino;
+  return 0;
 }
 
 }  // namespace
@@ -206,7 +220,7 @@ class PosixFile final : public SystemFile {
 
   Result<bool> is_at_path() const override {
     struct stat info{};
-    if (::stat(absolute_path_.c_str(), &info) == 0) {
+    if (stat_object(AT_FDCWD, absolute_path_.c_str(), info, 0) == 0) {
       return identity_from(info).same_object(opened_);
     }
     if (errno == ENOENT || errno == ENOTDIR || errno == ESTALE) {
@@ -286,7 +300,7 @@ class PosixFile final : public SystemFile {
   mutable LockOwner lock_owner_;
   std::string path_;
   std::string absolute_path_;
-  FileIdentity opened_;
+  FileIdentity opened_;  // only for same_object()
   bool poisoned_ = false;
   bool unsynced_ = false;
   bool locked_ = false;
@@ -317,7 +331,7 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
   // Opening a device can do things (rewind a tape, start a watchdog): look before.
   struct stat before{};
   const int stat_flags = (extra_flags & O_NOFOLLOW) != 0 ? AT_SYMLINK_NOFOLLOW : 0;
-  if (::fstatat(directory, name, &before, stat_flags) == 0 &&
+  if (stat_object(directory, name, before, stat_flags) == 0 &&
       identity_from(before).type == FileType::other) {
     return refuse();
   }
@@ -340,7 +354,7 @@ Result<std::unique_ptr<File>> open_regular(int directory, const char* name, Open
     return fail_errno(errno, "open", std::move(path));
   }
   struct stat info{};
-  if (::fstat(descriptor.get(), &info) != 0) {
+  if (stat_object(descriptor.get(), "", info, AT_EMPTY_PATH) != 0) {
     return fail_errno(errno, "stat", std::move(path));
   }
   if (!S_ISREG(info.st_mode)) {

@@ -220,10 +220,10 @@ class InPlaceSalvage {
     return {};
   }
 
-  // The last file of a log can still change. A format that owns its directory forbids hard links.
+  // The last file of a log can still change.
   void find_intact_files(const SortedFaults& faults) {
     const std::vector<std::string> logs = log_files();
-    if (logs.empty() || format_.descriptor().owns_directory) {
+    if (logs.empty()) {
       return;
     }
     intact_.insert(logs.begin(), logs.end() - 1);
@@ -235,6 +235,9 @@ class InPlaceSalvage {
   }
 
   std::uint64_t shared_bytes() const {
+    if (format_.descriptor().owns_directory) {
+      return 0;  // it forbids hard links, and few file systems can clone
+    }
     std::uint64_t bytes = 0;
     for (const std::string& file : intact_) {
       bytes +=

@@ -136,6 +136,32 @@ class Routine(unittest.TestCase):
             self.varve("salvage", "wal", "-o", offset, code=2)
             self.assertEqual(self.numbers("cat", offset)[0] == 52, keeps)
 
+    def test_the_loss_of_a_lazy_drop_is_reported_until_it_is_repeated(self):
+        for number, harm in (3, Path.unlink), (25, lambda path: path.write_bytes(bytes(544))):
+            self.log.drop_before_number(number)
+            self.log.close()
+            harm(Path("wal/first_record"))
+            self.assertIn("first-record-lost", self.varve("verify", "wal", "--json"))
+            with self.assertWarnsRegex(UserWarning, f"starts at record {number // 10 * 10} again"):
+                self.log = varve.Log("wal", lazy_drop=True)
+            self.log.drop_before_number(number)
+            self.assertNotIn("first-record", self.varve("verify", "wal", "--json"))
+
+    def test_a_repair_of_a_queue_takes_over_its_sealed_segments(self):
+        for version in "1", "2":
+            self.varve("init", "--format", "tay", "--format-version", version, version)
+            for n in range(4):
+                self.varve("compact" if (version, n) == ("2", 1) else "seal", version)
+                self.varve("job", "add", version, "--worker", "w")
+            state = self.varve("state", version)
+            before = {path: path.read_bytes() for path in Path(version).rglob("*.tay")}
+            max(before).write_bytes(before[max(before)] + b"TAY")
+            subprocess.run([VARVE, "salvage", "--replace", version], capture_output=True,
+                           check=False)
+            self.varve("verify", version)
+            self.assertEqual(self.varve("state", version), state)
+            self.assertEqual({path: path.read_bytes() for path in before}, before)
+
     def test_removed_files_that_fuse_keeps_are_not_copied(self):
         for name in (".fuse_hidden0000000400000001", ".nfs-notes"):
             Path("wal", name).write_text("x")

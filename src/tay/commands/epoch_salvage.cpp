@@ -9,6 +9,7 @@
 #include "base/words.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/read/log_collector.hpp"
@@ -121,8 +122,9 @@ model::Treatment epoch_treatment(const Snapshot& snapshot, const model::TreeEntr
 class EpochSalvage {
  public:
   EpochSalvage(const Snapshot& snapshot, const EpochSurvey& survey, const LogWriterOptions& options,
-               model::SalvageOutput* output)
+               const SalvageRequest& request, model::SalvageOutput* output)
       : snapshot_(snapshot),
+        request_(request),
         survey_(survey),
         found_(survey.found),
         options_(options),
@@ -189,10 +191,12 @@ class EpochSalvage {
     const std::string segments = epoch_path(manifest_.epoch_id) + "/segments";
     VARVE_TRY(tree_->make_directories(segments));
     VARVE_ASSIGN(segments_, model::open_directory_below(*root_, segments));
-    series_.emplace(
-        *segments_,
-        SegmentHeader{manifest_.tail_segment_id, manifest_.tail_first_sequence, manifest_.store_id},
-        options_.rotation_bytes);
+    SegmentHeader first{manifest_.tail_segment_id, manifest_.tail_first_sequence,
+                        manifest_.store_id};
+    if (!survey_.rebuild) {
+      VARVE_ASSIGN(first, share_segments(snapshot_, found_, request_, first, *root_));
+    }
+    series_.emplace(*segments_, first, options_.rotation_bytes);
     return {};
   }
 
@@ -216,7 +220,10 @@ class EpochSalvage {
 
   Result<void> copy_file(const std::string& path, const io::FileIdentity& identity,
                          std::uint64_t records) {
-    if (tree_) {
+    if (tree_ && model::may_share(request_, path)) {
+      VARVE_TRY(tree_->make_directories(io::split_path(path).parent));
+      VARVE_TRY(clone_or_copy(snapshot_, path, identity, *root_));
+    } else if (tree_) {
       VARVE_TRY(tree_->copy(open_listed(*snapshot_.root, path),
                             {path, identity.size_bytes, std::nullopt, identity}, path));
     }
@@ -333,7 +340,7 @@ class EpochSalvage {
               range.saved_as = aside_.name();
               aside.record(header, offset, payload);
             }
-          } else if (series_ && !survey_.rebuild) {
+          } else if (series_ && !survey_.rebuild && header.sequence >= series_->next_sequence()) {
             done = series_->add(header.type, header.schema, payload);
           }
           report_.add(std::move(range));
@@ -392,6 +399,7 @@ class EpochSalvage {
   }
 
   const Snapshot& snapshot_;
+  const SalvageRequest& request_;
   const EpochSurvey& survey_;
   const Examination& found_;
   const LogWriterOptions& options_;
@@ -434,10 +442,11 @@ Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snaps
   VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(snapshot, request, options, findings));
   const auto rule = [&](const model::TreeEntry& entry) { return epoch_treatment(snapshot, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
-  return model::salvage_with(files, request, model::LostAndFound::beside, others, findings,
-                             [&](model::SalvageOutput* output, FindingSink&) {
-                               return EpochSalvage(snapshot, survey, options, output).run(files);
-                             });
+  return model::salvage_with(
+      files, request, model::LostAndFound::beside, others, findings,
+      [&](model::SalvageOutput* output, FindingSink&) {
+        return EpochSalvage(snapshot, survey, options, request, output).run(files);
+      });
 }
 
 }  // namespace varve::tay

@@ -14,6 +14,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/epoch_salvage.hpp"
 #include "tay/commands/salvage_choice.hpp"
+#include "tay/commands/shared_segments.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/log_collector.hpp"
@@ -119,6 +120,7 @@ class Salvage {
   Salvage(const Snapshot& snapshot, const Examination& found, const Reasons& reasons,
           const SalvageRequest& request, const LogWriterOptions& options)
       : snapshot_(snapshot),
+        request_(request),
         found_(found),
         reasons_(reasons),
         options_(options),
@@ -164,7 +166,15 @@ class Salvage {
       initialize_options.store_id = store_id_;
     }
     VARVE_ASSIGN(Ownership owner, initialize(files, output_->store_path(), initialize_options));
+    if (const auto& id = initialize_options.store_id) {
+      VARVE_ASSIGN(const SegmentHeader next,
+                   share_segments(snapshot_, found_, request_, {1, 1, *id}, owner.root()));
+      VARVE_TRY(owner.segments()->sync());
+      shared_records_ = next.first_sequence - 1;
+    }
     RecoveryOptions recovery;
+    recovery.budgets = options_.budgets;
+    recovery.threads = options_.threads;
     recovery.environment = options_.environment;
     auto candidate = recover(std::move(owner), recovery);
     if (!candidate) {
@@ -309,7 +319,7 @@ class Salvage {
     range.fate = choice.taken ? Fate::kept : Fate::set_aside;
     range.reason = choice.reason;
     changed_ += choice.changes.empty() ? 0 : 1;
-    if (output_ != nullptr && choice.taken) {
+    if (output_ != nullptr && choice.taken && chooser_.taken() > shared_records_) {
       VARVE_TRY(writer_->add(header.type, header.schema, choice.payload));
       if (writer_->waiting_bytes() > k_waiting_bytes) {
         VARVE_TRY(writer_->commit(false));
@@ -317,7 +327,7 @@ class Salvage {
       if (!choice.changes.empty()) {
         changes_.text() += choice.changes + '\n';
       }
-    } else if (output_ != nullptr) {
+    } else if (output_ != nullptr && !choice.taken) {
       range.saved_as = aside_.name();
       aside.record(header, offset, payload);
     }
@@ -326,6 +336,7 @@ class Salvage {
   }
 
   const Snapshot& snapshot_;
+  const SalvageRequest& request_;
   const Examination& found_;
   const Reasons& reasons_;
   const LogWriterOptions& options_;
@@ -338,6 +349,7 @@ class Salvage {
   std::optional<LogWriter> writer_;
   model::LineFile aside_{"records.jsonl"};
   model::LineFile changes_{"renumbered.jsonl"};
+  std::uint64_t shared_records_ = 0;  // in the segments that were taken over whole
   std::uint64_t changed_ = 0;
   std::uint64_t strangers_ = 0;
   std::optional<std::uint64_t> last_sequence_;  // of the whole record before

@@ -245,9 +245,13 @@ Result<Ownership> initialize(io::FileSystem& files, const std::string& path,
                              const InitializeOptions& options) {
   io::Environment& environment =
       options.environment != nullptr ? *options.environment : io::system_environment();
-  VARVE_ASSIGN(const bool there, is_there(files, path, options));
-  VARVE_TRY(may_initialize(files, path, options));
-  VARVE_ASSIGN(Ownership owner, take_directory(files, path, !there));
+  VARVE_TRY(is_there(files, path, options));
+  // Without the lock, the files of another creator may vanish while they are judged.
+  if (auto allowed = may_initialize(files, path, options);
+      !allowed && allowed.error().system_errno != ENOENT) {
+    return std::unexpected(std::move(allowed).error());
+  }
+  VARVE_ASSIGN(Ownership owner, take_directory(files, path, !options.existing));
   // Under the lock once more: only now is it certain that nobody else is at it.
   VARVE_ASSIGN(Beginnings found, judge(owner.root(), path, options.version));
   VARVE_TRY(check_store_id(options, found));

@@ -250,6 +250,32 @@ TEST_F(Upkeep, RefusesAScheduleThatCannotRun) {
 }
 
 // The job is durable, and the record of its delivery is not.
+TEST(JobStoreCreation, ARaceAtAnyCallLeavesOneOwnerAndABusyStore) {
+  for (const unsigned version : {1U, 2U}) {
+    JobStoreOptions options;
+    options.format_version = version;
+    options.threads = 1;
+    for (int turn = 0;; ++turn) {
+      io::SimulatedFileSystem files;
+      std::optional<Result<std::unique_ptr<JobStore>>> rival;
+      int calls = 0;
+      files.set_hook([&](const io::Call&) {
+        if (calls++ == turn) {
+          rival = JobStore::open_or_create(files, "/jobs", options);
+        }
+      });
+      const auto own = JobStore::open_or_create(files, "/jobs", options);
+      files.set_hook({});
+      if (!rival) {
+        break;
+      }
+      ASSERT_NE(own.has_value(), rival->has_value()) << turn;
+      const Error& error = own ? rival->error() : own.error();
+      EXPECT_EQ(error.code, ErrorCode::locked) << turn << error.text();
+    }
+  }
+}
+
 TEST(UpkeepOnDisk, ADeliveryThatWasCutInHalfInsertsNoSecondJob) {
   const varve::test::ScratchDirectory scratch;
   const std::string path = scratch / "jobs";

@@ -72,6 +72,17 @@ async def sleep():
 def crash():
     os._exit(1)
 
+@app.task
+def company(crashes):
+    # Twice, both jobs are running when one of them ends the process.
+    note(crashes)
+    count = lambda which: open("notes").read().count(str(which))
+    while count(crashes) <= 2 and (not crashes or count(False) < count(True)):
+        time.sleep(0.01)
+    if crashes:
+        os._exit(1)
+    time.sleep(0.2)
+
 @app.task(queue="hooks", retries=9)
 def hook(port, number):
     connection = http.client.HTTPConnection("127.0.0.1", port)
@@ -103,8 +114,8 @@ class Tasks(Application):
         for task, how, runs, state, error in (
                 (shop.once, "once", 1, "discarded", "KeyError"),
                 (shop.thrice, "thrice", 3, "discarded", "KeyError"),
-                (shop.thrice, "give up", 1, "cancelled", "varve.tasks.GiveUp: declined"),
-                (shop.thrice, "result", 1, "cancelled", "TypeError: the result")):
+                (shop.thrice, "give up", 1, "discarded", "varve.tasks.GiveUp: declined"),
+                (shop.thrice, "result", 1, "discarded", "TypeError: the result")):
             failed = self.failure(handle := task.enqueue(how))
             self.assertEqual((self.notes()[how], handle.state()), (runs, state))
             self.assertTrue(failed.error.startswith(error), failed.error)
@@ -173,7 +184,7 @@ class Tasks(Application):
         self.write("jobs/foreign", "")
         server = TemporaryServer(self.store, "producer")
         server.keep_running()
-        self.assertEqual(server._process.wait(PATIENCE_S), 73)  # as after a race to create it
+        self.assertEqual(server._process.wait(PATIENCE_S), 73)
         server.keep_running()
         self.assertRaisesRegex(QueueError, "code 73", until, server.keep_running)
 
@@ -227,6 +238,26 @@ class Tasks(Application):
         self.assertIn("timeout", self.failure(hanging).error)
         self.assertIn("disconnected", self.failure(crashing).error)
         self.assertEqual(self.shop.attempt.enqueue().result(PATIENCE_S), 1)
+
+    def test_a_job_that_crashes_its_threads_is_discarded_and_its_company_is_not(self):
+        crashing, innocent = self.shop.company.enqueue_many([(True,), (False,)])
+        for _ in range(3):
+            self.assertEqual(self.worker().wait(PATIENCE_S), 1)
+        self.worker()
+        self.assertIn("alone", self.failure(crashing).error)
+        innocent.result(PATIENCE_S)
+        self.assertEqual(self.notes(), {"True": 3, "False": 3})
+
+    def test_a_job_that_gave_up_is_found_and_retried_and_uses_one_start_of_a_rate(self):
+        handle = self.shop.thrice.enqueue("give up")
+        self.job("policy", "default", "--rate", "2/h")
+        self.worker()
+        self.failure(handle)
+        self.assertEqual(len(self.listed("list", "--state", "discarded")), 1)
+        self.assertIn("retried 1 job", self.job("retry", "--error", "declined"))
+        self.failure(handle)
+        self.assertEqual(self.notes()["give up"], 2)
+        self.varve("verify", self.store)
 
     def test_schedules_follow_the_code(self):
         for option, cancelled in ("every=0.05", False), ("cron='0 8 * * *'", False), ("", True):

@@ -71,6 +71,7 @@ void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
 void ErrorLog::forget(const Id& id) {
   drop({id, NoteType::error});
   drop({id, NoteType::retry});
+  drop({id, NoteType::lost_workers});
 }
 
 void ErrorLog::drop(const Key& key) {

@@ -30,6 +30,7 @@ enum class NoteType : std::uint8_t {
   error = 1,
   retry = 2,  // the `eligible_at` of a retryable job, and the time that its worker chose instead
   schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
+  lost_workers = 4,    // how many in a row disconnected during the job's runs
 };
 
 // Holds only the positions in memory. Not thread-safe.

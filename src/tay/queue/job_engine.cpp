@@ -100,7 +100,7 @@ void JobEngine::after_change(const Job& job) {
   forget_deadline(job.id);
   track_key(job);
   if (const auto gate = gates_.find(jobs_.text(job.queue)); gate != gates_.end()) {
-    if (job.state == JobState::executing) {
+    if (job.state == JobState::executing && !giving_up_) {
       gate->second.start(job.id, elapsed_ms());
     } else if (!held_.contains(job.id)) {
       gate->second.end(job.id, elapsed_ms());
@@ -478,6 +478,19 @@ Result<void> JobEngine::retry(Index index) {
   event.due_at = event.at;
   event.mode = job(index).state == JobState::discarded ? 1 : 0;
   return emit(event, job(index));
+}
+
+Result<void> JobEngine::give_up(Index index) {
+  constexpr std::uint32_t k_max_skipped_attempts = 1000;  // each takes three records
+  const bool timed_out = job(index).diagnostic == diagnostic_of(Outcome::timeout, {});
+  const auto failure = static_cast<Failure>(job(index).diagnostic);
+  giving_up_ = job(index).max_attempts - job(index).attempt <= k_max_skipped_attempts;
+  while (giving_up_) {
+    giving_up_ = job(index).state == JobState::retryable && retry(index) && start(index) &&
+                 finish(index, run_name(job(index)),
+                        timed_out ? Outcome::timeout : Outcome::worker_failure, failure);
+  }
+  return job(index).state == JobState::discarded ? Result<void>() : cancel(index);
 }
 
 Result<void> JobEngine::settle(bool as_failure) {

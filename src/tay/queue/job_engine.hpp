@@ -130,6 +130,9 @@ class JobEngine {
   }
   Result<void> cancel(Index job);
   Result<void> retry(Index job);
+  // Discards a retryable job. The format allows that only after the last attempt, so the remaining
+  // ones are logged as failed. If they are too many, or one is refused, the job is cancelled.
+  Result<void> give_up(Index job);
   Result<std::uint64_t> make_due_available(std::uint64_t max_jobs = k_no_limit);
   // Ends the run of every executing job (after activation, before anything else): as interrupted,
   // or with `as_failure` as an attempt whose worker died. Commits.
@@ -260,6 +263,7 @@ class JobEngine {
   std::set<Id> keyed_;        // the live jobs whose ids have the mark of keyed_job_id()
   Frozen* frozen_ = nullptr;  // during a compaction
   Bytes payload_;             // used again
+  bool giving_up_ = false;    // these starts do not count against a rate
   bool enforce_timeouts_ = false;
   bool opened_compacted_ = false;
   bool has_removed_jobs_ = false;

@@ -26,7 +26,8 @@
 //
 // The workers of varve.tasks report every run, so theirs never become silent. They add members to
 // `started` and `failed`: `timeout_ms`, `retry_in_ms` and `last` replace the job's own timeout,
-// backoff and remaining attempts, and with `keep_attempt` the run counts as interrupted.
+// backoff and remaining attempts, and with `keep_attempt` the run counts as interrupted. One
+// process may have several connections, so `alone` in `execute` asks it to isolate a job itself.
 #pragma once
 
 #include <list>
@@ -64,6 +65,7 @@ struct JobPeer {
     bool stuck = false;  // not started within its timeout
     std::optional<std::uint64_t> retry_in_ms = std::nullopt;
     bool last = false;
+    std::uint64_t lost_workers = 0;  // by its job, in a row; only for varve.tasks
   };
   std::string output;
   bool greeted = false;

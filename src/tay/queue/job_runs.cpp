@@ -23,6 +23,8 @@ constexpr std::uint64_t k_dispatch_pause_ms = 500;
 constexpr std::uint64_t k_max_silence_ms = 3'600'000;
 // So that requests are answered while very many jobs become due.
 constexpr std::uint64_t k_max_due_per_round = 4096;
+// After so many, a job of varve.tasks runs alone. One kill must not make its worker's jobs serial.
+constexpr std::uint64_t k_max_lost_workers = 2;
 
 Json run_json(std::string_view id, const JobPeer::Run& run) {
   Json out = Json::object();
@@ -101,7 +103,6 @@ Result<void> JobProtocol::record(const Ending& ending) {
   return {};
 }
 
-// The format discards a job only after its last attempt, so one that gives up is cancelled.
 void JobProtocol::plan_retry(const JobPeer::Run& run) {
   const auto index = engine_.jobs().index_of(run.job);
   if (!index || engine_.job(*index).state != JobState::retryable ||
@@ -109,7 +110,7 @@ void JobProtocol::plan_retry(const JobPeer::Run& run) {
     return;
   }
   if (const auto done =
-          run.last ? engine_.cancel(*index) : engine_.retry_in(*index, *run.retry_in_ms);
+          run.last ? engine_.give_up(*index) : engine_.retry_in(*index, *run.retry_in_ms);
       !done) {
     notes_.push_back(
         "job " + base::to_hex(run.job) +
@@ -230,6 +231,9 @@ Result<Json> JobProtocol::report(Request& request) {
       if (!ending.again_now) {
         suspects_.erase(ending.run.job);
       }
+      if (ending.run.lost_workers != 0) {
+        std::ignore = engine_.errors().put_times(NoteType::lost_workers, ending.run.job, {0});
+      }
       end(std::move(ending));
     }
     release(peer, found->second);
@@ -250,10 +254,15 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
     note_failure(run.job, "the run exceeded its timeout");
     return {run, Outcome::timeout};
   }
-  const bool was_alone = peer.alone == run.job;
+  const bool was_alone =
+      peer.is_varve ? run.lost_workers >= k_max_lost_workers : peer.alone == run.job;
   note_failure(run.job, was_alone ? "the worker disconnected while it ran this job alone"
                                   : "the worker disconnected during the run");
-  if (options_.isolate_crashes) {
+  if (options_.isolate_crashes && peer.is_varve) {
+    // Stored, since a temporary server ends with its worker. A failure costs one more run.
+    std::ignore =
+        engine_.errors().put_times(NoteType::lost_workers, run.job, {run.lost_workers + 1});
+  } else if (options_.isolate_crashes) {
     suspects_.insert(run.job);
   }
   if (options_.isolate_crashes ? was_alone : crash_counts_as_attempt_) {
@@ -388,7 +397,10 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
       .set("queue", job.definition.queue_key)
       .set("attempt", job.attempt);
   if (peer.is_varve) {
-    fields.set("inserted_at", job.inserted_at_ms);
+    const auto lost = engine_.errors().find_times(NoteType::lost_workers, job.id);
+    run.lost_workers = lost.empty() ? 0 : lost.front();
+    fields.set("inserted_at", job.inserted_at_ms)
+        .set("alone", run.lost_workers >= k_max_lost_workers);
   }
   const std::size_t before = peer.output.size();
   if (append_frame(peer.output, "execute", id, std::move(fields)) <= k_max_frame_bytes) {

@@ -129,7 +129,7 @@ class TemporaryServer:
                 if (code := self._process.poll()) is None:
                     return
                 self.stop()
-                # One may be a lost race for a store that is being created or salvaged.
+                # One may be a lost race for a store that is being salvaged.
                 self._refusals = self._refusals + 1 if code in _FINAL_EXIT_CODES else 0
                 if self._refusals > 1:
                     raise QueueError(f"the server of {self._path} exited with code {code}; the "

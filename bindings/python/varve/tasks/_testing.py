@@ -79,8 +79,7 @@ class MemoryQueue:
             else:
                 job.error = "{type}: {message}".format_map(report["error"])
                 job.traceback = report["error"]["traceback"]
-                job.state = ("discarded" if job.attempt > task._retries
-                             else "cancelled" if report["last"] else "available")
+                job.state = "discarded" if report["last"] else "available"
 
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]

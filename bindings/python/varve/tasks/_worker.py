@@ -74,6 +74,8 @@ class Worker:
         self._deadlines: Any = memoryview(mmap.mmap(-1, 8 * self._count)).cast("d")
         self._stop_reader, self._stop_writer = os.pipe()  # readable once the worker is to stop
         self._stopping = False
+        self._turn = threading.Lock()  # of the thread that starts a job next
+        self._alone = False  # the job that started last must have no company
         self._pid = os.getpid()
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
@@ -91,15 +93,24 @@ class Worker:
             waiting.register(connection.socket, select.POLLIN)
         return self._stop_reader in dict(waiting.poll(None if seconds is None else seconds * 1000))
 
+    def _take_turn(self, slot: int, alone: bool, timeout: float) -> None:
+        """A job that may have crashed a worker shares its process with no other, so that the next
+        crash is charged only to it. A thread that is past its timeout is not waited for."""
+        with self._turn:
+            while ((alone or self._alone) and not self._options.processes
+                   and max(self._deadlines) > time.monotonic()):
+                time.sleep(RECONNECT_SECONDS)
+            self._alone = alone
+            self._deadlines[slot] = time.monotonic() + timeout
+
     def _execute(self, slot: int, connection: Connection, order: Message,
                  loop: asyncio.AbstractEventLoop) -> bytes:
         task = self._find_task(order["task"])
         job = CurrentJob(order["job_id"], order["queue"], order["attempt"], order["inserted_at"])
         names = {key: order[key] for key in ("execution_id", "reservation_id")}
+        self._take_turn(slot, order["alone"], task._timeout_ms / 1000)
         connection.send([frame("started", **names, **task._terms(job.attempt))])
-        self._deadlines[slot] = time.monotonic() + task._timeout_ms / 1000
         kind, report = run(task, job, order["args"], loop.run_until_complete)
-        self._deadlines[slot] = 0
         return frame(kind, **names, **report)
 
     def _serve(self, slot: int, connection: Connection, loop: asyncio.AbstractEventLoop) -> None:
@@ -117,6 +128,7 @@ class Worker:
                 leaving = True
             if output:
                 connection.send(output)
+                self._deadlines[slot] = 0
                 unanswered += len(output)
                 output = []
             message = accepted(connection.receive())
@@ -134,6 +146,7 @@ class Worker:
                     try:
                         self._serve(slot, connection, loop)
                     finally:
+                        self._deadlines[slot] = 0
                         connection.close()
 
     def _run_process(self, slot: int) -> None:

@@ -113,6 +113,8 @@ class Backend(_BaseTaskBackend):
     def _result(self, task: Any, job: Message, value: Any = None) -> Any:
         """`job` is as the server describes it, which is without its earlier attempts."""
         attempted_at = _time(job.get("attempted_at"))
+        # A job that gave up has forfeited attempts which never ran.
+        last = job.get("last_error", {}) if job.get("state") == "discarded" else {}
         result = _base.TaskResult(
             task=task, id=job["id"], backend=self.alias,
             status=_base.TaskResultStatus(_STATUS.get(job.get("state", ""), "READY")),
@@ -120,7 +122,7 @@ class Backend(_BaseTaskBackend):
             last_attempted_at=attempted_at, finished_at=_time(job.get("ended_at")),
             args=job["args"].get("args", []), kwargs=job["args"].get("kwargs", {}),
             errors=[_task_error(job["last_error"])] if "last_error" in job else [],
-            worker_ids=["varve"] * job.get("attempt", 0))
+            worker_ids=["varve"] * last.get("attempt", job.get("attempt", 0)))
         object.__setattr__(result, "_return_value", value)
         return result
 

@@ -34,6 +34,7 @@ void RowsDigest::add(const Batch& batch, std::size_t rows) {
       columns_.emplace_back();
     }
     if (batch.columns[i].layout != Column::Layout::absent) {
+      filled_end_ = std::max(filled_end_, i + 1);
       add(columns_[i], batch.columns[i], model::width_of(batch.schema->fields[i].type), rows);
     }
   }
@@ -70,12 +71,24 @@ void RowsDigest::add(OfColumn& hash, const Column& column, std::size_t width, st
   hash.lengths.update(std::as_bytes(std::span(lengths_)));
 }
 
-std::uint64_t RowsDigest::value() const {
+std::uint64_t RowsDigest::value_of_first(std::size_t columns) const {
   std::string all;
-  for (const OfColumn& column : columns_) {
+  for (std::size_t i = 0; i < columns; ++i) {
+    const OfColumn& column = columns_[i];
     all += fmt::format("{:x} {:x} ", column.values.digest(), column.lengths.digest());
   }
   return base::xxh3_64(base::as_bytes(all));
+}
+
+std::uint64_t RowsDigest::value() const { return value_of_first(columns_.size()); }
+
+bool RowsDigest::matches(std::string_view stored) const {
+  for (std::size_t columns = filled_end_; columns <= columns_.size(); ++columns) {
+    if (stored.starts_with(fmt::format("{:016x}", value_of_first(columns)))) {
+      return true;
+    }
+  }
+  return false;
 }
 
 std::string RowsDigest::text() const { return fmt::format("{:016x}", value()); }
@@ -146,7 +159,7 @@ Result<void> ResumingSink::pass_over(Batch& batch) {
   rows_ += passed;
   digest_.add(batch, passed);
   if (passed == left) {
-    if (!plan_.from->digest.starts_with(digest_.text())) {
+    if (!digest_.matches(plan_.from->digest)) {
       return changed();
     }
     gate_.open = true;

@@ -40,6 +40,9 @@ class RowsDigest {
   void add(const Batch& batch, std::size_t rows);
   std::uint64_t value() const;
   std::string text() const;
+  // Whether `stored` begins with text(). Absent columns count too, so that of an earlier release
+  // may lack the last ones.
+  bool matches(std::string_view stored) const;
 
  private:
   struct OfColumn {
@@ -48,7 +51,10 @@ class RowsDigest {
   };
   void add(OfColumn& hash, const Column& column, std::size_t width, std::size_t rows);
 
+  std::uint64_t value_of_first(std::size_t columns) const;
+
   std::deque<OfColumn> columns_;
+  std::size_t filled_end_ = 0;  // the columns from here on are absent
   // Reused.
   std::string values_;
   std::vector<std::uint32_t> lengths_;

@@ -118,8 +118,7 @@ class Unions(unittest.TestCase):
             )
             for engine in ENGINES:
                 rows = rows_of(table, [record for _, record in cases], engine)
-                self.assertEqual(len(rows), len(cases))
-                for (chosen, record), row in zip(cases, rows):
+                for (chosen, record), row in zip(cases, rows, strict=True):
                     found = {
                         (column, place)
                         for column, value in row.items()

@@ -17,6 +17,10 @@ ITEMS = [
     {"$type": "g#image", "image": BLOB},
     {"$type": "g#future", "alt": "not an image"},
 ]
+PROGRESS_OF_0_3 = (
+    "_varve.5067425079829536133.1.1.0.3829114696667262622.0."
+    "1-0-0-9cfb7281f43f0578-655bdb8ed4000-0-1"
+)
 POSTS = [
     commit(
         0,
@@ -62,9 +66,9 @@ class Media(unittest.TestCase):
                 )
 
     def test_a_statements_own_names_keep_their_meaning(self):
-        statement = "select video, labels from posts, (select 1 video, 2 labels) where images notnull"
+        query = "select video, labels from posts, (select 1 video, 2 labels) where images notnull"
         for engine in ENGINES:
-            self.assertEqual(sql(archive(POSTS), engine, statement), [(1, 2)])
+            self.assertEqual(sql(archive(POSTS), engine, query), [(1, 2)])
             rows = printed(
                 "sql",
                 "--json",
@@ -74,6 +78,17 @@ class Media(unittest.TestCase):
                 "select *, video_alt from posts",
             )
             self.assertNotIn("video", rows[0])
+
+    @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+    def test_a_dataset_from_before_these_columns_continues(self):
+        target = scratch() / "posts"
+        options = ("--table=posts", "--partition-by=day", "-o", target)
+        run("export", archive([commit(0, 0)]), *options)
+        (progress,) = target.glob("_varve.[0-9]*")
+        progress.rename(target / PROGRESS_OF_0_3)
+        run("export", archive([commit(0, 0, text="other"), commit(0, 1)]), *options, code=64)
+        done = run("export", archive([commit(0, 0), commit(0, 1)]), *options)
+        self.assertIn("added 1 row", done.stderr)
 
     def test_the_sample_is_varied_and_its_resync_survives_a_stream(self):
         sample, copy = scratch() / "sample", scratch() / "copy"

@@ -96,11 +96,12 @@ class Cost(unittest.TestCase):
                 (f"select seq from posts where uri = '{uri(500, 2000)}'", [(2001,)], 0.2),
                 ("select seq from posts limit 3", [(1,), (3,), (5,)], 0.5),
                 ("select seq from posts limit 1 offset 99", [(199,)], 0.5),
-                (f"{posts} join likes on subject_uri = posts.uri", [(count // 2,)], 5),
+                (f"{posts} join likes on subject_uri = posts.uri", [(count // 2,)], 2.4),
+                ("select sum(length(text)) from posts", [(count * 900,)], 1.2),
                 (
                     f"{posts} where exists (select 1 from likes where subject_uri = posts.uri)",
                     [(count // 2,)],
-                    5,
+                    2.4,
                 ),
                 (THREAD.format(1), [(30,)], 5),
             ]
@@ -111,6 +112,11 @@ class Cost(unittest.TestCase):
                         rows, read = cost(path, engine, in_dialect(statement, engine))
                         self.assertEqual(rows, answer)
                         self.assertLessEqual((read - idle) / size, archives)
+            # A quarter of this limit holds about half of the texts.
+            limit = f"--max-memory={count * 2000}"
+            rows, read = cost(path, "sqlite", limit, "select sum(length(text)) from posts")
+            self.assertEqual(rows, [(count * 900,)])
+            self.assertAlmostEqual(read / size, 1.6, delta=0.2)
 
     def test_a_busy_account_costs_only_the_blocks_after_its_record(self) -> None:
         noise = random.Random(1).randbytes
@@ -210,7 +216,7 @@ class Answers(unittest.TestCase):
                 plain.executemany(f"insert into {name} values (?,?,?,?,?,?,?)", rows)
             for n in range(20 if SMALL else 120):
                 statement, engine = random_statement(chance), ENGINES[-1 if n % 5 == 0 else 0]
-                memory = chance.choice(["1G", "32K"])  # the backward pass gives up
+                memory = chance.choice(["1G", "32K", "256K"])  # not all rows can be kept
                 with self.subTest(statement, seed=seed, engine=engine, memory=memory):
                     self.assertEqual(
                         sql(path, engine, "--max-memory", memory, in_dialect(statement, engine)),
@@ -230,7 +236,7 @@ class Answers(unittest.TestCase):
                 last, since = first + chance.choice([5, 200, EVENTS]), START + second * 10**6
                 reverse, active, partial = (chance.random() < 0.4 for _ in range(3))
                 limit, who = chance.choice([None, 1, 5, 40]), chance.choice([None, None, did(3)])
-                store = varve.open(path, max_memory_bytes=chance.choice([1 << 30, 1 << 15]))
+                store = varve.open(path, max_memory_bytes=1 << chance.choice([30, 15, 18]))
                 scan = store.table(
                     table,
                     seq=(first, last),

@@ -15,6 +15,7 @@
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
 #include "jss/state/active_accounts.hpp"
+#include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/live_marks.hpp"
@@ -33,6 +34,7 @@ constexpr std::uint64_t k_max_sorted_limit = 50'000;
 struct FoldedValue {
   bool payload = false;
   LiveMarks* marks = nullptr;  // if set, only the row's number
+  BatchSink* tap = nullptr;    // if set, it gets each batch after the fold
 };
 
 // Adds the rows of the log to the live records. Blocks that do not ascend are an error, or a
@@ -66,7 +68,7 @@ class Folder final : public Fold {
         VARVE_TRY(records_.add(*fields));
       }
     }
-    return true;
+    return value_.tap != nullptr ? value_.tap->consume(std::move(batch)) : true;
   }
 
   bool overlaps() const { return overlaps_; }
@@ -247,10 +249,13 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   // supplies the rest.
   settings.wanted_records = request.limit;
   std::optional<FoldKey> delivered_up_to;
+  const auto* const tap = dynamic_cast<const FoldTap*>(request.mapper);
+  BatchConversion* const tapping = tap != nullptr ? &tap->conversion : nullptr;
+  log.mapper = tapping;
   do {
     LiveRecords records(settings);
-    VARVE_TRY(
-        fold(records, {maker.needs_payload(), nullptr}, delivered_up_to ? repeated : findings));
+    VARVE_TRY(fold(records, {maker.needs_payload(), nullptr, tapping},
+                   delivered_up_to ? repeated : findings));
     if (request.limit == 0) {
       break;
     }

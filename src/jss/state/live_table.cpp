@@ -16,17 +16,19 @@
 #include "jss/state/active_accounts.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold_scan.hpp"
+#include "jss/state/kept_rows.hpp"
 #include "jss/state/live_records.hpp"
 #include "jss/state/state.hpp"
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
+#include "model/state_census.hpp"
 #include "model/uri_option.hpp"
 
 namespace varve::jss {
 
 namespace {
 
-// The backward pass runs on one thread, so beyond this size the two passes are faster.
+// The backward pass runs on one thread, so beyond this size the fold is faster.
 constexpr std::uint64_t k_max_backward_bytes = std::uint64_t{32} << 20;
 // More accounts than this occur in most blocks.
 constexpr std::uint64_t k_max_rows_by_accounts = 128;
@@ -164,7 +166,7 @@ class LiveTableScan final : private FindingSink {
       }
     }
     if (!done && wants_more_) {
-      VARVE_TRY(read_twice(std::move(rest)));
+      VARVE_TRY(read_folded(std::move(rest), expected));
     }
     return summary_;
   }
@@ -186,6 +188,15 @@ class LiveTableScan final : private FindingSink {
     }
     const auto whole = check_foldable(archive_, state, *this);
     return !request_.strict && (whole || whole.error().reason != reasons::k_segment_overlap);
+  }
+
+  bool is_selected(const RowQuery& query, const Batch& log, std::size_t row) const {
+    const std::vector<Column>& c = log.columns;
+    return maker_.is_version(log, row) &&
+           query.wants(c[k_log_seq].value<std::uint64_t>(row),
+                       c[k_log_witnessed_at].value<std::int64_t>(row),
+                       c[k_log_kind].value<std::uint8_t>(row), c[k_log_did].bytes(row),
+                       c[k_log_collection].bytes(row));
   }
 
   Result<void> deliver(Batch batch) {
@@ -230,10 +241,8 @@ class LiveTableScan final : private FindingSink {
       std::vector<std::uint32_t> rows;
       for (const std::size_t row : newest_first) {
         const auto key = fold_key_of(batch, row);
-        if (key && sought.add(*key) && ended.add(*key) && maker_.is_version(batch, row) &&
-            !hidden.contains(key->did) &&
-            query.wants(key->seq, c[k_log_witnessed_at].value<std::int64_t>(row),
-                        c[k_log_kind].value<std::uint8_t>(row), key->did, key->collection)) {
+        if (key && sought.add(*key) && ended.add(*key) && is_selected(query, batch, row) &&
+            !hidden.contains(key->did)) {
           rows.push_back(static_cast<std::uint32_t>(row));
           held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
         }
@@ -324,20 +333,68 @@ class LiveTableScan final : private FindingSink {
     return false;
   }
 
-  Result<void> read_twice(ScanRequest log) {
-    io::read_meter().expect_passes(1);
-    ScanRequest state = log;
+  Result<void> fold(ScanRequest state, LiveSeqs& live, KeptRows& kept) {
+    VARVE_ASSIGN(const RowQuery query, RowQuery::compile(state.predicate));
+    ScanSummary made;
+    model::ScanDelivery keeping(state, kept, *this, made);
+    BatchConversion conversion(
+        [&](const Batch& batch, std::size_t row) {
+          return !kept.is_full() && is_selected(query, batch, row);
+        },
+        std::bind_front(&KeptRows::make, std::cref(maker_)), nullptr, keeping, nullptr);
+    const FoldTap tap(conversion);
     state.face = Face::state;
     state.reverse = false;
     state.columns = {"seq", "collection"};
-    LiveSeqs live(log.max_memory_bytes);
+    state.mapper = &tap;
     VARVE_ASSIGN(const ScanSummary folded, archive_.scan(state, live, *this));
     note(folded);
-    if (live.count() == 0) {
+    live.sort();
+    // A strict scan ends at its first fault, and the seqs of a damaged log need not ascend.
+    if (folded.verdict > (request_.strict ? Verdict::clean : Verdict::torn)) {
+      kept.abandon();
+    }
+    return {};
+  }
+
+  Result<void> read_folded(ScanRequest log, std::uint64_t expected_rows) {
+    VARVE_ASSIGN(const std::uint64_t folds,
+                 model::number_option(log.options, model::k_concurrent_folds_option, 1));
+    LiveSeqs live(log.max_memory_bytes);
+    // A join has two tables, their folds, and the engine's own memory.
+    KeptRows kept(log.max_memory_bytes / 4 / std::max<std::uint64_t>(folds, 1),
+                  log.reverse ? UINT64_MAX : expected_rows);
+    VARVE_TRY(fold(log, live, kept));
+    const std::uint64_t total = summary_.rows + live.count();
+    if (log.reverse) {
+      VARVE_TRY(read_again(log, live, kept.last_seq()));
+    }
+    if (wants_more_) {
+      VARVE_TRY(kept.drain(request_, std::bind_front(&LiveSeqs::contains, &live),
+                           [&](Batch batch) -> Result<bool> {
+                             VARVE_ASSIGN(wants_more_, delivery_.deliver(std::move(batch)));
+                             return wants_more_;
+                           }));
+    }
+    if (wants_more_ && !log.reverse) {
+      VARVE_TRY(read_again(log, live, kept.last_seq()));
+    }
+    if (wants_more_ && summary_.rows < total &&
+        !(request_.strict && summary_.verdict != Verdict::clean)) {
+      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
+                  "a compaction or retention removed records while the table was read; run the "
+                  "command again");
+    }
+    return {};
+  }
+
+  // Delivers the live rows that were not kept.
+  Result<void> read_again(ScanRequest log, const LiveSeqs& live,
+                          std::optional<std::uint64_t> last_kept) {
+    if (live.count() == 0 || last_kept >= live.last()) {
       return {};
     }
-    live.sort();
-    const std::uint64_t total = summary_.rows + live.count();
+    io::read_meter().expect_passes(1);
     BatchConversion conversion(
         [&](const Batch& batch, std::size_t row) {
           return maker_.is_version(batch, row) &&
@@ -345,18 +402,13 @@ class LiveTableScan final : private FindingSink {
         },
         std::bind_front(&TableRowMaker::make, &maker_), request_.mapper, delivery_, nullptr);
     log.options.erase(model::k_active_only_option);
-    log.predicate.seq_first = live.first();
+    log.predicate.seq_first = std::max(live.first(), last_kept ? *last_kept + 1 : 0);
     log.predicate.seq_last = live.last();
     log.columns = maker_.log_columns();
     log.mapper = &conversion;
     FindingList repeated(0);  // the second scan meets the findings of the first
     VARVE_TRY(archive_.scan(log, conversion, repeated));
-    if (conversion.wants_more() && summary_.rows < total &&
-        !(request_.strict && summary_.verdict != Verdict::clean)) {
-      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
-                  "a compaction or retention removed records while the table was read; run the "
-                  "command again");
-    }
+    wants_more_ = conversion.wants_more();
     return {};
   }
 

@@ -5,7 +5,8 @@
 //   backwards     one pass from the newest row, which remembers the paths that it has seen; a
 //                 lookup by URI ends at that record's newest row
 //   by accounts   for the first few rows: finds their accounts, and reads only those backwards
-//   two passes    folds the keys by an external sort, then reads the rows whose seqs survived
+//   by a fold     sorts the keys externally and keeps the wanted columns meanwhile; it reads again
+//                 only the part of the log whose rows did not fit in memory
 //
 // The first two give up at a limit, and the third delivers the rest.
 #pragma once

@@ -10,7 +10,7 @@ namespace {
 bool writes_a_directory(const Session& session, const std::string& store) {
   if (session.command().name != "salvage") {
     return session.command().name == "backup" || session.command().name == "convert" ||
-           session.has("partition-by");
+           session.has("partition-by") || session.arguments().values("table").size() > 1;
   }
   const auto source = session.context().files.identity_of(store);
   return source && source->type == io::FileType::directory;

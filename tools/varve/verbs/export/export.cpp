@@ -8,6 +8,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
+#include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/export/export_follow.hpp"
@@ -119,41 +120,23 @@ Result<void> refuse_follow_options(const Arguments& arguments) {
       return fail(ErrorCode::invalid_argument, "usage", "--" + name + " needs --follow");
     }
   }
-  if (arguments.value("to") == "postgres" || arguments.values("table").size() > 1) {
+  if (arguments.value("to") == "postgres") {
     return fail(ErrorCode::invalid_argument, "usage",
-                "--to postgres and a second --table need --follow; add --idle-exit 0 to load once");
+                "--to postgres needs --follow; add --idle-exit 0 to load once");
   }
   return {};
 }
 
-Result<int> export_store(Session& session, const std::string& path) {
-  if (session.has("follow")) {
-    return follow_into_database(session, path);
-  }
-  VARVE_TRY(refuse_follow_options(session.arguments()));
-  VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
-  VARVE_ASSIGN(const std::string form, exports::export_form(options));
-  if (lists_word("arrow feather parquet", form) && options.output.empty() && !session.has("plan") &&
-      terminal::is_terminal(session.context().output)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "binary output is not written to a terminal; use -o FILE or a pipe");
-  }
+// `shared`, if not null, is the version of the store that the other tables have too.
+Result<int> export_table(Session& session, Target target, const std::string& table,
+                         exports::ExportOptions options, model::Snapshot* shared) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  VARVE_ASSIGN(Target target, locate_target(session, path));
-  // For ClickHouse, --table names the destination.
-  const char* const table = session.has("table") && form != "clickhouse" ? "table" : "source-table";
-  if (int{session.has("face")} + int{session.has("source-table")} +
-          int{session.has("table") && form != "clickhouse"} >
-      1) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "give only one of --face, --table and --source-table");
-  }
-  VARVE_ASSIGN(const Face face, model::choose_table(*target.format,
-                                                    session.arguments().value(
-                                                        session.has(table) ? table : "face", "log"),
-                                                    target.options));
+  VARVE_ASSIGN(const Face face, model::choose_table(*target.format, table, target.options));
   VARVE_ASSIGN(const ScanRequest request, scan_request(session, target, face));
   VARVE_ASSIGN(const auto view, open_view(session, target));
+  if (shared != nullptr) {
+    VARVE_TRY(model::share_snapshot(*view, *shared));
+  }
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, view->plan(request));
     return print_plan(session, target.path, plan);
@@ -170,7 +153,78 @@ Result<int> export_store(Session& session, const std::string& path) {
                           printer, context.files, context.environment);
   printer.finish();
   return done ? conclude_export(session, options, *done)
-              : session.report(done.error().error, path, done.error().exit_code);
+              : session.report(done.error().error, target.path, done.error().exit_code);
+}
+
+// Each table becomes a file or a dataset in the directory that -o names.
+Result<int> export_tables(Session& session, const std::string& path,
+                          exports::ExportOptions options) {
+  if (options.output.empty() || exports::export_form({.output = options.output}) ||
+      options.to == "clickhouse" || (options.to.empty() && !options.partition_by) ||
+      session.has("face") || session.has("source-table")) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "several tables need --to FORM -o DIRECTORY, without --face or --source-table; for "
+                "one database, they need --follow --idle-exit 0");
+  }
+  VARVE_ASSIGN(const std::string form, exports::export_form(options));
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  const std::string directory = options.output + (options.output.ends_with('/') ? "" : "/");
+  const std::string ending = options.partition_by ? "" : form == "arrow" ? ".arrows" : "." + form;
+  std::map<std::string, std::string> outputs;
+  for (const std::string& table : session.arguments().values("table")) {
+    auto unused = target.options;
+    VARVE_TRY(model::choose_table(*target.format, table, unused));
+    outputs[table].assign(directory).append(table).append(ending);
+  }
+  io::FileSystem& files = session.context().files;
+  if (!session.has("plan")) {
+    VARVE_TRY(files.make_directories(directory));
+  }
+  model::Snapshot shared;
+  int worst = k_done;
+  for (const auto& [table, output] : outputs) {
+    if (options.resume && !options.force && !options.partition_by && files.identity_of(output)) {
+      session.message("kept " + output + ", which exists already");
+      continue;
+    }
+    options.output = output;
+    VARVE_ASSIGN(const int code, export_table(session, target, table, options, &shared));
+    worst = std::max(worst, code);
+    if (worst > exit_code(Verdict::damaged)) {
+      break;
+    }
+  }
+  return worst;
+}
+
+Result<int> export_store(Session& session, const std::string& path) {
+  if (session.has("follow")) {
+    return follow_into_database(session, path);
+  }
+  VARVE_TRY(refuse_follow_options(session.arguments()));
+  VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
+  if (session.arguments().values("table").size() > 1) {
+    return export_tables(session, path, options);
+  }
+  VARVE_ASSIGN(const std::string form, exports::export_form(options));
+  if (lists_word("arrow feather parquet", form) && options.output.empty() && !session.has("plan") &&
+      terminal::is_terminal(session.context().output)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "binary output is not written to a terminal; use -o FILE or a pipe");
+  }
+  VARVE_TRY(max_findings(session));
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  // For ClickHouse, --table names the destination.
+  const char* const table = session.has("table") && form != "clickhouse" ? "table" : "source-table";
+  if (int{session.has("face")} + int{session.has("source-table")} +
+          int{session.has("table") && form != "clickhouse"} >
+      1) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "give only one of --face, --table and --source-table");
+  }
+  return export_table(session, target,
+                      session.arguments().value(session.has(table) ? table : "face", "log"),
+                      std::move(options), nullptr);
 }
 
 const Registration k_export({
@@ -226,7 +280,9 @@ const Registration k_export({
           "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server; postgres: as for psql"},
          {"table", "TABLE",
-          "a typed table such as posts; clickhouse: the destination, [DATABASE.]TABLE", 0, true},
+          "a typed table such as posts, or several into the directory -o; clickhouse: the "
+          "destination, [DATABASE.]TABLE",
+          0, true},
          {"follow", "", "sqlite, postgres: keep each --table current in an application's database"},
          {"idle-exit", "DURATION", "--follow: exit after this long without a new record"},
          {"reconcile", "", "--follow: first make the tables agree with the archive"},

@@ -45,8 +45,9 @@ set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
                             query/time_comparison.cpp query/time_function.cpp
                             query/table_copy.cpp query/time_units.cpp query/bytecode.cpp
-                            PROPERTIES UNITY_GROUP query_module)
-set_source_files_properties(query/sql.cpp query/sql_connection.cpp
+                            query/sqlite_text.cpp PROPERTIES UNITY_GROUP query_module)
+set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_advice.cpp
+                            query/sqlite_scratch.cpp query/duckdb_session.cpp query/duckdb_sql.cpp
                             PROPERTIES UNITY_GROUP query_program)
 set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")

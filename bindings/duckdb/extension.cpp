@@ -9,6 +9,7 @@
 #include "base/time_text.hpp"
 #include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
+#include "query/duckdb_text.hpp"
 #include "query/named_tables.hpp"
 #include "store/open.hpp"
 
@@ -251,6 +252,7 @@ bool load(DuckdbHandle info, const ExtensionAccess& access) {
                     std::ranges::all_of(query::k_table_kinds, [&](TableKind kind) {
                       return register_table(connection, std::string(query::to_text(kind)));
                     });
+  query::add_duckdb_text_functions(connection);
   duckdb().disconnect(&connection);
   if (!done) {
     access.set_error(info, "varve: the database rejected the table functions");

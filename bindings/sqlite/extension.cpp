@@ -12,6 +12,7 @@ SQLITE_EXTENSION_INIT1
 
 #include "model/extra_columns.hpp"
 #include "query/named_tables.hpp"
+#include "query/sqlite_text.hpp"
 #include "query/table_cursor.hpp"
 #include "query/time_function.hpp"
 #include "store/open.hpp"
@@ -169,6 +170,9 @@ extern "C" __attribute__((visibility("default"))) int sqlite3_varvesqlite_init(
     callbacks.xConnect = varve::query::connect;
     return callbacks;
   }();
+  if (const int rc = varve::query::add_text_functions(connection); rc != SQLITE_OK) {
+    return rc;
+  }
   const int rc = varve::query::add_time_function(connection, [](const std::string& warning) {
     sqlite3_log(SQLITE_WARNING, "%s", warning.c_str());
   });

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "query/sql_text.hpp"
 #include "query/time_comparison.hpp"
 
 namespace varve::query {
@@ -164,7 +165,8 @@ bool may_use_collation(sqlite3* connection) {
        statement = sqlite3_next_stmt(connection, statement)) {
     const char* const text = sqlite3_sql(statement);
     if (sqlite3_stmt_busy(statement) != 0 &&
-        (text == nullptr || sqlite3_strlike("%collate%", text, 0) == 0)) {
+        (text == nullptr ||
+         (sqlite3_strlike("%collate%", text, 0) == 0 && hidden_collations(text).in_lists))) {
       return true;
     }
   }

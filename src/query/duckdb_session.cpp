@@ -17,7 +17,9 @@
 #include "model/extra_columns.hpp"
 #include "model/table_options.hpp"
 #include "query/duckdb_table.hpp"
+#include "query/duckdb_text.hpp"
 #include "query/named_tables.hpp"
+#include "query/sql_advice.hpp"
 
 namespace varve::query {
 
@@ -67,6 +69,7 @@ std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& re
 }  // namespace
 
 Result<void> DuckdbSession::prepare(std::string_view statement) {
+  statement_ = statement;
   if (statement.contains('\0')) {
     return fail(ErrorCode::invalid_argument, "sql", "sql: the statement contains a NUL byte");
   }
@@ -132,6 +135,7 @@ Result<void> DuckdbSession::open(std::string_view statement, std::string_view ex
   offered_.clear();
   VARVE_ASSIGN(database_,
                output::DuckdbDatabase::open(base::thread_count(source_.request.threads)));
+  add_duckdb_text_functions(database_->connection());
   VARVE_TRY(add_tables(statement, extra_columns));
   // A DuckDB without its ICU extension has no such setting and uses UTC.
   static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
@@ -332,6 +336,11 @@ Result<std::vector<PlannedScan>> DuckdbSession::scans() {
   return scans;
 }
 
+std::vector<std::string> DuckdbSession::doubts() const {
+  return misleading_comparisons(statement_, SqlEngine::duckdb,
+                                {&offered_.front().tables->shape(TableKind::log)});
+}
+
 void DuckdbSession::report_findings() {
   const std::scoped_lock lock(mutex_);
   for (Finding& finding : std::exchange(held_.findings(), {})) {
@@ -353,6 +362,11 @@ Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
   message.resize(std::min(message.size(), message.find("\n\nLINE ")));
   if (message.contains("Catalog Error: Table with name")) {
     message = message.substr(0, message.find_first_of("!\n")) + "; the tables are " + table_names_;
+  } else if (message.contains("Referenced column") || message.contains("have a column named") ||
+             message.contains("side of join")) {
+    if (const auto known = known_columns(source_, statement_, SqlEngine::duckdb); !known.empty()) {
+      message = message.substr(0, message.find_first_of("!\n")) + known;
+    }
   }
   std::ranges::replace(message, '\n', ' ');
   if (message.contains("Out of Memory")) {

@@ -36,6 +36,8 @@ class DuckdbSession {
   output::DuckdbDatabase& database() { return *database_; }
   // What the statement will read of each table.
   Result<std::vector<PlannedScan>> scans();
+  // See misleading_comparisons().
+  std::vector<std::string> doubts() const;
   // Passes on what the scans have found so far.
   void report_findings();
   // Ends the scans, whose results must have been destroyed. Returns their verdict, or the error
@@ -68,6 +70,7 @@ class DuckdbSession {
 
   const StoreSource& source_;
   FindingSink& findings_;
+  std::string statement_;
   std::string table_names_;
   std::list<Offered> offered_;  // the table functions refer to its elements
   bool planned_ = false;

@@ -47,6 +47,40 @@ Carried carried_as(std::uint32_t type) {
   }
 }
 
+ResultKind result_kind(std::uint32_t type) {
+  using namespace output;
+  switch (type) {
+    case k_duckdb_boolean:
+      return ResultKind::boolean;
+    case k_duckdb_uint64:
+      return ResultKind::unsigned_integer;
+    case k_duckdb_timestamp_utc:
+      return ResultKind::time;
+    case k_duckdb_timestamp:
+      return ResultKind::local_time;
+    case k_duckdb_date:
+      return ResultKind::date;
+    default:
+      return carried_as(type) <= Carried::wide_integer ? ResultKind::integer
+             : carried_as(type) == Carried::real       ? ResultKind::real
+                                                       : ResultKind::text;
+  }
+}
+
+// Destroys `logical`.
+ResultType result_type(output::DuckdbHandle logical, unsigned depth) {
+  const std::uint32_t id = output::duckdb().get_type_id(logical);
+  ResultType type{id == output::k_duckdb_bytes && depth == 0 ? ResultKind::bytes : result_kind(id),
+                  depth};
+  if (id == output::k_duckdb_list) {
+    type = result_type(output::duckdb().list_type_child_type(logical), depth + 1);
+  } else if (id == output::k_duckdb_array) {
+    type = result_type(output::duckdb().array_type_child_type(logical), depth + 1);
+  }
+  output::duckdb().destroy_logical_type(&logical);
+  return type;
+}
+
 std::string carrying_cast(Carried carried, std::size_t column) {
   const char* const type = carried == Carried::integer ? "BIGINT"
                            : carried == Carried::real  ? "DOUBLE"
@@ -118,6 +152,7 @@ struct ResultColumns {
   std::string from;  // the clause that yields the result
   std::vector<std::string> names = {};
   std::vector<Carried> carried = {};
+  std::vector<ResultType> types = {};
 };
 
 Result<ResultColumns> result_columns(output::DuckdbDatabase& database, std::string from) {
@@ -127,6 +162,7 @@ Result<ResultColumns> result_columns(output::DuckdbDatabase& database, std::stri
   for (std::size_t i = 0; i < output::duckdb().column_count(none.result()); ++i) {
     columns.names.emplace_back(output::duckdb().column_name(none.result(), i));
     columns.carried.push_back(carried_as(output::duckdb().column_type(none.result(), i)));
+    columns.types.push_back(result_type(output::duckdb().column_logical_type(none.result(), i), 0));
   }
   return columns;
 }
@@ -141,6 +177,10 @@ Result<void> push_result(DuckdbSession& session, std::string_view statement, Sql
     columns = result_columns(database, "FROM varve_pivot");
   }
   VARVE_TRY(columns);
+  for (const std::string& doubt : session.doubts()) {
+    sink.warning(doubt);
+  }
+  sink.types(columns->types);
   std::vector<SqlValue> values(columns->names.size());
   std::string casts;
   for (std::size_t i = 0; i < values.size(); ++i) {

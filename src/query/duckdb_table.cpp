@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "encoders/parquet/duckdb_rows.hpp"
+#include "io/unnamed_file.hpp"
 #include "query/kept_batches.hpp"
 
 namespace varve::query {
@@ -93,7 +94,8 @@ void choose_copy(BoundTable& bound, const std::vector<bool>& columns, DuckdbScan
   if (shared.copy && shared.copy->columns() == columns) {
     scan.copy = shared.copy;
   } else {
-    scan.new_copy = std::make_shared<KeptBatches>(*scan.schema, columns, repeated);
+    scan.new_copy = std::make_shared<KeptBatches>(*scan.schema, columns,
+                                                  repeated ? io::default_scratch_directory() : "");
   }
 }
 

@@ -13,8 +13,6 @@ namespace varve::query {
 
 namespace {
 
-constexpr std::size_t k_max_kept_bytes = std::size_t{8} << 20;
-
 void keep_value(const Column& column, std::size_t width, std::size_t row, base::ByteWriter& out) {
   if (column.layout == Column::Layout::absent || column.is_null(row)) {
     out.varint(0);
@@ -57,12 +55,11 @@ bool KeptBatches::add(const Batch& batch) {
     }
   }
   parts_.push_back({batch.rows, file_bytes_ + start, memory_.size() - start});
-  if (memory_.size() <= k_max_kept_bytes) {
+  if (memory_.size() <= memory_bytes_) {
     return true;
   }
-  if (may_spill_ && !file_) {
-    file_ = io::create_unnamed(io::posix_file_system(), io::default_scratch_directory())
-                .value_or(nullptr);
+  if (!scratch_directory_.empty() && !file_) {
+    file_ = io::create_unnamed(io::posix_file_system(), scratch_directory_).value_or(nullptr);
   }
   if (!file_ || !file_->write_at(memory_, file_bytes_)) {
     return false;

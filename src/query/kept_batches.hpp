@@ -16,11 +16,18 @@ namespace varve::query {
 // The const functions are thread-safe.
 class KeptBatches {
  public:
-  // `columns`: for each field, whether to keep it. With `may_spill`, what exceeds a few MiB goes to
-  // the default scratch directory.
-  KeptBatches(Schema schema, std::vector<bool> columns, bool may_spill)
-      : schema_(std::move(schema)), columns_(std::move(columns)), may_spill_(may_spill) {}
+  static constexpr std::size_t k_default_memory_bytes = std::size_t{8} << 20;
 
+  // `columns`: for each field, whether to keep it. What exceeds the memory goes to the directory,
+  // unless that is empty.
+  KeptBatches(Schema schema, std::vector<bool> columns, std::string scratch_directory,
+              std::size_t memory_bytes = k_default_memory_bytes)
+      : schema_(std::move(schema)),
+        columns_(std::move(columns)),
+        scratch_directory_(std::move(scratch_directory)),
+        memory_bytes_(memory_bytes) {}
+
+  std::size_t size() const { return parts_.size(); }
   const std::vector<bool>& columns() const { return columns_; }
   // False if there is no space for the batch. The copy is then useless.
   bool add(const Batch& batch);
@@ -36,7 +43,8 @@ class KeptBatches {
 
   Schema schema_;
   std::vector<bool> columns_;
-  bool may_spill_;
+  std::string scratch_directory_;
+  std::size_t memory_bytes_;
   std::vector<Part> parts_;
   std::unique_ptr<io::File> file_;
   std::uint64_t file_bytes_ = 0;

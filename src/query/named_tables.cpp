@@ -57,7 +57,8 @@ Result<NamedTable> find_table(const StoreSource& source, const std::string& name
               "unknown table '" + name + "'; use one of " + names);
 }
 
-std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
+std::vector<std::string> table_list(const StoreSource& source,
+                                    const std::vector<NamedTable>& named) {
   std::vector<std::string_view> names;
   std::ranges::transform(k_table_kinds, std::back_inserter(names),
                          [](TableKind kind) { return to_text(kind); });
@@ -67,7 +68,11 @@ std::string table_names(const StoreSource& source, const std::vector<NamedTable>
     }
   }
   std::ranges::transform(named, std::back_inserter(names), &NamedTable::name);
-  return fmt::format("{}", fmt::join(names, ", "));
+  return {names.begin(), names.end()};
+}
+
+std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named) {
+  return fmt::format("{}", fmt::join(table_list(source, named), ", "));
 }
 
 bool may_name(std::string_view statement, std::string_view name) {

@@ -28,6 +28,8 @@ StoreSource with_extra_columns(StoreSource source, std::string_view text);
 Result<NamedTable> find_table(const StoreSource& source, const std::string& name);
 
 // What a statement can name, views included, for messages.
+std::vector<std::string> table_list(const StoreSource& source,
+                                    const std::vector<NamedTable>& named);
 std::string table_names(const StoreSource& source, const std::vector<NamedTable>& named);
 
 // False if the statement cannot refer to the table, which then need not be opened. `name` is in

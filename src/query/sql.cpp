@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "query/sql_advice.hpp"
 #include "query/sql_connection.hpp"
 
 namespace varve::query {
@@ -32,6 +33,24 @@ SqlValue value_of(sqlite3_stmt* statement, int column) {
   }
 }
 
+// Returns the warnings about the statement's text.
+Result<std::vector<std::string>> push_types(SqlConnection& connection, sqlite3_stmt* statement,
+                                            SqlSink& sink) {
+  VARVE_ASSIGN(TimeUnits units, connection.time_units(sqlite3_sql(statement)));
+  units.result_unit_us.resize(static_cast<std::size_t>(sqlite3_column_count(statement)));
+  sink.time_units(units.result_unit_us);
+  std::vector<ResultType> types;
+  for (const std::int64_t unit_us : units.result_unit_us) {
+    types.push_back(unit_us == 0
+                        ? connection.declared_type(statement, static_cast<int>(types.size()))
+                        : ResultType{unit_us == 1 ? ResultKind::time : ResultKind::time_ms});
+  }
+  sink.types(types);
+  std::vector<std::string> doubts = connection.doubts(sqlite3_sql(statement));
+  doubts.push_back(units.warning);
+  return doubts;
+}
+
 Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSink& sink) {
   const int columns = sqlite3_column_count(statement);
   std::vector<std::string> names;
@@ -39,18 +58,18 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
     names.emplace_back(sqlite3_column_name(statement, i));
   }
   std::vector<SqlValue> values(static_cast<std::size_t>(columns));
-  VARVE_ASSIGN(const TimeUnits units, connection.time_units(sqlite3_sql(statement)));
-  if (!units.warning.empty()) {
-    sink.warning(units.warning);
-  }
-  sink.time_units(units.result_unit_us);
-  bool warned = false;
+  std::vector<std::string> warned;
+  const auto warn = [&](std::string_view text) {
+    if (!text.empty() && std::ranges::count(warned, text) == 0) {
+      sink.warning(warned.emplace_back(text));
+    }
+  };
+  VARVE_ASSIGN(const auto doubts, push_types(connection, statement, sink));
+  std::ranges::for_each(doubts, warn);
   for (bool first = true;; first = false) {
     VARVE_ASSIGN(const bool there, connection.step(statement));
-    if (!warned && !connection.time_warning().empty()) {
-      warned = true;
-      sink.warning(connection.time_warning());
-    }
+    warn(connection.time_warning());
+    warn(connection.missed_case() ? k_ascii_case_warning : "");
     if (first) {  // not where the statement fails at once
       VARVE_TRY(sink.columns(names));
     }
@@ -161,6 +180,16 @@ Result<std::optional<Verdict>> run_counting(StoreTables& tables, std::string_vie
 }
 
 }  // namespace
+
+Result<std::string> complete_statement(const StoreSource& source, std::string_view statement,
+                                       SqlEngine engine, const SqlParameters& parameters) {
+  if (engine == SqlEngine::sqlite && statement.size() > 1'000'000) {
+    return fail(ErrorCode::invalid_argument, "sql",
+                "sql: the statement is longer than 1,000,000 bytes");
+  }
+  VARVE_ASSIGN(const std::string expanded, expand_listing(source, statement, engine));
+  return bind_parameters(expanded, engine, parameters);
+}
 
 Result<Verdict> run_sql(StoreTables& tables, std::string_view statement, FindingSink& findings,
                         SqlSink& sink) {

@@ -6,18 +6,13 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
+#include "query/result_type.hpp"
+#include "query/sql_parameters.hpp"
 #include "query/store_tables.hpp"
 
 namespace varve::query {
-
-struct SqlBlob {
-  std::string_view bytes;
-};
-// NULL, INTEGER, REAL, TEXT (UTF-8), BLOB. Texts and blobs are borrowed until the next row.
-using SqlValue = std::variant<std::monostate, std::int64_t, double, std::string_view, SqlBlob>;
 
 class SqlSink {
  public:
@@ -26,11 +21,18 @@ class SqlSink {
   virtual Result<void> columns(std::span<const std::string> names) = 0;
   // False to stop.
   virtual Result<bool> row(std::span<const SqlValue> values) = 0;
-  // Called for a time in the statement that probably means a different one.
+  // Called for a part of the statement that probably does not do what was meant.
   virtual void warning(const std::string& /*text*/) {}
   // Called before columns() if times are integers: the microseconds per unit of each column, or 0.
   virtual void time_units(std::span<const std::int64_t> /*unit_us*/) {}
+  // Called before columns() if the engine knows more about the columns than their values show.
+  virtual void types(std::span<const ResultType> /*types*/) {}
 };
+
+// What the functions below take for a statement as a user writes it: with the values of its
+// parameters, and with `.tables` and `describe` as queries.
+Result<std::string> complete_statement(const StoreSource& source, std::string_view statement,
+                                       SqlEngine engine, const SqlParameters& parameters);
 
 // Runs the statement; gives the worst verdict of what its scans read. Findings on the way go to the
 // sink, each once. Errors: invalid_argument, reason "sql", for a statement that SQLite refuses or

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -13,6 +12,7 @@
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
 #include "query/row_counts.hpp"
+#include "query/sql_advice.hpp"
 #include "query/time_comparison.hpp"
 #include "query/time_function.hpp"
 
@@ -77,10 +77,16 @@ Result<void> SqlObserver::found(TableKind, Finding finding) {
 
 Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
                                                            SqlObserver& observer) {
-  std::unique_ptr<SqlConnection> out(new SqlConnection(observer));
-  int rc =
-      sqlite3_open_v2(":memory:", &out->connection_,
-                      SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
+  std::unique_ptr<SqlConnection> out(new SqlConnection(tables, observer));
+  int rc = sqlite3_open_v2(":memory:", &out->connection_,
+                           SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
+                           out->scratch_.name.c_str());
+  for (const TableKind kind : k_table_kinds) {
+    out->shapes_[std::string(to_text(kind))] = &tables.shape(kind);
+  }
+  if (rc == SQLITE_OK) {
+    rc = add_text_functions(out->connection_);
+  }
   if (rc == SQLITE_OK) {
     rc = add_tables(out->connection_, tables, observer);
   }
@@ -145,6 +151,7 @@ Result<void> SqlConnection::add_named_tables(std::string_view statement,
                  StoreTables::open(extra_columns ? with_extra_columns(table.source, *extra_columns)
                                                  : table.source));
     StoreTables& kept = *opened_.emplace_back(std::move(tables));
+    shapes_[table.name] = &kept.shape(table.kind);
     if (const int rc = add_table(connection_, table.name, kept, table.kind, observer_);
         rc != SQLITE_OK) {
       return error(rc);
@@ -159,7 +166,7 @@ Result<void> SqlConnection::execute(const std::string& text) {
 }
 
 // What a scan failed with is the better story than SQLite's.
-std::unexpected<Error> SqlConnection::error(int code) const {
+std::unexpected<Error> SqlConnection::error(int code, std::string_view statement) const {
   if (observer_.error()) {
     return std::unexpected(*observer_.error());
   }
@@ -174,8 +181,9 @@ std::unexpected<Error> SqlConnection::error(int code) const {
       if (text.starts_with("no such table: ")) {
         return refuse(text + "; the tables are " + table_names_);
       }
-      if (text.starts_with("no such column: ")) {
-        return refuse(text + "; `select name from pragma_table_xinfo('TABLE')` lists the columns");
+      if (text.starts_with("no such column: ") || text.starts_with("cannot join using column")) {
+        return refuse(text + known_columns(tables_.source(), statement, SqlEngine::sqlite) +
+                      "; `describe TABLE` or pragma_table_xinfo has the types");
       }
       return refuse(text.starts_with("sql: ") ? text.substr(5) : text);
   }
@@ -184,16 +192,16 @@ std::unexpected<Error> SqlConnection::error(int code) const {
 Result<Statement> SqlConnection::prepare(std::string_view text) {
   sqlite3_stmt* raw = nullptr;
   const char* tail = nullptr;
-  if (text.size() > 1'000'000) {
-    return refuse("the statement is longer than 1,000,000 bytes");
+  if (text.size() > INT32_MAX) {
+    return refuse("the values of the parameters are too long");
   }
   if (text.find('\0') != std::string_view::npos) {
     return refuse("the statement contains a NUL byte");
   }
-  // Only an IN can lose a collation.
-  std::string words(text);
-  std::ranges::replace_if(words, [](unsigned char c) { return std::isalpha(c) == 0; }, ' ');
-  observer_.set_names_collation(may_name(words, "collate") && may_name(words, " in "));
+  observer_.set_names_collation(hidden_collations(text).in_row_values);
+  if (depends_on_case_mapping(text) && watch_case_mapping(connection_, missed_case_) != SQLITE_OK) {
+    return error(sqlite3_errcode(connection_));
+  }
   const auto compile = [&] {
     return sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
   };
@@ -210,7 +218,7 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   }
   Statement statement(raw);
   if (rc != SQLITE_OK) {
-    return error(rc);
+    return error(rc, text);
   }
   if (!statement) {
     return refuse("no statement was given");
@@ -226,9 +234,39 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return refuse("only read-only statements are supported");
   }
   if (sqlite3_bind_parameter_count(raw) != 0) {
-    return refuse("bound parameters are not supported; write the values into the statement");
+    return refuse("write a parameter as ?, :name or $name");
   }
   return statement;
+}
+
+std::vector<std::string> SqlConnection::doubts(std::string_view statement) const {
+  std::vector<const TableShape*> used;
+  for (const auto& [table, shape] : observer_.shapes) {
+    used.push_back(shape);
+  }
+  return misleading_comparisons(statement, SqlEngine::sqlite, used);
+}
+
+ResultType SqlConnection::declared_type(sqlite3_stmt* statement, int column) const {
+  const char* const table = sqlite3_column_table_name(statement, column);
+  if (table == nullptr || !shapes_.contains(table)) {
+    return {};
+  }
+  const Schema& schema = *shapes_.at(table)->schema;
+  const int at = schema.find(sqlite3_column_origin_name(statement, column));
+  const Field field = at < 0 ? Field() : schema.fields[static_cast<std::size_t>(at)];
+  switch (field.type) {
+    case ColumnType::text:
+      return {ResultKind::text, field.text_list ? 1U : 0U};
+    case ColumnType::bytes:
+      return {ResultKind::bytes};
+    case ColumnType::boolean:
+      return {ResultKind::boolean};
+    case ColumnType::uint64:
+      return {ResultKind::unsigned_integer};
+    default:
+      return {};
+  }
 }
 
 bool SqlConnection::only_counts(std::string_view statement) const {

@@ -9,7 +9,10 @@
 #include <vector>
 
 #include "query/named_tables.hpp"
+#include "query/result_type.hpp"
 #include "query/sqlite_module.hpp"
+#include "query/sqlite_scratch.hpp"
+#include "query/sqlite_text.hpp"
 
 namespace varve::query {
 
@@ -73,17 +76,31 @@ class SqlConnection {
   Result<bool> step(sqlite3_stmt* statement);
   // The first warning of varve_time(), or "".
   const std::string& time_warning() const { return time_warning_; }
+  // Whether lower() or upper() has left a letter unchanged where that matters.
+  bool missed_case() const { return missed_case_; }
+  // See misleading_comparisons().
+  std::vector<std::string> doubts(std::string_view statement) const;
+  // The type of a result column that is a column of a table, times apart.
+  ResultType declared_type(sqlite3_stmt* statement, int column) const;
 
  private:
-  explicit SqlConnection(SqlObserver& observer) : observer_(observer) {}
+  // The tables of a join and their folds need the rest of the memory.
+  SqlConnection(StoreTables& tables, SqlObserver& observer)
+      : tables_(tables),
+        observer_(observer),
+        scratch_(tables.source().request.max_memory_bytes / 4) {}
   Result<void> execute(const std::string& text);
   // Opens and adds the named tables that the statement may use, in place of earlier ones.
   // `extra_columns`: see with_extra_columns(); nullopt for all.
   Result<void> add_named_tables(std::string_view statement,
                                 std::optional<std::string_view> extra_columns);
-  std::unexpected<Error> error(int code) const;
+  std::unexpected<Error> error(int code, std::string_view statement = {}) const;
 
+  StoreTables& tables_;
   SqlObserver& observer_;
+  SqliteScratch scratch_;
+  std::map<std::string, const TableShape*> shapes_;  // by the table's name
+  bool missed_case_ = false;
   std::vector<NamedTable> named_;
   std::vector<std::unique_ptr<StoreTables>> opened_;
   std::string table_names_;

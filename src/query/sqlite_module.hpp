@@ -42,7 +42,7 @@ class TableObserver {
   virtual void too_many_values() {}
   // Whether time columns are declared with the collation of time_comparison.hpp.
   virtual bool marks_times() const { return false; }
-  // Whether the statement being compiled is known to name a collation.
+  // Whether the statement being compiled may hide a collation in a row value (sql_text.hpp).
   virtual bool names_collation() const { return false; }
   // Whether the owner checks the units of a statement's times. Otherwise each table checks its own.
   virtual bool checks_units() const { return false; }

@@ -25,6 +25,7 @@ using DuckdbHandle = void*;  // every object of the interface
 using DuckdbDelete = void (*)(void*);
 using DuckdbCallback = void (*)(DuckdbHandle info);
 using DuckdbFill = void (*)(DuckdbHandle info, DuckdbHandle chunk);
+using DuckdbScalar = void (*)(DuckdbHandle info, DuckdbHandle chunk, DuckdbHandle result);
 using DuckdbIndex = std::uint64_t;
 
 // duckdb_type
@@ -37,6 +38,8 @@ enum DuckdbType : std::uint32_t {
   k_duckdb_uint64 = 9,
   k_duckdb_float = 10,
   k_duckdb_double = 11,
+  k_duckdb_timestamp = 12,
+  k_duckdb_date = 13,
   k_duckdb_int128 = 16,
   k_duckdb_text = 17,
   k_duckdb_bytes = 18,
@@ -77,6 +80,7 @@ struct DuckdbListEntry {
   X(14, void, destroy_result, DuckdbResult* result)                                            \
   X(15, const char*, column_name, DuckdbResult* result, DuckdbIndex column)                    \
   X(16, std::uint32_t, column_type, DuckdbResult* result, DuckdbIndex column)                  \
+  X(18, DuckdbHandle, column_logical_type, DuckdbResult* result, DuckdbIndex column)           \
   X(19, DuckdbIndex, column_count, DuckdbResult* result)                                       \
   X(21, const char*, result_error, DuckdbResult* result)                                       \
   X(25, void, free, void* pointer)                                                             \
@@ -92,6 +96,9 @@ struct DuckdbListEntry {
   X(156, DuckdbHandle, create_logical_type, std::uint32_t type)                                \
   X(158, void, logical_type_set_alias, DuckdbHandle type, const char* alias)                   \
   X(159, DuckdbHandle, create_list_type, DuckdbHandle type)                                    \
+  X(166, std::uint32_t, get_type_id, DuckdbHandle type)                                        \
+  X(173, DuckdbHandle, list_type_child_type, DuckdbHandle type)                                \
+  X(174, DuckdbHandle, array_type_child_type, DuckdbHandle type)                               \
   X(184, void, destroy_logical_type, DuckdbHandle* type)                                       \
   X(187, void, destroy_data_chunk, DuckdbHandle* chunk)                                        \
   X(190, DuckdbHandle, data_chunk_get_vector, DuckdbHandle chunk, DuckdbIndex column)          \
@@ -105,6 +112,14 @@ struct DuckdbListEntry {
   X(199, DuckdbHandle, list_vector_get_child, DuckdbHandle vector)                             \
   X(201, int, list_vector_set_size, DuckdbHandle vector, DuckdbIndex size)                     \
   X(202, int, list_vector_reserve, DuckdbHandle vector, DuckdbIndex size)                      \
+  X(209, DuckdbHandle, create_scalar_function, )                                               \
+  X(210, void, destroy_scalar_function, DuckdbHandle* function)                                \
+  X(211, void, scalar_function_set_name, DuckdbHandle function, const char* name)              \
+  X(215, void, scalar_function_add_parameter, DuckdbHandle function, DuckdbHandle type)        \
+  X(216, void, scalar_function_set_return_type, DuckdbHandle function, DuckdbHandle type)      \
+  X(218, void, scalar_function_set_function, DuckdbHandle function, DuckdbScalar compute)      \
+  X(219, int, register_scalar_function, DuckdbHandle connection, DuckdbHandle function)        \
+  X(221, void, scalar_function_set_error, DuckdbHandle info, const char* error)                \
   X(242, DuckdbHandle, create_table_function, )                                                \
   X(243, void, destroy_table_function, DuckdbHandle* function)                                 \
   X(244, void, table_function_set_name, DuckdbHandle function, const char* name)               \

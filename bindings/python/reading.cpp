@@ -121,7 +121,8 @@ class Store {
     return unwrap(
         store::get(*open(), key, render_of(payload, views_.source().open.options), findings));
   }
-  py::tuple sql(const std::string& statement, const ScanArguments& arguments,
+  py::tuple sql(const std::string& statement, const py::dict& parameters,
+                const ScanArguments& arguments,
                 const std::optional<std::string>& duckdb_installation,
                 const std::vector<std::string>& readable_paths,
                 std::optional<std::uint64_t> duckdb_memory_bytes, SharedFindings& findings) const {
@@ -133,7 +134,7 @@ class Store {
     source.open.options = source.request.options;
     source.readable_paths = readable_paths;
     source.duckdb_memory_bytes = duckdb_memory_bytes;
-    return run_statement(std::move(source), statement, duckdb_installation, findings);
+    return run_statement(std::move(source), statement, parameters, duckdb_installation, findings);
   }
 
   const Format& source_format() const { return *views_.source().format; }
@@ -325,6 +326,16 @@ void release_capsule(PyObject* capsule) {
   delete stream;
 }
 
+py::object as_capsule(std::unique_ptr<ArrowArrayStream> stream) {
+  PyObject* capsule = PyCapsule_New(stream.get(), "arrow_array_stream", release_capsule);
+  if (capsule == nullptr) {
+    stream->release(stream.get());
+    throw py::error_already_set();
+  }
+  static_cast<void>(stream.release());  // the capsule has it now
+  return py::reinterpret_steal<py::object>(capsule);
+}
+
 py::object arrow_stream(const Store& store, const ScanArguments& arguments,
                         const std::shared_ptr<SharedFindings>& findings) {
   auto stream = std::make_unique<ArrowArrayStream>();
@@ -341,13 +352,14 @@ py::object arrow_stream(const Store& store, const ScanArguments& arguments,
          poll_for_consumer},
         stream.get()));
   }
-  PyObject* capsule = PyCapsule_New(stream.get(), "arrow_array_stream", release_capsule);
-  if (capsule == nullptr) {
-    stream->release(stream.get());
-    throw py::error_already_set();
-  }
-  static_cast<void>(stream.release());  // the capsule has it now
-  return py::reinterpret_steal<py::object>(capsule);
+  return as_capsule(std::move(stream));
+}
+
+py::object result_stream(const std::vector<std::string>& names, const py::list& rows,
+                         const ResultTypes& types) {
+  auto stream = std::make_unique<ArrowArrayStream>();
+  export_result(names, rows, types, stream.get());
+  return as_capsule(std::move(stream));
 }
 
 py::bytes export_scan(const Store& store, const ScanArguments& arguments,
@@ -451,6 +463,7 @@ void define_reading(py::module_& module) {
              return py::make_tuple(py::bytes(document), own);
            })
       .def("sql", &Store::sql)
+      .def_static("result_stream", result_stream)
       .def("export", &export_scan)
       .def("arrow", &arrow_stream);
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")

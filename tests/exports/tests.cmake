@@ -13,6 +13,7 @@ if(TARGET varve_tool)
   varve_exports_test(postgres "${VARVE_PYTHON}" database_test.py Postgres)
   if(VARVE_BUILD_PYTHON)
     varve_exports_test(changes "${Python_EXECUTABLE}" changes_test.py)
+    varve_exports_test(analysis "${Python_EXECUTABLE}" ../python/test_analysis.py)
     if(TARGET varve_sqlite AND NOT VARVE_SANITIZE)
       set_property(TEST exports.changes APPEND PROPERTY
         ENVIRONMENT "VARVE_SQLITE=$<TARGET_FILE:varve_sqlite>")

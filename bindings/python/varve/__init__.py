@@ -206,11 +206,13 @@ class Store:
         scan = self.table(several[0] if several else str(table), **arguments)
         return _follow.follow(scan, several, cursor, start, idle_exit, allow_gap)
 
-    def sql(self, statement: str, *, engine: str = "sqlite", allow_read: typing.Any = (),
+    def sql(self, statement: str, parameters: typing.Any = None, *,
+            engine: str = "sqlite", allow_read: typing.Any = (),
             strict: bool = False, partial: bool = False, threads: int = 0,
             duckdb_memory_bytes: int | None = None, **options: typing.Any) -> SqlResult:
         """Runs one reading statement over the tables of `varve sql`, and returns all its rows in
-        memory. `engine` is "sqlite" or "duckdb"; the latter may also read the files and directories
+        memory. `parameters` is a sequence of values for `?`, or a mapping for `:name`.
+        `engine` is "sqlite" or "duckdb"; the latter may also read the files and directories
         in `allow_read`, and has `duckdb_memory_bytes` as its limit (0 is 80 % of the memory).
         Skipped damage raises a DamageWarning, or varve.Error with `strict`. With
         `partial`, `state` replays the readable records even if the format rejects the log. Other
@@ -218,7 +220,8 @@ class Store:
         if options.get("lexicon"):
             options["lexicon"] = _arguments.joined_paths(options["lexicon"])
         scan = self.scan(strict=strict, partial=partial, threads=threads or self._source.threads)
-        return _sql.run(scan, statement, engine, allow_read, duckdb_memory_bytes, options)
+        return _sql.run(scan, statement, parameters, engine, allow_read,
+                        duckdb_memory_bytes, options)
 
     def plan(self, **arguments):
         """What a scan with these arguments would read and why, for formats that plan (jss)."""

@@ -4,18 +4,22 @@
 from __future__ import annotations
 
 import dataclasses
+import datetime
 import json
+import numbers
 import os
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import _damage, _varve
-from ._arguments import as_list, named_values
+from ._arguments import as_list, microseconds, named_values
 from ._scan import Scan
 
 if TYPE_CHECKING:
     import pandas
+    import polars
+    import pyarrow
 
 _PACKAGE = os.path.dirname(os.path.abspath(__file__))
 _EXTENSIONS = {"sqlite": "varve_sqlite.so", "duckdb": "varve.duckdb_extension"}
@@ -27,7 +31,8 @@ class SqlResult:
     """The result of `Store.sql`. Iterate for dicts. `rows` has the same values as tuples, in the
     order of `columns`, where a repeated name has a number ("seq:2", or "seq_1" with DuckDB). A
     value is None, an int, a float, a str or bytes. DuckDB gives times, and integers beyond 64
-    signed bits, as text. `findings` lists what the scans found, as dicts."""
+    signed bits, as text. `findings` lists what the scans found, as dicts. As an Arrow stream,
+    the result has times, lists and booleans."""
 
     columns: list[str]
     rows: list[tuple[Any, ...]]
@@ -42,16 +47,62 @@ class SqlResult:
     def __repr__(self) -> str:
         return f"<varve.SqlResult rows={len(self)}, columns={self.columns}>"
 
-    def to_pandas(self) -> pandas.DataFrame:
-        """The rows as a pandas DataFrame. Integers stay exact where values are missing."""
+    def __arrow_c_stream__(self, requested_schema: object | None = None) -> object:
+        return _varve.Store.result_stream(self.columns, self.rows, vars(self).get("_types", []))
+
+    def to_arrow(self) -> pyarrow.Table:
+        """The rows as a pyarrow Table."""
+        import pyarrow
+
+        return pyarrow.table(self)
+
+    def to_polars(self) -> polars.DataFrame:
+        """The rows as a Polars DataFrame."""
+        import polars
+
+        return polars.DataFrame(self)
+
+    def to_pandas(self, *, typed: bool = False) -> pandas.DataFrame:
+        """The values of `rows` as a pandas DataFrame. Integers stay exact where values are missing.
+        With `typed`, it has times, lists and booleans as a scan's frame does, and needs pyarrow."""
         import pandas
 
+        if typed:
+            from ._pandas import to_frame
+
+            return to_frame(self.to_arrow())
         columns = {}
         for index, name in enumerate(self.columns):
             values = [row[index] for row in self.rows]
             types = {_PANDAS_TYPES.get(type(one), "object") for one in values if one is not None}
             columns[name] = pandas.Series(values, dtype=types.pop() if len(types) == 1 else object)
         return pandas.DataFrame(columns)
+
+
+def _parameter(value: Any) -> object:
+    """The value as the native module takes it, where a time is a tuple of its microseconds."""
+    if isinstance(value, datetime.date) or type(value).__name__ == "datetime64":
+        return (microseconds(value),)
+    if value is None or isinstance(value, (bool, str)):
+        return value
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)
+    if isinstance(value, numbers.Integral):
+        if not -(2**63) <= int(value) < 2**63:
+            raise OverflowError(f"the parameter {value} exceeds 64 signed bits; pass it as text")
+        return int(value)
+    if isinstance(value, numbers.Real):
+        return float(value)
+    if isinstance(value, Iterable) and not isinstance(value, Mapping):
+        return [_parameter(element) for element in value]
+    raise TypeError(f"a parameter cannot be of the type {type(value).__name__}")
+
+
+def _named_parameters(given: Any) -> dict[str, object]:
+    if isinstance(given, (str, bytes)) or not isinstance(given, Iterable):
+        raise TypeError("parameters must be a sequence or a mapping, such as [value]")
+    pairs = given.items() if isinstance(given, Mapping) else enumerate(given, 1)
+    return {str(name): _parameter(value) for name, value in pairs}
 
 
 def _check_engine(engine: str) -> None:
@@ -72,6 +123,7 @@ def extension_path(engine: Literal["sqlite", "duckdb"]) -> str:
 def run(
     scan: Scan,
     statement: str,
+    parameters: object,
     engine: str,
     allow_read: object,
     memory_bytes: int | None,
@@ -92,9 +144,14 @@ def run(
     found = _varve.Findings()
     duckdb = os.fsencode(_PACKAGE) if engine == "duckdb" else None
     arguments = scan._with(filters=named)._arguments
-    columns, rows, doubts = store.sql(statement, arguments, duckdb, readable, memory_bytes, found)
-    for text in doubts:
+    values = _named_parameters(() if parameters is None else parameters)
+    columns, rows, doubts, types = store.sql(
+        statement, values, arguments, duckdb, readable, memory_bytes, found
+    )
+    for text in dict.fromkeys(doubts):
         warnings.warn(text, stacklevel=3)
     findings = json.loads(found.json())
     _damage.report(scan._source.path, findings, scan._request.strict)
-    return SqlResult(columns, rows, findings)
+    result = SqlResult(columns, rows, findings)
+    vars(result)["_types"] = types  # not a field, because programs unpack those
+    return result

@@ -223,4 +223,10 @@ Result<void> export_arrow_array(Batch batch, const ArrowNode& root, ArrowArray* 
   return {};
 }
 
+void make_arrow_array(ArrowArray* out, std::size_t rows, std::shared_ptr<const void> owner,
+                      std::initializer_list<const void*> buffers, std::size_t children) {
+  set_buffers(out, begin(out, rows, std::move(owner), children), buffers);
+  out->null_count = *buffers.begin() != nullptr ? -1 : 0;
+}
+
 }  // namespace varve::output

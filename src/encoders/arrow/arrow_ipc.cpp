@@ -30,13 +30,18 @@ constexpr std::uint8_t k_dictionary_message = 2;
 constexpr std::uint8_t k_record_message = 3;
 // Type
 constexpr std::uint8_t k_type_int = 2;
+constexpr std::uint8_t k_type_float = 3;
 constexpr std::uint8_t k_type_binary = 4;
 constexpr std::uint8_t k_type_utf8 = 5;
 constexpr std::uint8_t k_type_bool = 6;
+constexpr std::uint8_t k_type_date = 8;
 constexpr std::uint8_t k_type_timestamp = 10;
 constexpr std::uint8_t k_type_list = 12;
 constexpr std::uint8_t k_type_struct = 13;
 constexpr std::int16_t k_microsecond = 2;
+constexpr std::int16_t k_double_precision = 2;
+constexpr std::int16_t k_day = 0;
+constexpr std::int16_t k_default_date_unit = 1;
 
 constexpr std::string_view k_continuation{"\xFF\xFF\xFF\xFF", 4};
 constexpr std::string_view k_zeros{"\0\0\0\0\0\0\0\0", 8};
@@ -68,8 +73,8 @@ class Table {
  public:
   explicit Table(Builder& builder) : builder_(builder), start_(builder.StartTable()) {}
   template <class T>
-  Table& value(unsigned field, T value) {
-    builder_.AddElement<T>(slot(field), value, T{});
+  Table& value(unsigned field, T value, T by_default = {}) {
+    builder_.AddElement<T>(slot(field), value, by_default);
     return *this;
   }
   template <class T>
@@ -112,6 +117,15 @@ std::pair<std::uint8_t, AnyOffset> make_type(Builder& builder, std::string_view 
   if (format == "tsu:UTC") {
     const auto zone = builder.CreateString("UTC");
     return {k_type_timestamp, Table(builder).value(0, k_microsecond).offset(1, zone).end()};
+  }
+  if (format == "tsu:") {
+    return {k_type_timestamp, Table(builder).value(0, k_microsecond).end()};
+  }
+  if (format == "tdD") {
+    return {k_type_date, Table(builder).value(0, k_day, k_default_date_unit).end()};
+  }
+  if (format == "g") {
+    return {k_type_float, Table(builder).value(0, k_double_precision).end()};
   }
   if (integer_bits(format[0]) != 0) {
     return {k_type_int, make_int(builder, format[0])};
@@ -238,7 +252,10 @@ struct ArrowIpcWriter::Body {
     } else if (format == 'b') {
       add_buffer(array.buffers[1], (rows + 7) / 8);
     } else {
-      const std::size_t bits = format == 't' ? 64 : static_cast<std::size_t>(integer_bits(format));
+      const std::size_t bits = std::string_view(schema.format) == "tdD" ? 32
+                               : format == 't' || format == 'g'
+                                   ? 64
+                                   : static_cast<std::size_t>(integer_bits(format));
       add_buffer(array.buffers[1], rows * bits / 8);
     }
   }

@@ -140,4 +140,9 @@ void export_arrow_schema(const Schema& schema, const ArrowNode& root, ArrowSchem
   export_schema_node(schema, root, root.text, out);
 }
 
+void make_arrow_schema(ArrowSchema* out, std::string name, const char* format,
+                       std::size_t children) {
+  fill(out, std::move(name), format, true, children);
+}
+
 }  // namespace varve::output

@@ -15,7 +15,8 @@ namespace {
 // A column, or the struct of its members.
 std::string expression(const Schema& schema, const ArrowNode& node) {
   if (node.field >= 0) {
-    return base::in_quotes(schema.fields[static_cast<std::size_t>(node.field)].name, '"');
+    return base::in_quotes(schema.fields[static_cast<std::size_t>(node.field)].name, '"') +
+           node.cast;
   }
   std::string members;
   for (const ArrowNode& child : node.children) {

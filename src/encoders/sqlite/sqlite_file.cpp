@@ -151,7 +151,7 @@ struct SqliteFile::Impl {
       const Field& field = request.schema->fields[at];
       names += fmt::format("{}{}", names.empty() ? "" : ", ", base::in_quotes(field.name));
       columns += fmt::format("{}{} {}", columns.empty() ? "" : ", ", base::in_quotes(field.name),
-                             model::sqlite_type(field.type));
+                             request.declares_types ? model::sqlite_type(field.type) : "");
       values += values.empty() ? "?" : ", ?";
     }
     VARVE_TRY(
@@ -193,8 +193,8 @@ struct SqliteFile::Impl {
     for (std::size_t row = 0; row < batch.rows; ++row) {
       int place = 0;
       for (const std::size_t at : request.columns) {
-        if (bind_sqlite_value(insert.get(), ++place, request.schema->fields[at].type,
-                              batch.columns[at], row) != SQLITE_OK) {
+        if (request.bind(insert.get(), ++place, request.schema->fields[at].type, batch.columns[at],
+                         row) != SQLITE_OK) {
           return error();
         }
       }

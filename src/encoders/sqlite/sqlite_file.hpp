@@ -26,6 +26,9 @@ struct SqliteFileRequest {
   std::vector<std::string> indexed;  // columns that get an index in the end
   // Whether each transaction is to survive a crash of the machine; else only finish() is.
   bool durable = false;
+  // For values that a batch has no type for.
+  bool declares_types = true;
+  decltype(&bind_sqlite_value) bind = bind_sqlite_value;
 };
 
 // Integers, times and booleans become INTEGER, text TEXT, bytes BLOB; an integer above 2^63-1

@@ -1,9 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve sql`: a question to a store in SQL.
+#include <sqlite3.h>
+
+#include <charconv>
+
+#include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
 #include "cli/text_input.hpp"
 #include "exports/export_parquet.hpp"
+#include "exports/result_file.hpp"
+#include "io/unnamed_file.hpp"
 #include "model/options.hpp"
+#include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
 
@@ -61,43 +70,117 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   return query::StoreTables::open(std::move(source));
 }
 
-Result<int> run_statement(Session& session, const Target& target, query::StoreTables& tables,
-                          std::string_view statement) {
-  VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  const auto output = make_sql_output(session);
-  FindingPrinter findings(session, target.path, limit);
-  const auto verdict = uses_duckdb(session)
-                           ? query::run_duckdb_sql(tables.source(), statement, findings, *output)
-                           : query::run_sql(tables, statement, findings, *output);
-  // What there is of rows stands before what is said about them.
-  const auto finished = output->finish();
-  session.out().flush();
-  findings.finish();
-  VARVE_TRY(verdict);
-  VARVE_TRY(finished);
-  return exit_code(*verdict);
+// Only a plain integer or decimal is a number: 007 and '7' are text.
+query::SqlParameter typed_parameter(const std::string& text) {
+  if (const auto number = base::whole_number<std::int64_t>(text);
+      number && std::to_string(*number) == text) {
+    return {*number};
+  }
+  double real = 0;
+  const char* const end = text.data() + text.size();
+  if (text.contains('.') && std::from_chars(text.data(), end, real).ptr == end) {
+    return {real};
+  }
+  const bool quoted = text.size() > 1 && text.starts_with('\'') && text.ends_with('\'');
+  return {quoted ? text.substr(1, text.size() - 2) : text};
 }
 
-Result<int> sql(Session& session, const std::string& path) {
-  if (session.json() && session.has("csv")) {
-    return fail(ErrorCode::invalid_argument, "usage", "sql: give either --json or --csv, not both");
+Result<query::SqlParameters> parameters_of(const Session& session) {
+  query::SqlParameters parameters;
+  for (const std::string& pair : session.arguments().values("param")) {
+    const std::size_t sign = pair.find('=');
+    if (sign == 0 || sign == std::string::npos) {
+      return fail(ErrorCode::invalid_argument, "usage", "--param takes NAME=VALUE");
+    }
+    parameters[pair.substr(0, sign)] = typed_parameter(pair.substr(sign + 1));
   }
-  if (session.has("spreadsheet") && !session.has("csv")) {
-    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
+  return parameters;
+}
+
+// The form of the file that -o names. Without one, that of --json or --csv, or "".
+Result<std::string> result_form(const Session& session) {
+  const Arguments& arguments = session.arguments();
+  const std::string flag = session.json() ? "jsonl" : session.has("csv") ? "csv" : "";
+  if (!session.has("output")) {
+    if (session.has("to") || session.has("force")) {
+      return fail(ErrorCode::invalid_argument, "usage", "--to and --force need -o FILE");
+    }
+    return flag;
   }
-  if (session.has("allow-read") && !uses_duckdb(session)) {
+  const std::string form =
+      exports::export_form({arguments.value("to"), arguments.value("output")}).value_or(flag);
+  if (form.empty() || (!flag.empty() && form != flag)) {
     return fail(ErrorCode::invalid_argument, "usage",
-                "--allow-read applies only to --engine duckdb");
+                "-o needs a local file and one form: an ending such as .parquet or .csv, or --to");
   }
-  if (session.has("int64") && !session.json()) {
-    session.warn_once("--int64 has no effect without --json");
+  return form;
+}
+
+// One statement, ready to run.
+struct SqlRun {
+  Session& session;
+  const Target& target;
+  query::StoreTables& tables;
+  const std::string& statement;
+
+  // `output` is the sink, if that holds text back.
+  Result<Verdict> into(query::SqlSink& sink, SqlOutput* output) const {
+    VARVE_ASSIGN(const std::size_t limit, max_findings(session));
+    FindingPrinter findings(session, target.path, limit);
+    auto verdict = uses_duckdb(session)
+                       ? query::run_duckdb_sql(tables.source(), statement, findings, sink)
+                       : query::run_sql(tables, statement, findings, sink);
+    // What there is of rows stands before what is said about them.
+    const auto finished = output != nullptr ? output->finish() : Result<void>();
+    session.out().flush();
+    findings.finish();
+    VARVE_TRY(verdict);
+    VARVE_TRY(finished);
+    return verdict;
   }
-  if (uses_duckdb(session)) {
-    VARVE_TRY(exports::load_parquet_writer({}));
+
+  Result<Verdict> write(const std::string& form, exports::StagedOutput& file) const {
+    if (form == "csv" || form == "jsonl") {
+      const auto output = make_sql_text(session, form == "jsonl", file);
+      return into(*output, output.get());
+    }
+    exports::ResultTable table(
+        session.arguments().value("scratch-dir", io::default_scratch_directory()));
+    VARVE_ASSIGN(const Verdict verdict, into(table, nullptr));
+    for (const std::string& warning : table.warnings) {
+      session.warn_once(warning);
+    }
+    VARVE_TRY(table.finish());
+    VARVE_TRY(exports::write_result(table, form, target.threads,
+                                    {{"varve.source", target.path},
+                                     {"varve.verdict", std::string(to_text(verdict))},
+                                     {"varve.version", std::string(version())}},
+                                    file));
+    return verdict;
   }
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
-  VARVE_ASSIGN(const std::string statement, statement_of(session));
+
+  Result<int> save(const std::string& form) const {
+    const std::string path = session.arguments().value("output");
+    const auto file = exports::StagedOutput::create(
+        session.context().files, session.context().environment, path, session.has("force"));
+    if (!file) {
+      return report(session, file.error());
+    }
+    const RemoveWhenInterrupted staged((*file)->path());
+    const auto verdict = write(form, **file);
+    const auto done =
+        verdict ? exports::publish_result(form, **file) : std::unexpected(verdict.error());
+    return done ? Result<int>(exit_code(*verdict))
+                : std::unexpected((*file)->explain(done.error(), path));
+  }
+};
+
+Result<int> run_statement(Session& session, const Target& target, std::string_view written) {
+  VARVE_ASSIGN(const auto parameters, parameters_of(session));
   VARVE_ASSIGN(const auto tables, open_tables(session, target));
+  const auto engine = uses_duckdb(session) ? query::SqlEngine::duckdb : query::SqlEngine::sqlite;
+  VARVE_ASSIGN(const std::string statement,
+               query::complete_statement(tables->source(), written, engine, parameters));
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, uses_duckdb(session)
                                       ? query::plan_duckdb_sql(tables->source(), statement)
@@ -105,7 +188,69 @@ Result<int> sql(Session& session, const std::string& path) {
     session.print_json(plan);
     return k_done;
   }
-  return run_statement(session, target, *tables, statement);
+  const SqlRun ready{session, target, *tables, statement};
+  if (session.has("output")) {
+    VARVE_ASSIGN(const std::string form, result_form(session));
+    return ready.save(form);
+  }
+  const auto output = make_sql_output(session);
+  VARVE_ASSIGN(const Verdict verdict, ready.into(*output, output.get()));
+  return exit_code(verdict);
+}
+
+// Returns the exit code of the last statement. A terminal delivers one line per read.
+Result<int> prompt_for_statements(Session& session, const Target& target) {
+  session.message("end a statement with `;`. Try `.tables` and `describe TABLE;`. Ctrl-D quits.");
+  TextInput input("-", session.context().input);
+  std::string typed;
+  int code = k_done;
+  for (bool ended = false; !ended;) {
+    await_input(session, true);
+    session.out().flush();
+    session.err().print(typed.empty() ? "sql> " : "...> ");
+    session.err().flush();
+    VARVE_ASSIGN(const InputEvent line, input.read(Deadline::max()));
+    await_input(session, false);
+    ended = line.status == InputStatus::end;
+    session.err().print(ended ? "\n" : "");
+    const query::SqlTokens tokens(typed += line.text, query::SqlEngine::sqlite);
+    const bool dotted = tokens[0].is({"."});
+    if (tokens[dotted ? 1 : 0].is({"quit", "exit"})) {
+      break;
+    }
+    if (tokens.size() != 0 && (ended || dotted || sqlite3_complete(typed.c_str()) != 0)) {
+      const auto done = run_statement(session, target, std::exchange(typed, {}));
+      code = done ? *done : session.report(done.error(), target.path);
+    }
+  }
+  return code;
+}
+
+Result<int> sql(Session& session, const std::string& path) {
+  if (session.json() && session.has("csv")) {
+    return fail(ErrorCode::invalid_argument, "usage", "sql: give either --json or --csv, not both");
+  }
+  VARVE_ASSIGN(const std::string form, result_form(session));
+  if (session.has("spreadsheet") && form != "csv") {
+    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
+  }
+  if (session.has("allow-read") && !uses_duckdb(session)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--allow-read applies only to --engine duckdb");
+  }
+  if (session.has("int64") && form != "jsonl") {
+    session.warn_once("--int64 has no effect without --json");
+  }
+  if (uses_duckdb(session) || form == "parquet") {
+    VARVE_TRY(exports::load_parquet_writer({}));
+  }
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  if (session.arguments().operands.size() == 1 && !session.has("output") &&
+      terminal::is_terminal(session.context().input)) {
+    return prompt_for_statements(session, target);
+  }
+  VARVE_ASSIGN(const std::string statement, statement_of(session));
+  return run_statement(session, target, statement);
 }
 
 const Registration k_sql({
@@ -121,11 +266,14 @@ const Registration k_sql({
         "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, URIs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
         "and unused columns are not decoded. varve_time('1h ago') converts any time "
-        "that --since accepts to microseconds.\n\n"
+        "that --since accepts to microseconds, and icontains(text, 'word') searches text in any "
+        "language without regard to case. `.tables` and `describe TABLE` list tables and "
+        "columns.\n\n"
         "On a damaged store, the query covers every record that is verified intact, each gap is "
         "reported on stderr, and the exit code is 2.",
     .operands = {{"STORE", "file or directory of any format"},
-                 {"QUERY", "the statement; read from stdin if omitted or `-`", true}},
+                 {"QUERY", "the statement; if omitted or `-`, it is read from stdin or a prompt",
+                  true}},
     .examples =
         {{"sql events.jss 'select collection, count(*) from log group by 1 order by 2 desc'",
           "count the records in each collection"},
@@ -143,6 +291,11 @@ const Registration k_sql({
                 {"duckdb-memory", "SIZE",
                  "duckdb: its own limit, instead of --max-memory: at least 64M per thread, or 0 "
                  "for 80 % of the memory"},
+                {"param", "NAME=VALUE", "the value of :NAME in the statement", 0, true},
+                {"output", "FILE", "write the result to a new file", 'o', false, "", false, true},
+                {"to", "FORM", "-o: what to write (default: by the ending of FILE)", 0, false,
+                 "arrow csv feather jsonl parquet sqlite"},
+                {"force", "", "-o: replace the file"},
                 {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},

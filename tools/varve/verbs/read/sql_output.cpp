@@ -31,7 +31,7 @@ void append_real(std::string& out, double value) {
 
 class JsonOutput final : public SqlOutput {
  public:
-  explicit JsonOutput(Session& session) : SqlOutput(session) {}
+  JsonOutput(Session& session, output::ByteSink& out) : SqlOutput(session), out_(out) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& key : query::distinct_names(names)) {
@@ -52,7 +52,7 @@ class JsonOutput final : public SqlOutput {
       append(values[i]);
     }
     line_ += "}\n";
-    return session_.out().write(line_);
+    return out_.write(line_);
   }
 
  private:
@@ -73,13 +73,15 @@ class JsonOutput final : public SqlOutput {
     }
   }
 
+  output::ByteSink& out_;
   std::vector<std::string> keys_;
   std::string line_;
 };
 
 class CsvOutput final : public SqlOutput {
  public:
-  explicit CsvOutput(Session& session) : SqlOutput(session), guard_(session.has("spreadsheet")) {}
+  CsvOutput(Session& session, output::ByteSink& out)
+      : SqlOutput(session), out_(out), guard_(session.has("spreadsheet")) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
@@ -87,7 +89,7 @@ class CsvOutput final : public SqlOutput {
       guard_.append_text(line_, name);
     }
     line_ += "\r\n";
-    VARVE_TRY(session_.out().write(line_));
+    VARVE_TRY(out_.write(line_));
     return {};
   }
   Result<bool> row(std::span<const SqlValue> values) override {
@@ -97,7 +99,7 @@ class CsvOutput final : public SqlOutput {
       append(values[i]);
     }
     output::end_csv_line(line_, 0);
-    return session_.out().write(line_);
+    return out_.write(line_);
   }
   Result<void> finish() override {
     if (guard_.wrote_formula()) {
@@ -120,6 +122,7 @@ class CsvOutput final : public SqlOutput {
     }
   }
 
+  output::ByteSink& out_;
   output::FormulaGuard guard_;
   std::string line_;
 };
@@ -292,12 +295,16 @@ class TableOutput final : public SqlOutput {
 
 }  // namespace
 
-std::unique_ptr<SqlOutput> make_sql_output(Session& session) {
-  if (session.json()) {
-    return std::make_unique<JsonOutput>(session);
+std::unique_ptr<SqlOutput> make_sql_text(Session& session, bool json, output::ByteSink& out) {
+  if (json) {
+    return std::make_unique<JsonOutput>(session, out);
   }
-  if (session.has("csv")) {
-    return std::make_unique<CsvOutput>(session);
+  return std::make_unique<CsvOutput>(session, out);
+}
+
+std::unique_ptr<SqlOutput> make_sql_output(Session& session) {
+  if (session.json() || session.has("csv")) {
+    return make_sql_text(session, session.json(), session.out());
   }
   return std::make_unique<TableOutput>(session);
 }

@@ -22,5 +22,7 @@ class SqlOutput : public query::SqlSink {
 
 // By --json and --csv; the session outlives it.
 std::unique_ptr<SqlOutput> make_sql_output(Session& session);
+// JSON Lines or CSV into `out`, which outlives it too.
+std::unique_ptr<SqlOutput> make_sql_text(Session& session, bool json, output::ByteSink& out);
 
 }  // namespace varve::cli

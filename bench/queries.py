@@ -5,6 +5,9 @@
 The unit is the time that libzstd needs for the archive's blocks. The first five questions are
 those that ClickHouse's JSONBench asks of Bluesky events. Runs in the Python of scripts/data-python
 and needs VARVE_DUCKDB_EXTENSION. The engines must agree on every answer.
+
+First come the sixteen questions of analyses.sql, on the archive and on exported tables. To run only
+those, pass `--only analyses`.
 """
 
 import csv
@@ -59,6 +62,12 @@ PARQUET_VIEWS = {
     "likes_log": "select kind, record ->> '$.subject.uri' as subject_uri from log "
     "where collection = 'app.bsky.feed.like'",
 }
+# What the sixteen questions need, as the options of an export.
+ANALYSED_TABLES = {
+    "log": ["--columns", EXPORT_COLUMNS],
+    "state": ["--collection", "app.bsky.graph.listitem", "--columns", "collection,record"],
+    "posts": ["--columns", "uri,did,seq,text,langs,tags,links,reply_parent_uri,image_alts"],
+} | {name: [] for name in ("likes", "reposts", "follows", "blocks", "accounts")}
 
 
 def processor_seconds() -> float:
@@ -84,7 +93,7 @@ def program(archive: pathlib.Path, name: str, dialect: dict[str, str]) -> Engine
 def database(views: dict[str, str], extension: str = "") -> Engine:
     settings = {"threads": 1, "allow_unsigned_extensions": True}
     connection = duckdb.connect(config=settings | {"autoinstall_known_extensions": False})
-    connection.execute("set enable_progress_bar = false")
+    connection.execute("set enable_progress_bar = false; set TimeZone = 'UTC'")
     if extension:
         connection.load_extension(extension)
     for name, view in views.items():
@@ -92,15 +101,58 @@ def database(views: dict[str, str], extension: str = "") -> Engine:
 
     def ask(question: str) -> Answer:
         rows = connection.execute(question.format(**DUCKDB)).fetchall()
-        return [[str(value) for value in row] for row in rows]
+        return [["" if value is None else str(value) for value in row] for row in rows]
 
     return ask
+
+
+def export_tables(archive: pathlib.Path, directory: str) -> Engine:
+    files = {name: f"{directory}/{name}.parquet" for name in ANALYSED_TABLES}
+    for name, words in ANALYSED_TABLES.items():
+        export = [VARVE, "export", str(archive), "--table", name, "--threads", "1", *words]
+        subprocess.check_call([*export, "-o", files[name]])
+    return database({name: f"from '{file}'" for name, file in files.items()})
+
+
+def measure_analyses(archive: pathlib.Path, rounds: int, report: Report) -> None:
+    direct = program(archive, "duckdb", DUCKDB)
+    [[follower]] = direct("select did from follows group by 1 order by count(*) desc, 1 limit 1")
+    text = pathlib.Path(__file__).with_name("analyses.sql").read_text(encoding="utf-8")
+    parts = text.replace("DID", follower).split("\n\n-- ")[1:]
+    questions = dict(part.split("\n", 1) for part in parts)
+    exports = []
+    times: dict[str, list[tuple[float, float]]] = {title: [] for title in questions}
+    for _round in range(rounds):
+        with scratch_directory() as scratch:
+            began = processor_seconds()
+            exported = export_tables(archive, scratch)
+            exports.append(processor_seconds() - began)
+            for title, question in questions.items():
+                (ours, answer), (theirs, wanted) = (timed(e, question) for e in (direct, exported))
+                if answer != wanted:
+                    raise SystemExit(f"the archive and its export disagree about {title}")
+                times[title].append((ours, theirs))
+    print("| question | sql --engine duckdb | DuckDB on Parquet |\n|---|---|---|")
+    on_archive = on_parquet = 0.0
+    for title, pairs in times.items():
+        ours, theirs = map(statistics.median, zip(*pairs, strict=True))
+        on_archive, on_parquet = on_archive + ours, on_parquet + theirs
+        print(f"| {title} | {ours:.2f} s | {theirs:.2f} s |")
+    print()
+    export = statistics.median(exports)
+    report.note("analyses on the archive", on_archive, "s")
+    report.note("analyses on Parquet", on_parquet, "s")
+    report.note("export for the analyses", export, "s")
+    report.note("analyses against export and Parquet", on_archive / (export + on_parquet), "times")
+    report.note("break-even", export * len(questions) / (on_archive - on_parquet), "questions")
 
 
 def main() -> None:
     arguments = options(__doc__).parse_args()
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     archive, report = DATA / "2m", Report("queries")
+    if arguments.only in ("", "analyses"):
+        measure_analyses(archive, arguments.rounds, report)
     with scratch_directory() as scratch:
         parquet = pathlib.Path(scratch, "log.parquet")
         export = [VARVE, "export", str(archive), "--columns", EXPORT_COLUMNS, "--threads", "1"]

@@ -50,6 +50,7 @@ def measure_bytes(report: Report) -> None:
             "newest 50": "text from posts order by seq desc limit 50",
             "max(seq)": "max(seq) from posts",
             "limit 3": "text from posts limit 3",
+            "aggregate": "sum(length(text)) from posts",
             "join": "count(*) from likes join posts on subject_uri = posts.uri",
         }.items():
             lines, read, _ = ask(engine, "select " + statement)

@@ -70,7 +70,7 @@ class Machine:
             elif block.language == "python":
                 shop = pages.block("docs/queue/first-job.md", "The application", "python")
                 (ROOT / "opt/app/shop.py").write_text(re.sub(r"app = .*", block.text, shop))
-            elif block.language == "sh":
+            elif block.tested_by == "tests/install/deploy.py":
                 printed = self.run(block.text)
         if result not in printed.splitlines()[-1]:
             raise SystemExit(f"{name} ended with {printed!r}, not with {result!r}")

@@ -169,6 +169,26 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
   }
 }
 
+bool DatabaseLayout::Table::keeps(const SqlRow& row) const {
+  const auto& text = row.batch->columns[text_field];
+  return searches.empty() || std::ranges::any_of(searches, [&](const query::TextSearch& search) {
+           return !text.is_null(row.row) && search.found_in(text.bytes(row.row));
+         });
+}
+
+Result<void> DatabaseLayout::select_texts(const std::vector<std::string>& needles) {
+  bool applies = needles.empty();
+  for (Table& table : tables) {
+    const auto text = std::ranges::find(table.columns, "text", &SqlColumn::name);
+    if (text != table.columns.end() && text->type == SqlType::text) {
+      table.searches = std::vector<query::TextSearch>(needles.begin(), needles.end());
+      table.text_field = text->field;
+      applies = true;
+    }
+  }
+  return applies ? Result<void>() : usage_error("--containing needs a table with the column text");
+}
+
 std::string DatabaseLayout::own(std::string_view name) const {
   return base::in_quotes(sql_name(prefix_ + std::string(name)));
 }

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "exports/database.hpp"
+#include "query/text_search.hpp"
 #include "store/change_feed.hpp"
 
 namespace varve::exports {
@@ -36,9 +37,16 @@ class DatabaseLayout {
     std::string view;
     std::string collection;
     std::string cid;  // the name of that column
+    std::vector<query::TextSearch> searches = {};
+    std::size_t text_field = 0;
+
+    bool keeps(const SqlRow& row) const;
   };
 
   DatabaseLayout(const store::ChangeFeed& feed, std::string prefix);
+
+  // Makes the tables with a column `text` keep only the rows that contain one of these, if any.
+  Result<void> select_texts(const std::vector<std::string>& needles);
 
   // The quoted name of one of the fixed tables.
   std::string own(std::string_view name) const;

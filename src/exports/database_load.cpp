@@ -11,14 +11,16 @@ namespace varve::exports {
 
 namespace {
 
-Result<void> read_live_rows(DatabaseLoad& load, std::size_t table,
+Result<void> read_live_rows(DatabaseLoad& load, std::size_t table, bool only_kept,
                             const std::function<Result<void>(std::span<const SqlRow>)>& take) {
   model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
-    std::vector<SqlRow> rows(batch.rows);
+    std::vector<SqlRow> rows;
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      rows[row] = {&batch, row};
+      if (!only_kept || load.layout.tables[table].keeps({&batch, row})) {
+        rows.push_back({&batch, row});
+      }
     }
-    VARVE_TRY(take(rows));
+    VARVE_TRY(rows.empty() ? Result<void>() : take(rows));
     load.counters.loaded += std::ssize(rows);
     return true;
   });
@@ -54,8 +56,8 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
   const DatabaseLayout::Table& target = layout.tables[table];
   const std::int64_t before = counters.loaded;
   VARVE_TRY(database.run("savepoint varve_load"));
-  auto done =
-      read_live_rows(*this, table, [&](auto some) { return database.insert(target, some, ""); });
+  auto done = read_live_rows(*this, table, true,
+                             [&](auto some) { return database.insert(target, some, ""); });
   if (done) {
     done = DatabaseLayout::add_indexes(database, target);
   }
@@ -73,7 +75,7 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
 }
 
 Result<void> DatabaseLoad::refresh(std::size_t table) {
-  return read_live_rows(*this, table,
+  return read_live_rows(*this, table, false,
                         [&](auto some) { return writer.put(layout.tables[table], some); });
 }
 

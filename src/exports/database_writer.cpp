@@ -150,6 +150,18 @@ Result<void> DatabaseWriter::upsert(const SqlTable& table, std::span<const SqlRo
 
 // An unchanged record keeps its seq and time. Its other columns can still differ, if they are new.
 Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows) {
+  std::vector<SqlRow> kept;
+  Database::Texts others;
+  std::string scratch;
+  for (const SqlRow& one : rows) {
+    if (table.keeps(one)) {
+      kept.push_back(one);
+    } else {
+      others.emplace_back(
+          stored_key(one.batch->columns[store::k_feed_uri].bytes(one.row), scratch));
+    }
+  }
+  VARVE_TRY(remove(table, others));
   std::vector<std::string> assignments;
   std::vector<std::string> differences;
   for (const SqlColumn& column : table.columns) {
@@ -165,7 +177,7 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     }
   }
   // A long chain of `or` is too deep for SQLite, in which `true` can also name a column.
-  return upsert(table, rows,
+  return upsert(table, kept,
                 fmt::format("on conflict (uri) do update set {} where (1 = 1) in ({})",
                             fmt::join(assignments, ", "), fmt::join(differences, ", ")));
 }
@@ -206,7 +218,9 @@ Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
     for (auto rest = dids; !rest.empty();) {
       const auto some = rest.first(std::min(rest.size(), k_max_accounts));
       VARVE_ASSIGN(const auto uris, database_.for_keys(next, some));
+      const std::uint64_t rejected_before = rejected;
       VARVE_TRY(remove(table, uris));
+      swept += uris.size() - (rejected - rejected_before);
       rest = rest.subspan(uris.size() < k_max_pending_changes ? some.size() : 0);
     }
   }

@@ -60,6 +60,7 @@ class DatabaseWriter {
   Result<void> doubt(const PendingChanges& changes);
   // Lists the rows that meet an SQL condition.
   Result<void> doubt(const Table& table, const std::string& condition);
+  // A row that the table does not keep deletes its earlier version.
   Result<void> put(const Table& table, std::span<const SqlRow> rows);
   // Deletes the unconfirmed rows of these accounts.
   Result<void> sweep(std::span<const std::string> dids);
@@ -68,6 +69,7 @@ class DatabaseWriter {
   // The caller may reset these.
   std::uint64_t rejected = 0;
   std::string last_rejection;
+  std::uint64_t swept = 0;
 
  private:
   // Does something for `count` keys from the index `first` on.

@@ -41,6 +41,11 @@ void sleep_interruptibly(std::chrono::milliseconds time) {
   }
 }
 
+bool is_listed(const model::Gap& gap, const auto& descriptions) {
+  const std::string range = model::Gap{gap.first, gap.last}.text();
+  return std::ranges::any_of(descriptions, [&](const auto& one) { return one.starts_with(range); });
+}
+
 // What outlives a connection.
 struct DatabaseRun {
   const Format& format;
@@ -89,6 +94,9 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     std::set<std::string> terms;
     for (const FilterTerm& term : source_.scan.predicate.terms) {
       terms.insert(fmt::format("--{} {}", term.name, term.value));
+    }
+    for (const std::string& text : run_.options.containing) {
+      terms.insert("--containing " + text);
     }
     return fmt::to_string(fmt::join(terms, " "));
   }
@@ -146,8 +154,28 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     VARVE_TRY(database_.run("insert into " + place_ + " values ($1, $2, 1)",
                             {reached_.text(), filters()}));
     VARVE_TRY(end_transaction());
+    if (writer_.swept != 0) {
+      run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", writer_.swept));
+    }
     run_.counters.loading = 0;
     run_.must_reconcile = false;
+    return {};
+  }
+
+  // Where the archive has lost changes that the database has read, a load would undo them.
+  Result<void> refuse_later_gaps(const model::LogExtent& extent) {
+    VARVE_ASSIGN(const auto passed,
+                 database_.run("select description from " + run_.layout.own("varve_gaps")));
+    for (const model::Gap& gap : extent.holes) {
+      if (gap.recorded && gap.first && gap.first <= reached_.last && !is_listed(gap, passed)) {
+        Error error = model::Continuity{model::Continuity::Kind::missing, gap}.error(source_.path);
+        error.message +=
+            "; the database has read them, so loading from this archive could undo edits and "
+            "deletions. Restore the archive, or run `varve record --refetch all` and then pass "
+            "--trust-archive. The exporter's earlier command needs neither";
+        return std::unexpected(std::move(error));
+      }
+    }
     return {};
   }
 
@@ -159,6 +187,9 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
     VARVE_ASSIGN(const model::Continuity how,
                  model::check_cursor(reached_, extent, run_.format, *log));
+    if (!run_.options.trust_archive && how.kind != model::Continuity::Kind::another_store) {
+      VARVE_TRY(refuse_later_gaps(extent));
+    }
     if (has_place && !run_.must_reconcile) {
       // The feed brings the later rows, to every table.
       loader.rows.seq_last = reached_.last.value_or(0);
@@ -183,6 +214,12 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
       VARVE_TRY(loader.reconcile());
     } else if (outcome_ && lacks_accounts) {
       VARVE_TRY(loader.replay(false));
+    }
+    // The archive's own list, which the load has reported, may give a gap other bounds.
+    for (const model::Gap& gap : extent.holes) {
+      if (gap.recorded && gap.first <= reached_.last && !is_listed(gap, gaps_)) {
+        gaps_.insert(gap.text());
+      }
     }
     return outcome_;
   }
@@ -325,7 +362,8 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     error.message +=
         how.kind == hole && !how.gap.recorded
             ? "; restore the segment, or pass --allow-gap to continue without it"
-            : "; run this command once with --reconcile to make the tables agree with the archive";
+            : "; let the recorder catch up, then run this command once with --reconcile, which "
+              "deletes the rows that the archive lacks";
     settle(std::unexpected(std::move(error)));
   }
 
@@ -380,6 +418,7 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
   VARVE_ASSIGN(auto feed, store::ChangeFeed::open(format, files, options.source, options.choice));
   DatabaseRun run{
       format, files, options, observer, counters, feed, {feed, options.prefix}, options.reconcile};
+  VARVE_TRY(run.layout.select_texts(options.containing));
   auto failing_since = DatabaseClock::now();
   std::string said;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {

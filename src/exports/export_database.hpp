@@ -18,7 +18,9 @@ struct DatabaseOptions {
   std::string sqlite_path;  // empty for PostgreSQL
   std::string postgres_url;
   std::string prefix;
+  std::vector<std::string> containing;
   bool reconcile = false;
+  bool trust_archive = false;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
 };
 

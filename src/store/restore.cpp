@@ -128,7 +128,8 @@ class Restorer {
     }
     if (!catalogue) {
       return fail(ErrorCode::not_a_store, "catalogue-missing",
-                  "there is no valid backup.json here; name a directory that `varve backup` wrote",
+                  "there is no valid backup.json here; name a directory that `varve backup` wrote, "
+                  "or one of the backups inside an --into directory",
                   request_.backup);
     }
     catalogue_ = *std::move(catalogue);

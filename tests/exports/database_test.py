@@ -226,10 +226,47 @@ class AnyDatabase:
         self.export()
         self.feed = backup
         self.assertIn("--reconcile", self.export("--allow-gap", code=66))
-        self.export("--reconcile")
+        self.assertIn("deleted 1 row", self.export("--reconcile"))
         self.assertEqual(self.posts(), before)
         self.assertEqual(self.posts("active_posts"), before[:1])  # both takedowns stand
         self.export()
+
+    def test_a_load_does_not_undo_changes_that_the_archive_has_lost(self):
+        self.append(commit(0, 0), commit(0, 1, text="old"), seal=True)
+        self.export("--prefix", "behind_")
+        self.append(commit(0, 0, kind="delete"), commit(0, 1, text="new"), seal=True)
+        self.append(commit(1, 0), seal=True)
+        self.export()
+        with (self.feed / "seg_0000000001.jss").open("r+b") as segment:
+            segment.seek(290)
+            segment.write(b"XXXX")
+        subprocess.run([VARVE, "salvage", self.feed, "--replace"], capture_output=True)
+        for load in (["--reconcile"], ["--columns", "*,record"], LIKES):
+            self.assertIn("--refetch", self.export("--allow-gap", *load, code=66))
+        self.export()
+        self.expect_model()
+        for prefix in ("behind_", "new_"):  # these never had the lost changes
+            self.export("--prefix", prefix, "--allow-gap")
+            self.export("--prefix", prefix, "--reconcile")
+        self.export("--reconcile", "--trust-archive")
+        self.assertEqual(self.posts(), self.posts("new_posts"))
+        self.assertEqual(len(self.posts()), 3)
+
+    def test_posts_enter_and_leave_a_selection_by_text(self):
+        topic = [*LIKES, "--containing", "élection", "--containing", "cat, dog"]
+        texts = ["ÉLECTION", "a Cat, dog", "cat"]
+        self.append(*(commit(0, k, text=t) for k, t in enumerate(texts)))
+        self.append(commit(0, 3), commit(0, 0, LIKE))
+        self.export(*topic)
+        self.assertEqual(self.posts(), self.model()[:2])
+        self.append(commit(0, 0, text="other"), commit(0, 2, text="Élections"), commit(0, 4))
+        self.export(*topic)
+        self.assertEqual(self.posts(), self.model()[1:3])
+        self.assertEqual(self.db.rows("select count(*) from likes"), [(1,)])
+        self.assertIn("other filters", self.export(*LIKES, code=64))
+        self.export(*LIKES, "--containing", "other", "--reconcile")
+        self.assertEqual(self.posts(), self.model()[:1])
+        self.assertIn("column text", self.export(*topic, "--columns", "created_at", code=64))
 
     def test_it_stops_before_damage(self):
         self.export()

@@ -72,7 +72,9 @@ SHAPING = {
     "key": "seq",
     "url": "unused",
 }
-FOLLOWING = dict.fromkeys("follow idle-exit metrics prefix reconcile resync-wait".split())
+FOLLOWING = dict.fromkeys(
+    "follow containing idle-exit metrics prefix reconcile resync-wait trust-archive".split()
+)
 VALUES = SELECTING | SHAPING | FOLLOWING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
 # These choose the reader, the table, resources or the order of a state, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon

@@ -112,7 +112,8 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
 }
 
 Result<void> refuse_follow_options(const Arguments& arguments) {
-  for (const std::string& name : split_words("idle-exit metrics prefix reconcile resync-wait")) {
+  for (const std::string& name :
+       split_words("containing idle-exit metrics prefix reconcile resync-wait trust-archive")) {
     if (arguments.has(name)) {
       if (lists_word("idle-exit resync-wait", name)) {
         VARVE_TRY(parse_duration(name, arguments.value(name)));
@@ -286,6 +287,10 @@ const Registration k_export({
          {"follow", "", "sqlite, postgres: keep each --table current in an application's database"},
          {"idle-exit", "DURATION", "--follow: exit after this long without a new record"},
          {"reconcile", "", "--follow: first make the tables agree with the archive"},
+         {"trust-archive", "",
+          "--follow: load even if the archive lost changes that the database has"},
+         {"containing", "TEXT", "--follow: keep only rows whose text has this, ignoring case", 0,
+          true},
          {"prefix", "TEXT", "--follow: put this before the name of every table and view"},
          {"resync-wait", "DURATION",
           "--follow: a resync has ended after this long without a record (default 5m)"},

@@ -28,7 +28,8 @@ using exports::DatabaseCounters;
 
 constexpr std::string_view k_database_options =
     "follow to output url table columns lexicon prefix did partition idle-exit reconcile allow-gap "
-    "resync-wait metrics format threads max-memory scratch-dir max-findings progress json color";
+    "containing trust-archive resync-wait metrics format threads max-memory scratch-dir "
+    "max-findings progress json color";
 
 struct DatabaseMetric {
   const char* name;
@@ -137,6 +138,8 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
   options.postgres_url = arguments.value("url");
   options.prefix = arguments.value("prefix");
   options.reconcile = arguments.has("reconcile");
+  options.trust_archive = arguments.has("trust-archive");
+  options.containing = arguments.values("containing");
   options.source.allow_gap = arguments.has("allow-gap");
   const bool is_postgres = arguments.value("to") == "postgres" && !arguments.has("output");
   const bool is_sqlite =

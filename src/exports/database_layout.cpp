@@ -186,7 +186,10 @@ Result<void> DatabaseLayout::select_texts(const std::vector<std::string>& needle
       applies = true;
     }
   }
-  return applies ? Result<void>() : usage_error("--containing needs a table with the column text");
+  return applies
+             ? Result<void>()
+             : usage_error(
+                   "--containing needs a table with the column text; check --table and --columns");
 }
 
 std::string DatabaseLayout::own(std::string_view name) const {

@@ -172,7 +172,7 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
         error.message +=
             "; the database has read them, so loading from this archive could undo edits and "
             "deletions. Restore the archive, or run `varve record --refetch all` and then pass "
-            "--trust-archive. The exporter's earlier command needs neither";
+            "--trust-archive to this command. The exporter's earlier command needs neither";
         return std::unexpected(std::move(error));
       }
     }
@@ -362,8 +362,11 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     error.message +=
         how.kind == hole && !how.gap.recorded
             ? "; restore the segment, or pass --allow-gap to continue without it"
+        : how.kind == hole
+            ? "; pass --allow-gap to continue, and `varve record --refetch all` can then repair "
+              "the rows"
             : "; let the recorder catch up, then run this command once with --reconcile, which "
-              "deletes the rows that the archive lacks";
+              "undoes the changes that the archive lacks";
     settle(std::unexpected(std::move(error)));
   }
 

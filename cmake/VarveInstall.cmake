@@ -40,6 +40,15 @@ install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
         DESTINATION "${varve_config_dir}" COMPONENT Development)
 # From the .pc file's own folder, so that the tree may be installed or moved anywhere.
 file(RELATIVE_PATH varve_pc_to_prefix "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
+# pkg-config prefers this name, so PKG_CONFIG_PATH can name the build directory.
+set(varve_pc_libdir "${PROJECT_BINARY_DIR}/src")
+set(varve_pc_includedir "${PROJECT_SOURCE_DIR}/include")
+set(varve_pc_library ":libvarve.a")
+configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in"
+               "${PROJECT_BINARY_DIR}/varve-uninstalled.pc" @ONLY)
+set(varve_pc_libdir "\${prefix}/${CMAKE_INSTALL_LIBDIR}")
+set(varve_pc_includedir "\${prefix}/${CMAKE_INSTALL_INCLUDEDIR}")
+set(varve_pc_library varve)
 # With only the static library, every link needs the dependencies, also without --static.
 if(VARVE_BUILD_SHARED)
   set(varve_pc_scope ".private")

@@ -83,6 +83,8 @@ TEST_F(UserOutput, ReportsOnAQueueAreRearrangedOnlyForATerminal) {
                                                            HasSubstr("physical_and_semantic")));
   EXPECT_THAT(on_terminal(80, {"salvage", "--color=never", jobs}).out,
               testing::ContainsRegex("\n  kept +[0-9]+ +[0-9]+ +1 record"));
+  EXPECT_THAT(on_terminal(80, {"job", "list", "--long", jobs}).out,
+              HasSubstr("\nmax_attempts  10\n"));
   EXPECT_THAT(run_real({"salvage", jobs}).out, testing::ContainsRegex("fate +file +offset"));
 }
 

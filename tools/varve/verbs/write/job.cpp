@@ -361,7 +361,7 @@ const Registration k_job({
          {"error", "TEXT",
           "list, retry, cancel: only jobs whose last error contains TEXT, in either case"},
          {"dry-run", "", "retry, cancel: only count the jobs that the filters select"},
-         {"long", "", "list: always a table, with times and errors"},
+         {"long", "", "list: all columns, with times and errors"},
          {"limit", "N", "list: at most N jobs"},
          {"newest", "", "list: the newest jobs first"},
          {"concurrency", "N", "policy: run at most N jobs at once (0 for no limit)"},

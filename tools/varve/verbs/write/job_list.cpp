@@ -7,6 +7,7 @@
 
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
+#include "terminal/fitted_rows.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -150,17 +151,14 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
 
 // Scripts rely on the first six columns.
 std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool with_head,
-                      std::size_t width) {
+                      const Session& session) {
   std::vector<std::string> head = {"id", "state", "attempt", "queue", "worker", "args"};
   if (always_long || std::ranges::any_of(jobs, [](const model::ListedJob& job) {
         return job.attempted_at || !job.failure.message.empty();
       })) {
     head.insert(head.end(), {"max_attempts", "added", "started", "due", "error"});
   }
-  terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));
-  if (with_head) {
-    table.add(head);
-  }
+  std::vector<terminal::Cells> rows;
   for (model::ListedJob& listed : jobs) {
     const model::ListedJob job = std::move(listed);
     std::vector<std::string> cells = {job.id,
@@ -175,9 +173,20 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
                     job_time(job.attempted_at), job_time(job.eligible_at),
                     job.failure.message.empty() ? "-" : terminal::printable(job.failure.message)});
     }
+    rows.push_back(std::move(cells));
+  }
+  if (session.width() != terminal::k_pipe_width) {
+    return (with_head ? "" : "\n") +
+           terminal::fitted_rows(head, rows, std::vector(head.size(), false), session.width());
+  }
+  terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));
+  if (with_head) {
+    table.add(head);
+  }
+  for (terminal::Cells& cells : rows) {
     table.add(std::move(cells));
   }
-  return table.text(width);
+  return table.text(listing_width(session));
 }
 
 std::string line_with_error(const model::ListedJob& job) {
@@ -243,8 +252,8 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
       rows.push_back(std::move(job));
       if (row_bytes > k_table_part_bytes) {  // later jobs may need all columns
         row_bytes = 0;
-        session.out().print(job_table(std::exchange(rows, {}), true,
-                                      std::exchange(is_first_part, false), listing_width(session)));
+        session.out().print(
+            job_table(std::exchange(rows, {}), true, std::exchange(is_first_part, false), session));
       }
     } else {
       session.print_report(job_block(job, session.width()));
@@ -260,8 +269,8 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     return fail(ErrorCode::invalid_argument, reasons::k_unknown_job, "the store has no job " + id);
   }
   if (as_table) {
-    session.out().print(job_table(std::move(rows), is_long || !is_first_part, is_first_part,
-                                  listing_width(session)));
+    session.out().print(
+        job_table(std::move(rows), is_long || !is_first_part, is_first_part, session));
   } else if (!found && !session.json()) {
     session.out().print("no jobs\n");
   }

@@ -48,6 +48,8 @@ class TableObserver {
   virtual bool checks_units() const { return false; }
 
   TableShapes shapes;  // of the tables that have this observer
+  // Each cursor has a share of it while it scans without a filter.
+  std::shared_ptr<const void> open_scans = std::make_shared<char>();
 };
 
 // Adds the tables of a store to a connection, each under its name: log, state, units, segments,

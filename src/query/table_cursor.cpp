@@ -113,6 +113,7 @@ Cursor::~Cursor() {
 int Cursor::filter(int plan_number, const char* plan_text, sqlite3_value** values) {
   table_.unused_cursor_ = nullptr;
   stream_.reset();
+  open_scan_.reset();
   copy_ = nullptr;
   Loop& loop = loops_[plan_number];
   Result<void> checked;
@@ -181,13 +182,19 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
     narrow = narrow || column.pushdown != Pushdown::nothing;
     joined = joined || (condition.op == Operator::equal && sqlite3_value_frombind(values[i]) == 0);
   }
-  if (!narrow || loop.scans == 1) {
-    return !narrow && (joined || loop.scans > 1);
+  if (!narrow) {
+    return joined || loop.scans > 1;
+  }
+  // One lookup of a busy account can cost a whole scan, which is wasted if more will follow.
+  if (loop.scans == 1 && !(joined && table_.observer().open_scans.use_count() > 1)) {
+    return false;
   }
   // Lookups go on until the statement has read half as much as a scan would.
   constexpr std::uint64_t k_max_lookups = 256;
+  const std::uint64_t bytes = table_.tables().size().bytes;
   return loop.scans > k_max_lookups ||
-         io::read_meter().bytes_read() - loop.first_bytes_read >= table_.tables().size().bytes / 2;
+         ((bytes != 0 || loop.scans > 1) &&
+          io::read_meter().bytes_read() - loop.first_bytes_read >= bytes / 2);
 }
 
 int Cursor::make_copy(Loop& loop, sqlite3_value** values) {
@@ -254,6 +261,8 @@ int Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
     return fail(stream.error());
   }
   stream_ = *std::move(stream);
+  // A scan with a filter may have only one row.
+  open_scan_ = request->predicate.terms.empty() ? table_.observer().open_scans : nullptr;
   at_end_ = false;
   return fetch();
 }
@@ -337,6 +346,7 @@ int Cursor::fetch() {
       batch_ = {};
       table_.observer().ended(stream_->verdict());
       stream_.reset();
+      open_scan_.reset();
       return SQLITE_OK;
     }
     batch_ = std::move(**batch);

@@ -100,6 +100,7 @@ class Cursor : public sqlite3_vtab_cursor {
       sorted_;  // the batch's rows in that direction; empty if they are already
   std::shared_ptr<StoreView> view_;  // of all its scans: a join makes many
   std::unique_ptr<TableStream> stream_;
+  std::shared_ptr<const void> open_scan_;  // see TableObserver::open_scans
   bool lines_wanted_ = false;
   std::vector<std::pair<std::size_t, std::string>>
       arguments_;  // by column, of those with one value

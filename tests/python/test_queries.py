@@ -137,6 +137,18 @@ class Cost(unittest.TestCase):
                         self.assertEqual(rows, answer)
                         self.assertLess(read - idle, max_bytes)
 
+    def test_a_join_wastes_no_lookup_on_a_busy_account(self) -> None:
+        noise, events = random.Random(1).randbytes, []
+        for n in range(600):
+            like = commit(1, n, LIKE, subject={"uri": uri(0, n)})
+            events += [commit(0, n, text=noise(900).hex()), like]
+        path = archive(events, 30, 1 << 20)
+        size = sum(file.stat().st_size for file in path.iterdir())
+        join = "select count(text) from likes left join posts on subject_uri = posts.uri"
+        rows, read = cost(path, "sqlite", join)
+        self.assertEqual(rows, [(600,)])
+        self.assertLessEqual((read - cost(path, "sqlite", "select 1")[1]) / size, 2.4)
+
 
 def random_condition(chance: random.Random, alias: str) -> str:
     def one() -> str:

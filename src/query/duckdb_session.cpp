@@ -136,6 +136,10 @@ Result<void> DuckdbSession::open(std::string_view statement, std::string_view ex
   VARVE_ASSIGN(database_,
                output::DuckdbDatabase::open(base::thread_count(source_.request.threads)));
   add_duckdb_text_functions(database_->connection());
+  if (may_name(statement, "icontains")) {  // as in SQLite, a number or a list is searched as text
+    VARVE_TRY(database_->run(
+        "CREATE TEMP MACRO icontains(a, b) AS system.main.icontains(a::VARCHAR, b::VARCHAR)"));
+  }
   VARVE_TRY(add_tables(statement, extra_columns));
   // A DuckDB without its ICU extension has no such setting and uses UTC.
   static_cast<void>(database_->run("SET TimeZone = 'UTC'"));

@@ -93,6 +93,24 @@ std::string doubt_of_column(const SqlTokens& tokens, std::size_t at, const Schem
              : "";
 }
 
+// The warning for `->> 'createdAt' > varve_time(...)`, with the key at that place, or "".
+std::string doubt_of_json_time(const SqlTokens& tokens, std::size_t at) {
+  // Three signs and a name, which may have a table's before it, follow a function's parenthesis.
+  const SqlToken& function = tokens[at - (tokens[at - 5].is({"."}) ? 8 : 6)];
+  if (!tokens[at - 1].is({">"}) || !tokens[at].value.ends_with("At") ||
+      function.is({"varve_time"})) {
+    return "";
+  }
+  std::size_t next = at + 1;
+  while (tokens[next].is({")", "<", ">", "=", "between", "("})) {
+    ++next;
+  }
+  return tokens[next].is({"varve_time"})
+             ? fmt::format("a time in JSON is text; write varve_time(... ->> {})",
+                           tokens[at].source)
+             : "";
+}
+
 }  // namespace
 
 Result<std::string> expand_listing(const StoreSource& source, std::string_view statement,
@@ -153,9 +171,11 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
   std::set<std::string> doubts;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
     const SqlToken* const pattern = sole_text(tokens, at + 1);
-    if (ascii_like && tokens[at].is({"like"}) && (pattern ? has_other_case(*pattern) : any_cased)) {
+    if (ascii_like && tokens[at].is({"like", "nocase"}) &&
+        (pattern ? has_other_case(*pattern) : any_cased)) {
       doubts.emplace(k_ascii_case_warning);
     }
+    doubts.insert(doubt_of_json_time(tokens, at));
     // DuckDB refuses the other mistakes itself.
     if (tokens[at].is_name() && !aliases.contains(tokens[at].value) &&
         (engine == SqlEngine::sqlite || tokens[at].value == "kind")) {

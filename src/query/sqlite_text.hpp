@@ -7,7 +7,8 @@
 namespace varve::query {
 
 inline constexpr const char* k_ascii_case_warning =
-    "SQLite's like, lower() and upper() know the case of ASCII letters only; for every language, "
+    "SQLite's like, nocase, lower() and upper() know the case of ASCII letters only; for every "
+    "language, "
     "use icontains(text, 'word') or casefold(text)";
 
 // Registers casefold(TEXT) and icontains(TEXT, NEEDLE).

@@ -44,7 +44,7 @@ class Text(unittest.TestCase):
     def test_search_ignores_case_but_not_accents(self):
         found = {"kitchen": 1, "élection": 2, "election": 0, "МОСКВА": 1, "STRASSE": 1, "οδός": 1}
         found |= {"izmir": 1, "\u0131s\u0131": 1, "京": 1, "か": 0, "ä": 1, "%": 0, "": len(TEXTS)}
-        found |= {None: None}
+        found |= {None: None, 2026: 0}
         statement = f"select {','.join(['sum(icontains(text, ?))'] * len(found))} from posts"
         for engine in ENGINES:
             counts = STORE.sql(statement, list(found), engine=engine).rows[0]
@@ -64,6 +64,10 @@ class Text(unittest.TestCase):
             "text like '%' || 'москва' || '%'": "icontains",
             "lower(text) like 'élection' or upper(text) = did": "icontains",
             "upper(text) = text": "icontains",
+            "text = 'москва' collate nocase": "icontains",
+            "(record ->> 'createdAt') >= (varve_time('now'))": "is text",
+            "varve_time(record ->> 'createdAt') > varve_time('now')": None,
+            "varve_time(posts_log.record ->> 'createdAt') > varve_time('now')": None,
             "langs = 'en'": "json_each(langs)",
             "kind = 'commit'": "create_resync",
             "text like '%kitchen%' or text = 'é'": None,
@@ -168,15 +172,26 @@ class Files(unittest.TestCase):
         run("sql", PATH, "select 1", "--csv", "--force", "-o", segment, code=None)
         self.assertEqual(segment.read_bytes(), before)
 
+    def test_damage_is_reported_and_a_strict_result_withheld(self):
+        path, out = archive([commit(0, n) for n in range(30)]), scratch() / "n.csv"
+        content = bytearray((segment := path / "seg_0000000000.jss").read_bytes())
+        content[300] ^= 1
+        segment.write_bytes(content)
+        for more in ((), ("--strict", "--force")):
+            run("sql", path, "select count(seq) n from log", "-o", out, *more, code=2)
+            self.assertEqual(out.read_text("ascii"), "n\n10\n")
+
     def test_several_tables_equal_their_own_exports(self):
         out, export = scratch() / "new", ("export", PATH, "--to", "csv")
         run(*export, "--table=posts", "--table=absent", "-o", out, code=64)
         self.assertFalse(out.exists())
         both = (*export, "--table=posts", "--table=likes", "-o", out)
         run(*both)
-        (out / "posts.csv").unlink()
+        (out / "likes.csv").unlink()
         run(*both, code=73)
-        run(*both, "--resume")
+        run(*both, "--resume", code=64)
+        self.assertEqual(os.listdir(out), ["posts.csv"])
+        run(*both, "--force")
         for name in ("posts", "likes"):
             alone = run(*export, "--table", name).stdout
             self.assertEqual((out / f"{name}.csv").read_text("utf-8"), alone)

@@ -83,8 +83,10 @@ def _parameter(value: Any) -> object:
     """The value as the native module takes it, where a time is a tuple of its microseconds."""
     if isinstance(value, datetime.date) or type(value).__name__ == "datetime64":
         return (microseconds(value),)
-    if value is None or isinstance(value, (bool, str)):
+    if value is None or isinstance(value, str):
         return value
+    if type(value).__name__ in ("bool", "bool_"):  # NumPy's too
+        return bool(value)
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     if isinstance(value, numbers.Integral):

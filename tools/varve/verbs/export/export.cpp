@@ -168,6 +168,10 @@ Result<int> export_tables(Session& session, const std::string& path,
                 "one database, they need --follow --idle-exit 0");
   }
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
+  if (options.resume && !options.partition_by) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "--resume takes one --table, because the files would be of different moments");
+  }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   const std::string directory = options.output + (options.output.ends_with('/') ? "" : "/");
   const std::string ending = options.partition_by ? "" : form == "arrow" ? ".arrows" : "." + form;
@@ -181,13 +185,15 @@ Result<int> export_tables(Session& session, const std::string& path,
   if (!session.has("plan")) {
     VARVE_TRY(files.make_directories(directory));
   }
+  for (const auto& [table, output] : outputs) {
+    const auto is_new = check_new_path(files, output);
+    if (!is_new && !options.force && !options.partition_by && !session.has("plan")) {
+      return report(session, is_new.error());
+    }
+  }
   model::Snapshot shared;
   int worst = k_done;
   for (const auto& [table, output] : outputs) {
-    if (options.resume && !options.force && !options.partition_by && files.identity_of(output)) {
-      session.message("kept " + output + ", which exists already");
-      continue;
-    }
     options.output = output;
     VARVE_ASSIGN(const int code, export_table(session, target, table, options, &shared));
     worst = std::max(worst, code);

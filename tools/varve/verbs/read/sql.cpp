@@ -168,6 +168,10 @@ struct SqlRun {
     }
     const RemoveWhenInterrupted staged((*file)->path());
     const auto verdict = write(form, **file);
+    if (verdict && *verdict > Verdict::torn && session.has("strict")) {
+      session.message("the result is incomplete, so " + path + " was not written");
+      return exit_code(*verdict);
+    }
     const auto done =
         verdict ? exports::publish_result(form, **file) : std::unexpected(verdict.error());
     return done ? Result<int>(exit_code(*verdict))

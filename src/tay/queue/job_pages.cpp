@@ -74,11 +74,11 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
   const JobRank after = rank_after(in, out.newest);
   const std::uint64_t limit =
       is_given(in, "limit") ? std::min(in.integer("limit", 1), max_jobs) : max_jobs;
-  JobEngine::Index index = 0;
+  JobEngine::Index first = 0;
   auto end = static_cast<JobEngine::Index>(table.size());
   if (const JobId only = id_of("job_id"); !is_zero(only)) {
-    index = table.index_of(only).value_or(end);
-    end = std::min(end, index + 1);
+    first = table.index_of(only).value_or(end);
+    end = std::min(end, first + 1);
   }
   if (!in.good()) {
     return fail(ErrorCode::invalid_argument, "filter",
@@ -86,7 +86,8 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
                 "`limit` a positive integer");
   }
   std::vector<std::pair<JobRank, JobEngine::Index>> lowest;  // a heap
-  for (; index < end; ++index) {
+  // From the end, where the newest jobs are, so that few of the others enter the heap.
+  for (JobEngine::Index index = end; index-- > first;) {
     const Job& job = table.jobs()[index];
     const JobRank rank = job_rank(job.id, job.inserted_at, out.newest);
     if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) || rank <= after ||

@@ -119,6 +119,8 @@ CEILINGS = [
     ("commands", "export --to csv, one thread", 3.5, "times libzstd"),
     ("commands", "cat, one thread", 2.5, "times libzstd"),
     ("commands", "verify, one thread", 1.25, "times libzstd"),
+    ("first_content", "archive, share of the allowed time", 1, "times"),
+    ("first_content", "queue, share of the allowed time", 1, "times"),
     ("week", "100m, service, longest lag", 2, "s"),
     ("week", "100m, compaction, peak memory", 512, "MiB"),
     ("week", "100m, restart", 2, "s"),

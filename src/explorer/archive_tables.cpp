@@ -2,15 +2,15 @@
 // One page of a typed table's live rows, newest first:
 //
 // 1. The table's versions are read backwards from the cursor, until enough match or time is up.
-// 2. The live table is asked for just those records, which drops the deleted and replaced ones.
-// 3. The markers since the oldest of them show which of their accounts are hidden.
+// 2. The later events of their accounts show which were deleted or replaced, and which accounts are
+//    hidden. Blocks without these accounts are not read.
 //
 // A page may thus be short or empty although more follow. Unlike a scan of the live table, this
 // needs no scratch files, and a search shows its first matches while it continues.
 #include <algorithm>
 #include <map>
-#include <ranges>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
 #include "base/reasons.hpp"
@@ -25,9 +25,9 @@
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/state/fold_scan.hpp"
+#include "jss/state/live_records.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
-#include "model/uri_option.hpp"
 #include "query/text_search.hpp"
 
 namespace varve::serve {
@@ -37,7 +37,8 @@ namespace {
 constexpr std::uint64_t k_default_table_rows = 50;
 constexpr std::uint64_t k_max_table_rows = 50'000;
 constexpr std::size_t k_max_table_bytes = std::size_t{16} << 20;
-constexpr std::chrono::milliseconds k_search_slice(700);
+constexpr std::uint64_t k_min_search_ms = 700;
+constexpr std::uint64_t k_max_search_ms = 60'000;
 // More accounts than this occur in most blocks.
 constexpr std::size_t k_max_filtered_accounts = 128;
 constexpr std::size_t k_max_table_findings = 20;
@@ -58,57 +59,73 @@ ScanRequest backwards(const ExploredStore& store, const Dids& dids) {
   return request;
 }
 
-// Passes the identity and account rows to `take`, newest first, until it returns false. With
-// `down_to`, which is the seq of one of the request's rows, the scan ends at that row.
-Result<void> scan_markers(
-    StoreView& archive, ScanRequest request, std::uint64_t down_to, FindingSink& findings,
-    const std::function<bool(std::string_view did, const jss::MarkerBody&)>& take) {
-  request.columns = {"seq", "kind", "did", "payload"};
-  if (down_to == 0) {
-    request.predicate.terms.push_back({"kind", "identity"});
-    request.predicate.terms.push_back({"kind", "account"});
-  }
+// Passes the rows of a backward scan to `take`, newest first, until it returns false.
+Result<void> scan_events(StoreView& archive, ScanRequest request, FindingSink& findings,
+                         const std::function<bool(const Batch&, std::size_t row)>& take) {
+  request.columns = jss::fold_request(request).columns;
   VARVE_TRY(jss::scan_batches(archive, request, findings, [&](const Batch& batch) {
-    const std::vector<Column>& c = batch.columns;
     const std::vector<std::size_t> rows = jss::rows_by_seq(batch);
-    for (const std::size_t row : std::views::reverse(rows)) {
-      const std::string_view kind = c[jss::k_log_kind].bytes(row);
-      if ((kind == "identity" || kind == "account") &&
-          !take(c[jss::k_log_did].bytes(row),
-                jss::MarkerBody::read(base::as_bytes(c[jss::k_log_payload].bytes(row))))) {
-        return false;
-      }
-    }
-    return c[jss::k_log_seq].value<std::uint64_t>(rows.front()) > down_to;
+    return std::all_of(rows.rbegin(), rows.rend(),
+                       [&](std::size_t row) { return take(batch, row); });
   }));
   return {};
 }
 
-// Each account that has a marker, with its latest `handle`, `hidden` and `status` if it has one.
-Result<Json> read_accounts(const ExploredStore& store, StoreView& archive, const Dids& dids,
-                           std::uint64_t down_to, FindingSink& findings) {
-  std::map<std::string, Json> accounts;
-  const auto take = [&](std::string_view did, const jss::MarkerBody& body) {
-    if (dids.contains(did)) {
-      Json& account = accounts[std::string(did)];
-      if (!body.handle.empty() && account.find("handle") == nullptr) {
-        account.set("handle", body.handle);
-      }
-      if (body.active && account.find("hidden") == nullptr) {
-        account.set("hidden", body.is_hidden()).set("status", body.status);
-      }
-    }
-    return true;
-  };
-  if (!dids.empty()) {
-    VARVE_TRY(scan_markers(archive, backwards(store, dids), down_to, findings, take));
-  }
-  Json list = Json::array();
-  for (auto& [did, account] : accounts) {
-    list.push(std::move(account.set("did", did)));
-  }
-  return list;
+ScanRequest markers_of(const ExploredStore& store, const Dids& dids) {
+  ScanRequest request = backwards(store, dids);
+  request.predicate.terms.push_back({"kind", "identity"});
+  request.predicate.terms.push_back({"kind", "account"});
+  return request;
 }
+
+jss::MarkerBody marker_at(const Batch& log, std::size_t row) {
+  return jss::MarkerBody::read(base::as_bytes(log.columns[jss::k_log_payload].bytes(row)));
+}
+
+// The latest `handle`, `hidden` and `status` of some accounts, as far as they have markers.
+class AccountFacts {
+ public:
+  Dids wanted;
+
+  // Takes any rows of the log, newest first.
+  void add(const Batch& log, std::size_t row) {
+    const std::string_view kind = log.columns[jss::k_log_kind].bytes(row);
+    const std::string_view did = log.columns[jss::k_log_did].bytes(row);
+    if ((kind != "identity" && kind != "account") || !wanted.contains(did)) {
+      return;
+    }
+    const jss::MarkerBody body = marker_at(log, row);
+    Json& account = known_[std::string(did)];
+    if (kind == "identity" && !body.handle.empty() && account.find("handle") == nullptr) {
+      account.set("handle", body.handle);
+    }
+    if (kind == "account" && body.active && account.find("hidden") == nullptr) {
+      account.set("hidden", body.is_hidden()).set("status", body.status);
+    }
+  }
+
+  Result<void> add_all(const ExploredStore& store, StoreView& archive, FindingSink& findings) {
+    if (wanted.empty()) {
+      return {};
+    }
+    return scan_events(archive, markers_of(store, wanted), findings,
+                       [this](const Batch& log, std::size_t row) {
+                         add(log, row);
+                         return true;
+                       });
+  }
+
+  Json json() const {
+    Json list = Json::array();
+    for (const auto& [did, account] : known_) {
+      list.push(Json(account).set("did", did));
+    }
+    return list;
+  }
+
+ private:
+  std::map<std::string, Json> known_;
+};
 
 const Column& column_named(const Batch& batch, std::string_view name) {
   return batch.columns.at(static_cast<std::size_t>(batch.schema->find(name)));
@@ -126,11 +143,12 @@ class TablePage {
     VARVE_TRY(jss::scan_batches(table_, versions_, findings_,
                                 [this](const Batch& batch) { return take_matches(batch); }));
     VARVE_ASSIGN(Json rows, live_rows());
-    VARVE_ASSIGN(Json accounts,
-                 read_accounts(store_, archive_, dids_, is_download_ ? 0 : oldest_seq_, findings_));
+    if (is_download_) {
+      VARVE_TRY(accounts_.add_all(store_, archive_, findings_));
+    }
     return Json::object()
         .set("rows", std::move(rows))
-        .set("accounts", std::move(accounts))
+        .set("accounts", accounts_.json())
         .set("next", next_)
         .set("warnings", Json::Array(warnings_.begin(), warnings_.end()))
         .set("verdict", to_text(findings_.verdict()))
@@ -140,6 +158,7 @@ class TablePage {
  private:
   struct Match {
     std::uint64_t seq = 0;
+    std::string did;
     std::string uri;
     std::string line;
   };
@@ -164,6 +183,9 @@ class TablePage {
     }
     VARVE_ASSIGN(thread_, text_parameter(request, "thread", k_longest_name));
     VARVE_ASSIGN(is_download_, flag_parameter(request, "download"));
+    VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
+    search_time_ =
+        std::chrono::milliseconds(std::clamp(soon.value_or(0), k_min_search_ms, k_max_search_ms));
     VARVE_ASSIGN(const auto limit, unsigned_parameter(request, "limit"));
     limit_ = std::clamp<std::uint64_t>(limit.value_or(k_default_table_rows), 1, k_max_table_rows);
     return {};
@@ -218,7 +240,7 @@ class TablePage {
     // The first batch is always read, so that each page advances.
     const bool is_late =
         !is_download_ && deadline_ && std::chrono::steady_clock::now() > *deadline_;
-    deadline_ = deadline_.value_or(std::chrono::steady_clock::now() + k_search_slice);
+    deadline_ = deadline_.value_or(std::chrono::steady_clock::now() + search_time_);
     for (const auto& [seq, row] : order) {
       if (is_late || matches_.size() == limit_ || bytes_ > k_max_table_bytes) {
         next_.set("to", seq).set("witnessed_at",
@@ -226,12 +248,15 @@ class TablePage {
         return false;
       }
       if (matches(batch, row)) {
-        Match match{seq, std::string(column_named(batch, "uri").bytes(row)), {}};
+        Match match{seq,
+                    std::string(column_named(batch, "did").bytes(row)),
+                    std::string(column_named(batch, "uri").bytes(row)),
+                    {}};
         table_.render(Face::log, model::slice_batch(batch, row, 1), {PayloadForm::json, true, {}},
                       match.line);
         bytes_ += match.line.size();
         oldest_seq_ = std::min(oldest_seq_, seq);
-        dids_.emplace(column_named(batch, "did").bytes(row));
+        accounts_.wanted.insert(match.did);
         matches_.push_back(std::move(match));
       }
     }
@@ -243,21 +268,36 @@ class TablePage {
     if (matches_.empty()) {
       return rows;
     }
-    ScanRequest request = backwards(store_, dids_);
-    request.face = Face::state;
-    request.columns = {"seq"};
-    request.predicate.seq_first = oldest_seq_;
+    // By DID and by URI: the newest event that ends all earlier versions.
+    std::unordered_map<std::string, std::uint64_t> ended_at;
     for (const Match& match : matches_) {
-      model::want_uri(request, match.uri);
+      ended_at[match.did] = ended_at[match.uri] = 0;
     }
-    std::set<std::uint64_t> live;
-    VARVE_TRY(jss::scan_batches(table_, request, findings_, [&](const Batch& batch) {
-      const auto* const seqs = static_cast<const std::uint64_t*>(column_named(batch, "seq").values);
-      live.insert(seqs, seqs + batch.rows);
-      return true;
+    ScanRequest request = backwards(store_, accounts_.wanted);
+    request.predicate.seq_first = oldest_seq_;
+    std::string name;
+    VARVE_TRY(scan_events(archive_, request, findings_, [&](const Batch& log, std::size_t row) {
+      accounts_.add(log, row);
+      if (const auto key = jss::fold_key_of(log, row)) {
+        if (key->role == jss::FoldRole::account_end) {
+          name = key->did;
+        } else {
+          name.assign("at://")
+              .append(key->did)
+              .append("/")
+              .append(key->collection)
+              .append("/")
+              .append(key->rkey);
+        }
+        if (const auto found = ended_at.find(name); found != ended_at.end()) {
+          found->second = std::max(found->second, key->seq);
+        }
+      }
+      // The active segment has no index that would end the scan.
+      return log.columns[jss::k_log_seq].value<std::uint64_t>(row) > oldest_seq_;
     }));
     for (Match& match : matches_) {
-      if (live.contains(match.seq)) {
+      if (std::max(ended_at[match.did], ended_at[match.uri]) <= match.seq) {
         rows.push(Json::raw(std::move(match.line)));
       }
     }
@@ -273,11 +313,12 @@ class TablePage {
   std::string thread_;
   std::uint64_t limit_ = 0;
   bool is_download_ = false;  // no deadline, and the accounts' markers from the whole archive
+  std::chrono::milliseconds search_time_{};
   std::optional<std::chrono::steady_clock::time_point> deadline_;
   std::vector<Match> matches_;
   std::size_t bytes_ = 0;
   std::uint64_t oldest_seq_ = UINT64_MAX;
-  Dids dids_;
+  AccountFacts accounts_;
   Json next_;
   std::vector<std::string> warnings_;
   FindingList findings_{k_max_table_findings};
@@ -314,21 +355,21 @@ Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files
   VARVE_ASSIGN(const auto archive, store.open(files));
   VARVE_ASSIGN(const std::string handle, text_parameter(request, "handle", k_longest_name));
   FindingList findings(0);
-  Dids dids;
+  AccountFacts accounts;
   for (auto [at, end] = request.parameters.equal_range("did"); at != end; ++at) {
-    dids.insert(at->second);
+    accounts.wanted.insert(at->second);
   }
-  const auto find_owner = [&](std::string_view did, const jss::MarkerBody& body) {
-    if (std::ranges::equal(body.handle, handle, {}, ascii_lower, ascii_lower)) {
-      dids.emplace(did);
+  const auto find_owner = [&](const Batch& log, std::size_t row) {
+    if (std::ranges::equal(marker_at(log, row).handle, handle, {}, ascii_lower, ascii_lower)) {
+      accounts.wanted.emplace(log.columns[jss::k_log_did].bytes(row));
     }
-    return dids.empty();
+    return accounts.wanted.empty();
   };
   if (!handle.empty()) {
-    VARVE_TRY(scan_markers(*archive, backwards(store, {}), 0, findings, find_owner));
+    VARVE_TRY(scan_events(*archive, markers_of(store, {}), findings, find_owner));
   }
-  VARVE_ASSIGN(Json accounts, read_accounts(store, *archive, dids, 0, findings));
-  return Json::object().set("accounts", std::move(accounts));
+  VARVE_TRY(accounts.add_all(store, *archive, findings));
+  return Json::object().set("accounts", accounts.json());
 }
 
 }  // namespace varve::serve

@@ -151,6 +151,38 @@ void expect_whole_map(serve::Explorer& explorer, const std::string& id) {
   }
 }
 
+// The first view has as many live posts, or jobs, as the state.
+void expect_same_content(serve::Explorer& explorer, const std::string& id, const Format& format,
+                         const std::string& path) {
+  const bool is_archive = format.name() == "jss";
+  const auto view = format.open(io::posix_file_system(), path, {});
+  if (!view || (!is_archive && format.name() != "tay")) {
+    return;
+  }
+  Verdict verdict = Verdict::clean;
+  const auto state = lines_of_scan(**view, Face::state, verdict);
+  if (!is_archive) {
+    const Told jobs = ask(explorer, "/api/" + id + "/jobs", {{"summary", "1"}});
+    EXPECT_TRUE(verdict != Verdict::clean ||
+                jobs.at("/jobs/matches") == std::to_string(state.size()))
+        << path;
+    return;
+  }
+  const Told chart = ask(explorer, "/api/" + id + "/activity", {{"estimate", "1"}});
+  const Told posts =
+      ask(explorer, "/api/" + id + "/table",
+          {{"name", "posts"}, {"resyncs", "1"}, {"download", "1"}, {"limit", "50000"}});
+  const auto is_post = [](const std::string& line) {
+    return line.contains(R"("collection":"app.bsky.feed.post")");
+  };
+  // Only the check notices a bloom filter that denies an account.
+  if (test::ask_checked(explorer, id).at("/check/report/verdict") == "clean") {
+    EXPECT_EQ(chart.status, 200) << path;
+    EXPECT_EQ(posts.size("/rows"), static_cast<std::size_t>(std::ranges::count_if(state, is_post)))
+        << path;
+  }
+}
+
 class ExplorerOfFixtures : public testing::TestWithParam<const char*> {};
 
 TEST_P(ExplorerOfFixtures, SaysWhatTheProgramSays) {
@@ -167,6 +199,7 @@ TEST_P(ExplorerOfFixtures, SaysWhatTheProgramSays) {
     const std::string id = test::only_id(*explorer);
     const Format& format = *find_format(ask(*explorer, "/api/stores").at("/stores/0/format"));
     expect_same_check(*explorer, id, format, path);
+    expect_same_content(*explorer, id, format, path);
     expect_whole_map(*explorer, id);
     expect_same_rows(*explorer, id, format, path, Face::log);
     expect_same_rows(*explorer, id, format, path, Face::state);

@@ -63,10 +63,15 @@ class Reader {
   // Calls `progress` with each answer.
   async readUpTo(count, progress) {
     const { context, selection } = this;
+    const begun = Date.now();
+    let soon;
     while (this.next && this.rows.length < count) {
       // Some rows turn out to be deleted, so asking for only a few would need many requests.
       const limit = Math.max(pageRows, count - this.rows.length) + 10;
-      const told = await context.api.ask("table", { ...selection, to: this.next.to, limit }, { signal: context.signal });
+      const told = await context.api.ask("table", { ...selection, to: this.next.to, limit, soon },
+        { signal: context.signal });
+      // Each answer with rows checks all later events for their deletion, so those must become rare.
+      if (told.rows.length) soon = Date.now() - begun;
       this.rows = this.rows.concat(told.rows);
       this.next = told.next;
       this.learn(told.accounts);

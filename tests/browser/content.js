@@ -117,7 +117,7 @@ async function useArchive(page) {
 async function useQueue(page) {
   await page.waitForSelector(".tile.discarded");
   const dashboard = await look(page, "queue");
-  assert.match(dashboard, /\d s?(min)?oldest waiting.*nightly0 3 \* \* \*.*03:00:00 UTC/);
+  assert.match(dashboard, /\d (s|min)oldest waiting.*nightly0 3 \* \* \*.*03:00:00 UTC/);
   assert.doesNotMatch(dashboard, /No job server/);
   await page.click(".tile.discarded");
   await look(page, "discarded");
@@ -135,6 +135,7 @@ async function useQueue(page) {
   await settled(page);
   await page.getByRole("link", { name: "mail.send" }).first().click();
   await page.getByText('"sent"').waitFor();
+  assert.match(await page.textContent(".grid tbody"), /\d ssucceeded$/);
 }
 
 async function main() {

@@ -76,7 +76,10 @@ class Reader {
       this.next = told.next;
       this.learn(told.accounts);
       for (const warning of told.warnings) this.notices.set(warning, notice(warning));
-      if (told.verdict !== "clean" && told.verdict !== "torn") this.notices.set("", gaps(context, told));
+      if (told.verdict !== "clean" && told.verdict !== "torn") {
+        this.notices.set("gaps", gaps(context, told)).set("effect", notice("The missing events may have deleted " +
+          "some of these records, or hidden their accounts. Do not publish them."));
+      }
       const root = told.rows.find((row) => row.uri === selection.thread && row.kind === "create");
       if (root) selection.since = Math.max(0, root.witnessed_at - threadMarginUs);
       progress(told);
@@ -128,10 +131,14 @@ function controls(context) {
       el("a", { href: context.address("content", { table: name, account, since, until, resyncs }),
         "aria-current": String(name === (table ?? "posts")) }, name)));
   const download = downloadButton(context, messages);
-  return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread && download),
+  const toggle = !q && !account && el("a", { title: "A resync sends an account's old records again.",
+    href: context.address("content", { ...context.parameters, resyncs: resyncs ? undefined : 1 }) },
+  resyncs ? "Leave out resyncs" : "Include resyncs");
+  return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread ? download : toggle),
     thread ? "" : filterForm((values) => context.go("content", { table, resyncs, ...values }),
       textField("q", "words", q, "search the text", "grow"), textField("account", "account", account, "handle or DID", "wide"),
-      textField("since", "since (UTC)", since, "e.g. 2h ago"), textField("until", "before (UTC)", until, "e.g. 2026-07-03"),
+      textField("since", "recorded since (UTC)", since, "e.g. 2h ago"),
+      textField("until", "recorded before (UTC)", until, "e.g. 2026-07-03"),
       el("button", { class: "main" }, "Search"),
       el("a", { class: "button", href: context.address("content", { table }) }, "Clear"), download),
     messages];
@@ -144,9 +151,7 @@ async function showRows(context, list) {
   const view = { context, accounts: reader.accounts, words: (selection.q ?? "").split(" ").filter(Boolean) };
   const body = el("div"), status = el("span", { class: "soft", role: "status" }, "Reading…");
   const more = el("button", { "data-key": "n", hidden: true }, "Show older");
-  list.replaceChildren(body, el("div", { class: "pager" }, more, status, !selection.resyncs && el("a", {
-    href: context.address("content", { ...context.parameters, resyncs: 1 }),
-    title: "A resync sends an account's old records again." }, "Include resynced records")));
+  list.replaceChildren(body, el("div", { class: "pager" }, more, status));
   const draw = ({ rows } = reader) => body.replaceChildren(...reader.notices.values(), rows.length === 0 ? ""
     : thread ? threadOf(view, rows)
       : name === "posts" ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));

@@ -26,13 +26,14 @@ export function jobDetails(context, one, attempts) {
   return [el("div", { class: "columns" },
     el("div", {},
       "result" in one ? card("Result", jsonView(one.result)) : null,
-      errorOf(one) ? card(hasFailed(one) ? "Error" : "Error of an earlier attempt",
+      errorOf(one) ? card(hasFailed(one) || one.state === "cancelled" ? "Error" : "Error of an earlier attempt",
         el("p", { class: "failure" }, errorOf(one)),
         traceback ? el("pre", { class: "json traceback", tabindex: 0 }, traceback.replaceAll("\t", "    ")) : null) : null,
       card("Arguments", jsonView(one.args)), attempts),
     el("div", {},
       card("Job", el("dl", { class: "facts" }, facts.flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)]))),
       hasFailed(one) ? card("Retry it", el("pre", { class: "json command" }, command),
+        !context.store.path.startsWith("/") && el("p", { class: "soft" }, "Run it in the directory where varve serve was started."),
         copyButton("Copy the command", () => command)) : null))];
 }
 
@@ -45,7 +46,7 @@ async function attemptsOf(context, id) {
       const kind = event?.kind ?? type, run = runs.at(-1);
       if (kind === "inserted") runs.length = 0; // an expired job had the same id
       if (kind === "started") runs.push({ number: event.attempt, at: Number(event.at) });
-      if ((kind === "finished" || kind === "cancelled") && run && !run.outcome) {
+      if (["finished", "succeeded", "cancelled"].includes(kind) && run && !run.outcome) {
         run.took = `${(event.at - run.at) / 1000} s`;
         run.outcome = kind === "cancelled" ? kind : failures[event.diagnostic?.code] ?? "succeeded";
       }

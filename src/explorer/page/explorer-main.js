@@ -84,7 +84,7 @@ export function showCheck(check) {
   const report = check.report;
   const word = report ? report.verdict : check.running ? "being checked" : "not checked";
   verdict.className = `chip ${report ? report.verdict : ""}`;
-  verdict.textContent = `files ${word}` + (check.changed && check.age_s >= 10 ? ` ${durationText(1000 * check.age_s)} ago` : "");
+  verdict.textContent = `files ${word}` + (check.changed ? ` ${durationText(1000 * Math.ceil(check.age_s))} ago` : "");
   verdict.href = byId("damage").querySelector("a").href = addressOf(current.store.id, "overview");
   byId("damage").hidden = word !== "damaged" || tabOf(current.view) !== "content";
   if (word === "damaged" && current.opening && byId("panel").dataset.address === location.hash) {

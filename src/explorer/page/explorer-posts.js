@@ -70,7 +70,7 @@ export function tableOf(view, rows) {
 export function csvOf(rows, accounts) {
   const names = Object.keys(rows[0]);
   const field = (value) => `"${textOf(value).replace(/^(\s*[=+\-@]|[\t\r])/, "'$&").replaceAll('"', '""')}"`;
-  const lines = [[...names, "handle", "hidden"], ...rows.map((row) => [
+  const lines = [[...names.map((name) => name.replace(/_at$/, "_at_utc")), "handle", "hidden"], ...rows.map((row) => [
     ...names.map((name) => (name.endsWith("_at") ? timeOf(row[name]) : row[name])),
     accounts.get(row.did)?.handle, accounts.get(row.did)?.hidden ?? false])];
   return new Blob(["\ufeff", ...lines.map((line) => `${line.map(field).join(",")}\r\n`)], { type: "text/csv" });

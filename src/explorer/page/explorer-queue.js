@@ -18,21 +18,25 @@ function tiles(context, { counts, waiting_since: since }) {
   el("div", { class: "tile" }, el("b", {}, waited(since) || "—"), el("span", {}, "oldest waiting")));
 }
 
-function outcomes({ timeline, counts }) {
-  const series = [["completed", "holds"], ["retryable", "noticed"], ["discarded", "hurt"]]
-    .map(([name, colour], i) => ({ name, colour, indexes: [i], total: counts[name] }));
+function outcomes({ timeline }) {
+  const series = [["completed", "holds"], ["retryable", "noticed"], ["discarded", "hurt"],
+    ["cancelled after an error", "strong"]]
+    .map(([name, colour], i) => ({ name, colour, indexes: [i],
+      total: timeline.buckets.reduce((sum, bucket) => sum + (bucket[i + 1] ?? 0), 0) }))
+    .filter((one) => one.total);
   return card("Successes and failures", timeline.buckets.length ? chart(timeline, series) : empty("No job has ended yet."));
 }
 
 function errors(context, tasks) {
   const rows = tasks.map((task) => el("div", { class: "error-group" },
     el("div", { class: "byline" }, el("b", {}, task.name),
-      ["discarded", "retryable"].filter((state) => task.counts[state]).map((state) => el("a", { class: `chip ${state}`,
+      ["discarded", "retryable", "cancelled"].filter((state) => task.counts[state]).map((state) => el("a", { class: `chip ${state}`,
         href: context.address("content", { task: task.name, state }) }, `${grouped(task.counts[state])} ${state}`)),
       el("span", { class: "spring" }), relative(task.at)),
     el("a", { class: "clamp", href: context.address("job", { id: task.id }) },
       task.message || failures[task.diagnostic] || "failed")));
-  return card("Errors by task", rows.length ? rows : empty("No job is retryable or discarded."));
+  return card("Errors by task", rows.length ? el("div", { class: "error-groups" }, rows)
+    : empty("No job is retryable or discarded."));
 }
 
 const queues = (context, list) => grid(["queue", ...states, "oldest waiting"],
@@ -64,7 +68,7 @@ function jobList(context, { jobs, matches, next }) {
     el("a", { href: context.address("job", { id: one.id }) }, one.task), chip(one.state), one.queue,
     `${one.attempt} of ${one.max_attempts}`, relative(one.inserted_at),
     [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)),
-      hasFailed(one) && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
+      (hasFailed(one) || one.state === "cancelled") && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
   el("div", { class: "pager" }, turn("Newest", "p", undefined, !parameters.after), turn("Older", "n", next, !next),
     el("span", { class: "soft" }, next ? counted(matches - jobs.length, "older job") : ""))];
 }
@@ -91,9 +95,11 @@ export async function queue(context) {
     if ([top, list].some((part) => part.querySelector(":focus-visible, :active") ||
       (!getSelection().isCollapsed && part.contains(getSelection().anchorNode)))) return;
     context.dated(told);
+    const scrolled = top.querySelector(".error-groups")?.scrollTop;
     top.replaceChildren(incomplete(told),
       told.served ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
       tiles(context, told.summary), ...(Object.keys(parameters).length ? [] : dashboard(context, told)));
+    top.querySelector(".error-groups")?.scrollTo(0, scrolled);
     list.replaceChildren(...jobList(context, told.jobs));
   };
   panel.replaceChildren(empty("Reading…"));

@@ -5,11 +5,10 @@ import { gaps, records } from "./explorer-records.js";
 
 const pageSize = 100;
 const maxOpenEntries = 12;
-const maxShownCharacters = 2000;
 
 // Children are drawn when their parent is opened, a page at a time.
 function node(name, value, depth) {
-  const label = el("span", { class: "j-key" }, name);
+  const label = el("span", { class: "j-key" }, name || '""');
   const entries = typeof value === "object" && value && !JSON.isRawJSON?.(value) ? Object.entries(value) : [];
   if (entries.length === 0) {
     return el("div", { class: "leaf" }, label, ": ",
@@ -51,7 +50,9 @@ export async function documentTree(context) {
 // Text if the bytes are text, else hexadecimal.
 function payloadText(payload) {
   if (payload?.$bytes === undefined) return JSON.stringify(payload) ?? "Open the record to see its content.";
-  const bytes = Uint8Array.from(atob(payload.$bytes), (c) => c.charCodeAt(0));
+  const { $bytes, ...decoded } = payload;
+  if (Object.keys(decoded).length) return JSON.stringify(decoded);
+  const bytes = Uint8Array.from(atob($bytes), (c) => c.charCodeAt(0));
   const text = new TextDecoder().decode(bytes);
   return text.includes("\ufffd") || text.includes("\0")
     ? `hex ${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ")}` : text;
@@ -64,7 +65,7 @@ export async function newestRecords(context) {
   const rows = told.rows.map(({ record }) => {
     const text = payloadText(record.payload);
     return [el("a", { href: context.address("record", { key: `@${record.at.global}` }) }, String(record.number ?? record.frame)),
-      bytesText(record.raw_len), el("code", {}, text.slice(0, maxShownCharacters), text.length > maxShownCharacters && " […]")];
+      bytesText(record.raw_len), el("code", { class: "clamp", onclick: (event) => event.target.classList.remove("clamp") }, text)];
   });
   const turn = (label, key, place, disabled) =>
     el("button", { "data-key": key, disabled, onclick: () => context.go("content", place) }, label);

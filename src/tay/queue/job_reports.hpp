@@ -24,8 +24,8 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
 Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full);
 
 // The reply to `summary`, made in one pass over the table: `counts` by state, the largest `queues`,
-// the tasks with the most `failures`, and the `timeline` of completed, retryable and discarded
-// jobs.
+// the tasks with the most `failures`, and the `timeline` of the jobs that are completed, retryable,
+// discarded, or cancelled after an error.
 Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePolicies& policies);
 
 }  // namespace varve::tay

@@ -77,6 +77,8 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
   for (std::size_t i = 0; i < table.size(); ++i) {
     const Job& job = table.jobs()[i];
     JobGroup& queue = count_job(queues[job.queue], job);
+    // A task that gives up fails, and is then cancelled.
+    const bool gave_up = job.state == JobState::cancelled && job.diagnostic != 0;
     // Without an owner, a scheduled job stays so after it has become due.
     if (job.state == JobState::available || job.state == JobState::scheduled) {
       if (queue.example == nullptr || job.eligible_at < queue.example->eligible_at) {
@@ -85,8 +87,12 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
       }
     } else if (job.state == JobState::completed) {
       timeline.add(last_run_ms(job) / 1000, 0, 1);
-    } else if (job.state == JobState::retryable || job.state == JobState::discarded) {
-      timeline.add(last_run_ms(job) / 1000, job.state == JobState::retryable ? 1 : 2, 1);
+    } else if (job.state == JobState::retryable || job.state == JobState::discarded || gave_up) {
+      timeline.add(last_run_ms(job) / 1000,
+                   job.state == JobState::retryable ? 1
+                   : gave_up                        ? 3
+                                                    : 2,
+                   1);
       JobGroup& task = count_job(failures[job.worker], job);
       if (task.example == nullptr || last_run_ms(job) >= last_run_ms(*task.example)) {
         task.example = &job;

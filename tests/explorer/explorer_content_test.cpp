@@ -137,6 +137,12 @@ TEST_F(ExplorerContent, AQueueLooksTheSameFromItsServerAsFromItsLog) {
     const auto run = store->start_next("default").value().value();
     ASSERT_TRUE(store->finish(run.id, run.execution.value(), outcome));
   }
+  job.queue_key = "gives up";
+  job.max_attempts = 2;
+  ASSERT_TRUE(store->insert(tay::JobId{std::byte{99}}, job));
+  const auto last = store->start_next(job.queue_key).value().value();
+  ASSERT_TRUE(store->finish(last.id, last.execution.value(), tay::Outcome::worker_failure));
+  ASSERT_TRUE(store->cancel(last.id));
   std::string first;
   for (const bool served : {false, true}) {
     if (served) {
@@ -149,7 +155,8 @@ TEST_F(ExplorerContent, AQueueLooksTheSameFromItsServerAsFromItsLog) {
     EXPECT_EQ(told.at("/served"), served ? "true" : "false") << told.text;
     EXPECT_EQ(told.at("/summary/queues/0/counts/available"), "50");
     EXPECT_EQ(told.at("/summary/failures/0/counts/discarded"), "2");
-    EXPECT_EQ(get("jobs", {{"after", told.at("/jobs/next")}}).size("/jobs/jobs"), 3U);
+    EXPECT_EQ(get("jobs", {{"after", told.at("/jobs/next")}}).size("/jobs/jobs"), 4U);
+    EXPECT_EQ(told.at("/summary/failures/0/counts/cancelled"), "1");
     EXPECT_EQ(get("jobs", {{"state", "completed"}}).at("/jobs/matches"), "1");
     EXPECT_EQ(get("jobs", {{"state", "lost"}}).status, 400);
     EXPECT_EQ(

@@ -336,7 +336,9 @@ class DatasetExport final : public BatchSink, public FindingSink {
     auto summary = job_.view.scan(request, sink, *this);
     if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
       const bool can_follow = before_.cursor.has_value();
+      const bool has_images = job_.options.columns.value_or("").contains("image");
       return other_source(std::string("its first rows are not the exported ones") +
+                          (has_images ? "; release 0.3 exported no images for a gallery" : "") +
                           (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }
     VARVE_TRY(summary);

@@ -373,6 +373,7 @@ Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
     }
   }
   std::ranges::replace(message, '\n', ' ');
+  std::erase(message, '\t');
   if (message.contains("Out of Memory")) {
     // DuckDB's own advice names settings that a statement cannot change here.
     return fail(ErrorCode::limit, "sql",

@@ -84,6 +84,11 @@ std::string doubt_of_column(const SqlTokens& tokens, std::size_t at, const Schem
     return "no row has the kind 'commit'; write kind in ('create', 'update', 'delete', "
            "'create_resync')";
   }
+  if (name == "did" && !tokens[at + 1].is({"like"}) && text->value.contains('.') &&
+      !text->value.contains(':')) {
+    return fmt::format("{} looks like a handle, not a DID; see docs/archives/recipes.md#handles",
+                       text->source);
+  }
   if (field.text_list && !tokens[at + 1].is({"like"}) && !text->value.starts_with('[')) {
     return fmt::format("{0} is a list; write {1} in (select value from json_each({0}))", name,
                        text->source);
@@ -151,8 +156,15 @@ std::string known_columns(const StoreSource& source, std::string_view statement,
        table_list(source, named_tables(source).value_or(std::vector<NamedTable>()))) {
     const auto columns = tokens.has_name(table) ? describe_table(source, table, engine)
                                                 : std::vector<DescribedColumn>();
+    bool hidden = false;
     for (std::size_t i = 0; columns && i < columns->size(); ++i) {
-      out += (i == 0 ? "; " + table + " has " : ", ") + (*columns)[i].name;
+      const auto& [name, type, note] = (*columns)[i];
+      if (!note.starts_with("filter")) {
+        out += i == 0 ? "; " + table + " has " : ", ";
+        out +=
+            note.ends_with("on request") && !std::exchange(hidden, true) ? "and outside `*`, " : "";
+        out += name;
+      }
     }
   }
   return out;
@@ -178,7 +190,7 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
     doubts.insert(doubt_of_json_time(tokens, at));
     // DuckDB refuses the other mistakes itself.
     if (tokens[at].is_name() && !aliases.contains(tokens[at].value) &&
-        (engine == SqlEngine::sqlite || tokens[at].value == "kind")) {
+        (engine == SqlEngine::sqlite || tokens[at].is({"kind", "did"}))) {
       for (const TableShape* table : tables) {
         doubts.insert(doubt_of_column(tokens, at, *table->schema));
       }

@@ -48,7 +48,7 @@ class Text(unittest.TestCase):
         statement = f"select {','.join(['sum(icontains(text, ?))'] * len(found))} from posts"
         for engine in ENGINES:
             counts = STORE.sql(statement, list(found), engine=engine).rows[0]
-            self.assertEqual(dict(zip(found, counts)), found)
+            self.assertEqual(counts, tuple(found.values()))
 
     def test_lower_and_upper_keep_their_results(self):
         statement = "select hex(lower(?1)), hex(upper(?1)), typeof(lower(?1))"
@@ -68,6 +68,8 @@ class Text(unittest.TestCase):
             "(record ->> 'createdAt') >= (varve_time('now'))": "is text",
             "varve_time(record ->> 'createdAt') > varve_time('now')": None,
             "varve_time(posts_log.record ->> 'createdAt') > varve_time('now')": None,
+            "did = 'alice.example'": "handle",
+            "did = 'did:web:alice.example'": None,
             "langs = 'en'": "json_each(langs)",
             "kind = 'commit'": "create_resync",
             "text like '%kitchen%' or text = 'é'": None,
@@ -97,7 +99,7 @@ class Parameters(unittest.TestCase):
             self.assertEqual(rows, [("it's ?", *values, 2)])
 
     def test_lists_and_times_select_rows(self):
-        since = datetime.datetime(2026, 7, 4, 0, 0, 2, tzinfo=datetime.timezone.utc)
+        since = datetime.datetime.fromisoformat("2026-07-04T00:00:02+00:00")
         values = {"who": {did(1), did(2), did(3)}, "none": [], "since": since, "n": 1}
         statement = (
             "select seq from posts where did in :who and did not in (:none) "
@@ -130,7 +132,7 @@ class Tables(unittest.TestCase):
     def test_unknown_names_list_the_known_ones(self):
         for engine in ENGINES:
             for statement, listed in {
-                "select txt from posts": "posts has uri, did, seq, .*, mentions",
+                "select txt from posts": "posts has uri, did, seq, .*outside `.`, .*mentions",
                 "select r.txt from records r, likes": "records has .*uri.*; likes has uri",
                 "describe post": "the tables are log, .*posts",
             }.items():

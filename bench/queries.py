@@ -63,11 +63,21 @@ PARQUET_VIEWS = {
     "where collection = 'app.bsky.feed.like'",
 }
 # What the sixteen questions need, as the options of an export.
-ANALYSED_TABLES = {
+ANALYSED_TABLES: dict[str, list[str]] = {
     "log": ["--columns", EXPORT_COLUMNS],
     "state": ["--collection", "app.bsky.graph.listitem", "--columns", "collection,record"],
     "posts": ["--columns", "uri,did,seq,text,langs,tags,links,reply_parent_uri,image_alts"],
-} | {name: [] for name in ("likes", "reposts", "follows", "blocks", "accounts")}
+    **{name: [] for name in ("likes", "reposts", "follows", "blocks", "accounts")},
+}
+# What someone exports who does not know the questions yet.
+WHOLE_TABLES = ANALYSED_TABLES | {
+    "state": ["--columns", "did,collection,rkey,seq,record"],
+    "posts": [
+        "--columns",
+        "uri,did,seq,witnessed_at,created_at,text,langs,tags,links,reply_parent_uri,"
+        "reply_root_uri,image_alts",
+    ],
+}
 
 
 def processor_seconds() -> float:
@@ -106,12 +116,17 @@ def database(views: dict[str, str], extension: str = "") -> Engine:
     return ask
 
 
-def export_tables(archive: pathlib.Path, directory: str) -> Engine:
-    files = {name: f"{directory}/{name}.parquet" for name in ANALYSED_TABLES}
-    for name, words in ANALYSED_TABLES.items():
-        export = [VARVE, "export", str(archive), "--table", name, "--threads", "1", *words]
-        subprocess.check_call([*export, "-o", files[name]])
-    return database({name: f"from '{file}'" for name, file in files.items()})
+def ask_exported(
+    archive: pathlib.Path, tables: dict[str, list[str]], questions: list[str]
+) -> tuple[float, float, object]:
+    """The time of the export, that of all questions, and their answers."""
+    with scratch_directory() as scratch:
+        files = {name: f"{scratch}/{name}.parquet" for name in tables}
+        export = [VARVE, "export", str(archive), "--threads", "1", "--table"]
+        commands = [[*export, name, *words, "-o", files[name]] for name, words in tables.items()]
+        seconds = sum(timed(subprocess.check_call, command)[0] for command in commands)
+        ask = database({name: f"from '{file}'" for name, file in files.items()})
+        return (seconds, *timed(list, map(ask, questions)))
 
 
 def measure_analyses(archive: pathlib.Path, rounds: int, report: Report) -> None:
@@ -119,32 +134,23 @@ def measure_analyses(archive: pathlib.Path, rounds: int, report: Report) -> None
     [[follower]] = direct("select did from follows group by 1 order by count(*) desc, 1 limit 1")
     text = pathlib.Path(__file__).with_name("analyses.sql").read_text(encoding="utf-8")
     parts = text.replace("DID", follower).split("\n\n-- ")[1:]
-    questions = dict(part.split("\n", 1) for part in parts)
-    exports = []
-    times: dict[str, list[tuple[float, float]]] = {title: [] for title in questions}
+    questions = [part.split("\n", 1)[1] for part in parts]
+    exports = {"whole tables": WHOLE_TABLES, "trimmed tables": ANALYSED_TABLES}
+    times: dict[str, list[tuple[float, float, float]]] = {name: [] for name in exports}
     for _round in range(rounds):
-        with scratch_directory() as scratch:
-            began = processor_seconds()
-            exported = export_tables(archive, scratch)
-            exports.append(processor_seconds() - began)
-            for title, question in questions.items():
-                (ours, answer), (theirs, wanted) = (timed(e, question) for e in (direct, exported))
-                if answer != wanted:
-                    raise SystemExit(f"the archive and its export disagree about {title}")
-                times[title].append((ours, theirs))
-    print("| question | sql --engine duckdb | DuckDB on Parquet |\n|---|---|---|")
-    on_archive = on_parquet = 0.0
-    for title, pairs in times.items():
-        ours, theirs = map(statistics.median, zip(*pairs, strict=True))
-        on_archive, on_parquet = on_archive + ours, on_parquet + theirs
-        print(f"| {title} | {ours:.2f} s | {theirs:.2f} s |")
-    print()
-    export = statistics.median(exports)
-    report.note("analyses on the archive", on_archive, "s")
-    report.note("analyses on Parquet", on_parquet, "s")
-    report.note("export for the analyses", export, "s")
-    report.note("analyses against export and Parquet", on_archive / (export + on_parquet), "times")
-    report.note("break-even", export * len(questions) / (on_archive - on_parquet), "questions")
+        ours, answers = timed(list, map(direct, questions))
+        for name, tables in exports.items():
+            export, theirs, wanted = ask_exported(archive, tables, questions)
+            if answers != wanted:
+                raise SystemExit(f"the archive answers {answers}, but its export {wanted}")
+            times[name].append((ours, export, theirs))
+    for name, runs in times.items():
+        ours, export, theirs = (statistics.median(run[n] for run in runs) for n in range(3))
+        report.note(f"export of {name}", export, "s")
+        report.note(f"analyses on {name}", theirs, "s")
+        report.note(f"analyses against {name}", ours / (export + theirs), "times")
+        report.note(f"break-even of {name}", export * len(questions) / (ours - theirs), "questions")
+    report.note("analyses on the archive", ours, "s")
 
 
 def main() -> None:
@@ -153,6 +159,9 @@ def main() -> None:
     archive, report = DATA / "2m", Report("queries")
     if arguments.only in ("", "analyses"):
         measure_analyses(archive, arguments.rounds, report)
+    if arguments.only == "analyses":
+        report.write(arguments.json)
+        return
     with scratch_directory() as scratch:
         parquet = pathlib.Path(scratch, "log.parquet")
         export = [VARVE, "export", str(archive), "--columns", EXPORT_COLUMNS, "--threads", "1"]

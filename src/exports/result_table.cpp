@@ -49,7 +49,10 @@ struct ResultStream {
   }
   int fill(ArrowArray* out) {
     *out = {};
-    return next == table->parts() || table->export_part(next++, out) ? 0 : EIO;
+    if (next == table->parts()) {
+      return 0;
+    }
+    return table->export_part(next++, out) ? 0 : EIO;
   }
   template <class Out>
   static int get(ArrowArrayStream* stream, Out* out) try {

@@ -223,10 +223,10 @@ class ArenaFormat final
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
                                           const OpenOptions& options) const override {
-    auto view =
-        model::open_pinning_view(path, options, [&anchored = files.anchored(), path, options] {
-          return ArenaView::open(anchored, path, options);
-        });
+    auto view = model::open_pinning_view(files, path, options,
+                                         [&anchored = files.anchored(), path, options] {
+                                           return ArenaView::open(anchored, path, options);
+                                         });
     if (!view && view.error().code == ErrorCode::not_a_store) {
       if (auto tenants = find_tenants(files, path); !tenants.empty()) {
         return open_tenants(files, path, std::move(tenants), options);

@@ -2,6 +2,8 @@
 #include "engine/pinning_view.hpp"
 
 #include "base/mutex.hpp"
+#include "io/ability.hpp"
+#include "io/unpinnable_files.hpp"
 
 namespace varve::model {
 
@@ -120,11 +122,12 @@ class PinningView final : public StoreView, public SnapshotView {
 
 }  // namespace
 
-Result<std::unique_ptr<StoreView>> open_pinning_view(const std::string& path,
+Result<std::unique_ptr<StoreView>> open_pinning_view(const io::FileSystem& files,
+                                                     const std::string& path,
                                                      const OpenOptions& options, OpenVersion open) {
   VARVE_ASSIGN(auto first, open());
   // Remote files cannot be pinned, and a shared version would outlive its view's connection.
-  if (path.contains("://")) {
+  if (io::ability<io::UnpinnableFiles>(files) != nullptr) {
     return first;
   }
   return std::make_unique<PinningView>(path, options, std::move(open), std::move(first));

@@ -27,7 +27,8 @@ class VersionView : public StoreView {
 using OpenVersion = std::function<Result<std::unique_ptr<VersionView>>()>;
 
 // `open` is kept, and opens the current version of the store at `path` with `options`.
-Result<std::unique_ptr<StoreView>> open_pinning_view(const std::string& path,
+Result<std::unique_ptr<StoreView>> open_pinning_view(const io::FileSystem& files,
+                                                     const std::string& path,
                                                      const OpenOptions& options, OpenVersion open);
 
 // Pins `version`, which is replaced by open() for as long as pin(version) misses a file.

@@ -92,7 +92,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                                           const OpenOptions& options) const override {
     VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(options.options));
     return model::open_pinning_view(
-        path, options,
+        files, path, options,
         [&anchored = files.anchored(), path, options, budgets]() -> Result<std::unique_ptr<View>> {
           VARVE_ASSIGN(Snapshot snapshot,
                        take_snapshot(anchored, path, budgets.budgets.directory_entries));

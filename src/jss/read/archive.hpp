@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "io/unpinnable_files.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/read/walker.hpp"
@@ -64,8 +65,7 @@ struct OpenSegment {
 class ArchiveMemory;
 struct StorePlace;
 
-// A second base of file systems in which an open file does not survive its replacement.
-struct UnpinnableFiles {};
+using io::UnpinnableFiles;
 
 // Not thread-safe, except that different members can be opened concurrently.
 class Archive {

@@ -124,18 +124,21 @@ class SeriesBackup {
     return {};
   }
 
-  // A torn end is what a crash leaves of a store, and no fault of its backup.
+  // A torn end is what a crash leaves of a store, and no fault of its backup, unless durable
+  // records are known to be missing there.
   Result<void> verify(const std::string& name) const {
     VARVE_ASSIGN(const auto view,
                  open_view(format_, files_, store_path(files_, place_of(name)), open_options()));
     VerifyRequest whole;
     whole.threads = request_.threads;
-    FindingList findings(0);
+    FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
-    if (report.verdict == Verdict::clean || report.verdict == Verdict::torn) {
+    const bool lost =
+        std::ranges::count(findings.findings(), "committed-end-ahead", &Finding::code) != 0;
+    if (report.verdict == Verdict::clean || (report.verdict == Verdict::torn && !lost)) {
       return {};
     }
-    return fail(report.verdict == Verdict::damaged ? ErrorCode::damaged : ErrorCode::unsupported,
+    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
                 "backup-unverified",
                 "the new backup does not verify, so no earlier one was removed; run `varve verify` "
                 "on it and on the store",

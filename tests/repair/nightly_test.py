@@ -99,6 +99,20 @@ class Routine(unittest.TestCase):
         last = self.night("--keep-last", 1)
         self.assertEqual(list(Path("b").iterdir()), [last])
 
+    def test_a_log_that_lost_durable_records_prunes_nothing_and_says_so(self):
+        for size, live in (2032, False), (2500, False), (2032, True), (2500, True):
+            name = f"cut-{size}-{live}"
+            with varve.Log.open_or_create(name, keep_valid_prefix=True, without_holes=True) as log:
+                log.append_numbered(random.Random(n).randbytes(1000) for n in range(5))
+                good = self.night(store=name)
+                os.truncate(f"{name}/seg_0.bin", size)
+                if not live:
+                    log.close()
+                self.varve("backup", name, "--into", "b", "--keep-last", 1, code=2)
+            self.assertEqual(len(self.numbers("cat", good)), 5)
+            self.assertIn("committed-end-ahead", self.varve("verify", name, code=1))
+            self.assertIn("durable records were lost", self.varve("recover", name, "--json"))
+
     def test_a_consumer_continues_across_lazy_drops(self):
         follow = ("follow", "wal", "--durable", "--cursor-file", "cursor", "--limit", 4)
         with varve.LogReader("wal", durable=True) as reader:

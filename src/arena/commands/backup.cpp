@@ -85,6 +85,7 @@ struct FinalPart {
   // here meanwhile.
   std::optional<std::uint64_t> end = {};
   bool omits_frames = false;  // valid ones after the end
+  bool lost_durable = false;  // the log ends before committed_end
 };
 
 Result<bool> ends_at(const StoreMap& map, std::uint64_t offset) {
@@ -109,6 +110,9 @@ Result<FinalPart> final_part(const StoreMap& map, unsigned threads, Remains rema
       return std::unexpected(plan.error());
     }
     return FinalPart{whole};
+  }
+  if (map.committed_end > LogPlace{map.segments.back().number, plan->tail.end}) {
+    return FinalPart{.length = whole, .lost_durable = true};
   }
   if (plan->needs_consent && remains == Remains::copied) {
     VARVE_ASSIGN(const bool stays, ends_at(map, plan->tail.end));
@@ -164,6 +168,10 @@ Result<void> add_live_log(const std::shared_ptr<StoreMap>& pinned, unsigned thre
       VARVE_ASSIGN(const FinalPart part, final_part(map, threads, remains));
       member.length = part.length;
       member.padded_length = segment.file_bytes;  // the engine's restore refuses a trimmed segment
+      if (part.lost_durable) {  // without this evidence, the copy would pass as complete
+        out.members.push_back({live_entry(map, k_committed_end_name), 0,
+                               committed_end_bytes(*map.committed_end), std::nullopt});
+      }
       if (part.omits_frames) {
         out.left_behind.push_back({member.path, "frames-behind-end"});
       }
@@ -288,7 +296,9 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
     VARVE_TRY(add_live_log(out.map, request.threads, attempt.remains, copy));
   }
   const auto rule = [&](const model::TreeEntry& entry) {
-    return backup_treatment(map, entry, busy);
+    const bool added = entry.name == k_committed_end_name &&
+                       std::ranges::count(copy.members, entry.path, &model::CopyMember::path) != 0;
+    return added ? model::Treatment{model::Treatment::handled} : backup_treatment(map, entry, busy);
   };
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));

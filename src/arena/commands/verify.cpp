@@ -165,6 +165,11 @@ class Verifier {
         }
         break;
       case Damage::Kind::torn:
+        if (auto durable = committed_end_finding(context, damage.at.offset)) {
+          add(*std::move(durable));  // which counts the loss
+          break;
+        }
+        [[fallthrough]];
       case Damage::Kind::limit:
       case Damage::Kind::undecided:
         count_unknown(report_);

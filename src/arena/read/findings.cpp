@@ -22,6 +22,9 @@ Finding damage_finding(const SegmentContext& segment, const Damage& damage, std:
   finding.actual = damage.at.fault.actual;
   finding.message = damage_text(damage);
   if (damage.resume) {
+    if (LogPlace{segment.file().number, *damage.resume} <= segment.map.start.place) {
+      finding.message += "; only records that were already dropped are affected";
+    }
     finding.length = *damage.resume - damage.at.offset;
   } else if (damage.at.kind == UnitKind::frame ||
              std::string_view(damage.at.fault.word) == reason::k_lz4 ||
@@ -85,6 +88,8 @@ std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uin
   return finding;
 }
 
+}  // namespace
+
 std::optional<Finding> committed_end_finding(const SegmentContext& segment, std::uint64_t end) {
   const std::optional<LogPlace>& committed = segment.map.committed_end;
   if (!segment.is_final() || !committed || *committed <= LogPlace{segment.file().number, end}) {
@@ -105,8 +110,6 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
       "copied while it was written; restore it, or accept the shorter log with `varve recover`";
   return finding;
 }
-
-}  // namespace
 
 Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const SegmentEnd& end,
                                           const WalkOptions& options) {

@@ -12,6 +12,9 @@ namespace varve::arena {
 // the kind says what sections 7 and 9 call it. A torn tail is `torn-tail`, its kind the reason.
 Finding damage_finding(const SegmentContext& segment, const Damage& damage, std::uint64_t index);
 
+// For a log whose valid frames end at `end`, if committed_end names a later place.
+std::optional<Finding> committed_end_finding(const SegmentContext& segment, std::uint64_t end);
+
 // What stands behind the end: `frames-behind-end`, an error, or `remains-behind-end`, a note.
 Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind);
 

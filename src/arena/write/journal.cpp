@@ -191,6 +191,12 @@ Result<void> Journal::Impl::open() {
   if (map.has_committed_end && !opening.frames_behind_end) {
     const auto update = committed_end_update(map, end);
     VARVE_TRY(writer->maintain_committed_end(!update));
+    if (map.committed_end > end) {
+      opening.written.detail.set(
+          "warning", path +
+                         ": the log ended before committed_end, so durable records were lost and "
+                         "their numbers will be used again; a backup may have them");
+    }
     if (update) {
       opening.written.actions.push_back(*update);
     }

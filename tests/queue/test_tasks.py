@@ -2,6 +2,7 @@
 """varve.tasks with real workers and servers."""
 import asyncio
 import concurrent.futures
+import contextvars
 import datetime
 import http.server
 import multiprocessing
@@ -47,6 +48,7 @@ patient = app.task(name="patient", retries=1, backoff=3 * 86400)(fail)
 @app.task
 def later():
     note("later")
+    assert not current_job().interrupted
     if os.path.getsize("notes") < len("later ") * 3:
         raise RetryLater(0.01)
     return current_job().attempt
@@ -82,6 +84,10 @@ def company(crashes):
     if crashes:
         os._exit(1)
     time.sleep(0.2)
+
+@app.task(at_most_once=True)
+def pay():
+    wait("paid")
 
 @app.task(queue="hooks", retries=9)
 def hook(port, number):
@@ -258,6 +264,23 @@ class Tasks(Application):
         self.failure(handle)
         self.assertEqual(self.notes()["give up"], 2)
         self.varve("verify", self.store)
+
+    def test_a_task_can_refuse_to_repeat_a_run_that_was_cut_off(self):
+        handle, worker = self.shop.pay.enqueue(), self.worker()
+        until(self.notes)
+        worker.kill()
+        self.worker()
+        self.assertIn("cut off", self.failure(handle).error)
+        self.assertEqual(self.notes()["paid"], 1)
+        self.write("go", "")
+        self.job("retry", handle.id)
+        handle.result(PATIENCE_S)
+
+    def test_a_job_in_memory_does_not_see_the_context_of_its_producer(self):
+        request = contextvars.ContextVar("request", default=None)
+        request.set("a request")
+        with self.shop.app.testing(eager=True):
+            self.assertIsNone(self.shop.app.task(lambda: request.get()).enqueue().result())
 
     def test_schedules_follow_the_code(self):
         for option, cancelled in ("every=0.05", False), ("cron='0 8 * * *'", False), ("", True):

@@ -72,6 +72,7 @@ void ErrorLog::forget(const Id& id) {
   drop({id, NoteType::error});
   drop({id, NoteType::retry});
   drop({id, NoteType::lost_workers});
+  drop({id, NoteType::postponed});
 }
 
 void ErrorLog::drop(const Key& key) {

@@ -31,6 +31,7 @@ enum class NoteType : std::uint8_t {
   retry = 2,  // the `eligible_at` of a retryable job, and the time that its worker chose instead
   schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
   lost_workers = 4,    // how many in a row disconnected during the job's runs
+  postponed = 5,       // the start of the last run that asked to keep its attempt
 };
 
 // Holds only the positions in memory. Not thread-safe.

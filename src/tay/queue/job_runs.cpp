@@ -54,6 +54,13 @@ void read_run_terms(MapFields& in, JobPeer::Run& run) {
   }
 }
 
+// Whether the last run of this waiting job ended without a report. The log shows that it kept its
+// attempt, and a note excuses it, so the loss of a note errs on the safe side.
+bool was_cut_off(const Job& job, const ErrorLog& notes) {
+  return job.attempt == job.next_attempt &&
+         notes.find_times(NoteType::postponed, job.id) != std::vector{job.attempted_at};
+}
+
 }  // namespace
 
 JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string store_token,
@@ -146,6 +153,8 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
             value.empty() ? Bytes{std::byte{k_tag_nil}} : Bytes(value.begin(), value.end())};
   }
   if (is_given(in, "keep_attempt") && in.boolean("keep_attempt")) {
+    std::ignore = engine_.errors().put_times(NoteType::postponed, run.job,
+                                             {engine_.jobs().find(run.job)->attempted_at});
     return {run, Outcome::interrupted};
   }
   MapFields error(in.value("error"));
@@ -372,6 +381,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
   if (!index) {
     return false;
   }
+  const bool interrupted = was_cut_off(engine_.job(*index), engine_.errors());
   VARVE_TRY(engine_.start(*index));
   VARVE_ASSIGN(const JobCopy copy, engine_.copy(*index));
   const JobInfo job = job_info(copy);
@@ -400,6 +410,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
     const auto lost = engine_.errors().find_times(NoteType::lost_workers, job.id);
     run.lost_workers = lost.empty() ? 0 : lost.front();
     fields.set("inserted_at", job.inserted_at_ms)
+        .set("interrupted", interrupted)
         .set("alone", run.lost_workers >= k_max_lost_workers);
   }
   const std::size_t before = peer.output.size();

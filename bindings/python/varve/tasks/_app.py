@@ -60,6 +60,7 @@ class Task(Generic[P, R]):
         self._backoff_ms, self._max_backoff_ms = backoff_ms, max_backoff_ms
         self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
         self._unique: str | None = None
+        self._at_most_once = False
         if schedule is not None:
             self._request((), {})  # its jobs have no arguments
 
@@ -204,18 +205,21 @@ class App:
     def task(self, /, *, name: str | None = ..., queue: str = ..., retries: int = ...,
              backoff: Duration | None = ..., max_backoff: Duration = ..., timeout: Duration = ...,
              cron: str | None = ..., every: Duration | None = ...,
-             timezone: str = ...) -> _Decorator: ...
+             timezone: str = ..., at_most_once: bool = ...) -> _Decorator: ...
 
     def task(self, function: Callable[..., Any] | None = None, /, *, name: str | None = None,
              queue: str = "default", retries: int = 0, backoff: Duration | None = None,
              max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
-             every: Duration | None = None, timezone: str = "UTC") -> Any:
+             every: Duration | None = None, timezone: str = "UTC",
+             at_most_once: bool = False) -> Any:
         """Decorates a plain or async function. See docs/queue/tasks.md for the options."""
         timeout_ms = milliseconds("timeout", timeout)
         if not 1 <= timeout_ms <= _DAY * 1000:
             raise ValueError("timeout must be from 1 ms to 24 hours")
         if type(retries) is not int or not 0 <= retries <= _MAX_RETRIES:
             raise ValueError(f"retries must be an integer from 0 to {_MAX_RETRIES}")
+        if at_most_once and retries:
+            raise ValueError("give either at_most_once or retries")
         if cron is not None and every is not None:
             raise ValueError("give either cron or every")
         schedule: Message | None = None if cron is None else {"cron": cron, "timezone": timezone}
@@ -227,6 +231,7 @@ class App:
                 self, decorated, name or _name_of(decorated), queue, retries,
                 None if backoff is None else milliseconds("backoff", backoff),
                 milliseconds("max_backoff", max_backoff), timeout_ms, schedule)
+            task._at_most_once = at_most_once
             if _name_of(self._tasks.get(task.name, task)._function) != _name_of(decorated):
                 raise ValueError(f"two tasks have the name {task.name}")
             self._tasks[task.name] = task

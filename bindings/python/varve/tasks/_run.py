@@ -41,6 +41,7 @@ class CurrentJob(NamedTuple):
     queue: str
     attempt: int  # from 1
     inserted_at: int  # milliseconds since 1970
+    interrupted: bool = False  # a crash cut off the previous run, which may have done its work
 
 
 _current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
@@ -70,6 +71,9 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
     """Returns the type and the members of the report. `complete` runs a coroutine to its end."""
     token, began, returned = _current.set(job), time.monotonic(), False
     try:
+        if task._at_most_once and (job.interrupted or job.attempt > 1):
+            raise GiveUp("an earlier run was cut off and may have done its work; check that, "
+                         "and retry the job if it has not")
         result = task._call(arguments)
         if inspect.isawaitable(result):
             result = complete(asyncio.wait_for(result, task._timeout_ms / 1000))
@@ -79,12 +83,14 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
             raise ValueError("the result exceeds 512 KiB of JSON")
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
-        return "failed", {"keep_attempt": True, "last": False, "retry_in_ms": later.delay_ms}
+        wait = max(later.delay_ms, 1)  # the server distinguishes runs by their start times
+        return "failed", {"keep_attempt": True, "last": False, "retry_in_ms": wait}
     except KeyboardInterrupt:
         raise
     except BaseException as error:
-        log.exception("job %s (%s) failed in attempt %d", job.id, task.name, job.attempt)
         last = returned or isinstance(error, GiveUp) or job.attempt > task._retries
+        log.exception("job %s (%s) failed in attempt %d of %d, %s", job.id, task.name, job.attempt,
+                      task._retries + 1, "and will not be retried" if last else "and is retried")
         return "failed", {"error": _describe(error), "last": last}
     finally:
         _current.reset(token)

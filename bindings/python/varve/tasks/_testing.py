@@ -69,8 +69,10 @@ class MemoryQueue:
             task = self._find_task(job.task)
             job.attempt += job.state != "retryable"
             job.state = "executing"
-            kind, report = run(task, CurrentJob(job.id, job.queue, job.attempt, job.inserted_at),
-                               _stored(job.args), _complete)
+            # As in a worker, the task does not see the context of a web request.
+            kind, report = contextvars.Context().run(
+                run, task, CurrentJob(job.id, job.queue, job.attempt, job.inserted_at),
+                _stored(job.args), _complete)
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
             elif "keep_attempt" in report:

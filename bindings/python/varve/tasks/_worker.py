@@ -106,7 +106,8 @@ class Worker:
     def _execute(self, slot: int, connection: Connection, order: Message,
                  loop: asyncio.AbstractEventLoop) -> bytes:
         task = self._find_task(order["task"])
-        job = CurrentJob(order["job_id"], order["queue"], order["attempt"], order["inserted_at"])
+        job = CurrentJob(order["job_id"], order["queue"], order["attempt"], order["inserted_at"],
+                         order["interrupted"])
         names = {key: order[key] for key in ("execution_id", "reservation_id")}
         self._take_turn(slot, order["alone"], task._timeout_ms / 1000)
         connection.send([frame("started", **names, **task._terms(job.attempt))])

@@ -62,6 +62,7 @@ def all_kinds() -> Blocks:
         marker(6, a, rev=world.tid(), blocks=b"\2"),
         world.write(a, POST),
     ]
+    rows[7:9] = [row._replace(rev=rows[6].rev) for row in rows[7:9]]  # a resync has one revision
     return [rows[:4], rows[4:9], rows[9:]]
 
 

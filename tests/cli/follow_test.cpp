@@ -87,7 +87,8 @@ TEST(Follow, SeesAWriteThatLeftSizesAndTimesAsTheyWere) {
   EXPECT_THAT(follow.line(), testing::HasSubstr("AAAA"));
   ASSERT_EQ(::kill(follow.pid(), SIGSTOP), 0);
   for (const fs::path& path : below(scratch / "s")) {
-    if (fs::is_regular_file(path)) {
+    // The lock file holds a process id, whose length can differ.
+    if (fs::is_regular_file(path) && path.extension() != ".lock") {
       const auto time = fs::last_write_time(path);
       const std::string bytes = read_file(longer / fs::relative(path, scratch / "s"));
       ASSERT_EQ(bytes.size(), fs::file_size(path)) << path;

@@ -170,20 +170,24 @@ class DatasetExport final : public BatchSink, public FindingSink {
     return summary;
   }
 
-  Result<ScanSummary> read_again(ScanRequest request) {
-    ResumingSink sink(
-        *this, request,
-        {.from = ExportMark{before_.rows, fmt::format("{:016x}", before_.check)}, .keep = {}});
+  Result<ScanSummary> read_again(const ScanRequest& asked, bool recognised = false) {
+    ScanRequest request = asked;
+    const ExportMark mark{before_.rows, fmt::format("{:016x}", before_.check)};
+    ResumingSink sink(*this, request, {.from = mark, .keep = {}, .recognised = recognised});
     note_place_ = [&] {
       state_.check = sink.digest().value();
       state_.cursor.reset();
     };
     auto summary = job_.view.scan(request, sink, *this);
+    if (sink.differed() && lacks_only_galleries(job_.view, asked, mark)) {
+      job_.observer.warn(
+          "the rows that release 0.3 exported lack the images of galleries; the store still has "
+          "them all, so --force corrects them");
+      return read_again(asked, true);
+    }
     if ((!summary && summary.error().reason == k_changed) || (summary && !sink.end())) {
       const bool can_follow = before_.cursor.has_value();
-      const bool has_images = job_.options.columns.value_or("").contains("image");
       return other_source(std::string("its first rows are not the exported ones") +
-                          (has_images ? "; release 0.3 exported no images for a gallery" : "") +
                           (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }
     VARVE_TRY(summary);

@@ -19,6 +19,10 @@ namespace varve::exports {
 
 namespace {
 
+// The reason of the error that the store has every row of a partial export, some with better
+// values.
+constexpr const char* k_corrected_since = "corrected-since";
+
 // Options besides those of the request that change what is written.
 std::vector<std::string> form_of(const ExportOptions& options) {
   std::vector<std::string> form;
@@ -107,6 +111,11 @@ class FileExport {
                                : job_.view.scan(request_, sink, findings_);
     if (!summary && stopped_at_gap_) {
       VARVE_TRY(sink.keep());
+    }
+    if (sink.differed() && plan_.from && lacks_only_galleries(job_.view, request_, *plan_.from)) {
+      job_.observer.warn(
+          "the export starts again, because release 0.3 left out the images of galleries");
+      return fail(ErrorCode::invalid_argument, k_corrected_since, "the partial export is outdated");
     }
     VARVE_TRY(summary);
     VARVE_TRY(sink.end());
@@ -229,7 +238,8 @@ std::expected<void, output::OutputError> export_file(const ExportJob& job,
   model::SafeChange change;
   change.build = [&]() -> Result<void> {
     auto pushed = push_rows(staged, make, request);
-    if (!pushed && options.force && pushed.error().reason == k_changed) {
+    if (!pushed && (pushed.error().reason == k_corrected_since ||
+                    (options.force && pushed.error().reason == k_changed))) {
       VARVE_TRY(file->begin_anew());
       pushed = push_rows(staged, make, request);
     }

@@ -10,8 +10,10 @@
 #include "base/bytes.hpp"
 #include "base/words.hpp"
 #include "engine/batch_slice.hpp"
+#include "engine/function_sink.hpp"
 #include "model/column_types.hpp"
 #include "model/extra_columns.hpp"
+#include "model/table_options.hpp"
 #include "varve/json.hpp"
 
 namespace varve::exports {
@@ -145,6 +147,26 @@ std::string export_identity(std::string_view to, const ScanRequest& request,
       .text();
 }
 
+bool lacks_only_galleries(StoreView& view, ScanRequest request, const ExportMark& mark) {
+  if (std::ranges::none_of(request.columns, [](const std::string& name) {
+        return name == "images" || name == "image_alts";
+      })) {
+    return false;
+  }
+  request.options[model::k_without_galleries_option] = "";
+  request.mapper = nullptr;
+  RowsDigest digest;
+  std::uint64_t left = mark.rows;
+  model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
+    const auto rows = static_cast<std::size_t>(std::min<std::uint64_t>(left, batch.rows));
+    digest.add(batch, rows);
+    left -= rows;
+    return left != 0;
+  });
+  FindingList ignored(0);  // the export meets the same findings
+  return view.scan(request, sink, ignored) && digest.matches(mark.digest);
+}
+
 ResumingSink::ResumingSink(BatchSink& next, ScanRequest& request, Plan plan)
     : next_(next), plan_(std::move(plan)) {
   gate_.behind = std::exchange(request.mapper, &gate_);
@@ -159,7 +181,8 @@ Result<void> ResumingSink::pass_over(Batch& batch) {
   rows_ += passed;
   digest_.add(batch, passed);
   if (passed == left) {
-    if (!digest_.matches(plan_.from->digest)) {
+    differed_ = !plan_.recognised && !digest_.matches(plan_.from->digest);
+    if (differed_) {
       return changed();
     }
     gate_.open = true;

@@ -60,6 +60,10 @@ class RowsDigest {
   std::vector<std::uint32_t> lengths_;
 };
 
+// Whether the mark is of the request's first rows as release 0.3 read them, without the images of
+// galleries. It reads them again, so ask only after their digest has differed.
+bool lacks_only_galleries(StoreView& view, ScanRequest request, const ExportMark& mark);
+
 // Stands before an exporter's sink: passes over the rows that an earlier run has written, keeps a
 // mark now and then and when the observer wants to stop, and tells the progress.
 class ResumingSink final : public BatchSink {
@@ -75,6 +79,7 @@ class ResumingSink final : public BatchSink {
     std::function<std::string()> place = {};
     // The scan starts after the rows of `from`, so the marks have no digest.
     bool skipped = false;
+    bool recognised = false;  // the caller has already compared the rows of `from`
   };
   // Takes the request's mapper behind itself: rows that are passed over are not rendered.
   ResumingSink(BatchSink& next, ScanRequest& request, Plan plan);
@@ -86,6 +91,8 @@ class ResumingSink final : public BatchSink {
   // Keeps a mark after the rows so far.
   Result<void> keep();
   bool interrupted() const { return interrupted_; }
+  // Whether the digest of the earlier rows was the reason for an error.
+  bool differed() const { return differed_; }
   std::uint64_t rows() const { return rows_; }
   // Of the rows so far.
   const RowsDigest& digest() const { return digest_; }
@@ -116,6 +123,7 @@ class ResumingSink final : public BatchSink {
   Clock::time_point kept_ = Clock::now();
   ExportMark reached_;  // after the last batch that was written
   bool interrupted_ = false;
+  bool differed_ = false;
 };
 
 }  // namespace varve::exports

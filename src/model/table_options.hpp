@@ -10,6 +10,10 @@ inline constexpr const char* k_active_only_option = "active-only";
 // Of a scan: the caller will probably stop after this many rows. It never changes the rows.
 inline constexpr const char* k_expected_rows_option = "expected-rows";
 
+// Of a scan of a typed table: `images` and `image_alts` have the values of release 0.3, which knew
+// no galleries. It serves only to recognise what that release has exported.
+inline constexpr const char* k_without_galleries_option = "without-galleries";
+
 // Of a typed table's view: it has only those on-request columns whose names occur in this text.
 // Without the option it has all of them.
 inline constexpr const char* k_extra_columns_option = "extra-columns";

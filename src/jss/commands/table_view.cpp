@@ -119,7 +119,11 @@ class TableView final : public ColumnView, public model::ChangingTable {
       log.limit = 0;
       return inner().scan(log, sink, findings);  // checks the filters
     }
-    const TableRowMaker maker(table_, columns, request.columns);
+    std::optional<TableSpec> earlier;
+    if (request.options.contains(model::k_without_galleries_option)) {
+      earlier = without_galleries(table_);
+    }
+    const TableRowMaker maker(earlier ? *earlier : table_, columns, request.columns);
     if (request.face == Face::state) {
       return scan_live_table(inner(), maker, request, log, sink, findings);
     }

@@ -116,7 +116,7 @@ class FieldWriter {
         text_ = text_or_cid(item);
         return !text_.empty() && add_text(text_);
       case FieldColumn::Type::text_per_item: {
-        if (!item.member(field_.item_key) && item.member("$type")) {
+        if (!field_.item_key.empty() && !item.member(field_.item_key) && item.member("$type")) {
           return false;
         }
         std::string text;

@@ -40,6 +40,17 @@ void add_common_columns(TableSpec& table) {
   add_on_request(table, {"cid", FieldColumn::Type::cid, {}});
 }
 
+TableSpec without_galleries(TableSpec table) {
+  for (FieldColumn& column : table.on_request) {
+    if (!std::exchange(column.item_key, {}).empty()) {
+      std::erase_if(column.paths, [](const FieldColumn::Path& path) {
+        return std::ranges::count(path, "items") != 0;
+      });
+    }
+  }
+  return table;
+}
+
 const std::vector<TableSpec>& builtin_tables() {
   static const std::vector<TableSpec> tables = [] {
     using enum FieldColumn::Type;

@@ -52,6 +52,9 @@ void add_on_request(TableSpec& table, FieldColumn column);
 // Appends those that every table has. Call it once the table's own columns are known.
 void add_common_columns(TableSpec& table);
 
+// The table as model::k_without_galleries_option describes it.
+TableSpec without_galleries(TableSpec table);
+
 // posts, likes, reposts, follows, blocks and profiles.
 const std::vector<TableSpec>& builtin_tables();
 

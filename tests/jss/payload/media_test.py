@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 import varve
-from query_support import ENGINES, archive, commit, printed, run, scratch, sql
+from query_support import ENGINES, START, archive, commit, printed, run, scratch, sql
 
 CID = "bafkreibme22gw2h7y2h7tg2fhqotaqjucnbc24deqo72b6mkl2egezxhvy"
 BLOB = {"ref": {"$link": CID}}
@@ -17,6 +17,9 @@ ITEMS = [
     {"$type": "g#image", "image": BLOB},
     {"$type": "g#future", "alt": "not an image"},
 ]
+GALLERY = {"$type": "g", "items": ITEMS}
+AS_0_3_SAW_IT = commit(0, 0)
+WITH_IMAGES = "--columns=seq,text,images"
 PROGRESS_OF_0_3 = (
     "_varve.5067425079829536133.1.1.0.3829114696667262622.0."
     "1-0-0-9cfb7281f43f0578-655bdb8ed4000-0-1"
@@ -89,6 +92,40 @@ class Media(unittest.TestCase):
         run("export", archive([commit(0, 0, text="other"), commit(0, 1)]), *options, code=64)
         done = run("export", archive([commit(0, 0), commit(0, 1)]), *options)
         self.assertIn("added 1 row", done.stderr)
+
+    @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+    def test_a_dataset_from_before_galleries_continues(self):
+        options = ("--table=posts", "--partition-by=day", WITH_IMAGES, "-o", scratch() / "posts")
+        run("export", archive([AS_0_3_SAW_IT]), *options)
+        run("export", archive([commit(0, 0, text="other", embed=GALLERY)]), *options, code=64)
+        for count in 2, 3:
+            posts = [commit(0, key, embed=GALLERY) for key in range(count)]
+            said = run("export", archive(posts), *options).stderr
+            self.assertIn("added 1 row", said)
+            self.assertEqual("lack the images of galleries" in said, count == 2)
+        query = f"select images[1] from read_parquet('{options[-1]}/*/*.parquet') order by seq"
+        rows = sql(archive(posts), "duckdb", "--allow-read", options[-1], query)
+        self.assertEqual(rows, [(None,), (CID,), (CID,)])
+
+    def test_a_partial_export_from_before_galleries_starts_again(self):
+        def segments(first):
+            path = scratch() / "feed"
+            run("init", "--format=jss", path)
+            for post in first, commit(0, 1), commit(0, 2):
+                run("append", path, text=json.dumps(post | {"witnessed_at": START}) + "\n")
+                run("seal", path)
+            return path
+
+        target = scratch() / "posts.jsonl"
+        options = ("--table=posts_log", WITH_IMAGES, "--resume", "-o", target)
+        with_gap = segments(AS_0_3_SAW_IT)
+        (with_gap / "seg_0000000001.jss").unlink()
+        run("export", with_gap, *options, code=66)
+        run("export", segments(commit(0, 0, text="other", embed=GALLERY)), *options, code=64)
+        done = run("export", segments(commit(0, 0, embed=GALLERY)), *options)
+        self.assertIn("starts again", done.stderr)
+        rows = map(json.loads, target.read_text().splitlines())
+        self.assertEqual([row["images"] for row in rows], [[CID], None, None])
 
     def test_the_sample_is_varied_and_its_resync_survives_a_stream(self):
         sample, copy = scratch() / "sample", scratch() / "copy"

@@ -183,10 +183,12 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
 }
 
 Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::string> uris) {
-  const std::string statement = fmt::format(
-      "delete from {} where uri {}", base::in_quotes(table.name), database_.dialect().is_key);
+  const std::string statement =
+      fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
+                  database_.dialect().is_key);
   return attempt(table, "delete", uris, [&](std::size_t first, std::size_t count) -> Result<void> {
-    VARVE_TRY(database_.for_keys(statement, uris.subspan(first, count)));
+    VARVE_ASSIGN(const auto rows, database_.for_keys(statement, uris.subspan(first, count)));
+    deleted += rows.size();
     return {};
   });
 }
@@ -218,9 +220,7 @@ Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
     for (auto rest = dids; !rest.empty();) {
       const auto some = rest.first(std::min(rest.size(), k_max_accounts));
       VARVE_ASSIGN(const auto uris, database_.for_keys(next, some));
-      const std::uint64_t rejected_before = rejected;
       VARVE_TRY(remove(table, uris));
-      swept += uris.size() - (rejected - rejected_before);
       rest = rest.subspan(uris.size() < k_max_pending_changes ? some.size() : 0);
     }
   }

@@ -69,7 +69,7 @@ class DatabaseWriter {
   // The caller may reset these.
   std::uint64_t rejected = 0;
   std::string last_rejection;
-  std::uint64_t swept = 0;
+  std::uint64_t deleted = 0;
 
  private:
   // Does something for `count` keys from the index `first` on.

@@ -154,8 +154,8 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     VARVE_TRY(database_.run("insert into " + place_ + " values ($1, $2, 1)",
                             {reached_.text(), filters()}));
     VARVE_TRY(end_transaction());
-    if (writer_.swept != 0) {
-      run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", writer_.swept));
+    if (run_.must_reconcile && writer_.deleted != 0) {
+      run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", writer_.deleted));
     }
     run_.counters.loading = 0;
     run_.must_reconcile = false;

@@ -264,7 +264,7 @@ class AnyDatabase:
         self.assertEqual(self.posts(), self.model()[1:3])
         self.assertEqual(self.db.rows("select count(*) from likes"), [(1,)])
         self.assertIn("other filters", self.export(*LIKES, code=64))
-        self.export(*LIKES, "--containing", "other", "--reconcile")
+        self.assertIn("deleted 2 row", self.export(*LIKES, "--containing", "other", "--reconcile"))
         self.assertEqual(self.posts(), self.model()[:1])
         self.assertIn("column text", self.export(*topic, "--columns", "created_at", code=64))
 

@@ -174,8 +174,8 @@ class JobQueueFormat {
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;
-  // Asks the store's owner for the jobs. Returns false, having delivered none, if the
-  // caller is to scan the state instead: no owner answers, or a scan is faster for so many jobs.
+  // Asks the store's owner for the jobs. Returns false if the caller is to scan the state for those
+  // after the last one delivered: no owner answers, or a scan is faster for so many jobs.
   virtual Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
                                     const JobListing& listing) const = 0;
   // For the rows of such a scan.

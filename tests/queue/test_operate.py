@@ -5,9 +5,10 @@ import json
 import os
 import pathlib
 import re
+import subprocess
 import unittest
 
-from served import PATIENCE_S, Peer, Served, until
+from served import PATIENCE_S, VARVE, Peer, Served, until
 
 
 class Operate(Served):
@@ -17,6 +18,20 @@ class Operate(Served):
     def stop(self):
         self.server.terminate()
         self.assertEqual(self.server.wait(PATIENCE_S), 0)
+
+    def test_a_listing_outlasts_its_server(self):
+        client = Peer(self)
+        for _ in range(60):
+            client.ask("enqueue", task="w", args={"padding": "x" * 100_000})
+        for options in ["--json"], ["--json", "--newest", "--limit=50"]:
+            expected = self.job("list", *options)
+            listing = self.start(VARVE, "job", "list", self.store, *options,
+                                 stdout=subprocess.PIPE, text=True)
+            first = listing.stdout.readline()  # the full pipe now holds it within its first page
+            self.stop()
+            self.assertTrue(first + listing.stdout.read() == expected, self.log.read_text())
+            self.assertEqual(listing.wait(PATIENCE_S), 0)
+            self.server = self.serve()
 
     def test_priority_and_pause_decide_the_order(self):
         client = Peer(self)

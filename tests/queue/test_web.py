@@ -5,14 +5,13 @@ import contextlib
 import http.client
 import random
 import socket
-import subprocess
 import threading
 import time
 import unittest
 
 import django
 from application import FULL_SIZE, NOTE, Application
-from served import PATIENCE_S, VARVE, until
+from served import PATIENCE_S, until
 
 # isort: split
 import pages
@@ -42,14 +41,6 @@ class Web(Application):
         until(lambda: len(self.notes()) > before + 2)
         time.sleep(random.uniform(0, 0.05))
 
-    def is_drained(self):
-        live = [f"--state={state}" for state in ("available", "executing", "retryable")]
-        done = subprocess.run([VARVE, "job", "list", self.store, "--json", *live],
-                              capture_output=True)
-        # 75 asks for another try: the server stopped between two pages of the list.
-        self.assertIn(done.returncode, (0, 75), done.stderr)
-        return done.returncode == 0 and not done.stdout
-
     @contextlib.contextmanager
     def traffic(self, label, exactly_once):
         def produce():
@@ -67,7 +58,8 @@ class Web(Application):
             finally:
                 done.set()
                 names = sent.result()
-        until(self.is_drained)
+        live = [f"--state={state}" for state in ("available", "executing", "retryable")]
+        until(lambda: not self.listed("list", *live))
         runs = list(map(self.notes().__getitem__, names))
         print(f"{type(self).__name__}, {label}: {len(names)} jobs, {sum(runs)} runs")
         self.assertGreaterEqual(min(runs), 1)

@@ -187,12 +187,11 @@ Result<bool> ask_for_jobs(io::FileSystem& files, const std::string& path,
     }
     const auto reply = ask_owner(files, path, "jobs", std::move(fields), k_listing_timeout);
     // A reply without `newest` is from an earlier release, which ignores a part of the request.
-    if (after.empty() &&
-        (!reply || !MapFields(*reply).has("newest") ||
+    if (!reply || !MapFields(*reply).has("newest") ||
+        (after.empty() &&
          std::min(asked, MapFields(*reply).integer("matches")) > k_max_asked_jobs)) {
       return false;
     }
-    VARVE_TRY(reply);
     MapFields in(*reply);
     for (const ByteSpan job : in.list("jobs")) {
       if (left != 0) {

@@ -76,6 +76,9 @@ Error state_refused(const Refusal& refusal) {
   if (error.code == ErrorCode::torn) {
     error.code = ErrorCode::damaged;
   }
+  if (refusal.kind == RefusalKind::incomplete_tail) {
+    error.message += "; a job server or a worker of varve.tasks repairs this when it starts";
+  }
   error.message = "the format refuses this log, so its state is not known: " + error.message;
   return error;
 }

@@ -25,11 +25,41 @@ std::size_t listing_width(const Session& session) {
   return session.width() == terminal::k_pipe_width ? std::size_t{1} << 30 : session.width();
 }
 
+// How far a listing has come. If its server stops, the rest is read from the store.
+class ListedSoFar {
+ public:
+  explicit ListedSoFar(bool newest_first) : newest_first_(newest_first) {}
+
+  void add(const model::ListedJob& job) {
+    last_ = rank_of(job);
+    ++count_;
+  }
+  bool has_passed(const model::ListedJob& job) const {
+    return count_ != 0 && rank_of(job) <= last_;
+  }
+  std::uint64_t count() const { return count_; }
+
+ private:
+  using Rank = std::pair<std::uint64_t, std::string>;
+  Rank rank_of(const model::ListedJob& job) const {
+    return {newest_first_ ? ~job.inserted_at : 0, job.id};
+  }
+
+  bool newest_first_;
+  Rank last_;
+  std::uint64_t count_ = 0;
+};
+
 // Turns the rows of the state into what an owner would have listed.
 class ListedJobSink final : public BatchSink {
  public:
-  ListedJobSink(StoreView& view, const model::JobListing& listing, model::FindJobFailure failure)
-      : view_(view), listing_(listing), failure_(std::move(failure)), left_(listing.limit) {}
+  ListedJobSink(StoreView& view, const model::JobListing& listing, ListedSoFar before,
+                model::FindJobFailure failure)
+      : view_(view),
+        listing_(listing),
+        before_(std::move(before)),
+        failure_(std::move(failure)),
+        left_(listing.limit - before_.count()) {}
 
   Result<bool> consume(Batch batch) override {
     const auto column = [&](std::string_view name) -> const Column& {
@@ -69,7 +99,8 @@ class ListedJobSink final : public BatchSink {
       }
       job.line = rest.substr(0, rest.find('\n') + 1);
       rest.remove_prefix(job.line.size());
-      if (model::error_mentions(job.failure.message, listing_.filter.error)) {
+      if (!before_.has_passed(job) &&
+          model::error_mentions(job.failure.message, listing_.filter.error)) {
         --left_;
         listing_.take(std::move(job));
       }
@@ -80,15 +111,17 @@ class ListedJobSink final : public BatchSink {
  private:
   StoreView& view_;
   const model::JobListing& listing_;
+  ListedSoFar before_;
   model::FindJobFailure failure_;
   std::uint64_t left_;
 };
 
 Result<int> scan_jobs(Session& session, const Target& target, const model::JobQueueFormat& queue,
-                      ScanRequest request, const model::JobListing& listing) {
+                      ScanRequest request, const model::JobListing& listing,
+                      const ListedSoFar& listed) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
   const bool by_error = !listing.filter.error.empty();
-  if (by_error) {
+  if (by_error || listed.count() != 0) {
     request.limit = ScanRequest().limit;  // the sink counts the matches
   } else if (listing.lines && listing.filter.id.empty() && !session.has("long")) {
     return print_rows(session, target, *view, request);
@@ -105,7 +138,7 @@ Result<int> scan_jobs(Session& session, const Target& target, const model::JobQu
   }
   VARVE_TRY(failure);
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  ListedJobSink sink(*view, listing, *std::move(failure));
+  ListedJobSink sink(*view, listing, listed, *std::move(failure));
   FindingPrinter findings(session, target.path, limit);
   const auto summary = view->scan(request, sink, findings);
   findings.finish();
@@ -230,7 +263,6 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   std::vector<model::ListedJob> rows;
   std::size_t row_bytes = 0;
   bool is_first_part = true;
-  bool found = false;
   model::JobListing listing{job_filter(session.arguments()),
                             request.limit,
                             session.json(),
@@ -238,8 +270,9 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
                             {}};
   listing.filter.id = id;
   listing.newest_first = session.has("newest");
+  ListedSoFar listed(listing.newest_first);
   listing.take = [&](model::ListedJob job) {
-    found = true;
+    listed.add(job);
     if (session.json()) {
       session.out().print(shows || is_long ? line_with_error(job) : job.line);
       return;
@@ -263,8 +296,9 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   VARVE_ASSIGN(const bool answered,
                queue.ask_for_jobs(session.context().files, target.path, listing));
   if (!answered) {
-    VARVE_ASSIGN(code, scan_jobs(session, target, queue, std::move(request), listing));
+    VARVE_ASSIGN(code, scan_jobs(session, target, queue, std::move(request), listing, listed));
   }
+  const bool found = listed.count() != 0;
   if (shows && !found) {
     return fail(ErrorCode::invalid_argument, reasons::k_unknown_job, "the store has no job " + id);
   }

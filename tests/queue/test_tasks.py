@@ -2,6 +2,7 @@
 """varve.tasks with real workers and servers."""
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import datetime
 import http.server
@@ -94,6 +95,25 @@ def hook(port, number):
     connection = http.client.HTTPConnection("127.0.0.1", port)
     connection.request("POST", f"/{number}")
     assert connection.getresponse().status == 200
+"""
+HOOKS = """
+import contextlib, contextvars
+place = contextvars.ContextVar("place", default="outside")
+@app.around
+@contextlib.contextmanager
+def session():
+    place.set("inside")
+    try:
+        yield
+    finally:
+        note("left")
+@app.on_failure
+def broken(job, arguments, error): raise SystemExit
+@app.on_failure
+async def alert(job, arguments, error):
+    note(f"{job.task},{job.attempt},{arguments['number']},{error.args[0]}")
+@app.task(retries=1, backoff=0.01)
+async def doomed(number): raise KeyError(place.get())
 """
 
 
@@ -281,6 +301,29 @@ class Tasks(Application):
         request.set("a request")
         with self.shop.app.testing(eager=True):
             self.assertIsNone(self.shop.app.task(lambda: request.get()).enqueue().result())
+
+    def test_hooks_surround_each_attempt_and_hear_of_the_last_failure(self):
+        self.write("shop.py", SHOP + HOOKS)
+        for mode in "--threads=1", "--processes=1":
+            before = self.notes()
+            worker = self.worker(mode)
+            printed = self.script("-c", "import shop; shop.doomed.enqueue(7).result(60)", code=1)
+            self.stop(worker)
+            self.assertIn("was discarded: KeyError: 'inside'", printed)
+            self.assertEqual(self.notes() - before, {"left": 2, "shop.doomed,2,7,inside": 1})
+
+    def test_a_context_can_fail_an_attempt_or_suppress_its_exception(self):
+        async def lookup():
+            raise KeyError
+
+        app = self.shop.app
+        app.around(lambda: contextlib.suppress(KeyError))
+        with app.testing():
+            self.assertIsNone(app.task(lookup).enqueue().result())
+            app.around(lambda: 1 / 0)
+            self.assertRaisesRegex(JobFailed, "ZeroDivision", app.task(lookup).enqueue().result)
+        self.assertRaisesRegex(TypeError, "contextmanager", app.around, lambda: (yield))
+        self.assertRaisesRegex(TypeError, "job, arguments", app.on_failure, lambda error: None)
 
     def test_schedules_follow_the_code(self):
         for option, cancelled in ("every=0.05", False), ("cron='0 8 * * *'", False), ("", True):

@@ -17,6 +17,7 @@ from typing import Any, Generic, Protocol, TypeVar, overload
 
 from ._client import Client, QueueError, TemporaryServer, accepted, frame
 from ._handle import JobHandle
+from ._run import CurrentJob
 from ._testing import MemoryQueue
 from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds
 
@@ -28,6 +29,8 @@ else:
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+_Context = Callable[[], contextlib.AbstractContextManager[Any]]
+_FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _DAY = 86_400
 _MAX_RETRIES = 65_534
 # Their replies must fit in what the server buffers, because they are read afterwards.
@@ -195,6 +198,8 @@ class App:
             [] if retention is None else [f"--retention={milliseconds('retention', retention)}ms"])
         self._tasks: dict[str, Task[Any, Any]] = {}
         self._policies: dict[str, Message] = {}
+        self._contexts: list[_Context] = []
+        self._failure_hooks: list[_FailureHook] = []
         self._clients: dict[int, Client] = {}  # by process
         self._memory: MemoryQueue | None = None
 
@@ -247,6 +252,23 @@ class App:
             "concurrency": concurrency, "rate": rate, "rate_period_ms": milliseconds("per", per),
             "priority": priority, "backoff_ms": milliseconds("backoff", backoff),
             "max_backoff_ms": milliseconds("max_backoff", max_backoff)}
+
+    def around(self, context: _Context) -> _Context:
+        """Runs every attempt of a job inside `with context():`. The first one is outermost."""
+        if not callable(context) or inspect.isgeneratorfunction(context):
+            raise TypeError("around takes a function that returns a context manager; a generator "
+                            "needs @contextlib.contextmanager")
+        self._contexts.append(context)
+        return context
+
+    def on_failure(self, hook: _FailureHook) -> _FailureHook:
+        """Calls `hook(job, arguments, error)` when a job raises and will not be retried."""
+        try:
+            inspect.signature(hook).bind(None, None, None)
+        except TypeError:
+            raise TypeError("on_failure takes a function of (job, arguments, error)") from None
+        self._failure_hooks.append(hook)
+        return hook
 
     def job(self, job_id: str) -> JobHandle[Any]:
         """The handle of a job that was enqueued earlier."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import inspect
 import logging
@@ -42,6 +43,7 @@ class CurrentJob(NamedTuple):
     attempt: int  # from 1
     inserted_at: int  # milliseconds since 1970
     interrupted: bool = False  # a crash cut off the previous run, which may have done its work
+    task: str = ""  # its name
 
 
 _current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
@@ -66,17 +68,34 @@ def _describe(error: BaseException) -> Message:
             "traceback": trace.encode(errors="replace")[-_MAX_ERROR_BYTES:].decode(errors="ignore")}
 
 
+def _announce_failure(task: Task[Any, Any], job: CurrentJob, arguments: Message,
+                      error: BaseException, complete: Callable[[Awaitable[Any]], Any]) -> None:
+    for hook in task._app._failure_hooks:
+        try:
+            if inspect.isawaitable(called := hook(job, arguments, error)):
+                complete(asyncio.wait_for(called, task._timeout_ms / 1000))
+        except KeyboardInterrupt:
+            raise
+        except BaseException:  # the job keeps its own error
+            log.exception("an on_failure hook failed for job %s (%s)", job.id, task.name)
+
+
 def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         complete: Callable[[Awaitable[Any]], Any]) -> tuple[str, Message]:
     """Returns the type and the members of the report. `complete` runs a coroutine to its end."""
+    job = job._replace(task=task.name)
     token, began, returned = _current.set(job), time.monotonic(), False
     try:
         if task._at_most_once and (job.interrupted or job.attempt > 1):
             raise GiveUp("an earlier run was cut off and may have done its work; check that, "
                          "and retry the job if it has not")
-        result = task._call(arguments)
-        if inspect.isawaitable(result):
-            result = complete(asyncio.wait_for(result, task._timeout_ms / 1000))
+        result = None  # if a context suppresses an exception
+        with contextlib.ExitStack() as contexts:
+            for context in task._app._contexts:
+                contexts.enter_context(context())
+            called = task._call(dict(arguments))
+            result = (complete(asyncio.wait_for(called, task._timeout_ms / 1000))
+                      if inspect.isawaitable(called) else called)
         returned = True  # the work is done, so a bad result must not repeat it
         check_json("the result", result)
         if len(encode(result)) > _MAX_RESULT_BYTES:
@@ -91,6 +110,8 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         last = returned or isinstance(error, GiveUp) or job.attempt > task._retries
         log.exception("job %s (%s) failed in attempt %d of %d, %s", job.id, task.name, job.attempt,
                       task._retries + 1, "and will not be retried" if last else "and is retried")
+        if last:
+            _announce_failure(task, job, arguments, error, complete)
         return "failed", {"error": _describe(error), "last": last}
     finally:
         _current.reset(token)
